@@ -348,6 +348,7 @@ export type FailureReason =
   | 'node-unreachable'
   | 'not-a-template'
   | 'not-as-planned'
+  | 'not-attached'
   | 'not-built-here'
   | 'not-connected'
   | 'not-enabled'

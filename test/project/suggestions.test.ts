@@ -58,8 +58,11 @@ describe('the commands that the source suggests', () => {
 
   it('no suggestion deletes a guest or a volume with a command that never asks', () => {
     expect(filesWith('homelab', RAW_DELETION)).to.deep.equal([])
-    // The log of the killed task proves that its volume is an incomplete copy, and the login could not delete it.
-    expect(filesWith('runOn', NATIVE_DELETION)).to.deep.equal(['src/services/storage/killed-task.ts'])
+    // The login could not delete a volume without data of its own: a cloud-init drive, or a provably incomplete copy.
+    expect(filesWith('runOn', NATIVE_DELETION)).to.have.members([
+      'src/services/backup/restore-volumes.ts',
+      'src/services/storage/killed-task.ts',
+    ])
   })
 
   it('a renamed flag is found in the suggestions', () => {

@@ -169,13 +169,14 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
       this.saveProgress(run, service.name, recorded)
     }
 
+    const {before, staged, volumes} = order
     const restore = () =>
       safeTry(async function* () {
         yield* idle
         record({hasBegun: order.inPlace})
         const done = yield* drivers.source(service).restore(request, {
           isScheduled,
-          progress: defined({before: order.before, staged: order.staged, restored: order.restored, task: upid}),
+          progress: defined({before, staged, volumes, restored: order.restored, task: upid}),
           placeGuest,
           onProgress: record,
           onTask: (task) => state.setTask(run, service.name, task),

@@ -37,6 +37,8 @@ export interface RestoreTarget {
   readonly keepNetwork: boolean
   /** Restore the container's bind mounts too. Only root@pam may do so. */
   readonly keepMounts: boolean
+  /** Mount points that get an existing volume after the restore, so that no empty one is created for them. */
+  readonly laterMounts?: readonly string[]
   /** Connect the NICs to this bridge. */
   readonly bridge?: string
   /** Maps old bridges to new ones. The NICs keep their VLAN tags. */
@@ -137,6 +139,7 @@ export function planRestore(
     ...(type === 'lxc' && {unprivileged: saved.values['unprivileged'] === '1'}),
     ...options,
   }
+  const unmounted = placed.value.leftOut.map(({key, source}) => `${key} (${source} of the node) will not be mounted`)
   return ok({
     parameters,
     saved,
@@ -149,7 +152,7 @@ export function planRestore(
     unplugged: nics.value.unplugged,
     leftOut: placed.value.leftOut,
     emptied: placed.value.emptied,
-    warnings: [...placed.value.warnings, ...(copy ? shared(type, saved) : [])],
+    warnings: [...unmounted, ...(copy ? shared(type, saved) : [])],
   })
 }
 
@@ -183,7 +186,6 @@ interface PlacedDisks {
   readonly storages: readonly StorageNeed[]
   readonly leftOut: readonly LeftOutMount[]
   readonly emptied: readonly string[]
-  readonly warnings: readonly string[]
 }
 
 function isDisk(type: GuestType, key: string): boolean {
@@ -246,7 +248,6 @@ function vmDisks(disks: readonly DiskLine[], {mayMoveDisks, storage}: RestoreTar
     storages: [...needs].map(([id, bytes]): StorageNeed => ({storage: id, content: 'images', bytes})),
     leftOut: [],
     emptied: [],
-    warnings: missing.map(({key, volume}) => `${key} (${volume}) is not in the backup and will not be restored`),
   })
 }
 
@@ -254,7 +255,7 @@ function vmDisks(disks: readonly DiskLine[], {mayMoveDisks, storage}: RestoreTar
 function containerDisks(
   {values}: SavedConfig,
   disks: readonly DiskLine[],
-  {keepMounts, storage, unlimitedSize}: RestoreTarget,
+  {keepMounts, laterMounts = [], storage, unlimitedSize}: RestoreTarget,
 ): Result<PlacedDisks, Failure> {
   const parameters: Record<string, string> = {}
   const leftOut: LeftOutMount[] = []
@@ -262,6 +263,9 @@ function containerDisks(
   const needs = new Map<string, number>()
   for (const disk of disks) {
     const {key, kind, mountPath, options, storage: on, volume} = disk
+    // The files of any other omitted mount point would be unpacked into the root volume.
+    const isLeftOut = kind === 'mount' && options['backup'] !== true
+    if (isLeftOut && laterMounts.includes(key)) continue
     if (kind === 'bind' || on === undefined) {
       if (keepMounts) parameters[key] = values[key] ?? ''
       else leftOut.push({key, source: volume, ...(mountPath !== undefined && {path: mountPath})})
@@ -278,7 +282,7 @@ function containerDisks(
     // The server rounds down to MiB, and ten decimals express every number of MiB exactly.
     parameters[key] = formatPropertyString([['', `${target}:${Number((sizeBytes / GIB).toFixed(10))}`], ...rest])
     needs.set(target, (needs.get(target) ?? 0) + sizeBytes)
-    if (kind === 'mount' && options['backup'] !== true) emptied.push(key)
+    if (isLeftOut) emptied.push(key)
   }
 
   return ok({
@@ -286,10 +290,6 @@ function containerDisks(
     storages: [...needs].map(([id, bytes]): StorageNeed => ({storage: id, content: 'rootdir', bytes})),
     leftOut,
     emptied,
-    warnings: [
-      ...emptied.map((key) => `${key} is not in the backup and will be empty`),
-      ...leftOut.map(({key, source}) => `${key} (${source} of the node) will not be mounted`),
-    ],
   })
 }
 

@@ -1,6 +1,7 @@
 import type {HaStatus} from '../cluster/health.js'
 import type {ClusterResources} from '../cluster/resources.js'
 import {attachCommand} from '../device/disk-rules.js'
+import {isCloudInitVolume} from '../device/disks.js'
 import {guestLabel, guestArgumentFor, type Guest} from '../guest.js'
 import {guestCommand} from '../guest/native-command.js'
 import {readHaResources} from '../placement/ha-rules.js'
@@ -209,7 +210,7 @@ export function diskFindings(disks: readonly OrphanedDisk[]): Diagnosis[] {
 }
 
 function orphanAdvice(vmid: number, volume: string): Prose {
-  if (/-cloudinit(?:\.\w+)?$/.test(volume)) return 'It is the cloud-init drive of a lost VM, and holds no user data'
+  if (isCloudInitVolume(volume)) return 'It is the cloud-init drive of a lost VM, and holds no user data'
 
   // Proxmox VE lists every volume without a guest as a VM disk, so only the name can rule out a guest type.
   const mayBeOfVm = !/[:/](?:subvol|basevol)-/.test(volume)

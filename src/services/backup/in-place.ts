@@ -1,13 +1,12 @@
-import {excludedDisks} from '../../domain/backup/coverage.js'
 import type {RestorePlan} from '../../domain/backup/restore-plan.js'
 import type {SavedConfig} from '../../domain/backup/saved-config.js'
-import {volumesToDelete, type DeletedVolume} from '../../domain/device/deletion.js'
-import {readDisk, type DiskLine} from '../../domain/device/disks.js'
+import {erasedVolumes, type VolumeFate} from '../../domain/backup/volume-fates.js'
+import {volumeLabel} from '../../domain/backup/volume-text.js'
+import {compact} from '../../domain/compact.js'
 import {failure, type Failure} from '../../domain/failure.js'
-import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {guestLabel, guestNoun, commandTopic, type Guest} from '../../domain/guest.js'
 import {haveSameUid, isBackupOf, vmCreationTime} from '../../domain/guest/identity.js'
-import {homelab, prose} from '../../domain/text/advice.js'
+import {homelab, joinProse, prose, sentences} from '../../domain/text/advice.js'
 import type {PreparedRestore} from './restore-request.js'
 
 /** Returns why a guest must not be overwritten now. */
@@ -16,8 +15,9 @@ export function refusalInPlace(
   config: Readonly<Record<string, unknown>>,
   saved: SavedConfig,
   running: boolean,
-  {backup, request: {backup: named, safetyCopy, stop}}: Pick<PreparedRestore, 'backup' | 'request'>,
+  {backup, request, volumes}: Pick<PreparedRestore, 'backup' | 'request' | 'volumes'>,
 ): Failure | undefined {
+  const {backup: named, safetyCopy, stop} = request
   const label = guestLabel(target)
   const details = {vmid: target.vmid, node: target.node}
   // Backups are looked up by VMID, so a name can also find the backups of an earlier guest with that VMID.
@@ -57,18 +57,8 @@ export function refusalInPlace(
     })
   }
 
-  const lost = safetyCopy && target.type === 'lxc' ? unsavedVolumes(config) : []
-  if (lost.length > 0) {
-    const volumes = lost.map(({key, volume}) => `${key} (${volume})`).join(', ')
-    return failure(
-      'refused',
-      `cannot overwrite ${label}: this deletes ${volumes}, which the safety copy does not include`,
-      {
-        hint: prose`Restore a copy: --as NAME. To delete the data: ${homelab`proxmox backup restore ${backup.volume} --in-place --no-safety-copy`}`,
-        details: {...details, reason: 'not-in-safety-copy', disks: lost.map(({key}) => key)},
-      },
-    )
-  }
+  const lost = erasedVolumes(volumes).filter(({unsaved}) => unsaved)
+  if (safetyCopy && lost.length > 0) return notInSafetyCopy(target, backup.volume, lost)
 
   if (running && !stop) {
     return failure('conflict', `cannot overwrite ${label}: it is running`, {
@@ -97,23 +87,26 @@ export function allowingMismatch(plan: RestorePlan, config: Readonly<Record<stri
   return {...plan, parameters: {...plan.parameters, 'allow-identity-mismatch': true}}
 }
 
-/** The volumes that a restore in place deletes: all of a container, and those of a VM whose slot is in the backup. */
-export function replacedVolumes(
-  target: Guest,
-  config: Readonly<Record<string, unknown>>,
-  {values}: SavedConfig,
-): DeletedVolume[] {
-  const volumes = volumesToDelete(target, config)
-  if (target.type === 'lxc') return volumes
-
-  const excluded = new Set(excludedDisks(target.type, values).map(({key}) => key))
-  return volumes.filter(({key = ''}) => values[key] !== undefined && !excluded.has(key))
-}
-
-/** Volumes of a container that are not backed up. A restore in place deletes them, too. */
-function unsavedVolumes(config: Readonly<Record<string, unknown>>): DiskLine[] {
-  return Object.entries(config)
-    .filter(([key]) => isDiskKey('lxc', key))
-    .map(([key, value]) => readDisk('lxc', key, String(value)))
-    .filter(({kind, options}) => kind === 'unused' || (kind === 'mount' && options['backup'] !== true))
+function notInSafetyCopy(target: Guest, archive: string, lost: readonly VolumeFate[]): Failure {
+  const {node, type, vmid} = target
+  const labels = lost.map((volume) => volumeLabel(volume)).join(', ')
+  const keys = compact(lost.map(({key}) => key))
+  const detach = keys.map((key) => homelab`proxmox vm disk detach ${vmid} ${key}`)
+  // The restore of a container also erases its detached volumes.
+  const rescue =
+    type === 'qemu'
+      ? prose`To keep the data, detach it first: ${joinProse(detach, '; ')}`
+      : 'To keep the data, lend it to another container during the restore: see "Disks that no backup holds" in the guide to Proxmox backups'
+  return failure(
+    'refused',
+    `cannot overwrite ${guestLabel(target)}: this deletes ${labels}, which the safety copy does not include`,
+    {
+      hint: sentences(
+        'Restore a copy: --as NAME',
+        rescue,
+        prose`To delete the data: ${homelab`proxmox backup restore ${archive} --in-place --no-safety-copy`}`,
+      ),
+      details: {vmid, node, reason: 'not-in-safety-copy', disks: keys},
+    },
+  )
 }

@@ -15,6 +15,8 @@ import {
   parseSavedConfig,
   type SavedConfig,
 } from '../../domain/backup/saved-config.js'
+import {erasedVolumes, neededVolumes} from '../../domain/backup/volume-fates.js'
+import {volumeWarnings} from '../../domain/backup/volume-text.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {compact} from '../../domain/compact.js'
 import {checkNewNames, nameWarnings} from '../../domain/create/names.js'
@@ -37,14 +39,16 @@ import {VolumeUseService} from '../guest/volume-use.js'
 import {ReachCheck} from '../placement/reach.js'
 import {Service} from '../service.js'
 import {BackupInventoryService} from './find.js'
-import {allowingMismatch, otherGuestWarning, refusalInPlace, replacedVolumes} from './in-place.js'
+import {allowingMismatch, otherGuestWarning, refusalInPlace} from './in-place.js'
 import {withMissingIsos} from './missing-isos.js'
 import {checkNotOwnConnection} from './own-connection.js'
 import type {PlacedRestore, PreparedRestore, RestoreRequest, RestoreSpace} from './restore-request.js'
 import {withoutKeys} from './restore-route.js'
 import {isPuttingBack, needsOvercommit, RestoreSpaceCheck, uncheckedSpace} from './restore-space.js'
+import {RestoreVolumes} from './restore-volumes.js'
 import {targetFor, withRoute} from './routed-plan.js'
 import {earlierCopiesWarning, SafetyCopies} from './safety-copy.js'
+import type {Survivor} from './survivors.js'
 
 export const OTHER_STORAGE = prose`Choose a storage for the disks with --storage. See: ${homelab`proxmox storage list`}`
 
@@ -55,6 +59,7 @@ export class RestorePreparation extends Service {
   readonly #backups = this.pve.repository(BackupRepository)
   readonly #inventory = this.pve.service(BackupInventoryService)
   readonly #volumeUse = this.pve.service(VolumeUseService)
+  readonly #volumes = this.pve.service(RestoreVolumes)
   readonly #reach = this.pve.service(ReachCheck)
 
   prepare(asked: RestoreRequest): ResultAsync<PreparedRestore, Failure> {
@@ -85,15 +90,19 @@ export class RestorePreparation extends Service {
 
       const saved = parseSavedConfig(text)
       const wanted = {...saved, values: withoutKeys(saved.values, request.recovery?.without ?? [])}
-      const planned = yield* planRestore(
-        type,
-        request.vmid ?? vmid,
-        wanted,
-        targetFor(request, kind, backup, resources),
-      )
-      const base = {request, backup, type, kind, plan: withOptions(planned, request), resources}
-      const placed = yield* this.#place(base, saved)
-      const startable = yield* await withMissingIsos(this.pve, placed)
+      const target = kind === 'in-place' ? resources.guests.find((guest) => guest.vmid === vmid) : undefined
+      const restore = {request, backup, type, kind, resources}
+      const survey = yield* this.#volumes.survey(restore, wanted.values, target)
+      const planned = yield* planRestore(type, request.vmid ?? vmid, wanted, {
+        ...targetFor(request, kind, backup, resources),
+        laterMounts: compact(neededVolumes(survey.volumes).map(({key}) => key)),
+      })
+
+      const base = {...restore, plan: withOptions(planned, request), volumes: survey.volumes}
+      const placed = yield* this.#place(base, saved, target, survey.survivors)
+      const volumes = yield* await this.#volumes.onNode(placed, survey)
+      const warnings = [...volumeWarnings(type, volumes), ...placed.warnings]
+      const startable = yield* await withMissingIsos(this.pve, {...placed, volumes, warnings})
       const prepared = yield* withRoute(this.pve, startable, saved)
       // A restore test isolates the guest before it starts it.
       if (!backup.uploaded || request.isIsolatedLater) return ok(prepared)
@@ -103,8 +112,13 @@ export class RestorePreparation extends Service {
     })
   }
 
-  #place(base: Draft, saved: SavedConfig): ResultAsync<PlacedRestore, Failure> {
-    const {backup, kind, plan, request, resources, type} = base
+  #place(
+    base: Draft,
+    saved: SavedConfig,
+    target: Guest | undefined,
+    survivors: readonly Survivor[],
+  ): ResultAsync<PlacedRestore, Failure> {
+    const {plan, request} = base
     if (request.done !== undefined) {
       return okAsync({
         ...base,
@@ -115,13 +129,10 @@ export class RestorePreparation extends Service {
       })
     }
 
-    const target = resources.guests.find((guest) => guest.vmid === backup.vmid && guest.type === type)
-    return kind === 'in-place' && target !== undefined
-      ? this.#prepareInPlace(base, target, saved)
-      : this.#prepareNew(base)
+    return target === undefined ? this.#prepareNew(base, survivors) : this.#prepareInPlace(base, target, saved)
   }
 
-  #prepareNew(base: Draft): ResultAsync<PlacedRestore, Failure> {
+  #prepareNew(base: Draft, survivors: readonly Survivor[]): ResultAsync<PlacedRestore, Failure> {
     return this.steps(async function* () {
       const {backup, plan, request, resources} = base
       const {allowDuplicate, memoryCeiling, needsFullSize = false, vmidsOn} = request
@@ -136,9 +147,10 @@ export class RestorePreparation extends Service {
         ...defined({node: request.node, memoryCeiling}),
         ...(request.vmid === undefined && vmidsOn !== undefined && {vmidsOn}),
         storagesOn: (node: string) =>
-          !backup.shared && node !== backup.node
-            ? `the backup is on the local storage ${backup.storage} of ${backup.node}`
-            : [...plan.storages, {storage: backup.storage, content: 'backup' as const}],
+          dataElsewhere(base, node, survivors) ?? [
+            ...plan.storages,
+            {storage: backup.storage, content: 'backup' as const},
+          ],
       }
       const needs = isPuttingBack(base) ? [] : plan.storages
       const spaces = new Map<string, RestoreSpace>()
@@ -221,9 +233,7 @@ export class RestorePreparation extends Service {
 
       const seen = resources.storages.filter((storage) => storage.node === node)
       const why =
-        !backup.shared && node !== backup.node
-          ? `the backup is on the local storage ${backup.storage} of ${backup.node}`
-          : missing([...plan.storages, {storage: backup.storage, content: 'backup'}], seen)
+        dataElsewhere(base, node, []) ?? missing([...plan.storages, {storage: backup.storage, content: 'backup'}], seen)
       if (why !== undefined) return err(cannotInPlace(target, why))
 
       const config = yield* this.guests.config(target)
@@ -234,7 +244,7 @@ export class RestorePreparation extends Service {
       const refusal = refusalInPlace(target, config, saved, running, base)
       if (refusal !== undefined) return err(refusal)
 
-      const replaced = replacedVolumes(target, config, saved)
+      const replaced = erasedVolumes(base.volumes)
       const fit = await new RestoreSpaceCheck(this.pve, {...base, target}, replaced).check(node)
       const space = yield* fit.mapErr((failed) =>
         needsOvercommit(failed) ? failed : cannotInPlace(target, failed.message),
@@ -244,22 +254,18 @@ export class RestorePreparation extends Service {
       const full = await this.#reach.shortage(node, {storages: allocated, overcommit: true})
       if (full !== undefined) return err(full)
 
-      const volumeWarnings = yield* this.#volumeUse.requireExclusive(
-        target,
-        replaced,
-        `overwrite ${guestLabel(target)}`,
-      )
+      const useWarnings = yield* this.#volumeUse.requireExclusive(target, replaced, `overwrite ${guestLabel(target)}`)
       const lack = await this.#reach.unmetRequirement(node, plan.reach)
       const isOwn = isBackupOf(target.type, config, saved.values, backup.time)
       const copies = this.pve.service(SafetyCopies)
       const safety = request.safetyCopy ? yield* await copies.place(target, config, base) : undefined
       const earlierCopies = request.safetyCopy ? await copies.earlierCopies(target, backup) : []
 
-      const warnings: Prose[] = []
+      const warnings: Prose[] = await this.#volumes.privilegeWarnings(target, base.volumes)
       if (!isOwn) warnings.push(otherGuestWarning(target, haveSameUid(config, saved.values) === false))
       if ((request.node ?? node) !== node) warnings.push(`--node has no effect: a restore in place stays on ${node}`)
 
-      warnings.push(...plan.warnings, ...volumeWarnings, ...(safety?.warnings ?? []), ...space.warnings)
+      warnings.push(...plan.warnings, ...useWarnings, ...(safety?.warnings ?? []), ...space.warnings)
       if (lack !== undefined) warnings.push(`${node}: ${lack}`)
       if (earlierCopies.length > 0) warnings.push(earlierCopiesWarning(target, earlierCopies))
       return ok({
@@ -275,6 +281,17 @@ export class RestorePreparation extends Service {
       })
     })
   }
+}
+
+/** Says why a node cannot take the guest: the backup or a surviving volume is on a local storage of another node. */
+function dataElsewhere({backup, request}: Draft, node: string, survivors: readonly Survivor[]): string | undefined {
+  if (!backup.shared) {
+    return node === backup.node ? undefined : `the backup is on the local storage ${backup.storage} of ${backup.node}`
+  }
+
+  const local = survivors.find(({nodes}) => nodes !== undefined)
+  if (request.node !== undefined || local?.nodes === undefined || local.nodes.includes(node)) return undefined
+  return `its volume ${local.volume} is on ${local.nodes.join(', ')}`
 }
 
 function checkRequest({inPlace, name, vmid}: RestoreRequest): Result<void, Failure> {

@@ -1,5 +1,6 @@
 import type {Backup} from '../../domain/backup/backup.js'
 import type {RestoreKind, RestorePlan, RestoreTarget} from '../../domain/backup/restore-plan.js'
+import type {VolumeFate} from '../../domain/backup/volume-fates.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Guest, GuestType} from '../../domain/guest.js'
 import type {NodeRequirements} from '../../domain/placement/placement.js'
@@ -58,6 +59,8 @@ export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' |
   readonly recovery?: {readonly without: readonly string[]}
   /** Set if the backup is the guest's state from just before a failed restore. */
   readonly isRollback?: true
+  /** The fates that an interrupted attempt had planned. Its task may have changed the guest and its storages since. */
+  readonly earlierVolumes?: readonly VolumeFate[] | undefined
   /** Set if an interrupted attempt has finished the restore task, so that only the steps after it remain. */
   readonly done?: {readonly task: TaskReport; readonly guest: Guest}
 }
@@ -78,6 +81,7 @@ export interface PreparedRestore {
   readonly type: GuestType
   readonly kind: RestoreKind
   readonly plan: RestorePlan
+  readonly volumes: readonly VolumeFate[]
   readonly route: RestoreRoute
   /** The `key: value` lines from the backup that give the guest access to its node. */
   readonly nodeAccess: readonly string[]

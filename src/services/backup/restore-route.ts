@@ -55,6 +55,8 @@ interface RouteOptions {
   readonly vmid?: number
   /** Further parameters of the restore request. They replace saved settings. */
   readonly parameters?: Parameters
+  /** The disks that are attached after the restore. Default: the disks of the node that the backup leaves out. */
+  readonly attach?: SavedConfig['values']
   /** Keys that are removed after the restore. `lxc` stands for all risky raw LXC options. */
   readonly without?: readonly string[]
 }
@@ -82,7 +84,7 @@ export function restoreRoute(
   savedConfig: SavedConfig | string,
   node: string,
   ssh: NodeShell | undefined,
-  {parameters = {}, vmid, volume = 'ARCHIVE', without = []}: RouteOptions = {},
+  {attach, parameters = {}, vmid, volume = 'ARCHIVE', without = []}: RouteOptions = {},
 ): ResultAsync<RestoreRoute, Failure> {
   const saved = typeof savedConfig === 'string' ? parseSavedConfig(savedConfig) : savedConfig
   const overrides = Object.entries(parameters).map(([key, value]) => [key, wordOf(value)] as const)
@@ -94,7 +96,7 @@ export function restoreRoute(
     // Harmless options are added afterwards, because a restore as root would accept every other key of the archive too.
     const needs = yield* settingsNeedingRoot(pve, withoutHarmlessLines(lines))
     const id = vmid ?? 'VMID'
-    const disks = type === 'qemu' ? passedThroughDisks(kept) : {}
+    const disks = attach ?? (type === 'qemu' ? passedThroughDisks(kept) : {})
     const changes = {...disks, ...(removed.length > 0 && {delete: removed.join(',')})}
     const onNode = runOn('node', node)
     let command = onNode`${restoreArgv(type, volume, id, parameters)}`

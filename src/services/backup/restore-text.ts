@@ -1,5 +1,7 @@
 import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {differenceText} from '../../domain/backup/differences.js'
+import {neededVolumes} from '../../domain/backup/volume-fates.js'
+import {volumeLabel, volumeSteps} from '../../domain/backup/volume-text.js'
 import {guestNameOrId, commandTopic, guestLabel, type Guest} from '../../domain/guest.js'
 import {INIT_KEYS} from '../../domain/raw-lxc-keys.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
@@ -26,11 +28,11 @@ export function restoreSteps(prepared: PreparedRestore): string {
       : [
           ...(running ? [stopStep(target)] : []),
           ...(safetyCopy ? [`make a safety copy on ${safetyStorage}`] : []),
-          `overwrite ${guestLabel(target)} with ${source}; its current disks and snapshots are lost`,
+          `overwrite ${guestLabel(target)} with ${source}; its snapshots are lost`,
         ]),
     ...(route.via === 'ssh' ? rootSteps(node, route.nodeAccess) : accessSteps(prepared)),
     ...initSteps(prepared),
-    ...Object.keys(plan.attach).map((key) => `attach ${key} again`),
+    ...volumeSteps(prepared.volumes),
     ...(plan.unplugged.length === 0 ? [] : [`disconnect ${plan.unplugged.join(', ')}`]),
     ...(start ? ['start the guest'] : []),
   ].join('\n')
@@ -82,9 +84,12 @@ function accessSteps({node, nodeAccess}: PreparedRestore): string[] {
 
 export function restoredText(restored: RestoreFacts): Prose {
   const {differences = [], leftOutMounts = [], node, safetyCopy, source, status, unpluggedNics = []} = restored
+  const {notes = [], volumes = []} = restored
   const lines = [
     `${guestLabel(restored)} on ${node} restored from ${source.volume}, ${status}`,
     ...(safetyCopy === undefined ? [] : safetyCopyLines(safetyCopy.volume, restored)),
+    ...neededVolumes(volumes).map((volume) => `${volumeLabel(volume)} is attached again, and was not changed`),
+    ...notes,
     ...unpluggedNics.map((key) => prose`${key} is disconnected; to connect it: ${nicCommand(restored, key)}`),
     ...leftOutMounts.map(({key, source: from}) => `${key} is missing: it mounted ${from} of the node`),
     ...differences.map((difference) => differenceText(difference)),

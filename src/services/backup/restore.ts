@@ -2,6 +2,8 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import type {Backup} from '../../domain/backup/backup.js'
 import type {Difference} from '../../domain/backup/differences.js'
 import type {LeftOutMount, RestoreKind, RestorePlan} from '../../domain/backup/restore-plan.js'
+import type {VolumeFate} from '../../domain/backup/volume-fates.js'
+import {detachedNotes} from '../../domain/backup/volume-text.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, hasTaskEnded, isOutcomeUnknown, withDetails, type Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
@@ -26,16 +28,21 @@ import {invalidRuleWarnings} from './invalid-rules.js'
 import {RestorePreparation} from './plan-restore.js'
 import {
   afterRollback,
+  forcedExitHint,
+  isLackingVolumes,
+  lacksVolumes,
   recordDamage,
   wasRefused,
   withKeptCopy,
   withLeftovers,
+  withRemainingSteps,
   withSafetyCopyHint,
   withStartHint,
 } from './restore-failures.js'
 import type {PreparedRestore, RestoreRequest} from './restore-request.js'
 import {restoreArgv} from './restore-route.js'
 import {restoreWrites} from './restore-space.js'
+import {RestoreVolumes, unplannedDisks} from './restore-volumes.js'
 import {startAsRoot} from './root-restore.js'
 import {SafetyCopies} from './safety-copy.js'
 import type {BackupMade} from './verify.js'
@@ -56,13 +63,20 @@ export interface RestoredGuest extends GuestOnNode {
   readonly unpluggedNics?: readonly string[]
   readonly leftOutMounts?: readonly LeftOutMount[]
   readonly emptyVolumes?: readonly string[]
+  /** What has happened to each volume that existed, or that the backup leaves out. */
+  readonly volumes?: readonly VolumeFate[]
+  /** How to attach the volumes that have lost their slots. */
+  readonly notes?: readonly Prose[]
   /** The restored settings that differ from the backup. */
   readonly differences?: readonly Difference[]
   readonly warnings?: readonly Prose[]
 }
 
 /** A restore as `--dry-run` prints it. */
-interface RestorePreview extends Pick<PreparedRestore, 'kind' | 'node' | 'placement' | 'type' | 'warnings'> {
+interface RestorePreview extends Pick<
+  PreparedRestore,
+  'kind' | 'node' | 'placement' | 'type' | 'volumes' | 'warnings'
+> {
   readonly name: string
   readonly vmid?: number
   readonly source: RestoredGuest['source']
@@ -75,6 +89,8 @@ interface RestorePreview extends Pick<PreparedRestore, 'kind' | 'node' | 'placem
   readonly route?: PreparedRestore['route']
 }
 
+export type GuestRestorePlan = Plan<RestorePreview, RestoredGuest> & {readonly prepared: PreparedRestore}
+
 /** Restores guests from backups: as a copy, as the deleted original, or in place. */
 export class BackupRestoreService extends Service {
   private readonly preparation = this.pve.service(RestorePreparation)
@@ -82,11 +98,10 @@ export class BackupRestoreService extends Service {
   private readonly newGuests = this.pve.repository(NewGuestRepository)
   private readonly names = this.pve.service(NameClaim)
   private readonly power = this.pve.service(PowerService)
+  private readonly volumes = this.pve.service(RestoreVolumes)
   private readonly safetyCopies = this.pve.service(SafetyCopies)
 
-  plan(
-    request: RestoreRequest,
-  ): ResultAsync<Plan<RestorePreview, RestoredGuest> & {readonly prepared: PreparedRestore}, Failure> {
+  plan(request: RestoreRequest): ResultAsync<GuestRestorePlan, Failure> {
     return this.preparation.prepare(request).map((prepared) => {
       const {backup, kind, node, placement, plan, route, target, type, warnings} = prepared
       const restore = makePlan<RestorePreview, RestoredGuest>({
@@ -102,6 +117,7 @@ export class BackupRestoreService extends Service {
           unpluggedNics: plan.unplugged,
           leftOutMounts: plan.leftOut,
           emptyVolumes: plan.emptied,
+          volumes: prepared.volumes,
           ...(route.via === 'ssh' && {route}),
           warnings,
         },
@@ -122,6 +138,9 @@ export class BackupRestoreService extends Service {
       return this.finish(prepared, done.guest.vmid, done.task, start, options)
     }
 
+    const freed = await this.volumes.freeCloudInit(prepared, options)
+    if (freed.isErr()) return err(freed.error)
+
     return prepared.target === undefined
       ? this.restoreAsNew(prepared, options)
       : this.inPlace(prepared, prepared.target, options)
@@ -140,6 +159,7 @@ export class BackupRestoreService extends Service {
       parameters: parametersOf(type, backup, plan),
       taskType: taskTypeOf(type),
       leavesRemains: true,
+      ...(type === 'qemu' && {isUnsafeVmid: (free: number) => this.volumes.wouldAdopt(prepared, free)}),
       writes: restoreWrites(prepared),
     }
     if (placement === undefined) return fail('unexpected', 'no node was chosen')
@@ -157,11 +177,11 @@ export class BackupRestoreService extends Service {
       recordDamage(this.pve, prepared, made.error, waitOptions)
       const pendingVmid = made.error.details?.vmid
       const isRunning = made.error.upid !== undefined && isTaskStillRunning(made.error)
-      if (isRunning && request.start === true && canStart(prepared) && typeof pendingVmid === 'number') {
-        return err(withStartHint(made.error, {type, vmid: pendingVmid}))
+      if (isRunning && typeof pendingVmid === 'number') {
+        return err(withRemainingSteps(made.error, prepared, pendingVmid, request.start === true && canStart(prepared)))
       }
 
-      return err(await withLeftovers(this.pve, made.error, type, node))
+      return err(await withLeftovers(this.pve, made.error, prepared))
     }
 
     const {task, vmid: madeVmid} = made.value
@@ -170,7 +190,7 @@ export class BackupRestoreService extends Service {
     // hours.
     const claimed =
       request.allowDuplicate === true ? ok(undefined) : await this.names.settle(fresh, waitOptions, {keep: true})
-    if (claimed.isErr()) return err(claimed.error)
+    if (claimed.isErr()) return err(withRemainingSteps(claimed.error, prepared, madeVmid, false))
     return this.finish(prepared, madeVmid, task, request.start === true, waitOptions)
   }
 
@@ -181,9 +201,7 @@ export class BackupRestoreService extends Service {
   ): Promise<Result<RestoredGuest, Failure>> {
     const {power} = this
     const {backup, request, running} = prepared
-    waitOptions.onCritical?.(
-      prose`${guestLabel(target)} may be stopped, or one of its tasks may still be running. To list the tasks: ${homelab`proxmox task list --guest ${target.vmid}`}. To start the guest afterwards: ${homelab`proxmox ${commandTopic(target.type)} start ${target.vmid}`}`,
-    )
+    waitOptions.onCritical?.(forcedExitHint(prepared, target))
     if (running) {
       waitOptions.onStep?.({text: `stop ${guestLabel(target)}`})
       const stopped = await power.power('stop', target, {}, uninterruptible(waitOptions, this.clock))
@@ -203,7 +221,10 @@ export class BackupRestoreService extends Service {
 
     const sent = await this.send(await this.withLateUid(prepared, target), target.vmid, waitOptions)
     if (sent.isErr()) {
-      if (sent.error.kind === 'outcome-unknown') return err(withSafetyCopyHint(sent.error, copy))
+      if (sent.error.kind === 'outcome-unknown') {
+        return err(withSafetyCopyHint(withRemainingSteps(sent.error, prepared, target.vmid, false), copy))
+      }
+
       return err(await this.restartAfterFailure(withKeptCopy(sent.error, copy), target, running, waitOptions))
     }
 
@@ -222,7 +243,7 @@ export class BackupRestoreService extends Service {
     )
     return finished
       .map((done) => ({...done, ...defined({safetyCopy: copy, earlierSafetyCopy: prepared.earlierCopies?.[0]})}))
-      .mapErr((failed) => withSafetyCopyHint(failed, copy))
+      .mapErr((failed) => (isLackingVolumes(failed) ? withKeptCopy(failed, copy) : withSafetyCopyHint(failed, copy)))
   }
 
   /** Recovers the guest after a failed restore in place, if that is safe, and adds its state to the failure. */
@@ -233,14 +254,18 @@ export class BackupRestoreService extends Service {
     copy: BackupMade | undefined,
     waitOptions: WaitOptions,
   ): Promise<Failure> {
-    const {request, running, type} = prepared
+    const {request, running} = prepared
     recordDamage(this.pve, prepared, failed, waitOptions)
     const start = request.start ?? running
-    if (isUnwatched(failed)) return withSafetyCopyHint(failed, copy, running)
-    if (start && isTaskStillRunning(failed)) return withKeptCopy(withStartHint(failed, target), copy)
+    if (isUnwatched(failed) || isTaskStillRunning(failed)) {
+      const pending = withRemainingSteps(failed, prepared, target.vmid, start)
+      if (isUnwatched(failed)) return withSafetyCopyHint(pending, copy, running)
+      return start ? withKeptCopy(pending, copy) : withSafetyCopyHint(pending, copy)
+    }
+
     // A rollback into a full pool would lose data too.
     if (hasFilledPool(failed)) {
-      return withSafetyCopyHint(await withLeftovers(this.pve, failed, type, target.node, target.vmid), copy, running)
+      return withSafetyCopyHint(await withLeftovers(this.pve, failed, prepared), copy, running)
     }
 
     if (wasRefused(failed)) return this.restartAfterFailure(withKeptCopy(failed, copy), target, running, waitOptions)
@@ -253,10 +278,10 @@ export class BackupRestoreService extends Service {
     // Without an exit status, the task may still be writing to the disks.
     if (copy !== undefined && hasTaskEnded(failed)) {
       const undone = await this.rollBack(prepared, target, copy, uninterruptible(waitOptions, this.clock))
-      return afterRollback(this.pve, failed, undone, target, copy, running)
+      return afterRollback(this.pve, failed, undone, target, copy, prepared)
     }
 
-    return withSafetyCopyHint(await withLeftovers(this.pve, failed, type, target.node, target.vmid), copy)
+    return withSafetyCopyHint(await withLeftovers(this.pve, failed, prepared), copy)
   }
 
   /** A guest from before Proxmox VE 9.3 gets its uid from the safety copy, so the plan could not know about the mismatch. */
@@ -268,7 +293,7 @@ export class BackupRestoreService extends Service {
 
   /** Returns a guest to its state before a failed restore task, and describes the outcome. */
   private async rollBack(
-    {request, running}: PreparedRestore,
+    {request, running, volumes}: PreparedRestore,
     target: Guest,
     copy: BackupMade,
     waitOptions: WaitOptions,
@@ -293,6 +318,7 @@ export class BackupRestoreService extends Service {
       ...(isGone && {vmid, node, recovery: {without: []}}),
       allowDuplicate: true,
       isRollback: true,
+      earlierVolumes: volumes,
       live: false,
       safetyCopy: false,
       ssh: request.ssh,
@@ -351,13 +377,13 @@ export class BackupRestoreService extends Service {
     const read = await completion.complete(prepared, guest, waitOptions)
     if (read.isErr()) {
       const failed = {...read.error, upid: task.upid}
-      return err(start && canStart(prepared) ? withStartHint(failed, guest) : failed)
+      return err(withRemainingSteps(failed, prepared, vmid, start && canStart(prepared)))
     }
 
-    const {config} = read.value
+    const {config, unattached} = read.value
     const differences = await completion.differences(prepared, guest, config)
     const invalidRules = prepared.request.isIsolatedLater === true ? [] : await invalidRuleWarnings(this.pve, guest)
-    const found = [...read.value.warnings, ...invalidRules]
+    const found = [...read.value.warnings, ...unplannedDisks(prepared, config), ...invalidRules]
     const warnings = [...prepared.warnings, ...found]
     for (const warning of found) waitOptions.onWarning?.(warning)
 
@@ -373,6 +399,8 @@ export class BackupRestoreService extends Service {
         },
       )
     }
+
+    if (unattached.length > 0) return err(lacksVolumes(prepared, guest, unattached, config))
 
     const shouldRun = (start || prepared.request.live) && Number(config['template'] ?? 0) !== 1
     if (shouldRun && !prepared.request.live) {
@@ -410,6 +438,8 @@ export class BackupRestoreService extends Service {
         unpluggedNics: unlessEmpty(plan.unplugged),
         leftOutMounts: unlessEmpty(plan.leftOut),
         emptyVolumes: unlessEmpty(plan.emptied),
+        volumes: unlessEmpty(prepared.volumes),
+        notes: unlessEmpty(detachedNotes(guest, prepared.volumes, config)),
         differences: unlessEmpty(differences),
         warnings: unlessEmpty(warnings),
       }),

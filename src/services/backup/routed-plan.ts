@@ -3,13 +3,13 @@ import type {Backup} from '../../domain/backup/backup.js'
 import type {RestoreKind, RestoreTarget} from '../../domain/backup/restore-plan.js'
 import {passedThroughDisks, riskySettings, virtualPorts} from '../../domain/backup/root-settings.js'
 import type {SavedConfig} from '../../domain/backup/saved-config.js'
+import {linesToAttach, neededVolumes, type VolumeFate} from '../../domain/backup/volume-fates.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {defined} from '../../domain/defined.js'
 import {readDisk} from '../../domain/device/disks.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {GIB} from '../../domain/units.js'
-import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import {isRootLogin} from '../node/node-shell.js'
 import type {PlacedRestore, PreparedRestore, RestoreRequest} from './restore-request.js'
@@ -54,17 +54,26 @@ export function withRoute(pve: Pve, placed: PlacedRestore, saved: SavedConfig): 
   const keepsMounts = request.keepMounts ?? kind !== 'copy'
   const dropped = request.recovery?.without ?? []
   return safeTry(async function* () {
-    const current =
-      target && Object.keys(plan.attach).length > 0 ? yield* pve.repository(GuestRepository).config(target) : {}
-    const isSafe = ([key, value]: [string, string]): boolean => {
-      const {volume} = readDisk(type, key, value)
-      return STABLE_NAME.test(volume) || volume === readDisk(type, key, String(current[key] ?? '')).volume
-    }
+    const needed = neededVolumes(placed.volumes)
+    const volumeOf = ([key, value]: [string, string]): string => readDisk(type, key, value).volume
+    const isAttachedNow = (disk: [string, string]): boolean => needed.some(({volume}) => volume === volumeOf(disk))
+    const isSafe = (disk: [string, string]): boolean =>
+      STABLE_NAME.test(volumeOf(disk)) && !needed.some(({key}) => key === disk[0])
 
-    const attach = Object.fromEntries(Object.entries(plan.attach).filter((disk) => isSafe(disk)))
-    const detached = Object.entries(type === 'qemu' ? passedThroughDisks(plan.saved.values) : {}).filter(
-      ([key]) => !(key in attach),
+    // A disk that the VM has now keeps its current slot and options.
+    const attach = Object.fromEntries(
+      Object.entries(plan.attach).filter((disk) => !isAttachedNow(disk) && isSafe(disk)),
     )
+    const detached = Object.entries(type === 'qemu' ? passedThroughDisks(plan.saved.values) : {}).filter(
+      (disk) => !(disk[0] in attach) && !isAttachedNow(disk),
+    )
+    const physical = Object.entries(attach).map(([key, line]): VolumeFate => ({
+      volume: volumeOf([key, line]),
+      fate: 'attached',
+      key,
+      line,
+    }))
+    const volumes = [...placed.volumes, ...physical]
     const parameters = {...virtualPorts(saved.values, dropped), ...plan.parameters}
     const unwanted = [
       ...detached.map(([key]) => key),
@@ -73,6 +82,7 @@ export function withRoute(pve: Pve, placed: PlacedRestore, saved: SavedConfig): 
     ]
     const route = yield* restoreRoute(pve, type, {values: withoutKeys(saved.values, unwanted)}, node, request.ssh, {
       parameters,
+      attach: linesToAttach(volumes),
       volume: backup.volume,
       without: dropped,
       ...defined({vmid: target?.vmid ?? request.vmid}),
@@ -95,6 +105,7 @@ export function withRoute(pve: Pve, placed: PlacedRestore, saved: SavedConfig): 
     return ok({
       ...placed,
       plan: {...plan, parameters, attach},
+      volumes,
       route,
       nodeAccess,
       warnings: [...placed.warnings, ...warnings],

@@ -34,6 +34,8 @@ interface NewGuestOptions {
   readonly firstVmid?: number | undefined
   /** Range of free VMIDs for a node. */
   readonly vmidsOn?: GuestRequirements['vmidsOn']
+  /** Rules out a free VMID. It is not asked about a requested one. */
+  readonly isUnsafeVmid?: (vmid: number) => Promise<boolean>
   /** Marks the guest as unfinished, because further steps follow. */
   readonly unfinished?: Unfinished | undefined
   readonly handover?: Handover | undefined
@@ -188,8 +190,7 @@ export class NewGuestService extends Service {
     races: Races = {count: 0, lost: new Set()},
   ): Promise<Result<RunningCreation, Failure>> {
     const known = creation.vmid ?? (races.count === 0 ? creation.firstVmid : undefined)
-    const picked =
-      known === undefined ? await this.vmids.pick(races.lost, creation.vmidsOn?.(creation.node)) : ok(known)
+    const picked = known === undefined ? await this.pickVmid(creation, races) : ok(known)
     if (picked.isErr()) return err(picked.error)
 
     const vmid = picked.value
@@ -217,6 +218,26 @@ export class NewGuestService extends Service {
 
     const again = await this.retry(running, ended.error, options)
     return again.isErr() ? err(again.error) : this.wait(again.value, options)
+  }
+
+  private async pickVmid({isUnsafeVmid, node, vmidsOn}: CreationTask, {lost}: Races): Promise<Result<number, Failure>> {
+    const unsafe = new Set<number>()
+    for (;;) {
+      const picked = await this.vmids.pick(lost, vmidsOn?.(node))
+      if (picked.isErr()) return picked
+
+      const vmid = picked.value
+      // The picker repeats itself if it knows no other VMID.
+      if (unsafe.has(vmid)) {
+        return fail('vmid-conflict', `the free VMID ${vmid} may own volumes of a lost guest`, {
+          hint: 'Choose another one with --vmid',
+        })
+      }
+
+      if ((await isUnsafeVmid?.(vmid)) !== true) return picked
+
+      unsafe.add(vmid)
+    }
   }
 
   private async taskResult(running: RunningCreation, options: ApplyOptions): Promise<Result<TaskReport, Failure>> {

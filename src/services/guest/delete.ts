@@ -1,10 +1,9 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
-import {NAMED, wasSkipped} from '../../domain/cluster/stalled.js'
+import {NAMED} from '../../domain/cluster/stalled.js'
 import {
   linkedCloneVmids,
   deletionWarnings,
   volumesToDelete,
-  ownerOf,
   refusalOf,
   type DeletionFacts,
   type DeletionChecks,
@@ -13,7 +12,6 @@ import {
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestNoun, commandTopic, type Guest} from '../../domain/guest.js'
 import {guestCommand, type NativeLine} from '../../domain/guest/native-command.js'
-import {GUEST_CONTENT, hasGuestVolumes} from '../../domain/storage/content.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {until} from '../../domain/time/until.js'
@@ -267,24 +265,9 @@ export class DeleteService extends Service {
     guest: Pick<Guest, 'node' | 'vmid'>,
     named: readonly DeletedVolume[] = [],
   ): Promise<Result<DeletedVolume[], Failure>> {
-    const {storages} = this
-    const known = new Set(named.map(({volume}) => volume))
-    const states = (await storages.list(guest.node, GUEST_CONTENT)).unwrapOr([])
-    const found: DeletedVolume[] = []
-    for (const {active, content, enabled, storage} of states) {
-      if (!active || !enabled || !hasGuestVolumes(content)) continue
-
-      const volumes = await storages.volumes(guest.node, storage, {vmid: guest.vmid})
-      if (volumes.isErr() && wasSkipped(volumes.error)) return err(volumes.error)
-
-      for (const {sizeBytes, volume} of volumes.unwrapOr([])) {
-        if (ownerOf(volume) !== guest.vmid || known.has(volume)) continue
-
-        found.push({volume, ...(sizeBytes !== undefined && {sizeBytes})})
-      }
-    }
-
-    return ok(found)
+    const {skipped, volumes} = await this.volumeUse.ownedBy(guest)
+    if (skipped !== undefined) return err(skipped)
+    return ok(volumes.filter(({volume}) => !named.some((disk) => disk.volume === volume)))
   }
 
   private async send(guest: Guest, options: DeletionOptions, {signal}: WaitOptions): Promise<Result<string, Failure>> {

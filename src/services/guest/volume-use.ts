@@ -1,13 +1,16 @@
 import {err, ok, okAsync, type ResultAsync} from 'neverthrow'
+import {wasSkipped} from '../../domain/cluster/stalled.js'
 import {defined} from '../../domain/defined.js'
-import {ownerOf} from '../../domain/device/deletion.js'
+import {ownerOf, type DeletedVolume} from '../../domain/device/deletion.js'
 import {parseStorageId} from '../../domain/device/disks.js'
 import {referencesIn, refersTo, type VolumeReference} from '../../domain/device/volume-references.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestOnNode, commandTopic, type Guest, type GuestOnNode} from '../../domain/guest.js'
+import {GUEST_CONTENT, hasGuestVolumes} from '../../domain/storage/content.js'
 import {homelab, joinProse, prose} from '../../domain/text/advice.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
+import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {fanOut} from '../operation/fan-out.js'
 import {NodeLimit} from '../operation/node-limit.js'
@@ -15,6 +18,8 @@ import {Service} from '../service.js'
 
 /** Maximum number of parallel requests to all nodes. */
 const PARALLEL = 16
+
+type Owner = Pick<Guest, 'node' | 'vmid'>
 
 /** A guest that has a volume attached, now, after its next start or in a snapshot. */
 export interface VolumeUser extends GuestOnNode {
@@ -94,6 +99,46 @@ export class VolumeUseService extends Service {
   }
 
   /**
+   * Lists the volumes with a VMID on the active storages of a node. Without VM.Config.Disk on that VMID or
+   * Datastore.Allocate, a storage lists none.
+   * @returns also the failure of a storage that was skipped because it may hang
+   */
+  async ownedBy({node, vmid}: Owner): Promise<{volumes: DeletedVolume[]; skipped: Failure | undefined}> {
+    const storages = this.pve.repository(NodeStorageRepository)
+    const states = await storages.list(node, GUEST_CONTENT).unwrapOr([])
+    const volumes: DeletedVolume[] = []
+    let skipped: Failure | undefined
+    for (const {active, content, enabled, storage} of states) {
+      if (!active || !enabled || !hasGuestVolumes(content)) continue
+
+      const listed = await storages.volumes(node, storage, {vmid})
+      if (listed.isErr() && wasSkipped(listed.error)) skipped ??= listed.error
+
+      const owned = listed.unwrapOr([]).filter(({volume}) => ownerOf(volume) === vmid)
+      volumes.push(...owned.map(({sizeBytes, volume}) => defined({volume, sizeBytes})))
+    }
+
+    return {volumes, skipped}
+  }
+
+  /** Searches all other guests for the volumes of a guest, and names the offline nodes that it had to leave out. */
+  findOthers(guest: Owner, volumes: readonly string[]): ResultAsync<{offline: string[]; use: VolumeUse}, Failure> {
+    return this.cluster.resources('vm').map(async ({guests, nodes, storages}) => {
+      // On a local storage, the same ID names a different volume on each node.
+      const sharedVolumes = volumes.filter(
+        (volume) => storages.find(({storage}) => storage === parseStorageId(volume))?.shared !== false,
+      )
+      const volumesFor = ({node}: Guest) => (node === guest.node ? volumes : sharedVolumes)
+      const others = guests.filter((other) => other.vmid !== guest.vmid && volumesFor(other).length > 0)
+      const offline = nodes
+        .filter(({node, status}) => status === 'offline' && others.some((other) => other.node === node))
+        .map(({node}) => node)
+      const reachable = others.filter(({node}) => !offline.includes(node))
+      return {offline, use: await this.find(reachable, volumesFor)}
+    })
+  }
+
+  /**
    * Checks that no other guest uses the volumes that an operation on `guest` deletes or renames. Fails with `refused`
    * if one does, or with the failure of a read.
    * @param action for the message, e.g. `delete web (VM 101)`
@@ -106,37 +151,22 @@ export class VolumeUseService extends Service {
   ): ResultAsync<string[], Failure> {
     const volumes = disks.map(({volume}) => volume).filter((volume) => parseStorageId(volume) !== undefined)
     if (volumes.length === 0) return okAsync([])
-    return this.cluster
-      .resources('vm')
-      .map(async ({guests, nodes, storages}) => {
-        // On a local storage, the same ID names a different volume on each node.
-        const sharedVolumes = volumes.filter(
-          (volume) => storages.find(({storage}) => storage === parseStorageId(volume))?.shared !== false,
-        )
-        const volumesFor = ({node}: Guest) => (node === guest.node ? volumes : sharedVolumes)
-        const others = guests.filter((other) => other.vmid !== guest.vmid && volumesFor(other).length > 0)
-        const offline = nodes
-          .filter(({node, status}) => status === 'offline' && others.some((other) => other.node === node))
-          .map(({node}) => node)
-        const reachable = others.filter(({node}) => !offline.includes(node))
-        return {offline, use: await this.find(reachable, volumesFor)}
-      })
-      .andThen(({offline, use: {unknown, users}}) => {
-        const attached = users.filter(({snapshot}) => snapshot === undefined)
-        if (attached.length > 0) return err(inUse(action, attached))
-        if (users[0] !== undefined) return err(inSnapshot(action, users[0]))
+    return this.findOthers(guest, volumes).andThen(({offline, use: {unknown, users}}) => {
+      const attached = users.filter(({snapshot}) => snapshot === undefined)
+      if (attached.length > 0) return err(inUse(action, attached))
+      if (users[0] !== undefined) return err(inSnapshot(action, users[0]))
 
-        const [unread] = unknown
-        if (unread !== undefined) {
-          const reason = `${guestLabel(unread.guest)} could not be checked for shared disks`
-          return fail(unread.failure.kind, `cannot ${action}: ${reason}: ${unread.failure.message}`, {
-            hint: `Try again when node ${unread.guest.node} responds`,
-            details: {reason: 'use-unknown', guests: unknown.map((entry) => entry.guest.vmid)},
-          })
-        }
+      const [unread] = unknown
+      if (unread !== undefined) {
+        const reason = `${guestLabel(unread.guest)} could not be checked for shared disks`
+        return fail(unread.failure.kind, `cannot ${action}: ${reason}: ${unread.failure.message}`, {
+          hint: `Try again when node ${unread.guest.node} responds`,
+          details: {reason: 'use-unknown', guests: unknown.map((entry) => entry.guest.vmid)},
+        })
+      }
 
-        return ok(offline.map((node) => `${node} is offline, so its guests were not checked for shared disks`))
-      })
+      return ok(offline.map((node) => `${node} is offline, so its guests were not checked for shared disks`))
+    })
   }
 }
 

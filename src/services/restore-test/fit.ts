@@ -1,17 +1,15 @@
-import {err, ok, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, type Result} from 'neverthrow'
 import {parseBackupVolume} from '../../domain/backup/backup.js'
 import type {Failure} from '../../domain/failure.js'
 import {memoryOverrides, savedMemory} from '../../domain/restore-test/adapt.js'
 import {formatSize} from '../../domain/text/size.js'
 import type {RestoreRequest} from '../backup/restore-request.js'
-import {BackupRestoreService} from '../backup/restore.js'
+import {BackupRestoreService, type GuestRestorePlan} from '../backup/restore.js'
 import {Service} from '../service.js'
-
-type RestorePlanning = ReturnType<BackupRestoreService['plan']>
 
 /** The restore of a test guest that fits its node. */
 export interface Fit {
-  readonly plan: RestorePlanning extends ResultAsync<infer Plan, Failure> ? Plan : never
+  readonly plan: GuestRestorePlan
   /** The memory that the test guest does not get, such as `2 GiB of its memory`. */
   readonly lessMemory: string | undefined
 }

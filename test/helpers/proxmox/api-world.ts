@@ -40,6 +40,11 @@ export function openApiWorld(
 ): ApiWorld {
   const world = openWorld(loadSchema(version), {kind: time})
   loadFixture(world, fixture, findFixture(fixture))
+  return apiOn(world, user, via)
+}
+
+/** Calls the handlers of an existing world, such as that of a running simulator. */
+export function apiOn(world: World, user: string, via?: string): ApiWorld {
   const router = new Router(routes, frontDoorChecks, {before: quorumGate, delay: ringDelay})
   const node = via ?? [...world.store.of('nodes').keys()][0]!
   let last = ''

@@ -1,5 +1,6 @@
 import type {ResultAsync} from 'neverthrow'
 import type {Difference} from '../../../domain/backup/differences.js'
+import type {VolumeFate} from '../../../domain/backup/volume-fates.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {NamedCheck} from '../../../domain/restore-test/check.js'
 import type {BackupTest} from '../../../domain/restore-test/result.js'
@@ -189,6 +190,8 @@ export interface RestoreProgress {
    * because the first attempt may have stopped the guest.
    */
   readonly before?: OriginalState
+  /** What the restore of a Proxmox guest does to its volumes. That cannot be read again once its task has begun. */
+  readonly volumes?: readonly VolumeFate[]
   /** Location of the hypervisor's temporary copy of the backup. The copy appears there only once it is complete. */
   readonly staged?: string
   /**

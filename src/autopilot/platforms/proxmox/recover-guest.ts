@@ -14,7 +14,7 @@ import {DeleteService} from '../../../services/guest/delete.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {unreadable} from '../../core/drivers/payload.js'
 import type {Recovery, RestoreFailure} from '../../core/drivers/restorer.js'
-import {followRestore, type Attempt} from './restore-guest.js'
+import {applyRecorded, followRestore, type Attempt} from './restore-guest.js'
 
 /** The hint for a guest that a recovery skips, because its data does not fit. */
 export const RECOVERY_SPACE_HINT = `Free up space, or choose another storage with --map storage:OLD=NEW. ${RESTORE_ANYWAY}, add --overcommit`
@@ -36,7 +36,7 @@ export function checkVmidFree(pve: Pve, vmid: number): ResultAsync<void, Failure
  * backup, the VMID is free again for another one.
  */
 export function recoverGuest(attempt: Attempt, recovery: Recovery): ResultAsync<RestoredGuest, Failure> {
-  const {context, options, pve, service, ssh, testRecord, volume} = attempt
+  const {context, pve, service, ssh, testRecord, volume} = attempt
   const {node, vmid} = recovery
   const type: GuestType = service.type === 'lxc' ? 'lxc' : 'qemu'
   const {before} = context.progress
@@ -78,6 +78,7 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): ResultAsync<
         options: {},
       },
       recovery: {without},
+      earlierVolumes: context.progress.volumes,
       overcommit: attempt.request.overcommit,
       ssh,
       testRecord,
@@ -86,7 +87,7 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): ResultAsync<
     if (!isRestored) context.onProgress({before: {wasRunning: false, tasks: tasks.map(({upid}) => upid)}})
 
     hasBegun = true
-    const restored = await plan.apply(options)
+    const restored = await applyRecorded(attempt, plan)
     if (restored.isOk() || !hasTaskEnded(restored.error) || !isDamageInLog(restored.error)) return restored
 
     const cleaned = await deleteRemains(attempt, guest)

@@ -11,7 +11,7 @@ import {TaskRepository} from '../../../repositories/node/tasks.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {OTHER_STORAGE} from '../../../services/backup/plan-restore.js'
 import type {RestoreRequest as GuestRequest} from '../../../services/backup/restore-request.js'
-import {BackupRestoreService, type RestoredGuest} from '../../../services/backup/restore.js'
+import {BackupRestoreService, type GuestRestorePlan, type RestoredGuest} from '../../../services/backup/restore.js'
 import {PowerService} from '../../../services/guest/power.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import type {NodeShell} from '../../../services/node/node-shell.js'
@@ -22,7 +22,9 @@ import type {OriginalState, RestoreContext, RestoreFailure, RestoreRequest} from
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
 
 interface GuestChoice
-  extends Pick<RestoreRequest, 'as' | 'inPlace'>, Pick<GuestRequest, 'isCheckedLater' | 'overcommit' | 'testRecord'> {
+  extends
+    Pick<RestoreRequest, 'as' | 'inPlace'>,
+    Pick<GuestRequest, 'earlierVolumes' | 'isCheckedLater' | 'overcommit' | 'testRecord'> {
   /** Back up the guest before it is overwritten. Default: true. */
   readonly safetyCopy?: boolean
   /** Whether to start the guest after the restore. By default, it is started only if it was running before. */
@@ -51,7 +53,7 @@ export function planGuestRestore(
   volume: string,
   choice: GuestChoice,
 ): ReturnType<BackupRestoreService['plan']> {
-  const {as, isCheckedLater, overcommit, pool, safetyCopy = true, ssh, start, testRecord} = choice
+  const {as, earlierVolumes, isCheckedLater, overcommit, pool, safetyCopy = true, ssh, start, testRecord} = choice
   const vmid = parseBackupVolume(volume)?.vmid
   return safeTry(async function* () {
     const found = await pve.service(GuestService).find(...guestSelector(service))
@@ -66,7 +68,7 @@ export function planGuestRestore(
       safetyCopy: inPlace && safetyCopy,
       live: false,
       settings: {storage: {from: new Map()}, options: {}},
-      ...defined({isCheckedLater, overcommit, ssh, start, testRecord}),
+      ...defined({earlierVolumes, isCheckedLater, overcommit, ssh, start, testRecord}),
       ...(!inPlace && defined({pool})),
       ...(isGone && defined({vmid})),
       ...(!inPlace && !isGone && {name: as ?? `${service.name}-restored`}),
@@ -120,7 +122,7 @@ export function guestToOverwrite(
 
 /** Restores a guest, or completes an interrupted restore. Fails with a `RestoreFailure`. */
 export function restoreGuest(attempt: Attempt): ResultAsync<RestoredGuest, Failure> {
-  const {context, options, pool, pve, request, service, ssh, testRecord, volume} = attempt
+  const {context, pool, pve, request, service, ssh, testRecord, volume} = attempt
   const {before, task} = context.progress
   const {as, inPlace, overcommit} = request
   const guests = pve.service(GuestService)
@@ -147,12 +149,21 @@ export function restoreGuest(attempt: Attempt): ResultAsync<RestoredGuest, Failu
       testRecord,
       ...defined({as, overcommit, start}),
     })
-    return plan.apply(options)
+    return applyRecorded(attempt, plan)
   })
 }
 
+/** Applies a plan, and first records the fates of the volumes for an attempt that resumes this one. */
+export function applyRecorded(
+  {context, options}: Attempt,
+  plan: GuestRestorePlan,
+): ResultAsync<RestoredGuest, Failure> {
+  context.onProgress({volumes: plan.prepared.volumes})
+  return plan.apply(options)
+}
+
 function overwrite(attempt: Attempt, guest: Guest): ResultAsync<RestoredGuest, Failure> {
-  const {context, options, pve, request, service, ssh, testRecord, volume} = attempt
+  const {context, pve, request, service, ssh, testRecord, volume} = attempt
   const recorded = context.progress.before
   return safeTry(async function* () {
     if (recorded !== undefined) yield* waitForTasks(attempt, guest, recorded)
@@ -174,6 +185,7 @@ function overwrite(attempt: Attempt, guest: Guest): ResultAsync<RestoredGuest, F
     context.onProgress({before})
     const choice = {
       inPlace: true,
+      earlierVolumes: context.progress.volumes,
       overcommit: request.overcommit,
       ssh,
       testRecord,
@@ -184,7 +196,7 @@ function overwrite(attempt: Attempt, guest: Guest): ResultAsync<RestoredGuest, F
     // The interrupted attempt may have stopped the guest, and its safety copy may have taken the space for another.
     if (planned.isErr() && !hasBegun && recorded !== undefined) yield* startAgain(attempt, guest, before)
 
-    const restored = await planned.asyncAndThen((plan) => plan.apply(options))
+    const restored = await planned.asyncAndThen((plan) => applyRecorded(attempt, plan))
     if (restored.isOk()) return restored
     if (restored.error.kind === 'rolled-back') return err<never, RestoreFailure>({...restored.error, isPartial: false})
 
@@ -262,6 +274,7 @@ function complete(attempt: Attempt, guest: Guest, upid: string, start: boolean):
       ssh,
       settings: {storage: {from: new Map()}, options: {}},
       done: {task, guest},
+      earlierVolumes: attempt.context.progress.volumes,
       ...(!inPlace && defined({vmid: guest.vmid, name: guest.name})),
     })
     return plan.apply(options)

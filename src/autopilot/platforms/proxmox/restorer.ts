@@ -1,6 +1,8 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
-import {settingNames} from '../../../domain/backup/root-settings.js'
+import {asSavedValues, settingNames} from '../../../domain/backup/root-settings.js'
+import {leftOutVolumes} from '../../../domain/backup/volume-fates.js'
+import {volumeLabel} from '../../../domain/backup/volume-text.js'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
@@ -16,6 +18,7 @@ import {identifyCluster} from '../../../services/backup-test/identify.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {otherGuestWarning} from '../../../services/backup/in-place.js'
 import {checkNotOwnConnection} from '../../../services/backup/own-connection.js'
+import {isLackingVolumes} from '../../../services/backup/restore-failures.js'
 import {settingsNeedingRoot} from '../../../services/backup/restore-route.js'
 import {needsOvercommit, RESTORE_ANYWAY} from '../../../services/backup/restore-space.js'
 import {
@@ -148,19 +151,31 @@ function plan(
       ...(isRunning ? [stopStep(overwritten)] : []),
       ...(needs.length > 0 ? rootSteps(overwritten?.node ?? 'its node', recorded) : []),
     ].join('\n')
-    const warnings = overwritten === undefined ? [] : await identityWarnings(pve, overwritten, backup)
+    const warnings = overwritten === undefined ? [] : await overwriteWarnings(pve, overwritten, request)
     const confirmation = overwritten && restoreQuestion({target: overwritten})
     return ok({preview: choice, text, warnings, ...defined({confirmation})})
   })
 }
 
-/** Judges a backup whose configuration cannot be read yet by the uid in its receipt. */
-async function identityWarnings(pve: Pve, guest: Guest, {components}: RestoreRequest['backup']): Promise<string[]> {
-  const saved = components?.find(({uid}) => uid !== undefined)?.uid
-  if (saved === undefined) return []
+/** The risks of overwriting a guest with a backup whose configuration cannot be read yet. */
+async function overwriteWarnings(pve: Pve, guest: Guest, request: RestoreRequest): Promise<string[]> {
+  const config = await pve.repository(GuestRepository).config(guest).unwrapOr({})
+  const warnings: string[] = []
 
-  const current = uidOf(await pve.repository(GuestRepository).config(guest).unwrapOr({}))
-  return current === undefined || current === saved ? [] : [otherGuestWarning(guest, true)]
+  const saved = request.backup.components?.find(({uid}) => uid !== undefined)?.uid
+  const current = uidOf(config)
+  if (saved !== undefined && current !== undefined && current !== saved) warnings.push(otherGuestWarning(guest, true))
+
+  const conflict = request.skipsSafetyCopy === true ? 'it is erased' : 'the restore is refused'
+  const fate =
+    guest.type === 'lxc'
+      ? `, so ${conflict}`
+      : `, and is attached again. If the backup has data for its slot, ${conflict}`
+  for (const disk of leftOutVolumes(guest.type, asSavedValues(config))) {
+    warnings.push(`${volumeLabel(disk)} is left out of backups${fate}`)
+  }
+
+  return warnings
 }
 
 /**
@@ -253,7 +268,10 @@ function restore(
       ssh: restoreShell(autopilot, service),
     }
     const restoring = recovery === undefined ? restoreGuest(attempt) : recoverGuest(attempt, recovery)
-    const restored = await restoring.map((guest) => ({...guest, summary: restoredText(guest)}))
+    const restored = await restoring
+      .map((guest) => ({...guest, summary: restoredText(guest)}))
+      // Only the user can attach the volumes, so there is nothing to resume.
+      .mapErr((failed): RestoreFailure => (isLackingVolumes(failed) ? {...failed, isPartial: false} : failed))
     // The task may have ended with OK, so the next attempt must not take it for a finished restore.
     if (restored.isErr() && hasFilledPool(restored.error) && before !== undefined) {
       onProgress({before: {...before, tasks: before.tasks.concat(restored.error.upid ?? []), isPartial: true}})

@@ -64,7 +64,7 @@ export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<Clus
     const early = settingsBefore(translation)
     const firewalls = planHostFirewalls(translation, clientOf(pve))
     const mappings = [...target.present, ...early.resources]
-    const context = {reader, nodes, storages, network, pathExists, ssh, mappings}
+    const context = {reader, nodes, targetNodes: target.nodes, storages, network, pathExists, ssh, mappings}
     const placed: PlannedGuest[] = []
     for (const guest of request.guests) placed.push(yield* planGuest(guest, context))
 

@@ -26,6 +26,7 @@ import {hasIntactGuest, surveyHost, writtenPaths, type HostSurvey} from './hosts
 import {hasFolders, keepFiles} from './kept.js'
 import {isStillUnused, recoveredHost, type RecoveryAttempt} from './ownership.js'
 import {restoredWithGuest, resultOf} from './records.js'
+import {lackingVolumes} from './survivors.js'
 import {restoreStep, type Attempt, type PlannedService, type RecoveryPlan, type StepResult} from './types.js'
 
 /** How long to wait for a newly started guest to accept SSH connections. */
@@ -54,9 +55,13 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
   const {action, name, reason} = planned
   return safeTry(async function* () {
     if (reason !== undefined) return fail('refused', String(reason.message), defined({hint: reason.hint}))
-    if (action === 'keep' && planned.keptFiles === undefined) return ok(KEPT)
 
     const guest = work.bundle.guests.find((bundled) => bundled.service === name)
+    if (action === 'keep' && planned.keptFiles === undefined) {
+      const manual = guest && planned.guest ? yield* lackingVolumes(autopilot, guest, planned.guest.node) : []
+      return ok({...KEPT, manual})
+    }
+
     const recorded = resultOf(autopilot.state, run, restoreStep(name))
     const asPlanned = planned.backup && {backup: planned.backup, bypassed: planned.bypassed, problem: planned.problem}
     const notes: Note[] = []
@@ -266,7 +271,8 @@ async function restoreFrom(
   const time = restored.time ?? restored.source?.time
   // The plan already has a note for each setting that it leaves out.
   const differences = (restored.differences ?? []).filter(({key}) => planned.guest?.without.includes(key) !== true)
-  const messages = [...differences.map(differenceText), ...(restored.warnings ?? [])]
+  const warnings = (restored.warnings ?? []).filter((text) => !work.plan.warnings.some(({message}) => message === text))
+  const messages = [...differences.map(differenceText), ...warnings]
   const manual = [...replanned, ...messages.map((message): Note => ({subject: name, message, kind: 'warning'}))]
   if (planned.kind === 'files') manual.push(...outdatedNotes(work, backup))
   if (planned.kind === 'system') manual.push(systemNote(service, restored.target ?? ''))

@@ -242,7 +242,8 @@ function serviceUses(
   }
 
   if (deployAllows(settings, 'restore_in_place', service)) {
-    const overwrite = ['VM.PowerMgmt', ...(isContainer ? OVERWRITE_CONTAINER : [])]
+    // A VM gets back the disks that its backup leaves out.
+    const overwrite = ['VM.PowerMgmt', ...(isContainer ? OVERWRITE_CONTAINER : ['VM.Config.Disk'])]
     restores.push({purpose: 'restores in place', grants: [[own, ...overwrite, ...eject], ...resources]})
   }
 

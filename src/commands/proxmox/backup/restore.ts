@@ -36,6 +36,8 @@ Restoring as a new guest never affects the original. The new one gets its own MA
 
 An in-place restore overwrites the guest and deletes its snapshots. If it is running, add --stop. The command first makes a protected backup called a safety copy. GUEST and GUEST@latest skip safety copies, so use the volume ID to restore or delete one. If the restore task fails, the command puts the copy back and exits with code 11, or with code 12 if that fails too. If the copy can only go to the Proxmox Backup Server that holds the backup, that backup must have passed a full test within the last day.
 
+Disks that backups leave out are attached again before the guest starts, also those that have outlived a lost guest. If that is not possible, the guest stays stopped, and the exit code is 9. A restore that would erase such a disk is refused, unless you pass --no-safety-copy.
+
 If the data does not fit on a thin storage, the restore is refused before anything changes. Only --overcommit overrides that.
 
 To restore a deleted guest, refer to it by its VMID or the first line of its backup notes, which is usually its name.

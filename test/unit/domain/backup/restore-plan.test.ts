@@ -76,7 +76,7 @@ describe('the plan of a restore', () => {
       hostpci0: '0000:01:00',
       hookscript: 'local:snippets/x',
     })._unsafeUnwrap()
-    expect(warnings.join()).to.contain('hostpci0').and.to.contain('hookscript').and.to.contain('scsi2')
+    expect(warnings.join()).to.contain('hostpci0').and.to.contain('hookscript')
   })
 
   it('disconnects every NIC of a VM, also those that are not the first', () => {

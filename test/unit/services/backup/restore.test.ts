@@ -61,6 +61,7 @@ async function restore(
     placement: {},
     running,
     warnings: [],
+    volumes: [],
     route: {via: 'api'},
     space: {volumes: []},
     request: {live: false, safetyCopy: true, ...request},

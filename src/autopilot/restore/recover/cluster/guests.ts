@@ -1,12 +1,14 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {savedDisk} from '../../../../domain/backup/restore-plan.js'
 import {parseSavedConfig} from '../../../../domain/backup/saved-config.js'
+import {neededVolumes, volumeFates, type StoredVolume, type VolumeFate} from '../../../../domain/backup/volume-fates.js'
+import {volumeLabel, volumeWarnings} from '../../../../domain/backup/volume-text.js'
 import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
 import {parseStorageId, type DiskLine} from '../../../../domain/device/disks.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {isDiskKey} from '../../../../domain/guest-config/keys.js'
-import {guestLabel, commandTopic} from '../../../../domain/guest.js'
+import {commandTopic, guestLabel, type GuestType} from '../../../../domain/guest.js'
 import {isSameGuest, vmCreationTime} from '../../../../domain/guest/identity.js'
 import {prose, runOn} from '../../../../domain/text/advice.js'
 import {parsePropertyString} from '../../../../domain/text/property-string.js'
@@ -14,6 +16,8 @@ import {shellWord} from '../../../../domain/text/shell-words.js'
 import type {ClusterReader} from '../../../../repositories/resource/reader.js'
 import {isIsoMissing} from '../../../../services/backup/missing-isos.js'
 import {restoreRoute} from '../../../../services/backup/restore-route.js'
+import {SurvivorSearch} from '../../../../services/backup/survivors.js'
+import {Inventory} from '../../../../services/lookup/inventory.js'
 import type {NodeShell} from '../../../../services/node/node-shell.js'
 import {guestIndex} from '../../../../services/resource/guest/lookup.js'
 import {guestPath} from '../../../../services/resource/guest/read.js'
@@ -28,6 +32,7 @@ import type {GuestPlan, NameMapping, Note, SavedGuest} from './types.js'
 interface GuestContext {
   readonly reader: ClusterReader
   readonly nodes: NodeMap
+  readonly targetNodes: readonly TargetNode[]
   readonly storages: StoragePlan
   readonly network: NetworkPlan
   readonly mappings: readonly SavedResource[]
@@ -76,9 +81,12 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
   const values = valuesOf(guest)
   const name = values[type === 'qemu' ? 'name' : 'hostname']
   const subject = `${commandTopic(type)} ${name === undefined ? vmid : `${name} (${vmid})`}`
-  const node = context.nodes.of(guest.node)
   return safeTry(async function* () {
-    const placed = volumesOf(guest).map(({sizeBytes = 0, storage}) => ({
+    const node = yield* nodeFor(guest, context)
+    const occupant = yield* guestWithSameVmid(guest, context.reader)
+    const fates = occupant === undefined ? yield* planSurvivors(guest, node, context) : []
+    const created = volumesOf(guest).filter(({key}) => !neededVolumes(fates).some((needed) => needed.key === key))
+    const placed = created.map(({sizeBytes = 0, storage}) => ({
       storage,
       sizeBytes,
       mapped: context.storages.place(storage, node, type === 'qemu' ? 'images' : 'rootdir'),
@@ -86,10 +94,9 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
     const mapping = compact(placed.map(({mapped}) => mapped))
     const bridges = bridgesOf(guest).map((from) => [from, context.network.bridge(guest.node, from)] as const)
     const {manual, without} = await checkLines(guest, subject, hostOf(node, context))
-    const occupant = yield* guestWithSameVmid(guest, context.reader)
 
     let reason: Note | undefined
-    const warnings: Note[] = []
+    const warnings = survivorTexts(type, fates).map((message): Note => ({subject, message}))
     const unmappedStorage = placed.find(({mapped}) => mapped === undefined)?.storage
     if (occupant?.isSame === false) {
       const hint =
@@ -139,6 +146,48 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
       memoryBytes,
     })
   })
+}
+
+/** A backup on a shared storage does not say where its guest ran, but a surviving volume does. */
+function nodeFor(guest: SavedGuest, {nodes, reader, targetNodes}: GuestContext): ResultAsync<TargetNode, Failure> {
+  const mapped = nodes.of(guest.node)
+  return safeTry(async function* () {
+    if (guest.node !== '' || targetNodes.length === 1) return ok(mapped)
+
+    const resources = yield* reader.pve.repository(Inventory).resources()
+    const survivors = await reader.pve.service(SurvivorSearch).leftOut({...guest, values: valuesOf(guest)}, resources)
+    const hosts = survivors.flatMap((survivor) => survivor.nodes ?? [])
+    return ok([mapped, ...targetNodes].find(({name}) => hosts.includes(name)) ?? mapped)
+  })
+}
+
+/** Predicts what the restore of a lost guest does to the volumes that have survived. The restore reads them again. */
+function planSurvivors(guest: SavedGuest, node: TargetNode, context: GuestContext): ResultAsync<VolumeFate[], Failure> {
+  const {pve} = context.reader
+  const {type, vmid} = guest
+  const wanted = {type, vmid, values: valuesOf(guest)}
+  const search = pve.service(SurvivorSearch)
+  // A storage that this recovery adds cannot be listed yet. Its pool exists, so its volumes probably do too.
+  const isAddedLater = ({lacksStorage, volume}: StoredVolume): boolean =>
+    lacksStorage === true &&
+    settingsOf(context.storages.resources, 'storage', parseStorageId(volume) ?? '') !== undefined
+  return safeTry(async function* () {
+    const resources = yield* pve.repository(Inventory).resources()
+    const found = await search.on(node.name, wanted, await search.leftOut(wanted, resources, node.name))
+    const stored = found.map((survivor) => (isAddedLater(survivor) ? {volume: survivor.volume} : survivor))
+    return ok(volumeFates({operation: 'restore', type, vmid, target: wanted.values, stored}))
+  })
+}
+
+function survivorTexts(type: GuestType, fates: readonly VolumeFate[]): string[] {
+  const texts = volumeWarnings(type, fates)
+  for (const volume of fates) {
+    const label = volumeLabel(volume)
+    if (volume.fate === 'attached') texts.push(`${label} is not in the backup; the surviving volume is attached`)
+    if (volume.fate === 'erased') texts.push(`the old cloud-init drive ${label} is replaced`)
+  }
+
+  return texts
 }
 
 /** Returns the plan for a guest that cannot be restored, and so needs nothing. */

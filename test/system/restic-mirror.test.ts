@@ -220,6 +220,38 @@ describe('restic backups through a mirror', () => {
     expect(lab.restic(repository, 'dump', 'latest', original)).to.equal('consistent')
   })
 
+  it('a mirror moves to the work folder without fetching the unchanged files', async () => {
+    await backUp()
+    limitSpace(500_000)
+    lab.workFolder = fs.mkdtempSync(lab.at('work-'))
+    lab.write('video', randomBytes(400_000))
+    expect(await backUp()).to.deep.equal(['video'])
+    expect(fs.readdirSync(lab.at('cache/mirrors'))).to.deep.equal([])
+    await expectRestorable()
+  })
+
+  it('an unchanged file that no longer fits does not end incremental backups', async () => {
+    await backUp()
+    limitSpace(500_000)
+    lab.write('note', 'x')
+    expect(await backUp()).to.deep.equal(['note'])
+  })
+
+  it("a deployed autopilot keeps its mirror out of the container's backups", async () => {
+    await backUp()
+    const folder = '/var/tmp/.homelab-work'
+    const moved = path.join(folder, path.basename(path.dirname(mirror())))
+    lab.isDeployed = true
+    try {
+      expect(await backUp()).to.deep.equal([])
+      expect(fs.readdirSync(moved)).to.include('files')
+      expect(fs.readdirSync(lab.at('cache/mirrors'))).to.deep.equal([])
+      expect(fs.readFileSync(`${folder}/.pxarexclude`, 'utf8')).to.equal('*\n')
+    } finally {
+      fs.rmSync(moved, {recursive: true, force: true})
+    }
+  })
+
   it('the tar stream is stored if a file does not fit or the host lacks GNU find', async () => {
     limitSpace(500_000)
     await backUp()

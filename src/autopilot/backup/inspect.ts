@@ -95,7 +95,14 @@ export function inspectBackup(
     const previous = await previousBackup([...restored, ...earlier], readFiles)
     const isHere = previous?.files !== undefined && previous.receipt.place === undefined
     const diff = isHere && previous.files !== files ? await written.modifiedSince?.(previous.receipt) : undefined
-    const current = {run, time, components, sizeBytes: written.sizeBytes, warnings: [...warnings, ...written.warnings]}
+    const current = {
+      run,
+      time,
+      components,
+      sizeBytes: written.sizeBytes,
+      warnings: [...warnings, ...written.warnings],
+      remedies: written.remedies,
+    }
     // Warn if file contents could not be compared with the previous backup. Comparing only sizes and modification times
     // can miss ransomware.
     if (diff?.isErr() === true) {

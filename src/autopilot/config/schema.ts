@@ -309,6 +309,10 @@ const backup = z.strictObject({
     'Time limit for each `pre` and `post` hook (the commands that run before and after a backup).',
     '1h',
   ),
+  work_folder: optional(
+    path,
+    'Existing folder on a local disk, for mirrors, restore tests and downloads. Other users must not be able to write to it. Only its subfolder `.homelab-work` is used, which holds unencrypted files. Default: the system disk, or `root` for work that does not fit there.',
+  ),
   export_cluster: optional(
     z.boolean(),
     'Set to `false` to stop storing the daily recovery bundle, which includes an export of the cluster configuration. `homelab autopilot recover` and `homelab proxmox diff --since` need it.',

@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
+import {isWithin} from './programs/paths.js'
 import {mountedShare, shareMount} from './settings/location.js'
 
 /** The folder that is suggested on a disk, so that the backups stay apart from the disk's other files. */
@@ -45,6 +46,18 @@ export function mountedDisks(mounts: string): string[] {
   return mountsIn(mounts)
     .filter(({source, type}) => /[/:]/.test(source) || DISK_TYPES.test(type))
     .map(({point}) => point)
+}
+
+/** Matches the sources of the volumes that Proxmox VE gives a container: on LVM, ZFS, Ceph, or in an image file. */
+const GUEST_VOLUME = /\b(?:subvol|vm)-+\d+-+disk-|^\/dev\/(?:loop|rbd)/
+
+/**
+ * True if a folder in a container is on one of the container's volumes, and not in a bind mount from its node.
+ * @param mounts the contents of /proc/mounts
+ */
+export function isOnGuestVolume(folder: string, mounts: string): boolean {
+  const mount = mountsIn(mounts).findLast(({point}) => isWithin(folder, point))
+  return mount !== undefined && GUEST_VOLUME.test(mount.source)
 }
 
 interface Mount {
@@ -135,9 +148,10 @@ function sizeOf(archive: string): number {
 }
 
 /**
- * The statfs type numbers of filesystems that other machines may be able to access: NFS, SMB (3 versions), 9P and FUSE.
+ * The statfs type numbers of filesystems that other machines may be able to access: NFS, SMB (3 versions), 9P, FUSE
+ * and CephFS.
  */
-const SHARED: ReadonlySet<number> = new Set([0x6969, 0x517b, 0xff534d42, 0xfe534d42, 0x01021997, 0x65735546])
+const SHARED: ReadonlySet<number> = new Set([0x6969, 0x517b, 0xff534d42, 0xfe534d42, 0x01021997, 0x65735546, 0xc36400])
 
 /** True if no other user and no other machine can write to a folder. */
 export function isPrivate(folder: string): boolean {

@@ -11,6 +11,7 @@ import {databaseLines} from '../cli/output/databases.js'
 import {reportSpace, reportUncovered, reportUnprotected} from '../cli/output/findings.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {ADD_STORAGE, lacksStorage, primaryTargets, UNSCHEDULED} from '../core/settings/target.js'
+import {workFolderProblem} from '../core/work-folder.js'
 import {shortageText} from '../destinations/estimate/capacity.js'
 import {StorageEstimates} from '../destinations/estimate/storage.js'
 import {findLimitations} from '../platforms/limitations.js'
@@ -39,6 +40,9 @@ export async function validateOnline(
   const {settings} = autopilot
   const {channels, services} = settings
   for (const text of await clusterDifferences(autopilot)) await command.warning(text)
+
+  const workProblem = await workFolderProblem(autopilot)
+  if (workProblem !== undefined) await command.warning(workProblem)
 
   await reportUncovered(command, (await autopilot.drivers.uncovered?.(services)) ?? [])
   const backedUp = services.filter(({backup}) => backup)

@@ -41,6 +41,9 @@ export class ResticLab {
   readonly tree: Payload = {tree: {paths: [this.source], exclude: [], excludedPaths: []}}
   /** The number of days that have passed. */
   days = 0
+  /** The value of `backup.work_folder`. */
+  workFolder: string | undefined
+  isDeployed = false
   readonly #env = {PATH: `${this.at('bin')}:${process.env['PATH']}`, HOME: this.home}
   readonly #startedAt = Date.now()
   readonly #values = new Map<string, unknown>()
@@ -89,6 +92,8 @@ export class ResticLab {
     }
     const installation = {
       state,
+      settings: {backup: {workFolder: this.workFolder}, copies: []},
+      isDeployed: async () => this.isDeployed,
       programs: new Programs(this.#env),
       timing: {...systemClock, now: () => this.#startedAt + this.days * DAY_MS},
       folderUse: 'create',

@@ -1,3 +1,4 @@
+import type {Remedies} from '../../core/drivers/destination.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {FileEntry, StoredFinding, Hold, Receipt} from '../../core/state/catalog-records.js'
@@ -29,6 +30,7 @@ export interface InspectionInput {
     /** See `Captured.retired`. */
     readonly retired?: readonly string[]
     readonly warnings: readonly string[]
+    readonly remedies?: Remedies | undefined
     /** The file list of the new backup. Absent for guests. */
     readonly files?: Iterable<FileEntry>
     /**

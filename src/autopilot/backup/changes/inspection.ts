@@ -72,7 +72,14 @@ function applyRules(input: InspectionInput): Inspection {
       ? inspectSize(context, history, current.sizeBytes)
       : inspectFiles(context, history, componentFindings)
   const seen = history.seenWarnings ?? {}
-  const warnings = inspectWarnings({service: service.name, now, warnings: current.warnings, findings, seen})
+  const warnings = inspectWarnings({
+    service: service.name,
+    now,
+    warnings: current.warnings,
+    remedies: current.remedies,
+    findings,
+    seen,
+  })
 
   // Nothing in a guest's backup can show that lost data is back.
   const guestNotices = open.filter(({code}) => code === 'guest-replaced' || code === 'size-dropped')

@@ -1,5 +1,6 @@
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
+import type {Remedies} from '../../core/drivers/destination.js'
 import type {StoredFinding, FindingDraft} from '../../core/state/catalog-records.js'
 import {hashOf} from './paths.js'
 import {quoted} from './wording.js'
@@ -10,6 +11,8 @@ import {quoted} from './wording.js'
 const QUIET_MS = 28 * DAY_MS
 /** Limits the notices about warnings of one service. `autopilot status` shows all warnings of the newest backup. */
 const MAX_NOTICES = 5
+/** Our own warnings must keep their cause, which may name several folders. */
+const MAX_OWN_LENGTH = 800
 
 /** When each kind of warning last occurred, in ms since 1970, by the subject of its notice. */
 export type SeenWarnings = Readonly<Record<string, number>>
@@ -18,6 +21,7 @@ interface WarningInput {
   readonly service: string
   readonly now: number
   readonly warnings: readonly string[]
+  readonly remedies?: Remedies | undefined
   /** The service's findings, including the acknowledged ones. */
   readonly findings: readonly StoredFinding[]
   readonly seen: SeenWarnings
@@ -28,7 +32,7 @@ interface WarningInput {
  * is forgotten.
  */
 export function inspectWarnings(input: WarningInput): {findings: FindingDraft[]; seen: SeenWarnings} {
-  const {service, now, warnings} = input
+  const {service, now, remedies, warnings} = input
   const present = new Map(warnings.toReversed().map((warning) => [classOf(warning), warning]))
   const lastSeen = (subject: string) => (present.has(subject) ? now : (input.seen[subject] ?? now))
   const isRemembered = (subject: string) => now - lastSeen(subject) <= QUIET_MS
@@ -44,8 +48,8 @@ export function inspectWarnings(input: WarningInput): {findings: FindingDraft[];
       code: 'source-warning',
       subject,
       severity: 'notice',
-      message: `The backup finished with a warning: ${quoted(warning)}`,
-      advice: prose`Fix the cause, then run: ${homelab`autopilot backup run ${service}`}`,
+      message: `The backup finished with a warning: ${remedies?.has(warning) ? quoted(warning, MAX_OWN_LENGTH) : quoted(warning)}`,
+      advice: prose`${remedies?.get(warning) ?? 'Fix the cause'}, then run: ${homelab`autopilot backup run ${service}`}`,
       ...(subject in input.seen && {isRepeat: true}),
     }))
   const findings = [...recorded, ...opened]

@@ -7,9 +7,9 @@ const MAX_QUOTED_LENGTH = 160
 const SINCE = ' since '
 
 /** Makes a file name or a warning safe and short enough for an alert. */
-export function quoted(text: string): string {
-  const half = MAX_QUOTED_LENGTH / 2
-  const short = text.length > MAX_QUOTED_LENGTH ? `${text.slice(0, half)}…${text.slice(-half)}` : text
+export function quoted(text: string, maxLength = MAX_QUOTED_LENGTH): string {
+  const half = maxLength / 2
+  const short = text.length > maxLength ? `${text.slice(0, half)}…${text.slice(-half)}` : text
   return short.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, '?')
 }
 

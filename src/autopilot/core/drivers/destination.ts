@@ -268,6 +268,7 @@ export interface Upload {
 export interface WrittenData {
   readonly sizeBytes: number
   readonly warnings: readonly string[]
+  readonly remedies?: Remedies | undefined
   /**
    * Lists the files in the new backup. Absent for guest backups and for some copies. Implementations may ignore
    * `query`, so callers must filter the result themselves.
@@ -304,3 +305,6 @@ export function fileCollector({onStart, paths, select}: FileQuery = {}): {
 
   return {files, add}
 }
+
+/** The warnings that a destination has worded itself, each with its advice if there is any. */
+export type Remedies = ReadonlyMap<string, Failure['hint']>

@@ -207,6 +207,8 @@ export interface BackupSettings {
   readonly nodePaths: Readonly<Record<string, string>>
   /** Local folder for backups of files. */
   readonly root?: string
+  /** The parent of mirrors and temporary copies. See `chooseWorkFolder`. */
+  readonly workFolder?: string
   readonly backend: 'files' | 'restic'
   /** Address of the restic repository. Default: a folder in `root`, with a generated password stored next to it. */
   readonly repository?: string

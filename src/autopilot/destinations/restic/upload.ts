@@ -125,6 +125,7 @@ function upload(
       return ok({
         sizeBytes: original?.sizeBytes ?? draft.sizeBytes,
         warnings,
+        remedies: draft.remedies,
         ...(listEntries !== undefined && {files: (query?: FileQuery) => collectFiles(listEntries(), query)}),
         ...(contents.format === FILES && {modifiedSince}),
         ...(parent !== undefined && isSameAsParent === true && {sameAs: parent}),
@@ -140,7 +141,7 @@ function upload(
       // paths and reread every file.
       const prefersMirror = tree === undefined || (base !== undefined && contentsOf(base).format === INDEXED)
       if (prefersMirror && fileSet !== undefined && stream !== undefined && mirrors !== undefined) {
-        return writeMirror(writing, {fileSet, stream}, mirrors, base?.id)
+        return writeMirror(writing, {fileSet, stream}, {autopilot, cache: mirrors}, base?.id)
       }
 
       if (tree !== undefined) return writeTree(writing, tree, base?.id)

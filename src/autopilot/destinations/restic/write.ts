@@ -3,6 +3,7 @@ import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import type {Remedies} from '../../core/drivers/destination.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {FileTree, Stream} from '../../core/drivers/payload.js'
 import {TarListing} from '../../core/programs/tar.js'
@@ -72,6 +73,7 @@ export interface Draft {
   readonly sizeBytes: number
   readonly addedBytes?: number | undefined
   readonly warnings: readonly string[]
+  readonly remedies?: Remedies | undefined
   /** Iterates over the files of the snapshot. Throws filesystem errors if the list is on disk. */
   readonly listEntries?: () => Entries
   readonly isSameAsParent?: boolean

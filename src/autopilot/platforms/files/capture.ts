@@ -37,11 +37,11 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
 
   function capture<T>(context: CaptureContext, use: Use<T>): ResultAsync<Captured<T>, Failure> {
     return safeTry(async function* () {
-      await removeLeftovers(autopilot.state)
+      await removeLeftovers(autopilot)
       const {value: captured, ...cleanup} = yield* withHooks(service, files, programs, () =>
         files.write === undefined
           ? capturePaths(context, use)
-          : captureStaged(service, files.write.bind(files), {...context, programs}, use),
+          : captureStaged(service, files.write.bind(files), {...context, autopilot}, use),
       )
       return ok({...captured, ...cleanup})
     })

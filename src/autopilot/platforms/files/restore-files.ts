@@ -333,7 +333,7 @@ function restoreInPlace(context: Context, request: RestoreRequest): ResultAsync<
     if (files.beforeRestore !== undefined) yield* await files.beforeRestore(service, programs)
     if (files.putBack === undefined) return restoreFiles(context, payload, request)
 
-    const folder = yield* emptyFolder(`restore-${path.basename(backup.run)}`, service.name, programs)
+    const folder = yield* emptyFolder(`restore-${path.basename(backup.run)}`, service.name, autopilot, backup)
     const restored = extract(payload, {backup}, folder, programs).andThen(() =>
       new ResultAsync(files.putBack!(service, folder, programs)).mapErr(asPartial),
     )

@@ -5,18 +5,16 @@ import {err, ResultAsync, safeTry, type Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {openBackup, readFileList} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {freeBytes} from '../../core/backup-folder.js'
 import type {FileQuery} from '../../core/drivers/destination.js'
 import {sinkFailure, withCleanup, type Payload, type Stream} from '../../core/drivers/payload.js'
 import type {BackupPart} from '../../core/drivers/restorer.js'
 import {isWithin} from '../../core/programs/paths.js'
-import type {Programs} from '../../core/programs/program.js'
 import {subtreeOf} from '../../core/programs/tar-subtree.js'
 import {absoluteName} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup, FileEntry} from '../../core/state/catalog-records.js'
-import type {AutopilotState} from '../../core/state/state.js'
-import {discardFolder, processFolder, TEMPORARY} from './temporary.js'
+import {chooseWorkFolder} from '../../core/work-folder.js'
+import {discardFolder, processFolder} from './temporary.js'
 import {filesInTar, tarOf, tryFiles} from './unpack.js'
 
 /** An upper estimate for the headers and padding of one file in a tar archive. */
@@ -79,12 +77,15 @@ export function tarOfPart(payload: Payload, id: string, part: BackupPart | undef
 export function withLocalCopy<T>(
   stream: Stream,
   {files, sizeBytes}: BackupPart,
-  {programs, state}: {readonly programs: Programs; readonly state: AutopilotState},
+  autopilot: Autopilot,
   use: (stream: Stream) => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
-  if (sizeBytes + files * OVERHEAD_BYTES > (freeBytes(TEMPORARY) ?? 0) / 2) return use(stream)
+  const {programs, state} = autopilot
   return safeTry(async function* () {
-    const folder = yield* tryFiles(`write to ${TEMPORARY}`, () => processFolder(state))
+    const work = await chooseWorkFolder(autopilot, {bytes: sizeBytes + files * OVERHEAD_BYTES, inodes: 2})
+    if (work.shortage !== undefined) return use(stream)
+
+    const folder = yield* tryFiles(`write to ${work.folder}`, () => processFolder(state, work.folder))
     const file = path.join(folder, 'part.tar')
     const read: Stream['read'] = (sink) =>
       ResultAsync.fromPromise(sink(fs.createReadStream(file)), sinkFailure).map(() => [])

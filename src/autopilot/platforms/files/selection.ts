@@ -11,7 +11,7 @@ import {backupFolders, excludedFolders, foldersInside, namesOf} from './backup-f
 import {excludedBy} from './in-place/exclusions.js'
 import type {ServiceFiles} from './kind.js'
 import {markedFolders, PRINT_MARKERS} from './marked-folders.js'
-import {mirrorFolder} from './temporary.js'
+import {workFolders} from './temporary.js'
 
 /**
  * Shell script that scans the files to back up. It prints the target of each symbolic link, `key PATH` for each
@@ -66,10 +66,15 @@ export function selectFiles(
     const folders = isLocal ? await backupFolders(settings) : []
     const excluded = yield* excludedFolders(service, paths, folders)
     const keyFile = isLocal ? installation.keyFile : undefined
+    // Exclude the autopilot's own copies of files. Do this on SSH hosts too, in case the SSH host is this machine.
+    const cached = (await workFolders(autopilot))
+      .flatMap((folder) => namesOf(folder, isLocal ? paths : []))
+      .filter((folder) => paths.some((root) => isWithin(folder, root)))
+      .filter((folder) => !excluded.some((parent) => isWithin(folder, parent)))
 
     // Let `find` skip excluded paths, but only those without wildcards, because it matches wildcards differently than
     // tar.
-    const skipped = [...excluded, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
+    const skipped = [...excluded, ...cached, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
     const tests = [['-name', DISPLACED_FOLDER], ...skipped.map((file) => ['-path', literalPattern(file)])]
     const pruning = tests.flatMap((test) => [...test, '-prune', '-o'])
     const args = [isLocal ? LOCAL_KEYS : REMOTE_KEYS, keyFile ?? '', ...paths, ...pruning]
@@ -78,11 +83,6 @@ export function selectFiles(
     // Always exclude the path of the backup signing key, even if no key exists there yet. Another service's backup may
     // create the key while this one runs.
     const keyNames = keyFile === undefined ? [] : namesOf(keyFile, paths)
-    // Exclude the autopilot's own cache of remote files, which holds no real data. Do this on SSH hosts too, in case
-    // the SSH host is this machine.
-    const mirrors = mirrorFolder(installation.cacheFolder)
-    const mirrorNames = mirrors === undefined ? [] : namesOf(mirrors, isLocal ? paths : [])
-    const cached = mirrorNames.filter((folder) => paths.some((root) => isWithin(folder, root)))
     const marked = yield* markedFolders(records, paths, host, programs)
     const isExcluded = excludedBy(
       exclude,

@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
+import type {Autopilot} from '../../core/autopilot.js'
 import {withCleanup, type Payload} from '../../core/drivers/payload.js'
 import type {CaptureContext, Captured} from '../../core/drivers/source.js'
 import type {Programs} from '../../core/programs/program.js'
@@ -29,9 +30,11 @@ const MAX_FIXED_ENTRIES = 20
 export function captureStaged<T>(
   service: ServiceSettings,
   write: NonNullable<ServiceFiles['write']>,
-  {earlier, programs, run}: CaptureContext & {readonly programs: Programs},
+  {autopilot, earlier, run}: CaptureContext & {readonly autopilot: Autopilot},
   use: (payload: Payload) => ResultAsync<T, Failure>,
 ): ResultAsync<Captured<T>, Failure> {
+  const {programs} = autopilot
+
   function captureIn(folder: string): ResultAsync<Captured<T>, Failure> {
     return safeTry(async function* () {
       const warnings = yield* await write(service, folder, programs)
@@ -49,7 +52,7 @@ export function captureStaged<T>(
     })
   }
 
-  return emptyFolder(run, service.name, programs).andThen((folder) =>
+  return emptyFolder(run, service.name, autopilot, earlier[0]).andThen((folder) =>
     withCleanup(captureIn(folder), () => discardFolder(folder, programs)),
   )
 }

@@ -1,21 +1,35 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import type {ResultAsync} from 'neverthrow'
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {isAlive} from '../../../config/process/identity.js'
+import {compact} from '../../../domain/compact.js'
 import type {Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
+import type {Autopilot} from '../../core/autopilot.js'
 import type {Programs} from '../../core/programs/program.js'
+import type {Receipt} from '../../core/state/catalog-records.js'
 import type {AutopilotState} from '../../core/state/state.js'
+import {
+  chooseWorkFolder,
+  isOwnFolder,
+  TEMPORARY,
+  usedWorkFolders,
+  WORK_SUBFOLDER,
+  workSubfolders,
+} from '../../core/work-folder.js'
 import {tryFiles} from './unpack.js'
 
-/** Folder for temporary files. /tmp may be in memory, and too small for them. */
-export const TEMPORARY = '/var/tmp'
+/**
+ * Replaces `mirrorFolder` in a deployed container. The placeholders of a mirror look as large as the originals, and
+ * vzdump leaves /var/tmp out of the container's own backups.
+ */
+export const DEPLOYED_MIRRORS = `${TEMPORARY}/${WORK_SUBFOLDER}`
 
 const UNLOCK_MS = 600_000
 
 /** Returns the temporary folder of a service during a run. `removeLeftovers` recognizes it by its name. */
-export function temporaryFolder(run: string, service: string): string {
-  return `${TEMPORARY}/homelab-${run}-${service}`
+export function temporaryFolder(run: string, service: string, parent = TEMPORARY): string {
+  return `${parent}/homelab-${run}-${service}`
 }
 
 /**
@@ -25,13 +39,32 @@ export function mirrorFolder(cacheFolder: string | undefined): string | undefine
   return cacheFolder === undefined ? undefined : path.join(cacheFolder, 'mirrors')
 }
 
-/** Creates the temporary folder of a service, empty and private. Fails with `no-capacity` or `task-failed`. */
-export function emptyFolder(run: string, service: string, programs: Programs): ResultAsync<string, Failure> {
-  const folder = temporaryFolder(run, service)
-  return tryFiles(`create ${folder}`, async () => {
-    await removeFolder(folder, programs)
-    fs.mkdirSync(folder, {mode: 0o700})
-    return folder
+/** Returns the folders with the autopilot's copies of files, which backups and restores must leave alone. */
+export async function workFolders({installation, settings}: Autopilot): Promise<string[]> {
+  return compact([mirrorFolder(installation.cacheFolder), DEPLOYED_MIRRORS, ...(await workSubfolders(settings))])
+}
+
+/**
+ * Creates the temporary folder of a service, empty and private. Fails with `no-capacity` or `task-failed`.
+ * @param expected a backup of about the size that will be written
+ */
+export function emptyFolder(
+  run: string,
+  service: string,
+  autopilot: Autopilot,
+  expected: Pick<Receipt, 'components' | 'sizeBytes'> | undefined,
+): ResultAsync<string, Failure> {
+  const {components = [], sizeBytes = 0} = expected ?? {}
+  const inodes = components.reduce((sum, component) => sum + (component.files ?? 0), 0)
+  const fileBytes = components.reduce((sum, component) => sum + (component.sizeBytes ?? 0), 0)
+  return safeTry(async function* () {
+    const parent = await chooseWorkFolder(autopilot, {bytes: Math.max(sizeBytes, fileBytes), inodes})
+    const folder = temporaryFolder(run, service, parent.folder)
+    yield* tryFiles(`create ${folder}`, async () => {
+      await removeFolder(folder, autopilot.programs)
+      fs.mkdirSync(folder, {mode: 0o700})
+    })
+    return ok(folder)
   })
 }
 
@@ -39,8 +72,8 @@ export function emptyFolder(run: string, service: string, programs: Programs): R
  * Creates a private temporary folder for this process. `removeLeftovers` does not delete it while the process is alive.
  * @throws errors of the filesystem
  */
-export function processFolder({holder}: Pick<AutopilotState, 'holder'>): string {
-  return fs.mkdtempSync(`${TEMPORARY}/homelab-process-${holder.replaceAll(' ', '_')}-`)
+export function processFolder({holder}: Pick<AutopilotState, 'holder'>, parent = TEMPORARY): string {
+  return fs.mkdtempSync(`${parent}/homelab-process-${holder.replaceAll(' ', '_')}-`)
 }
 
 /** Lets the current user read and delete restored files, whose original permissions might not allow that. */
@@ -67,17 +100,19 @@ export async function discardFolder(folder: string, programs: Programs): Promise
 }
 
 /** Deletes leftover temporary folders of killed backups on this machine. Never fails. */
-export async function removeLeftovers(state: Pick<AutopilotState, 'activeRuns' | 'runs'>): Promise<void> {
-  for (const name of await fs.promises.readdir(TEMPORARY).catch(() => [])) {
+export async function removeLeftovers({settings, state}: Autopilot): Promise<void> {
+  for (const parent of [TEMPORARY, ...(await usedWorkFolders(settings))]) await removeLeftoversIn(parent, state)
+}
+
+async function removeLeftoversIn(parent: string, state: AutopilotState): Promise<void> {
+  for (const name of await fs.promises.readdir(parent).catch(() => [])) {
     const run = /^homelab-(\d{8}-\d{6}-[0-9a-z]{4})-/.exec(name)?.[1]
     const holder = /^homelab-process-(.+)-\w+$/.exec(name)?.[1]?.replaceAll('_', ' ')
     const isRunOver = run !== undefined && state.runs(1, run).length > 0 && !state.activeRuns().has(run)
     if (!isRunOver && (holder === undefined || isAlive(holder))) continue
 
-    const folder = path.join(TEMPORARY, name)
-    // eslint-disable-next-line no-restricted-globals -- os.userInfo() throws for a user without a passwd entry
-    const isOurs = fs.lstatSync(folder, {throwIfNoEntry: false})?.uid === process.geteuid?.()
+    const folder = path.join(parent, name)
     // Ignore errors, because files that a plugin wrote as another user cannot be deleted.
-    if (isOurs) await fs.promises.rm(folder, {force: true, recursive: true}).catch(() => {})
+    if (isOwnFolder(folder)) await fs.promises.rm(folder, {force: true, recursive: true}).catch(() => {})
   }
 }

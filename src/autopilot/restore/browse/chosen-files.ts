@@ -6,6 +6,7 @@ import type {TaskResult} from '../../../services/operation/plan.js'
 import {openBackup} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {withCleanup} from '../../core/drivers/payload.js'
+import type {BackupPart} from '../../core/drivers/restorer.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 import {extract} from '../../platforms/files/restore-files.js'
@@ -28,6 +29,8 @@ export interface ChosenFile extends TaskResult {
 interface PathChoice extends WantedPath {
   /** Absolute path of the folder into which the chosen file or folder is restored. */
   readonly folder: string
+  /** The result of `findPart`, if the caller has it already. */
+  readonly part?: BackupPart
 }
 
 interface PathPlan {
@@ -45,7 +48,7 @@ export function planPathRestore(
   const {programs} = autopilot
   const {folder} = choice
   return safeTry(async function* () {
-    const part = yield* findPart(autopilot, service, backup, choice)
+    const part = choice.part ?? (yield* findPart(autopilot, service, backup, choice))
     const {files, path: chosen, sizeBytes} = part
     const target = path.join(folder, path.basename(chosen))
     if (exists(target)) {

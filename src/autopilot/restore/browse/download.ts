@@ -4,15 +4,15 @@ import {Readable} from 'node:stream'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
-import {formatSize} from '../../../domain/text/size.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {freeBytes} from '../../core/backup-folder.js'
 import {failureOfProgram, type Programs} from '../../core/programs/program.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
-import {discardFolder, processFolder, TEMPORARY, unlockFiles} from '../../platforms/files/temporary.js'
+import {chooseWorkFolder, WORK_FOLDER_HINT} from '../../core/work-folder.js'
+import {discardFolder, processFolder, unlockFiles} from '../../platforms/files/temporary.js'
 import {tryFiles} from '../../platforms/files/unpack.js'
 import {planPathRestore} from './chosen-files.js'
+import {findPart} from './listing.js'
 
 interface Download {
   /** The download's file name. For a folder, this is the name of the tar archive that contains it. */
@@ -35,7 +35,7 @@ const WITHHELD_BYTES = 2 * 10_240 + 1
 /**
  * Restores a file or folder to a temporary folder, and streams it from there. Nothing is sent before the backup has
  * been read and checked. The folder is deleted when `content` closes.
- * Fails with `no-capacity` if the temporary folder is too small. Also passes on the failures of `planPathRestore` and
+ * Fails with `no-capacity` if every work folder is too small. Also passes on the failures of `planPathRestore` and
  * of reading the backup.
  * @param wanted absolute path in the backup
  */
@@ -46,22 +46,22 @@ export function download(
   wanted: string,
 ): ResultAsync<Download, Failure> {
   const {programs, state} = autopilot
-  return tryFiles(`write to ${TEMPORARY}`, () => processFolder(state)).andThen((folder) => {
+  return safeTry(async function* () {
+    const part = yield* findPart(autopilot, service, backup, {wanted, isExact: true})
+    const {files, path: chosen, sizeBytes} = part
+    const work = await chooseWorkFolder(autopilot, {bytes: sizeBytes, inodes: files})
+    // A download is deleted soon, so it may use the reserve.
+    if (sizeBytes > work.freeBytes || files > work.freeInodes) {
+      return fail('no-capacity', `cannot download ${chosen}: ${work.shortage}`, {
+        hint: prose`${WORK_FOLDER_HINT}. To restore it elsewhere: ${homelab`autopilot restore ${service.name} --path ${chosen} --to DIR`}`,
+      })
+    }
+
+    const folder = yield* tryFiles(`write to ${work.folder}`, () => processFolder(state, work.folder))
     const remove = (): Promise<void> => discardFolder(folder, programs)
     const prepared = safeTry(async function* () {
-      const plan = yield* planPathRestore(autopilot, service, backup, {folder, wanted, isExact: true})
-      const {path: chosen, sizeBytes, target} = plan.preview
-      if (sizeBytes > (freeBytes(TEMPORARY) ?? 0)) {
-        return fail(
-          'no-capacity',
-          `cannot download ${chosen}: it needs ${formatSize(sizeBytes)}, and ${TEMPORARY} has less free space`,
-          {
-            hint: prose`To restore it elsewhere: ${homelab`autopilot restore ${service.name} --path ${chosen} --to DIR`}`,
-          },
-        )
-      }
-
-      yield* plan.apply()
+      const plan = yield* planPathRestore(autopilot, service, backup, {folder, wanted, part})
+      const {target} = yield* plan.apply()
       await unlockFiles(folder, programs)
       const opened = yield* tryFiles(`read ${chosen}`, () => openDownload(target, programs))
       opened.content.once('close', () => void remove())

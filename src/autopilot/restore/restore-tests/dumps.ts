@@ -15,11 +15,12 @@ import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {primaryTarget} from '../../core/settings/target.js'
 import type {Backup, FindingDraft} from '../../core/state/catalog-records.js'
+import {TEMPORARY} from '../../core/work-folder.js'
 import {testDump} from '../../platforms/databases/restore.js'
 import {Shell} from '../../platforms/databases/shell.js'
 import {requireDocker} from '../../platforms/databases/test-load.js'
 import {extract} from '../../platforms/files/restore-files.js'
-import {discardFolder, processFolder, TEMPORARY} from '../../platforms/files/temporary.js'
+import {discardFolder, processFolder} from '../../platforms/files/temporary.js'
 import {tryFiles} from '../../platforms/files/unpack.js'
 
 /** Slightly less than a week, so that a nightly backup that starts a little earlier is still tested on the same weekday. */

@@ -4,6 +4,7 @@ import {runInContainer} from '../../../cli/shell/container-shell.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {SCRIPT_ENVIRONMENT} from '../../../domain/shell/container-environment.js'
+import {DEPLOYED_MIRRORS} from '../../platforms/files/temporary.js'
 import {FOLDER, type DeployedFile} from './files.js'
 
 /** The deployed autopilot finds its files through HOME. */
@@ -12,6 +13,8 @@ export const ENVIRONMENT = ['HOME=/root', ...SCRIPT_ENVIRONMENT]
 export const PROGRAM = '/usr/local/bin/homelab'
 /** Debian packages that the autopilot needs. The Docker image installs the same ones. */
 const PACKAGES = 'acl attr ca-certificates iputils-ping openssh-client restic sqlite3 zstd'
+/** Debian 13 deletes old files in /var/tmp, which would include the placeholders of unchanged files. */
+const KEEP_MIRRORS = `echo 'x ${DEPLOYED_MIRRORS}' >/etc/tmpfiles.d/homelab.conf`
 
 /**
  * Shell script that receives the config folder on stdin: a line `MODE SIZE PATH` before each file. The new folder
@@ -72,7 +75,7 @@ export class DeployedContainer {
     const countInstalled = `dpkg-query -W -f '\${db:Status-Status}\\n' ${PACKAGES} 2>/dev/null | grep -cx installed`
     return this.run(
       'install packages',
-      `[ "$(${countInstalled})" = ${PACKAGES.split(' ').length} ] || { apt-get update -q && apt-get install -q --yes --no-install-recommends ${PACKAGES}; }`,
+      `${KEEP_MIRRORS}; [ "$(${countInstalled})" = ${PACKAGES.split(' ').length} ] || { apt-get update -q && apt-get install -q --yes --no-install-recommends ${PACKAGES}; }`,
     )
   }
 

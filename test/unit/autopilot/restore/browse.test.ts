@@ -73,9 +73,18 @@ describe('single files in backups', () => {
     const autopilot = await autopilotWith('./')
     autopilot.state.addRun(BACKUP.run, 'backup', ['photos'])
     const {content} = (await download(autopilot, PHOTOS, BACKUP, '/photos/trip'))._unsafeUnwrap()
-    await removeLeftovers(autopilot.state)
+    await removeLeftovers(autopilot)
     const listed = execFileSync('tar', ['--list'], {input: await buffer(content), encoding: 'utf8'})
     expect(listed.match(/\.jpg/g)).to.have.length(2)
+  })
+
+  it('prepares a download in backup.work_folder', async () => {
+    const autopilot = await autopilotWith('./')
+    const {settings} = autopilot
+    Object.assign(autopilot.installation, {settings: {...settings, backup: {...settings.backup, workFolder: home}}})
+    const {content} = (await download(autopilot, PHOTOS, BACKUP, '/photos/cat.jpg'))._unsafeUnwrap()
+    expect(fs.readdirSync(path.join(home, '.homelab-work'))).to.have.length(1)
+    expect(await buffer(content)).to.have.length(400_000)
   })
 
   it('never sends a well-formed archive if files vanish during a download', async () => {

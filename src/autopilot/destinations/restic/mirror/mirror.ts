@@ -9,10 +9,12 @@ import type {FileSet} from '../../../core/drivers/payload.js'
 import {sha256Of, type Chunks} from '../../../core/programs/streams.js'
 import {extentsOf, type Take, type TarEntry} from '../../../core/programs/tar-entries.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
+import {WORK_FOLDER_HINT} from '../../../core/work-folder.js'
 import {joinIndex, PackedList, unpack, type PackedFile} from './changes.js'
 import {INDEX_FILE, readIndex, type IndexEntry} from './index-file.js'
 import {mirrorTime, MirrorTree, REVISIONS} from './tree.js'
 
+const NEWLINE = 0x0a
 const ZEROS = Buffer.alloc(2 ** 16)
 /** Maximum total size of the file metadata fetched from a remote host, which is held in memory. */
 const MAX_METADATA_BYTES = 2 ** 28
@@ -101,10 +103,22 @@ export class Mirror {
     this.#checksum = await sha256Of(this.readIndex())
   }
 
-  freeBytes(): ResultAsync<number, Failure> {
+  /** Returns the number of files and folders in the index, or 0 if it cannot be read. */
+  countEntries(): Promise<number> {
+    return this.#try(async () => {
+      let lines = 0
+      for await (const chunk of this.readIndex()) {
+        for (let at = chunk.indexOf(NEWLINE); at >= 0; at = chunk.indexOf(NEWLINE, at + 1)) lines++
+      }
+
+      return lines
+    }).unwrapOr(0)
+  }
+
+  freeSpace(): ResultAsync<{readonly bytes: number; readonly inodes: number}, Failure> {
     return this.#try(() => {
-      const {bavail, bsize} = fs.statfsSync(this.folder)
-      return bavail * bsize
+      const {bavail, bsize, ffree, files} = fs.statfsSync(this.folder)
+      return {bytes: bavail * bsize, inodes: files > 0 ? ffree : Infinity}
     })
   }
 
@@ -232,7 +246,8 @@ export class Mirror {
   #try<T>(operation: () => Promise<T> | T): ResultAsync<T, Failure> {
     return ResultAsync.fromPromise(Promise.resolve().then(operation), (error) => {
       const {code, message} = error as NodeJS.ErrnoException
-      return failure('not-supported', `cannot store the downloaded files in ${this.folder}: ${code ?? message}`)
+      const advice = code === 'ENOSPC' || code === 'EDQUOT' ? {hint: WORK_FOLDER_HINT} : {}
+      return failure('not-supported', `cannot store the downloaded files in ${this.folder}: ${code ?? message}`, advice)
     })
   }
 }

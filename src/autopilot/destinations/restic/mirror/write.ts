@@ -1,19 +1,20 @@
 import {createHash} from 'node:crypto'
-import path from 'node:path'
-import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {failAsync, failure, type Failure} from '../../../../domain/failure.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {withCleanup, type FileSet, type Stream} from '../../../core/drivers/payload.js'
 import {startMeter, type Meter} from '../../../core/programs/progress.js'
 import type {Chunks} from '../../../core/programs/streams.js'
 import type {FileEntry} from '../../../core/state/catalog-records.js'
+import {WORK_FOLDER_HINT} from '../../../core/work-folder.js'
 import {tryFiles} from '../../../platforms/files/unpack.js'
 import {INCOMPLETE} from '../direct-selection.js'
 import {CHECKPOINT, contentsOf, INDEXED, isCheckpointOf, type SnapshotRecord} from '../snapshots.js'
 import {backUp, loadSnapshot, TREE_WALK_OPTIONS, writeStream, type Draft, type WriteContext} from '../write.js'
-import {sortedListing, unpack, type PackedFile} from './changes.js'
+import {sortedListing, unpack, type PackedFile, type PackedList} from './changes.js'
 import {INDEX_FILE, listIndex} from './index-file.js'
-import {Mirror, type ExpectedFiles} from './mirror.js'
+import {placeMirror, type MirrorSite, type PlacedMirror} from './location.js'
+import type {ExpectedFiles, Mirror} from './mirror.js'
 
 /**
  * Limits for one batch of files fetched from a remote host. A snapshot is saved after each batch, so an interruption
@@ -34,10 +35,11 @@ const CONTENT_MISMATCH = failure(
   'the data that restic stored differs from the files downloaded from the service',
 )
 
-interface Transfer {
+interface Transfer extends PlacedMirror {
   readonly writing: WriteContext
   readonly source: FileSet
-  readonly mirror: Mirror
+  readonly listing: PackedList
+  readonly listWarnings: readonly string[]
 }
 
 interface Stored {
@@ -48,42 +50,47 @@ interface Stored {
 /**
  * Backs up a remote host's files with restic, downloading only the changed ones. Falls back to a full tar archive, with
  * a warning. Fails if reading the files or `Restic.run` fails.
- * @param mirrors the local download folder, with one subfolder per service
  * @param parentId the previous snapshot, which must have a valid signature
  */
 export function writeMirror(
   writing: WriteContext,
   {fileSet, stream}: {readonly fileSet: FileSet; readonly stream: Stream},
-  mirrors: string,
+  site: MirrorSite,
   parentId: string | undefined,
 ): ResultAsync<Draft, Failure> {
   const {label, repository, service} = writing
   // Two config files can each define a service with the same name. Keep their folders apart with a hash of the config
   // file's path.
   const owner = createHash('sha256').update(String(label.configFile)).digest('hex').slice(0, 8)
-  const mirror = new Mirror(path.join(mirrors, `${encodeURIComponent(service)}-${owner}`))
-  const context = {writing, source: fileSet, mirror}
+  const name = `${encodeURIComponent(service)}-${owner}`
+  let mirror: Mirror | undefined
 
-  return safeTry(async function* () {
+  const mirrored = safeTry(async function* () {
     const snapshots = yield* repository.recentSnapshots()
     const checkpoints = snapshots.filter((snapshot) => isCheckpointOf(snapshot, service, label))
     const previous = snapshots.find(({id}) => id === parentId)
-    return chooseParent(context, previous, checkpoints)
-      .andThen((parent) =>
-        transfer(context, parent).orElse((failed) =>
-          failed === CONTENT_MISMATCH && parent !== undefined ? transfer(context, undefined) : err(failed),
-        ),
-      )
-      .andThen((stored) => draftOf(mirror, stored))
-      .map((stored): Draft => ({...stored, isSameAsParent: stored.record.tree === previous?.tree}))
-      .orElse((failed) => {
-        if (failed.kind !== 'not-supported') return err(failed)
 
-        const warning = `could not transfer only the changed files (${failed.message}), so all files were read again and stored as one tar archive`
-        return ResultAsync.fromSafePromise(mirror.remove())
-          .andThen(() => writeStream(writing, stream))
-          .map((stored) => ({...stored, warnings: [...stored.warnings, warning]}))
-      })
+    const [listing, listWarnings] = yield* sortedListing(fileSet)
+    const placed = yield* await placeMirror(site, name, listing)
+    mirror = placed.mirror
+
+    const context = {...placed, writing, source: fileSet, listing, listWarnings}
+    const parent = yield* chooseParent(context, previous, checkpoints)
+    const stored = yield* transfer(context, parent).orElse((failed) =>
+      failed === CONTENT_MISMATCH && parent !== undefined ? transfer(context, undefined) : err(failed),
+    )
+    const draft = yield* draftOf(mirror, stored)
+    return ok<Draft>({...draft, isSameAsParent: stored.record.tree === previous?.tree})
+  })
+  return mirrored.orElse((failed) => {
+    if (failed.kind !== 'not-supported') return err(failed)
+
+    const warning = `could not transfer only the changed files, so all files were read again and stored as one tar archive: ${failed.message}`
+    const remedies = new Map([[warning, failed.hint]])
+    return okAsync()
+      .map(async () => mirror?.remove())
+      .andThen(() => writeStream(writing, stream))
+      .map((stored) => ({...stored, warnings: [warning, ...stored.warnings], remedies}))
   })
 }
 
@@ -117,10 +124,9 @@ function chooseParent(
  * builds on the previous one.
  */
 function transfer(context: Transfer, first: SnapshotRecord | undefined): ResultAsync<Stored, Failure> {
-  const {mirror, source, writing} = context
+  const {listing, listWarnings, mirror, source, writing} = context
   let meter: Meter | undefined
   const transferred = safeTry(async function* () {
-    const [listing, listWarnings] = yield* sortedListing(source)
     const changed = yield* mirror.changedFiles(listing, first !== undefined)
     // Downloaded files are emptied once restic has stored them, which changes their ctimes. With many files, those
     // metadata changes would bloat the next backup. Avoid that by taking one more snapshot after emptying them.
@@ -135,8 +141,11 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): ResultA
     for (let parent = first; ;) {
       // Files are downloaded to a local folder and then stored in the restic repository. Both may be on the same disk,
       // so downloads may use only half of the free space.
-      const maxBytes = (yield* mirror.freeBytes()) / 2
-      const batch = yield* nextBatch(changed.from(done), maxBytes, mirror)
+      const free = yield* mirror.freeSpace()
+      const maxBytes = free.bytes / 2
+      // A changed file needs a second inode until it replaces its placeholder.
+      const maxFiles = Math.min(free.inodes / 2, MAX_BATCH_FILES)
+      const batch = yield* nextBatch(changed.from(done), {maxBytes, maxFiles}, context)
       done += batch.length
       const isLast = done === changed.length && (batch.length === 0 || !endsEmpty)
       const stored = safeTry(async function* () {
@@ -182,8 +191,8 @@ function withMeter(source: FileSet, meter: Meter): FileSet {
 
 function nextBatch(
   pending: Iterable<PackedFile>,
-  maxBytes: number,
-  mirror: Mirror,
+  {maxBytes, maxFiles}: {readonly maxBytes: number; readonly maxFiles: number},
+  {mirror, shortage}: PlacedMirror,
 ): ResultAsync<readonly PackedFile[], Failure> {
   // Keep each batch of files well below the size limit, because files may grow after they were listed.
   const targetBytes = Math.min(maxBytes * 0.75, MAX_BATCH_BYTES)
@@ -192,12 +201,13 @@ function nextBatch(
   for (const file of pending) {
     const {sizeBytes} = unpack(file)
     if (sizeBytes > maxBytes) {
-      const message = `a file of ${formatSize(sizeBytes)} needs twice its size in free space in ${mirror.folder}`
-      return failAsync('not-supported', message)
+      const cause = shortage ?? `${mirror.folder} has less than twice its size in free space`
+      const message = `a file of ${formatSize(sizeBytes)} does not fit, because ${cause}`
+      return failAsync('not-supported', message, {hint: WORK_FOLDER_HINT})
     }
 
     bytes += sizeBytes + OVERHEAD_BYTES
-    if (batch.length === 0 || (bytes <= targetBytes && batch.length < MAX_BATCH_FILES)) batch.push(file)
+    if (batch.length === 0 || (bytes <= targetBytes && batch.length < maxFiles)) batch.push(file)
   }
 
   return okAsync(batch)

@@ -9,7 +9,7 @@ import {patternsBelow} from '../../../core/programs/tar.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {backupFolders, excludedFolders, namesOf} from '../backup-folders.js'
 import {findMarkedFolders} from '../marked-folders.js'
-import {mirrorFolder} from '../temporary.js'
+import {workFolders} from '../temporary.js'
 import type {Host} from './host.js'
 import {journalFolder} from './journal.js'
 import type {Placement} from './roots.js'
@@ -38,9 +38,10 @@ export function excludedBy(
 export async function ownPaths(
   service: ServiceSettings,
   {roots, tree}: Placement,
-  {installation, settings}: Autopilot,
+  autopilot: Autopilot,
 ): Promise<ByteString[]> {
-  const {cacheFolder, keyFile, stateFolder} = installation
+  const {installation, settings} = autopilot
+  const {keyFile, stateFolder} = installation
   const names = roots.map(({name}) => toText(name))
   // Resolve symbolic links only for a service on this machine. A remote host's links cannot be read from here, so its
   // paths are compared as they are written.
@@ -51,7 +52,7 @@ export async function ownPaths(
   const folders = service.host === undefined ? await backupFolders(settings) : []
   const backups = folders.flatMap((folder) => excludedFolders(service, names, [folder]).unwrapOr([]))
   const state = locate(stateFolder).filter((folder) => !tree.has(folder))
-  const others = [...backups, keyFile, mirrorFolder(cacheFolder), journalFolder(stateFolder)]
+  const others = [...backups, keyFile, ...(await workFolders(autopilot)), journalFolder(stateFolder)]
   return [...state, ...others.flatMap((file) => locate(file))]
 }
 

@@ -133,6 +133,7 @@ function storageOf(backup: BackupSettings): object {
     serverLogin,
     storage,
     variables,
+    workFolder,
     ...rest
   } = more
   assertComplete(rest)
@@ -142,6 +143,7 @@ function storageOf(backup: BackupSettings): object {
     storage,
     fallback_storage: fallbackStorage,
     root,
+    work_folder: workFolder,
     backend,
     // The address of a remote repository can contain credentials anywhere, so only its protocol is shown.
     repository: repository?.replace(/:.*/s, `:${HIDDEN}`),

@@ -1,0 +1,89 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../../domain/failure.js'
+import {ignoreFailure} from '../../../../domain/minor-failure.js'
+import type {Autopilot} from '../../../core/autopilot.js'
+import {chooseWorkFolder, hasInodes, isOwnFolder, usedWorkFolders, WORK_FOLDER_HINT} from '../../../core/work-folder.js'
+import {DEPLOYED_MIRRORS} from '../../../platforms/files/temporary.js'
+import {tryFiles} from '../../../platforms/files/unpack.js'
+import {unpack, type PackedList} from './changes.js'
+import {Mirror} from './mirror.js'
+
+/** Estimates for one line of the index, and for one folder. */
+const INDEX_LINE_BYTES = 512
+const FOLDER_BYTES = 4096
+/** The free space may shrink before the largest file is fetched, for example because restic's cache grows. */
+const SAFETY_FACTOR = 1.25
+
+export interface MirrorSite {
+  readonly autopilot: Autopilot
+  /** The folder for mirrors in the cache. */
+  readonly cache: string
+}
+
+export interface PlacedMirror {
+  readonly mirror: Mirror
+  /** Why the largest file may not fit. That matters only if it has changed. */
+  readonly shortage: string | undefined
+}
+
+/**
+ * Chooses the folder of a service's mirror, and deletes the mirror from the other folders. A mirror that moves is
+ * rebuilt from the previous snapshot, without a transfer. Fails with `not-supported` if no folder can hold it.
+ */
+export async function placeMirror(
+  {autopilot, cache}: MirrorSite,
+  name: string,
+  listing: PackedList,
+): Promise<Result<PlacedMirror, Failure>> {
+  const mirrorIn = (folder: string): Mirror => new Mirror(path.join(folder, name))
+  const isDeployed = await autopilot.installation.isDeployed(autopilot)
+  const known = await usedWorkFolders(autopilot.settings)
+  if (isDeployed && isOwnFolder(DEPLOYED_MIRRORS)) known.push(DEPLOYED_MIRRORS)
+
+  const used = [...known, cache].filter((folder) => isOwnFolder(mirrorIn(folder).folder))
+  // The downloads of a killed backup would count as used space.
+  for (const folder of used) await mirrorIn(folder).release()
+
+  const [last] = used
+  const current = last === undefined ? undefined : {folder: last, inodes: await mirrorIn(last).countEntries()}
+  const usual = isDeployed ? DEPLOYED_MIRRORS : cache
+  const need = {bytes: neededBytes(listing), inodes: listing.length, mirror: {usual, current}}
+  const chosen = await chooseWorkFolder(autopilot, need)
+  const {folder, shortage} = chosen
+  if (shortage !== undefined && !hasInodes(chosen, need.inodes)) {
+    for (const other of used) await mirrorIn(other).remove()
+    return fail('not-supported', shortage, {hint: WORK_FOLDER_HINT})
+  }
+
+  for (const other of used) {
+    if (fs.realpathSync(other) !== fs.realpathSync(folder)) await mirrorIn(other).remove()
+  }
+
+  if (isDeployed) await hideFromBackupServer(folder)
+  return ok({mirror: mirrorIn(folder), shortage})
+}
+
+/** Files are fetched in batches, so only the largest one must fit, beside the index and the folders. */
+function neededBytes(listing: PackedList): number {
+  let largestBytes = 0
+  let folders = 0
+  let previous = ''
+  for (const packed of listing.from()) {
+    const file = unpack(packed)
+    if (file.path.startsWith(`${previous}/`)) folders++
+
+    largestBytes = Math.max(largestBytes, file.sizeBytes)
+    previous = file.path
+  }
+
+  return Math.ceil(largestBytes * SAFETY_FACTOR) + listing.length * INDEX_LINE_BYTES + folders * FOLDER_BYTES
+}
+
+/** If the container's backups include this disk, Proxmox Backup Server would read each placeholder at its full size. */
+async function hideFromBackupServer(folder: string): Promise<void> {
+  const file = path.join(folder, '.pxarexclude')
+  const written = await tryFiles(`write ${file}`, () => fs.writeFileSync(file, '*\n'))
+  ignoreFailure(written, 'the mirror cannot be written either, and reports that')
+}

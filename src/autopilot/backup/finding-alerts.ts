@@ -42,6 +42,7 @@ const TITLES: Readonly<Record<FindingCode, (noun: 'backup' | 'copy') => string>>
   'source-warning': () => 'backup finished with a warning',
   'storage-setting': () => 'check the backup storage in the config file',
   'taken-over': () => 'now backed up by the autopilot',
+  'test-unconfirmed': () => 'restored application is unconfirmed',
 }
 
 const AUDIT_TITLES: Partial<Record<AuditCode, string>> = {

@@ -43,6 +43,7 @@ export const CONTENT_FINDINGS = FINDING_CODES.filter(
       'shared-disk',
       'storage-setting',
       'taken-over',
+      'test-unconfirmed',
     ].includes(kind),
 )
 

@@ -327,7 +327,12 @@ function notFound(autopilot: Autopilot, primary: BackupTarget, {id}: BackupChoic
   return {kind: 'not-found', message, hint}
 }
 
-function targetOf({settings}: Autopilot, service: ServiceSettings, {place}: Pick<Backup, 'place'>): BackupTarget {
+/** Returns the destination that stores a backup or copy. */
+export function targetOf(
+  {settings}: Autopilot,
+  service: ServiceSettings,
+  {place}: Pick<Backup, 'place'>,
+): BackupTarget {
   const copy = copyTargets(settings, [service]).find(({destination}) => destination.name === place)
   return copy ?? primaryTarget(settings, service)
 }

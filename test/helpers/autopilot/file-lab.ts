@@ -33,6 +33,8 @@ export class FileLab {
   backup: Partial<BackupSettings> = {}
   programs = new Programs({...process.env, HOME: this.home})
   timing: Timing = {...systemClock, random: Math.random}
+  /** Without it, restic stores the files of another host as a tar stream. */
+  cacheFolder: string | undefined
   #restores = 0
 
   private constructor(private database: Database) {
@@ -62,6 +64,7 @@ export class FileLab {
       folderUse: 'create',
       keyFile: this.at('key'),
       stateFolder: this.at('state'),
+      cacheFolder: this.cacheFolder,
       programs: this.programs,
       timing: this.timing,
     })

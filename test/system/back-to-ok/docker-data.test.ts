@@ -1,5 +1,6 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
+import sinon from 'sinon'
 import {
   alertChannel,
   alertsOf,
@@ -249,6 +250,27 @@ describeAsRoot('the way back to ok: Docker volumes and databases', () => {
       sql('DROP MATERIALIZED VIEW ratios')
       await advice.run('autopilot backup run')
     },
+  })
+
+  backToOk('test-unconfirmed', 'the test gets space for all files', () => site, {
+    async cause() {
+      configure({hasLoadTests: true})
+      site.write('photos/library/video', Buffer.alloc(2_000_000, 'x'))
+      const entrypoint = ['/busybox', 'sh', '-c', '/busybox ls /data/video && exec /busybox sleep 1000']
+      up({web: {...app('./library:/data'), entrypoint}})
+      await succeed(site, 'autopilot', 'backup', 'run')
+
+      const disk = sinon.stub(fs, 'statfsSync').returns({bavail: 1_000_000, bsize: 1} as fs.StatsFs)
+      try {
+        const {stdout} = await site.homelab('autopilot', 'backup', 'test', 'photos')
+        expect(stdout).to.contain('photos: unconfirmed: ')
+      } finally {
+        disk.restore()
+      }
+
+      expect(await stateAfterBackup()).to.equal('ok')
+    },
+    follow: (advice) => advice.run('autopilot backup test'),
   })
 
   backToOk('data-uncovered', 'the suggested line is added to the config file', () => site, {

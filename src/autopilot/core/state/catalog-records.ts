@@ -167,6 +167,8 @@ export const FINDING_CODES = [
   'backup-bypassed',
   // Problems found by loading a database dump.
   'dump-not-loadable',
+  // Left by a restore test that had no space for all files.
+  'test-unconfirmed',
   // Problems with a backup destination.
   'backup-too-old',
   'history-deleted',

@@ -8,7 +8,7 @@ import {drain} from '../../core/programs/streams.js'
 import {ByteReader, readEntries, type Take, type TarEntry} from '../../core/programs/tar-entries.js'
 import {toBytes, toText} from '../../core/programs/tar-format.js'
 import {literalPattern} from '../../core/programs/tar.js'
-import {parseJson} from './messages.js'
+import {parseJson, UNENCODABLE_HEADER} from './messages.js'
 import type {Restic} from './restic.js'
 
 /** Maximum number of file names in one restic command. */
@@ -130,9 +130,7 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Res
       const merged = await commands.dump(merge)
       // If restic cannot encode the name of an extended attribute in a tar header, dump as zip instead. Zip has no
       // extended attributes, and restic still verifies all the data.
-      yield* merged.isErr() && merged.error.message.includes('cannot encode header')
-        ? commands.dump(drain, 'zip')
-        : merged
+      yield* merged.isErr() && merged.error.message.includes(UNENCODABLE_HEADER) ? commands.dump(drain, 'zip') : merged
     } else if (first?.type === 'file') {
       yield* commands.dump(async (bytes) => {
         const reader = new ByteReader(bytes)

@@ -15,6 +15,9 @@ export const NO_CONNECTION =
 /** Matches OpenSSH's errors for a login that would need a prompt. */
 export const NO_SSH_LOGIN = /Permission denied \([\w,@.-]+\)|Host key verification failed/
 
+/** The error of `restic dump` for an extended attribute whose name a tar header cannot hold. */
+export const UNENCODABLE_HEADER = 'cannot encode header'
+
 export const NO_SPACE = /no space left on device|disk quota exceeded/i
 
 /** Matches restic's error for a repository that another process has locked. */

@@ -9,7 +9,7 @@ import type {DatabaseCapture} from './outcome.js'
 /**
  * Maximum number of SQLite databases that a backup's record lists individually. A browser profile alone has hundreds.
  */
-const MAX_SQLITE_COMPONENTS = 20
+export const MAX_SQLITE_COMPONENTS = 20
 
 /**
  * Describes each database as a separate component of the backup, so that a lost database is noticed even if its

@@ -325,7 +325,8 @@ function testSqlite(
   })
 }
 
-function readManifest(folder: string, host: Shell): ResultAsync<Manifest, Failure> {
+/** Reads the manifest in a restored metadata folder. Fails if it is malformed, or if the folder has links. */
+export function readManifest(folder: string, host: Shell): ResultAsync<Manifest, Failure> {
   return host.run(READ_MANIFEST, {args: [folder]}).andThen((text) => parseManifest(text))
 }
 

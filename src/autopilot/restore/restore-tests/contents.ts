@@ -13,14 +13,16 @@ import type {TestFolders} from './mounts.js'
 import {tryProject, type ProjectResult} from './project.js'
 import {recordedServices} from './recorded-services.js'
 import type {TestProof, RunningTest} from './trial.js'
+import {reportUnconfirmed} from './unconfirmed.js'
 
 /**
  * Checks the databases in a restored backup. For a Docker service, also starts its containers with the restored data.
- * Fails with `check-failed` if the data does not work.
+ * Fails with `check-failed` if the data does not work. With `lacksFiles`, failing containers are only `unconfirmed`.
  */
 export function testContents(
   trial: RunningTest,
   {root, scratch}: Omit<TestFolders, 'databases'>,
+  {lacksFiles}: {readonly lacksFiles: boolean},
 ): ResultAsync<TestProof, Failure> {
   const {autopilot, healthChecks, service, signal, warn} = trial
   const {programs, timing: clock} = autopilot
@@ -39,7 +41,9 @@ export function testContents(
       const checks = service.restoreTest?.checks ?? healthChecks
       const folders = {root, scratch, databases: databases.directories}
       const context = {checks, clock, programs, signal, warn}
-      project = yield* tryProject(service.name, recordedServices(record), folders, context)
+      project = yield* tryProject(service.name, recordedServices(record), folders, context).mapErr((failed) =>
+        lacksFiles ? reportUnconfirmed(trial, failed) : failed,
+      )
     }
 
     if ('notStarted' in project) warn(`the containers were not started: ${project.notStarted}`)

@@ -8,14 +8,13 @@ import {isTrusted} from '../../backup/catalog/selection.js'
 import {reportFindings} from '../../backup/findings.js'
 import {knownBackups, openBackup} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {freeBytes} from '../../core/backup-folder.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {withCleanup} from '../../core/drivers/payload.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {primaryTarget} from '../../core/settings/target.js'
 import type {Backup, FindingDraft} from '../../core/state/catalog-records.js'
-import {TEMPORARY} from '../../core/work-folder.js'
+import {chooseWorkFolder, WORK_FOLDER_HINT} from '../../core/work-folder.js'
 import {testDump} from '../../platforms/databases/restore.js'
 import {Shell} from '../../platforms/databases/shell.js'
 import {requireDocker} from '../../platforms/databases/test-load.js'
@@ -92,14 +91,14 @@ function loadDumps(
 ): ResultAsync<Map<string, Result<unknown, Failure>>, Failure> {
   const {programs, state} = autopilot
   const sizeBytes = dumpedDatabases(backup).reduce((sum, database) => sum + (database.sizeBytes ?? 0), 0)
+  const inodes = dumpedDatabases(backup).reduce((sum, database) => sum + (database.files ?? 0), 0)
   const part = {path: METADATA_FOLDER, files: 0, sizeBytes}
   return safeTry(async function* () {
     yield* requireDocker(new Shell(programs, undefined, undefined))
-    if (sizeBytes * 2 > (freeBytes(TEMPORARY) ?? 0)) {
-      return fail('no-capacity', `${TEMPORARY} has too little free space`)
-    }
+    const work = await chooseWorkFolder(autopilot, {bytes: sizeBytes, inodes})
+    if (work.shortage !== undefined) return fail('no-capacity', `${work.shortage}. ${WORK_FOLDER_HINT}`)
 
-    const folder = yield* tryFiles(`write to ${TEMPORARY}`, () => processFolder(state))
+    const folder = yield* tryFiles(`write to ${work.folder}`, () => processFolder(state, work.folder))
     // A restore can change the mode of its target, so the target is inside the private folder.
     const root = path.join(folder, 'files')
     const loading = safeTry(async function* () {

@@ -1,75 +1,100 @@
-import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
-import {setImmediate} from 'node:timers/promises'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
-import {readFileList} from '../../backup/lookup.js'
-import {freeBytes, isPrivate} from '../../core/backup-folder.js'
+import {monthlyReadBack} from '../../backup/catalog/read-back.js'
+import {isNotTestable} from '../../backup/catalog/test-outcome.js'
+import {readFileList, targetOf} from '../../backup/lookup.js'
 import type {RestoreContext} from '../../core/drivers/restorer.js'
-import {isWithin} from '../../core/programs/paths.js'
 import {Transfers} from '../../core/runs/transfers.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
-import {TEMPORARY} from '../../core/work-folder.js'
+import {chooseWorkFolder, WORK_FOLDER_HINT, type WorkFolder} from '../../core/work-folder.js'
 import {removeFolder, unlockFiles} from '../../platforms/files/temporary.js'
 import {tryFiles} from '../../platforms/files/unpack.js'
+import {compareFiles} from './compare.js'
 import {testContents} from './contents.js'
-import {inPhase, type TestProof, type RunningTest} from './trial.js'
+import {DISK_BLOCK_BYTES} from './file-choice.js'
+import {restoreStreamed} from './streamed.js'
+import {inPhase, type RestoredData, type TestProof, type RunningTest} from './trial.js'
+import {endUnconfirmed} from './unconfirmed.js'
 
 /**
  * The context for restoring files in a restore test. It records no progress, because an interrupted test starts over.
  */
 const UNRECORDED: RestoreContext = {isScheduled: false, progress: {}, onProgress() {}, onTask() {}}
 
-/**
- * The file types that a restore test compares. Other types, such as sockets, may be listed in a backup but are not
- * restored.
- */
-const COMPARED_TYPES: ReadonlySet<string> = new Set(['directory', 'file', 'link', 'symlink'])
-
-/** A file up to this size is read in a single call, because setting up a stream would take longer than reading it. */
-const SMALL_FILE_BYTES = 2 ** 16
-/** Yield to the event loop after this many files, because small files are compared synchronously. */
-const FILES_PER_TURN = 200
+interface TestPlan {
+  readonly entries: readonly FileEntry[]
+  /** With a `shortage`, the backup is streamed. */
+  readonly work: WorkFolder
+}
 
 /**
  * Restores a backup to a temporary folder, compares the files, checks the databases, and starts the containers of a
- * Docker service. Fails with `check-failed` if the backup is faulty, with `no-capacity`, or with the failure of the
- * restore.
+ * Docker service. A backup that does not fit is read completely, but written only in part. Fails with `check-failed` if
+ * the backup is faulty, with `no-capacity`, or with the failure of the restore.
  */
 export function testInFolder(trial: RunningTest): ResultAsync<TestProof, Failure> {
   const {autopilot, run, service} = trial
   return safeTry(async function* () {
-    const parent = yield* parentFolder(trial).mapErr((failed) => inPhase('restore', failed))
-    const folder = path.join(parent, `homelab-${run}-test-${service.name}`)
-    const tested = await restoreAndCheck(trial, folder)
+    const plan = yield* planTest(trial).mapErr((failed) => inPhase('restore', failed))
+    const folder = path.join(plan.work.folder, `homelab-${run}-test-${service.name}`)
+    const tested = await restoreAndCheck(trial, plan, folder)
+    if (tested.isOk() || !isNotTestable(tested.error)) endUnconfirmed(autopilot, service.name)
+
     const removed = await tryFiles(`delete ${folder}`, () => removeFolder(folder, autopilot.programs))
     warnOnFailure(removed, 'clean up after the restore test', autopilot.installation)
     return tested
   })
 }
 
-/**
- * Chooses a folder with enough free space for a restore test. Other users must not be able to write to it, because tar
- * would follow links that they create there.
- */
-function parentFolder({autopilot, backup: {sizeBytes}}: RunningTest): Result<string, Failure> {
-  const {root} = autopilot.settings.backup
-  const free = freeBytes(TEMPORARY) ?? 0
-  if (sizeBytes * 2 <= free) return ok(TEMPORARY)
-  if (root !== undefined && isPrivate(root) && sizeBytes <= (freeBytes(root) ?? 0)) return ok(root)
-
-  const needed = `restoring ${formatSize(sizeBytes)} for a test needs twice that much space`
-  return fail('no-capacity', `${TEMPORARY} has ${formatSize(free)} free, but ${needed}`, {
-    hint: `Free some space in ${TEMPORARY}. Restore tests fall back to the backup folder only if it is local, has enough space, and is not writable by other users`,
+function planTest(trial: RunningTest): ResultAsync<TestPlan, Failure> {
+  const {autopilot, backup, service} = trial
+  return safeTry(async function* () {
+    // Check the size first, because listing the files may already download the whole backup.
+    const {shortage} = yield* await workFolderFor(trial, 0)
+    const query = shortage === undefined ? undefined : {select: withoutChecksum}
+    const entries = yield* readFileList(autopilot, service, backup, query)
+    // The backup of an empty folder still lists that folder, and the link through which it was configured.
+    const isEmpty = entries.every(
+      (entry) => entry.type === 'directory' || (entry.type === 'symlink' && service.paths.includes(entry.path)),
+    )
+    if (isEmpty) return fail('check-failed', 'the restore test restored no files')
+    return ok({entries, work: yield* await workFolderFor(trial, entries.length)})
   })
 }
 
-function restoreAndCheck(trial: RunningTest, folder: string): ResultAsync<TestProof, Failure> {
-  const {autopilot, service, stopwatch} = trial
+/** Saves memory. A streamed test compares only names and sizes, because reading the stream verifies its contents. */
+function withoutChecksum(entry: FileEntry): FileEntry {
+  return entry.type === 'file' ? {path: entry.path, type: entry.type, sizeBytes: entry.sizeBytes} : entry
+}
+
+/** Fails with `no-capacity` if a scheduled test would stream more than the destination's `read_back` allows per month. */
+async function workFolderFor(
+  {autopilot, backup, isScheduled, service}: RunningTest,
+  inodes: number,
+): Promise<Result<WorkFolder, Failure>> {
+  // On average, the last block of a file is half empty.
+  const bytes = backup.sizeBytes + (inodes * DISK_BLOCK_BYTES) / 2
+  const work = await chooseWorkFolder(autopilot, {bytes, inodes})
+  if (work.shortage === undefined || !isScheduled) return ok(work)
+
+  const {readBack} = targetOf(autopilot, service, backup).destination.backup
+  if (monthlyReadBack(backup.sizeBytes, 0, readBack) >= backup.sizeBytes) return ok(work)
+
+  const reason = `read_back is too low to stream ${formatSize(backup.sizeBytes)} on a schedule`
+  return fail('no-capacity', `${reason}, and the backup does not fit: ${work.shortage}`, {
+    hint: prose`To test it anyway: ${homelab`autopilot backup test ${service.name}`}`,
+  })
+}
+
+function restoreAndCheck(trial: RunningTest, plan: TestPlan, folder: string): ResultAsync<TestProof, Failure> {
+  const {autopilot, service, stopwatch, warn} = trial
   return safeTry(async function* () {
     // Other users must not be able to run restored setuid programs. A restore can change the mode of its target folder,
     // so put that folder inside a private one.
@@ -80,88 +105,56 @@ function restoreAndCheck(trial: RunningTest, folder: string): ResultAsync<TestPr
       return {root: path.join(real, 'files'), scratch: path.join(real, 'scratch')}
     }).mapErr((failed) => inPhase('restore', failed))
     const label = {name: service.name, action: 'restoring', expectedBytes: trial.backup.sizeBytes}
-    const restore = () => autopilot.part(Transfers).track(label, () => restoreAndCompare(trial, folders.root))
-    const files = counted(yield* stopwatch.measure('restore', restore), 'file')
-    const tested = yield* stopwatch.measure('check', () => testContents(trial, folders))
-    return ok({...tested, checks: [files, ...tested.checks]})
+    const restore = () => autopilot.part(Transfers).track(label, () => restoreAndCompare(trial, plan, folders.root))
+    const {files, omitted, streamed} = yield* stopwatch.measure('restore', restore)
+    const checks = compact([
+      counted(files, 'file'),
+      streamed && `read ${formatSize(streamed.readBytes)} and wrote ${formatSize(streamed.writtenBytes)}`,
+    ])
+    if (omitted === 'all') {
+      const reason = `the databases need more than half of the free space in ${plan.work.folder}`
+      warn(`only the files were checked, because ${reason}. ${WORK_FOLDER_HINT}`)
+      return ok({...streamed, checks, partial: true as const})
+    }
+
+    const tested = yield* stopwatch.measure('check', () =>
+      testContents(trial, folders, {lacksFiles: omitted === 'some'}),
+    )
+    return ok({...tested, ...streamed, checks: [...checks, ...tested.checks]})
   })
 }
 
 function restoreAndCompare(
-  {autopilot, backup, open, service}: RunningTest,
+  trial: RunningTest,
+  {entries, work}: TestPlan,
   folder: string,
-): ResultAsync<number, Failure> {
-  const {drivers, programs} = autopilot
+): ResultAsync<RestoredData, Failure> {
   return safeTry(async function* () {
     yield* tryFiles(`create ${folder}`, () => fs.mkdirSync(folder, {mode: 0o700}))
-    const request = {backup, open, inPlace: false, target: folder, isNamed: true, isResumed: false}
-    yield* (
-      drivers
-        .source(service)
-        .restore(request, UNRECORDED)
-        // Drop an error hint that mentions the test folder, because that folder is about to be deleted.
-        .mapErr(({hint, ...failed}) =>
-          hint === undefined || String(hint).includes(folder) ? failed : {...failed, hint},
-        )
-    )
-    // Make the restored files readable for a non-root user. Root needs no change, and the original modes are safer:
-    // some containers refuse to start without them.
-    const isRoot = fs.statSync(path.dirname(folder)).uid === 0
-    if (!isRoot) await unlockFiles(folder, programs)
-
-    const entries = yield* readFileList(autopilot, service, backup)
-    // The backup of an empty folder still lists that folder, and the link through which it was configured.
-    const isEmpty = entries.every(
-      (entry) => entry.type === 'directory' || (entry.type === 'symlink' && service.paths.includes(entry.path)),
-    )
-    return isEmpty ? fail('check-failed', 'the restore test restored no files') : compareFiles(entries, folder)
-  })
-}
-
-/**
- * Compares restored files with the file list of their backup: by checksum if the list has one, otherwise by size. Returns the
- * number of regular files. Fails with `check-failed` at the first difference.
- */
-function compareFiles(entries: readonly FileEntry[], folder: string): ResultAsync<number, Failure> {
-  // If the backed-up paths overlap, the archive contains some files twice. Compare only the later entry, because it
-  // overwrites the earlier one.
-  const latest = new Map([...COMPARED_TYPES].map((type) => [type, new Map<string, FileEntry>()]))
-  for (const entry of entries) {
-    // Skip files whose names are not valid UTF-8. They are listed with replacement characters, so they cannot be found
-    // on disk.
-    if (!entry.path.includes('\uFFFD')) latest.get(entry.type)?.set(entry.path, entry)
-  }
-
-  return safeTry(async function* () {
-    let count = 0
-    for (const entry of entries) {
-      if (latest.get(entry.type)?.get(entry.path) !== entry) continue
-      if (++count % FILES_PER_TURN === 0) await setImmediate()
-
-      const missingOrDifferent = yield* tryFiles(`read ${entry.path}`, () => differenceOf(entry, folder))
-      if (missingOrDifferent !== undefined) {
-        return fail('check-failed', `${entry.path} is ${missingOrDifferent} in the restored files`)
-      }
+    if (work.shortage === undefined) {
+      yield* restoreAll(trial, folder)
+      await makeReadable(trial, folder)
+      return ok({files: yield* compareFiles(entries, folder)})
     }
 
-    return ok(latest.get('file')?.size ?? 0)
+    const budget = {bytes: work.freeBytes / 2, inodes: work.freeInodes / 2}
+    const restored = yield* restoreStreamed(trial, entries, folder, budget)
+    await makeReadable(trial, folder)
+    return ok(restored)
   })
 }
 
-async function differenceOf(entry: FileEntry, folder: string): Promise<'different' | 'missing' | undefined> {
-  // Normalize the path first, so that `..` in a file name cannot point outside the test folder.
-  const file = path.resolve(folder, `.${path.resolve('/', entry.path)}`)
-  const stats = fs.lstatSync(file, {throwIfNoEntry: false})
-  if (stats === undefined) return 'missing'
-  // A restored symbolic link may point outside the test folder. A file that is found that way does not count as
-  // restored.
-  if (file !== folder && !isWithin(fs.realpathSync.native(path.dirname(file)), folder)) return 'missing'
-  if (entry.type !== 'file') return undefined
-  if (!stats.isFile() || stats.size !== (entry.sizeBytes ?? stats.size)) return 'different'
-  if (entry.sha256 === undefined) return undefined
+function restoreAll({autopilot, backup, open, service}: RunningTest, folder: string): ResultAsync<unknown, Failure> {
+  const request = {backup, open, inPlace: false, target: folder, isNamed: true, isResumed: false}
+  const restored = autopilot.drivers.source(service).restore(request, UNRECORDED)
+  // Drop an error hint that mentions the test folder, because that folder is about to be deleted.
+  return restored.mapErr(({hint, ...failed}) =>
+    hint === undefined || String(hint).includes(folder) ? failed : {...failed, hint},
+  )
+}
 
-  const hash = createHash('sha256')
-  if (stats.size <= SMALL_FILE_BYTES) hash.update(fs.readFileSync(file))
-  else for await (const piece of fs.createReadStream(file)) hash.update(piece as Buffer)
-  return hash.digest('hex') === entry.sha256 ? undefined : 'different'
+/** Root needs no change, and the original modes are safer: some containers refuse to start without them. */
+async function makeReadable({autopilot}: RunningTest, folder: string): Promise<void> {
+  const isRoot = fs.statSync(path.dirname(folder)).uid === 0
+  if (!isRoot) await unlockFiles(folder, autopilot.programs)
 }

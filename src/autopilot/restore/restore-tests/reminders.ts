@@ -5,6 +5,7 @@ import {nextStep} from '../../core/alert.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {StoredValue} from '../../core/state/stored-value.js'
 import {INTERVAL_DAYS} from './due.js'
+import {endUnconfirmed} from './unconfirmed.js'
 
 /** `since` is the last test that ran, or else when the service was first seen with a backup, in ms since 1970. */
 const UNTESTED = new StoredValue<{readonly since: number; readonly isReported: boolean}>('untested')
@@ -15,7 +16,10 @@ export function reviewTests(autopilot: Autopilot): void {
   const recorded = autopilot.testRecord?.list()
   for (const service of settings.services) {
     const {backup, name, restoreTest} = service
-    if (!backup || restoreTest === undefined || !catalog.hasReplicas(name)) continue
+    if (!backup || restoreTest === undefined || !catalog.hasReplicas(name)) {
+      endUnconfirmed(autopilot, name)
+      continue
+    }
 
     const {current, latest} = testHistory(autopilot, service, recorded)
     if (hasPassed(current) && state.messages.isOpen('restore-test', name)) {

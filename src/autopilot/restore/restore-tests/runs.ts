@@ -50,7 +50,7 @@ interface TestRunOptions extends RunOptions {
   readonly overrides?: TestOverrides
 }
 
-type TestOptions = Pick<TestRunOptions, 'onNote' | 'onPhase' | 'overrides' | 'signal'>
+type TestOptions = Pick<TestRunOptions, 'isScheduled' | 'onNote' | 'onPhase' | 'overrides' | 'signal'>
 
 /** Describes the result of a passed restore test, such as `booted in 33s`. */
 export function testOutcome(
@@ -172,7 +172,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
   private async chooseAndTest(
     run: string,
     service: ServiceSettings,
-    {onNote, onPhase, overrides, signal}: TestOptions,
+    {isScheduled = false, onNote, onPhase, overrides, signal}: TestOptions,
   ): Promise<Result<RestoreTestResult, Failure>> {
     const {autopilot} = this
     const {drivers, settings, timing} = autopilot
@@ -222,6 +222,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
       backup,
       open: () => openBackup(autopilot, service, backup),
       healthChecks: settings.monitoring.services.find((monitored) => monitored.name === name)?.checks ?? [],
+      isScheduled,
       signal,
       stopwatch,
       warn,

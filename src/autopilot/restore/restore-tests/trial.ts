@@ -15,13 +15,29 @@ export interface RunningTest extends BackupData {
   readonly service: ServiceSettings
   /** The health checks that monitor the live service. */
   readonly healthChecks: readonly HealthCheck[]
+  readonly isScheduled: boolean
   readonly signal: AbortSignal
   readonly stopwatch: Stopwatch
   warn(text: Prose): void
 }
 
+/** The sizes of the files in a backup that did not fit, and of those that the test wrote. */
+interface StreamedBytes {
+  readonly readBytes: number
+  readonly writtenBytes: number
+}
+
+/** The result of the restore phase for a backup of files. */
+export interface RestoredData {
+  /** The number of regular files that were verified. */
+  readonly files: number
+  readonly streamed?: StreamedBytes
+  /** The files that were not written. They are `all` if not even the databases fit. */
+  readonly omitted?: 'all' | 'some'
+}
+
 /** The result of a passed restore test. */
-export interface TestProof {
+export interface TestProof extends Partial<StreamedBytes> {
   /** The names of the checks that passed. */
   readonly checks: readonly string[]
   /**

@@ -4,6 +4,8 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
+import type {FindingStatus, ServiceStatus} from '../../src/autopilot/backup/catalog/status.js'
+import {CHECKPOINT, UNFINISHED} from '../../src/autopilot/destinations/restic/snapshots.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../helpers/backup/copy-lab.js'
 import {runCommand} from '../helpers/cli/run-command.js'
 
@@ -29,20 +31,82 @@ for (const backend of ['files', 'restic']) {
 
     async function backUp(service: string, sizeMib: number, keptCount: number) {
       fs.writeFileSync(at(`${service}/data`), randomBytes(sizeMib * MIB))
+      return runBackup(service, keptCount, [at('music'), at('photos')])
+    }
+
+    async function autopilot(...args: string[]) {
+      const {json} = await runCommand(['autopilot', ...args, '--json'], {configDir: home, env: {HOME: home}})
+      return json()
+    }
+
+    async function runBackup(service: string, keptCount: number, volatile: string[] = []) {
       const services = ['music', 'photos'].map((name) => ({
         name,
         type: 'generic',
         backup_paths: [at(name)],
-        volatile: [at(name)],
+        volatile: volatile.filter((folder) => folder === at(name)),
       }))
       const password = backend === 'restic' && {repository_password: QUICK_PASSWORD}
       const backup = {root: at('disk'), backend, retention: {keep_last: keptCount}, ...password}
       fs.writeFileSync(at('homelab-autopilot.yaml'), JSON.stringify({backup, services}), {mode: 0o600})
-      const {json} = await runCommand(['autopilot', 'backup', 'run', service, '--json'], {
-        configDir: home,
-        env: {HOME: home},
+      return (await autopilot('backup', 'run', service)).results[0]
+    }
+
+    function writePhotos(count: number, sizeBytes: number): void {
+      for (let index = 0; index < count; index++) fs.writeFileSync(at(`photos/${index}.jpg`), randomBytes(sizeBytes))
+    }
+
+    async function openLosses(): Promise<FindingStatus[]> {
+      const services: ServiceStatus[] = await autopilot('status')
+      return services.flatMap(({findings = []}) => findings).filter(({kind}) => kind === 'files-lost')
+    }
+
+    it('overwritten files that do not fit are reported first, and hold the last backup until they are back', async () => {
+      writePhotos(20, 2000)
+      const {run} = await runBackup('photos', 1)
+      execFileSync('cp', ['-a', at('photos'), at('originals')])
+      for (const count of [13, 20]) {
+        writePhotos(count, 4 * MIB)
+        const {error} = await runBackup('photos', 1)
+        expect(error.code).to.equal('no-capacity')
+        expect(error.message).to.match(new RegExp(`^${count} of 20 files .* were overwritten.* folder is full`))
+        expect(error.hint).to.contain('autopilot restore photos').and.not.to.contain('fewer')
+        expect((await openLosses()).map(({heldRuns}) => heldRuns)).to.deep.equal([[run]])
+      }
+
+      execFileSync('cp', ['-aT', at('originals'), at('photos')])
+      expect(await runBackup('photos', 1)).to.include({ok: true})
+      expect(await openLosses()).to.deep.equal([])
+    })
+
+    it('a full disk reports no loss for added files or after an acknowledgement, unless the loss grows', async () => {
+      writePhotos(20, 2000)
+      await runBackup('photos', 1)
+      fs.writeFileSync(at('photos/video.mp4'), randomBytes(50 * MIB))
+      expect((await runBackup('photos', 1)).error.message).to.match(/^the backup folder is full/)
+
+      writePhotos(13, 3000)
+      await runBackup('photos', 1)
+      await autopilot('ack', (await openLosses())[0]!.id)
+      expect((await runBackup('photos', 1)).error.message).to.match(/^the backup folder is full/)
+
+      writePhotos(20, 3000)
+      expect((await runBackup('photos', 1)).error.message).to.match(/^20 of 20 files/)
+    })
+
+    if (backend === 'restic') {
+      it('the unfinished batches of a service are pruned, even without a free byte', async () => {
+        await backUp('photos', 1, 2)
+        fs.writeFileSync(at('batch'), randomBytes(20 * MIB))
+        const tags = [UNFINISHED, CHECKPOINT, 'service=photos'].join(',')
+        execFileSync('restic', ['backup', '--no-cache', '--tag', tags, at('batch')], {
+          env: {...process.env, RESTIC_REPOSITORY: at('disk/restic'), RESTIC_PASSWORD: QUICK_PASSWORD},
+        })
+        spawnSync('dd', ['if=/dev/zero', `of=${at('disk/filler')}`, 'bs=4k'])
+
+        expect((await backUp('photos', 30, 2)).error).to.include({code: 'no-capacity'})
+        expect(freeBytes()).to.be.above(19 * MIB)
       })
-      return json().results[0]
     }
 
     it("a full disk is freed by deleting another service's expired backups, even without a free byte", async () => {

@@ -14,12 +14,13 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import {copyTargets, isInCluster, lacksStorage, primaryTarget, type BackupTarget} from '../core/settings/target.js'
 import {toRecord, type Label, type Receipt} from '../core/state/catalog-records.js'
 import type {ServiceStep, Step} from '../core/state/state.js'
-import {reconcile} from './catalog/findings.js'
+import {reconcile, type FindingChanges} from './catalog/findings.js'
 import {findingStatus, type FindingStatus} from './catalog/status.js'
 import {succession} from './changes/moves.js'
 import {pathOfSubject} from './changes/wording.js'
 import {applyFindings, expireNotices, reviewTarget} from './findings.js'
 import {reviewSpace, type DestinationForecast} from './forecast.js'
+import {reportUnstoredLosses, writeOrList} from './full-destination.js'
 import {CONTENT_FINDINGS, earlierBackups, inspectBackup} from './inspect.js'
 import {newestIntact} from './lookup.js'
 import {servicesSharingFiles} from './overlap.js'
@@ -269,13 +270,17 @@ function makeBackup(
   const context = {run, earlier, force}
   expireNotices(autopilot, service.name, earlier[0]?.time ?? 0)
 
+  let inspected: FindingChanges | undefined
   const stored = storeReplica(autopilot, target, {label, options}, (upload) =>
     safeTry(async function* () {
-      const read = yield* drivers.source(service).capture(context, (payload) => upload.write(payload))
+      const read = yield* writeOrList(drivers.source(service), context, upload)
       const captured = stopWarning === undefined ? read : {...read, warnings: [stopWarning, ...read.warnings]}
       const {components, findings, history} = yield* inspectBackup(autopilot, service, label, captured)
       const scope = {service: service.name, codes: CONTENT_FINDINGS}
       const changes = reconcile(catalog.findings(service.name), scope, findings, timing.now())
+      inspected = changes
+      if ('failure' in captured.value) return err(captured.value.failure)
+
       const listed = yield* upload.commit({
         components,
         warnings: [...captured.warnings, ...captured.value.warnings],
@@ -284,7 +289,10 @@ function makeBackup(
       })
       return ok({stored: listed, changes, history, cleanupFailure: captured.cleanupFailure})
     }),
-  )
+  ).mapErr((failed) => {
+    if (failed.kind !== 'no-capacity' || inspected === undefined) return failed
+    return reportUnstoredLosses(autopilot, target, {changes: inspected, last: earlier[0]}, failed)
+  })
   return stored.map(({changes, cleanupFailure, history, stored: listed}) => {
     state.transaction(() => {
       recordStored(autopilot, target, listed)

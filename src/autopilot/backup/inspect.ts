@@ -23,6 +23,7 @@ import {FileTable} from './changes/file-table.js'
 import type {InspectionInput} from './changes/input.js'
 import {backupsToCompare, inspect, type Inspection} from './changes/inspection.js'
 import {REPLICA_FINDINGS} from './findings.js'
+import type {UnstoredFiles} from './full-destination.js'
 import {knownBackups, readFileList} from './lookup.js'
 
 /** The kinds of problems that are found by comparing a new backup with earlier ones. */
@@ -80,7 +81,7 @@ export function inspectBackup(
   autopilot: Autopilot,
   service: ServiceSettings,
   {run, time}: Label,
-  {components, retired, value: written, warnings}: Captured<WrittenData>,
+  {components, retired, value: written, warnings}: Captured<UnstoredFiles | WrittenData>,
 ): ResultAsync<Inspection, Failure> {
   const {catalog} = autopilot
   // Someone else's backup has no list of components, and its size depends on another compression.
@@ -88,7 +89,8 @@ export function inspectBackup(
     (backup) => backup.run !== run && !isExternalRun(backup.run),
   )
   return safeTry(async function* () {
-    const files = written.files === undefined ? undefined : yield* readTable(written.files, new FileStore())
+    const stored = written.files === undefined ? undefined : yield* readTable(written.files, new FileStore())
+    const files = 'listing' in written ? written.listing : stored
     const readFiles = files && tableReader(autopilot, service, files, written.sameAs)
     const restores = recentRestores(autopilot, service, earlier)
     // The user has chosen to go back to a backup that was restored as a whole, so the new one is compared with it.
@@ -116,6 +118,7 @@ export function inspectBackup(
     const others = earlier.filter((backup) => backup.run !== previous?.receipt.run)
     const modified = await modifiedSinceHeld(written, others, earlierFiles)
     if (previous !== undefined && diff?.isOk() === true) modified.set(previous.receipt.run, diff.value)
+    if (written.sameAs !== undefined) modified.set(written.sameAs.run, new Set())
 
     const input = {
       service,

@@ -44,7 +44,7 @@ export function reconcile(
       finding.service === service && finding.destination === destination && (codes?.includes(finding.code) ?? true),
   )
   const current = drafts.map((draft): StoredFinding => {
-    const known = inScope.find((finding) => isSameFinding(finding, draft))
+    const known = inScope.find((finding) => isSameFinding(finding, draft) && !exceedsAcknowledged(draft, finding))
     if (known !== undefined) return {...known, ...draft}
 
     const seed = JSON.stringify([service, destination, draft.code, draft.subject, canAcknowledge(draft), now])
@@ -61,6 +61,11 @@ export function reconcile(
 /** A notice never turns into a problem, so that its acknowledgement cannot hide the problem. */
 function isSameFinding(a: FindingDraft, b: FindingDraft): boolean {
   return a.code === b.code && a.subject === b.subject && canAcknowledge(a) === canAcknowledge(b)
+}
+
+/** While backups fail, every loss in a folder has the same subject. An acknowledgement must not hide a larger one. */
+function exceedsAcknowledged(draft: FindingDraft, {acknowledgedAt, loss}: StoredFinding): boolean {
+  return acknowledgedAt !== undefined && loss !== undefined && (draft.loss?.files ?? 0) > loss.files
 }
 
 /** Returns when a notice ends by itself, in ms since 1970. Undefined for a finding that never expires. */

@@ -66,7 +66,8 @@ export function inspectFiles(
   let isSuspicious = false
   for (const changes of changesToCheck(references, componentFindings, resolved, context)) {
     const verdict = judge(withoutRotated(changes), smallLosses, ages, context)
-    findings.push(...verdict.notices)
+    for (const notice of verdict.notices) addNotice(findings, notice)
+
     smallLosses = verdict.smallLosses
     quiet += verdict.quiet
     isSuspicious ||= verdict.isSuspicious
@@ -86,6 +87,16 @@ export function inspectFiles(
       smallLosses: compacted(smallLosses),
       quietChanges: quietChanges.filter(({at, count}) => count >= MIN_FILES && now - at < WEEK_MS),
     },
+  }
+}
+
+/** Adds a notice, or updates the one that a failed backup has opened for the same loss. */
+function addNotice(findings: FindingDraft[], notice: FindingDraft): void {
+  const known = findings.find(({code, subject}) => code === notice.code && subject === notice.subject)
+  if (known === undefined) {
+    findings.push(notice)
+  } else {
+    findings[findings.indexOf(known)] = {...notice, holds: known.holds ?? []}
   }
 }
 
@@ -127,7 +138,9 @@ function changesToCheck(
   const unresolved = open.filter((finding) => !resolved.includes(finding))
   const ordered = [...new Set(comparisonsOf(references))].sort((a, b) => a.earlier.time - b.earlier.time)
   const regular = ordered.map((comparison, index) => {
-    const reported = reportedSince(comparison.earlier, unresolved)
+    // A failed backup may have reported a loss since the newest backup. That loss can have grown, so judge it again.
+    const isNewest = comparison.earlier.run === context.earlier[0]?.run
+    const reported = isNewest ? [] : reportedSince(comparison.earlier, unresolved)
     const skipped = [...excluded, ...reported]
     const {losses} = only(comparison, (path) => !isWithinAny(path, skipped) && !isRepaired(path))
     const next = ordered[index + 1]?.earlier
@@ -138,7 +151,7 @@ function changesToCheck(
     .filter(({losses}) => losses.length > 0)
 }
 
-/** Returns the paths whose changes after this backup already have a notice. For the previous backup, there are none. */
+/** Returns the paths whose changes after this backup already have a notice. */
 function reportedSince(backup: IndexedBackup, open: readonly StoredFinding[]): string[] {
   return open
     .filter(({code}) => code === 'files-lost')

@@ -71,6 +71,8 @@ export interface FileSet {
 export interface ListedFile {
   readonly path: ByteString
   readonly sizeBytes: number
+  /** In whole seconds since 1970. Set only for regular files. */
+  readonly modifiedAt?: number | undefined
   /**
    * A value that changes whenever the file's contents or metadata change. Absent for files generated for this backup,
    * such as a database copy.

@@ -1,3 +1,4 @@
+import os from 'node:os'
 import path from 'node:path'
 import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
@@ -29,6 +30,7 @@ import {
   isTampered,
   receiptOf,
   trustOf,
+  UNFINISHED,
   type SnapshotRecord,
 } from './snapshots.js'
 import {beginUpload} from './upload.js'
@@ -167,10 +169,17 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
   }
 
   function reclaim(): ResultAsync<void, Failure> {
-    return find().andThen((opened) => {
+    return safeTry(async function* () {
+      const opened = yield* find()
       // Do not prune a damaged repository: its index may be missing packs that are still needed.
       if (opened === undefined || opened.integrity.damageOf()('') !== undefined) return ok()
-      return opened.integrity.afterPrune(opened.repository.deleteUnusedPacks())
+
+      // The batches of a backup that does not fit would keep the disk full for every other service.
+      const snapshots = yield* opened.repository.snapshots()
+      const unfinished = snapshots
+        .filter((snapshot) => hasTags(snapshot, UNFINISHED, `service=${service}`) && !hasTags(snapshot, COMPLETE))
+        .filter(({hostname}) => hostname === os.hostname())
+      return opened.integrity.afterPrune(opened.repository.deleteUnusedPacks(unfinished.map(({id}) => id)))
     })
   }
 

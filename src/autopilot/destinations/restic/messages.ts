@@ -18,7 +18,8 @@ export const NO_SSH_LOGIN = /Permission denied \([\w,@.-]+\)|Host key verificati
 /** The error of `restic dump` for an extended attribute whose name a tar header cannot hold. */
 export const UNENCODABLE_HEADER = 'cannot encode header'
 
-export const NO_SPACE = /no space left on device|disk quota exceeded/i
+/** Matches the errors for a full disk, including the HTTP status of rest-server. */
+export const NO_SPACE = /no space left on device|disk quota exceeded|507 Insufficient Storage/i
 
 /** Matches restic's error for a repository that another process has locked. */
 export const LOCKED = /`unlock` command/

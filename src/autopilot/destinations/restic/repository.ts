@@ -195,10 +195,11 @@ export class Repository {
   /**
    * Deletes the restic pack files that no snapshot uses. Partly used files are not repacked, so restic needs free space
    * only for its lock and its index.
+   * @param unfinished the snapshots to remove first
    */
-  deleteUnusedPacks(): ResultAsync<void, Failure> {
+  deleteUnusedPacks(unfinished: readonly string[]): ResultAsync<void, Failure> {
     this.folder?.releaseReserve()
-    return this.restic.run(['prune', '--max-repack-size=0']).map(() => undefined)
+    return this.forget(unfinished).andThrough(() => this.restic.run(['prune', '--max-repack-size=0']))
   }
 
   /** Rebuilds restic's index from the pack files that exist. */

@@ -96,7 +96,7 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
         missing.delete(path)
         if (!tops.some((top) => isWithin(path, top))) isForeign = true
 
-        onFile(path === file.path ? file : {path, sizeBytes: file.sizeBytes, inode: file.inode})
+        onFile(path === file.path ? file : {...file, path, fingerprint: undefined})
       }
 
       // Check that the file list is complete. It must have every generated file, such as a database dump. It needs only
@@ -154,6 +154,7 @@ function parseRecord(record: string, now: number): ListedFile | undefined {
   return {
     path: absoluteName(name),
     sizeBytes: type === REGULAR ? Number(size) : 0,
+    modifiedAt: type === REGULAR ? Math.floor(Number(mtime)) : undefined,
     fingerprint: isUncertain ? `${state} ${Math.random()}` : state,
     ...(type !== DIRECTORY && links !== '1' && {inode: `${device}:${inode}`}),
   }

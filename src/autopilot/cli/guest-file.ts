@@ -6,6 +6,7 @@ import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {homelab, joinProse, prose, runOn} from '../../domain/text/advice.js'
 import {BackupInventoryService} from '../../services/backup/find.js'
 import {makePlan} from '../../services/operation/plan.js'
+import {shortBackupId} from '../backup/catalog/selection.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import {isDeployed} from '../platforms/proxmox/deployed.js'
 import {checkRestoreFlags, restorePath, type RestoreCommand} from './chosen-backup.js'
@@ -34,7 +35,7 @@ export async function restoreGuestFile(context: RestoreCommand, backup: Backup, 
   const from = backup.place === undefined ? [] : ['--from', backup.place]
   const lines = [
     ...(flags.to === undefined ? [] : [runOn('this-computer')`mkdir -p ${folder}`]),
-    homelab`autopilot restore ${service.name} --backup ${backup.id} ${from} --as ${vm}`,
+    homelab`autopilot restore ${service.name} --backup ${shortBackupId(backup.id)} ${from} --as ${vm}`,
     homelab`proxmox vm start ${vm} --wait-for agent ${contextFlag(context)}`,
     homelab`proxmox vm file pull ${vm} ${source} ${target} ${contextFlag(context)}`,
     homelab`proxmox vm delete ${vm} --force ${contextFlag(context)}`,

@@ -3,7 +3,7 @@ import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, inSequence, type Advice} from '../../domain/text/advice.js'
-import {backupWarnings} from '../backup/catalog/selection.js'
+import {backupWarnings, shortBackupId} from '../backup/catalog/selection.js'
 import {problemOf} from '../backup/catalog/verdict.js'
 import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -94,7 +94,7 @@ export function planRestore(
       // The files of a running application change constantly, so their list could never be confirmed in time.
       ...(capabilities.startsService && {comparedText: text.split('\n')[0]!}),
       warnings: [...gaps, ...verdict.warnings, ...backupWarnings(backup, autopilot.timing.now()), ...warnings],
-      command: restoreCommands([service.name, '--backup', backup.id], commands),
+      command: restoreCommands([service.name, '--backup', shortBackupId(backup.id)], commands),
       fields: [backupField(clock, found, backup, isInDoubt), ...fields],
       alternatives: alternativesTo(order, capabilities, isEmpty, id),
       isEmpty,

@@ -7,6 +7,7 @@ import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {homelab, joinProse, type Advice} from '../../domain/text/advice.js'
 import {shellLine} from '../../domain/text/shell-words.js'
+import {shortBackupId} from '../backup/catalog/selection.js'
 import {isEmptyOrNew} from '../platforms/files/restore-files.js'
 import type {backupFlags} from './chosen-backup.js'
 
@@ -47,7 +48,7 @@ export function restoreLine(service: string, backup: string, flags: PlaceFlags, 
     if (flags[flag]) words.push(`--${flag}`)
   }
 
-  return homelab`autopilot restore ${service} --backup ${backup} ${words}`
+  return homelab`autopilot restore ${service} --backup ${shortBackupId(backup)} ${words}`
 }
 
 /** Adds the restore command to the failure to load a config file, because users often mistake `--file` for `--path`. */

@@ -171,7 +171,7 @@ function describe(backup: Backup, older: readonly Backup[], evidence: Evidence, 
     const held = older.find((other) => !isNewer(other, hold))
     if (held !== undefined && !doubts.some(({key}) => key === finding.id)) {
       notices.push(
-        `${findingText(finding)}. For the backup from before that, restore with --backup ${shellWord(held.id)}`,
+        `${findingText(finding)}. For the backup from before that, restore with --backup ${shellWord(shortBackupId(held.id))}`,
       )
     }
   }

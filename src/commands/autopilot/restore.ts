@@ -1,5 +1,6 @@
 import path from 'node:path'
 import {Args} from '@oclif/core'
+import {shortBackupId} from '../../autopilot/backup/catalog/selection.js'
 import {removedServices} from '../../autopilot/backup/removed.js'
 import {
   backupFlags,
@@ -129,7 +130,8 @@ export default class AutopilotRestore extends AutopilotCommand {
 
     const {askRestore} = await import('../../autopilot/cli/restore-questions.js')
     const {chosen, service} = await askRestore(this, autopilot, restorable, asksHow)
-    const words = Object.entries(chosen).flatMap(([flag, value]) =>
+    const shown = defined({...chosen, backup: chosen.backup && shortBackupId(chosen.backup)})
+    const words = Object.entries(shown).flatMap(([flag, value]) =>
       value === true ? `--${flag}` : [`--${flag}`, String(value)],
     )
     if (asksHow) this.note(prose`$ ${homelab`autopilot restore ${service.name} ${words}`}`)

@@ -216,7 +216,7 @@ function checkInPlace(context: Context, request: RestoreRequest): ResultAsync<vo
         ? `${id} ${UNSIGNED}`
         : `the only backups of ${service.name} came from ${from}, so they may belong to a different service`,
       {
-        hint: `To use the newest of those backups: ${missing === undefined ? '--in-place ' : ''}--backup ${shellWord(id)}`,
+        hint: `To use the newest of those backups: ${missing === undefined ? '--in-place ' : ''}--backup ${shellWord(shortBackupId(id))}`,
       },
     )
   })

@@ -3,6 +3,7 @@
 import {ok, okAsync, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, inSequence, prose, type Advice} from '../../../domain/text/advice.js'
+import {shortBackupId} from '../../backup/catalog/selection.js'
 import {problemOf} from '../../backup/catalog/verdict.js'
 import {quotedPath} from '../../backup/changes/wording.js'
 import {knownBackups} from '../../backup/lookup.js'
@@ -102,7 +103,7 @@ function overrideCommand(service: string, {backup, inPlace, missing, part}: Rest
   const paths = missing ?? [part?.path ?? '/']
   const [first, ...others] = paths.map((path) => {
     const selection = path === '/' ? [] : ['--path', path]
-    return homelab`autopilot restore ${service} --backup ${backup.id} ${mode} ${selection} --allow-other-disk`
+    return homelab`autopilot restore ${service} --backup ${shortBackupId(backup.id)} ${mode} ${selection} --allow-other-disk`
   })
   return inSequence(first!, ...others)
 }

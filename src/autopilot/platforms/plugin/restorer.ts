@@ -54,7 +54,9 @@ export function planRestore(subject: PluginGuest, request: RestoreRequest): Resu
         backup.from === undefined
           ? `${backup.id} ${UNSIGNED}`
           : `the only backups found for ${service} may be of a different guest. Their origin is ${backup.from}`
-      return fail('refused', reason, {hint: `To restore it anyway, add --backup ${shellWord(backup.id)}`})
+      return fail('refused', reason, {
+        hint: `To restore it anyway, add --backup ${shellWord(shortBackupId(backup.id))}`,
+      })
     }
 
     yield* host.require(FEATURES.restore, 'restore guests')

@@ -95,7 +95,7 @@ function overcommitHint({name}: ServiceSettings, request: RestoreRequest): Prose
   if (skipsSafetyCopy === true) flags.push('--no-safety-copy')
   return sentences(
     prose`Free up space, or restore the archive directly to another storage: ${homelab`proxmox backup restore --help`}`,
-    prose`${RESTORE_ANYWAY}: ${homelab`autopilot restore ${name} --backup ${backup.id} ${flags} --overcommit`}`,
+    prose`${RESTORE_ANYWAY}: ${homelab`autopilot restore ${name} --backup ${shortBackupId(backup.id)} ${flags} --overcommit`}`,
   )
 }
 

@@ -150,7 +150,7 @@ export function otherBackupNotes(service: ServiceSettings, verdict: Choice | Que
     }
 
     const target = isInCluster(service) ? ['--as', 'NAME'] : ['--to', 'DIR']
-    const command = homelab`autopilot restore ${subject} --backup ${backup.id} ${target}`
+    const command = homelab`autopilot restore ${subject} --backup ${id} ${target}`
     return {
       subject,
       message: `anything that only the newer backup ${id} has does not come back`,
@@ -201,6 +201,6 @@ async function isUnfit(autopilot: Autopilot, backup: Backup, guest: BundledGuest
  * backup.
  */
 export function restoreCommand(service: string, backup?: string): Advice {
-  const choice = backup === undefined ? [] : ['--backup', backup]
+  const choice = backup === undefined ? [] : ['--backup', shortBackupId(backup)]
   return homelab`autopilot restore ${service} --in-place ${choice}`
 }

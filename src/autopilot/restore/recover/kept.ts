@@ -5,6 +5,7 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {isDataLoss} from '../../backup/catalog/findings.js'
+import {shortBackupId} from '../../backup/catalog/selection.js'
 import {inspect} from '../../backup/changes/inspection.js'
 import {isWithinAny} from '../../backup/changes/paths.js'
 import {readFileList} from '../../backup/lookup.js'
@@ -114,7 +115,7 @@ export function findLoss(survivor: Survivor, filled: readonly string[], run?: st
       const remaining = isWhole
         ? problem
         : lossBetween(survivor, before, {components, files: [...before.files, ...live]})
-      const command = homelab`autopilot restore ${service.name} --backup ${backup.id}`
+      const command = homelab`autopilot restore ${service.name} --backup ${shortBackupId(backup.id)}`
       return ok({problem, hint: remaining === undefined ? prose`To put back the missing files: ${command}` : inPlace})
     }
 

@@ -35,7 +35,9 @@ export function goalOf(
     const isClone = as !== undefined || (original !== undefined && !inPlace)
     if (!isClone && !isNamed && (backup.from !== undefined || backup.isUnauthenticated)) {
       const doubt = backup.from === undefined ? UNSIGNED : `is from ${backup.from}`
-      return fail('refused', `${backup.id} ${doubt}`, {hint: `To restore it anyway: --backup ${shellWord(backup.id)}`})
+      return fail('refused', `${backup.id} ${doubt}`, {
+        hint: `To restore it anyway: --backup ${shellWord(shortBackupId(backup.id))}`,
+      })
     }
 
     if (original !== undefined && inPlace) return ok({name: original.name, isClone, original})

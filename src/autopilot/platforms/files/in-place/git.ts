@@ -7,6 +7,7 @@ import {ok, okAsync, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {homelab, prose, type Advice, type Prose} from '../../../../domain/text/advice.js'
+import {shortBackupId} from '../../../backup/catalog/selection.js'
 import {quotedPath} from '../../../backup/changes/wording.js'
 import {isWithin, outermost} from '../../../core/programs/paths.js'
 import {toBytes, type ByteString} from '../../../core/programs/tar-format.js'
@@ -67,5 +68,5 @@ export function checkOutsideGit(
 }
 
 function wholeCommand(directory: string, service: string, {id}: Backup): Advice {
-  return homelab`autopilot restore ${service} --in-place --backup ${id} --path ${directory}`
+  return homelab`autopilot restore ${service} --in-place --backup ${shortBackupId(id)} --path ${directory}`
 }

@@ -252,7 +252,7 @@ function missingServers(
 }
 
 function databaseProblem(path: string, service: string, {id}: Backup): Prose {
-  const command = homelab`autopilot restore ${service} --in-place --backup ${id}`
+  const command = homelab`autopilot restore ${service} --in-place --backup ${shortBackupId(id)}`
   return prose`the database ${quotedPath(path)} has missing files, and comes back only as a whole. To return ${service} to this backup: ${command}`
 }
 

@@ -28,7 +28,7 @@ export function otherVersionLines({autopilot, service}: Context, request: Restor
 
     const {id, time} = other.backup
     const details = `${formatTimeWithZone(time)}, ${formatSize(other.sizeBytes)}`
-    const command = homelab`autopilot restore ${service.name} --in-place --backup ${id} --path ${path}`
+    const command = homelab`autopilot restore ${service.name} --in-place --backup ${shortBackupId(id)} --path ${path}`
     return ok([
       ...warnings,
       `the newest backup with another version is ${shortBackupId(id)} (${details})`,

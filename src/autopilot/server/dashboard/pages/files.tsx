@@ -3,6 +3,7 @@ import type {Failure} from '../../../../domain/failure.js'
 import {homelab} from '../../../../domain/text/advice.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {formatSize} from '../../../../domain/text/size.js'
+import {shortBackupId} from '../../../backup/catalog/selection.js'
 import type {DeletedEntries, DeletedEntry, DeletedFiles} from '../../../restore/browse/deleted.js'
 import type {Folder, FolderEntry} from '../../../restore/browse/folders.js'
 import type {Choice, Question} from '../../../restore/choice.js'
@@ -180,7 +181,9 @@ function FileList({deleted: {backup, entries}, folder, rows, service, title}: Fi
       {rows.length > MAX_SHOWN && (
         <p>
           {rows.length - MAX_SHOWN} more entries are not shown. To list them all, run{' '}
-          <Text text={homelab`autopilot backup files ${service} --backup ${backup.id} --path ${folder}`} />
+          <Text
+            text={homelab`autopilot backup files ${service} --backup ${shortBackupId(backup.id)} --path ${folder}`}
+          />
         </p>
       )}
       {entries.length > 0 && (

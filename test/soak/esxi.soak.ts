@@ -50,7 +50,10 @@ describeAsRoot('a large, sparse ESXi disk', () => {
     try {
       expect(await peakMemory('backup', 'run', 'web')).to.be.within(20, 300)
       expect(await peakMemory('backup', 'restore', 'web', '--yes')).to.be.within(20, 300)
-      expect(await peakMemory('backup', 'restore', 'web', '--to', lab.at('files'))).to.be.within(20, 300)
+      expect(await peakMemory('backup', 'restore', 'web', '--to', lab.at('files'), '--overcommit')).to.be.within(
+        20,
+        300,
+      )
     } finally {
       execFileSync('umount', [lab.at('tmp')])
     }

@@ -4,6 +4,7 @@ import * as z from 'zod/mini'
 import {homelab, prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {KnownIds} from '../core/known-ids.js'
+import {folderHost, suggestedFolder} from '../core/settings/host-folder.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {isInCluster} from '../core/settings/target.js'
 import type {Backup, FindingDraft, Hold} from '../core/state/catalog-records.js'
@@ -62,7 +63,10 @@ export function holdBypassed(autopilot: Autopilot, service: ServiceSettings, add
     if (findNotice(bypassed) !== undefined) continue
 
     // With its original time, the notice gets the same ID as in the receipts.
-    applyFindings(autopilot, reconcile([], {service: service.name}, [bypassNotice(service, bypassed)], bypassed.at))
+    applyFindings(
+      autopilot,
+      reconcile([], {service: service.name}, [bypassNotice(autopilot, service, bypassed)], bypassed.at),
+    )
   }
 }
 
@@ -77,9 +81,10 @@ function storageKey({settings}: Autopilot, service: string): string {
   return `${service} ${settings.file}`
 }
 
-function bypassNotice(service: ServiceSettings, {holds, id}: Bypassed): FindingDraft {
+function bypassNotice(autopilot: Autopilot, service: ServiceSettings, {holds, id}: Bypassed): FindingDraft {
   const backup = shortBackupId(id)
-  const target = isInCluster(service) ? [] : ['--to', `./${service.name}-newer`]
+  const host = service.host && folderHost(service, autopilot.drivers.source(service).capabilities)
+  const target = isInCluster(service) ? [] : ['--to', suggestedFolder(host, service.paths, `${service.name}-newer`)]
   const command = homelab`autopilot restore ${service.name} --backup ${backup} ${target}`
   return {
     code: 'backup-bypassed',

@@ -77,7 +77,8 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
       ...this.request(service, order, {isNamed, isResumed}),
       listsChanges: listsChanges && hasSingleFiles,
     }
-    const supported = (order.part ?? order.missing) === undefined ? ok() : this.checkPartInPlace(service)
+    const isPartInPlace = order.target === undefined && (order.part ?? order.missing) !== undefined
+    const supported = isPartInPlace ? this.checkPartInPlace(service) : ok()
     return supported
       .asyncAndThen(() => source.planRestore(request))
       .mapErr((failed) => withNamesake(failed, this.autopilot.state.guests(), service.name))

@@ -19,8 +19,10 @@ import type {Autopilot} from '../core/autopilot.js'
 import type {RestoreResult, RestoreTarget} from '../core/drivers/restorer.js'
 import {restoreOutput} from '../core/runs/output.js'
 import {Transfers} from '../core/runs/transfers.js'
+import {isHostFolder} from '../core/settings/host-folder.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Backup} from '../core/state/catalog-records.js'
+import {checkFolderSpace} from '../platforms/files/folder-space.js'
 import {clearFolder, isEmptyOrNew} from '../platforms/files/restore-files.js'
 import {isReplicaAtFault} from '../platforms/files/unpack.js'
 import {planPathRestore, type ChosenFile} from '../restore/browse/chosen-files.js'
@@ -72,6 +74,7 @@ export interface RestoreCommand extends BackupCommand {
     readonly as?: string | undefined
     readonly 'allow-other-disk'?: boolean | undefined
     readonly 'in-place'?: boolean | undefined
+    readonly overcommit?: boolean | undefined
     readonly yes: boolean
     readonly 'dry-run': boolean
   }
@@ -127,7 +130,7 @@ async function settle(context: RestoreCommand, question: Question): Promise<{cho
   const missingOnly = isMissingOnly(context)
   const {options, reasons} = questionTexts(question, formatTime, missingOnly)
   const newerData = newerDataText(capabilities, flags['in-place'] === true, missingOnly, options)
-  const folder = unusedFolder(command.runtime.cwd, `${service.name}-restored`)
+  const folder = unusedFolder(autopilot, service, command.runtime.cwd)
   if (command.prompt.possible && !flags.yes && command.format !== 'json') {
     const choice = await askBackup(command, service.name, question, newerData, missingOnly)
     return options.some((option) => option.choice === choice && option.toFolder) ? {choice, folder} : {choice}
@@ -219,7 +222,7 @@ export async function restoreBackup(context: RestoreCommand, chosen: Backup, whe
     ),
   )
   const {from: backup, part} = order
-  const wasEmpty = target !== undefined && isEmptyOrNew(target)
+  const wasEmpty = target !== undefined && !isHostFolder(target) && isEmptyOrNew(target)
   let summary: Prose = ''
   const restoreFrom = (from: Backup): ResultAsync<object, Failure> =>
     safeTry(async function* () {
@@ -252,6 +255,9 @@ export async function restorePath(context: RestoreCommand, chosen: Backup, wante
   const planFrom = (backup: Backup) =>
     planPathRestore(autopilot, service, backup, choice).map((plan) => ({...plan, backup}))
   const planned = await command.unwrap(withCopies(context, chosen, planFrom))
+  const needed = {backup: planned.backup, part: planned.preview, overcommit: flags.overcommit === true}
+  await command.unwrap(checkFolderSpace({host: undefined, programs: autopilot.programs}, choice.folder, needed))
+
   // If restoring fails, try the backup's other copies. Planning checks just the file list, so damaged file contents
   // might first be noticed here.
   const apply = (): ResultAsync<ChosenFile, Failure> =>

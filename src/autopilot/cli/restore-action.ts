@@ -1,5 +1,4 @@
-import path from 'node:path'
-import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, inSequence, type Advice} from '../../domain/text/advice.js'
@@ -8,6 +7,7 @@ import {problemOf} from '../backup/catalog/verdict.js'
 import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {RestoreCapabilities, RestoreTarget} from '../core/drivers/restorer.js'
+import {folderHost, resolveTarget} from '../core/settings/host-folder.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import {isPlainPath} from '../platforms/files/in-place/tree.js'
@@ -53,7 +53,7 @@ export function planRestore(
   const {capabilities} = autopilot.drivers.source(service)
   return safeTry(async function* () {
     const [file] = (inPlace && selectedPaths(form)) || []
-    const choice = inPlace ? inPlaceChoice(file) : yield* targetOf(form, capabilities, `${service.name}-restored`, home)
+    const choice = inPlace ? inPlaceChoice(file) : yield* targetOf(autopilot, service, form, home)
     const {commands, fields = [], target, ...texts} = choice
     const scope = {paths: file === undefined ? target.missing : [file], isMissingOnly: target.missing !== undefined}
     const {found, gaps, isInDoubt, verdict} = yield* chooseForRestore(autopilot, service, {
@@ -85,17 +85,26 @@ export function planRestore(
     const part =
       file === undefined ? undefined : yield* findPart(autopilot, service, backup, {wanted: file, isExact: true})
     const order = {...target, from: backup, ...defined({part})}
-    const plan = yield* autopilot.part(RestoreRuns).preview(service, order, id !== undefined, true)
-    const {confirmation, missing, text, warnings} = plan
+    const plan = await autopilot.part(RestoreRuns).preview(service, order, id !== undefined, true)
+    const shown = {
+      ...texts,
+      command: restoreCommands([service.name, '--backup', shortBackupId(backup.id)], commands),
+      fields: [backupField(clock, found, backup, isInDoubt), ...fields],
+    }
+    // An error page would have no field in which to choose another folder.
+    if (plan.isErr() && plan.error.kind === 'no-capacity' && target.target !== undefined) {
+      const text = `${plan.error.message}\nChoose a folder on a larger disk.`
+      return ok<ActionPlan>({...shown, text, isEmpty: true, begin: () => err(plan.error)})
+    }
+
+    const {confirmation, missing, text, warnings} = yield* plan
     const isEmpty = missing?.folders.length === 0
     return ok({
-      ...texts,
+      ...shown,
       text,
       // The files of a running application change constantly, so their list could never be confirmed in time.
       ...(capabilities.startsService && {comparedText: text.split('\n')[0]!}),
       warnings: [...gaps, ...verdict.warnings, ...backupWarnings(backup, autopilot.timing.now()), ...warnings],
-      command: restoreCommands([service.name, '--backup', shortBackupId(backup.id)], commands),
-      fields: [backupField(clock, found, backup, isInDoubt), ...fields],
       alternatives: alternativesTo(order, capabilities, isEmpty, id),
       isEmpty,
       ...(confirmation !== undefined && {answer: confirmation.name ?? service.name}),
@@ -174,12 +183,14 @@ function inPlaceChoice(file: string | undefined): TargetChoice {
 }
 
 function targetOf(
+  autopilot: Autopilot,
+  service: ServiceSettings,
   form: Form,
-  {asNewGuest, partInPlace}: RestoreCapabilities,
-  defaultName: string,
   home: string,
 ): Result<TargetChoice, Failure> {
-  const {as = defaultName, to} = form
+  const {capabilities} = autopilot.drivers.source(service)
+  const {asNewGuest, partInPlace} = capabilities
+  const {as = `${service.name}-restored`, to} = form
   if (asNewGuest) {
     return ok({
       target: {inPlace: false, ...(as !== '' && {as})},
@@ -191,14 +202,15 @@ function targetOf(
 
   if (partInPlace && to === undefined) return missingFiles(selectedPaths(form) ?? ['/'])
 
-  const folder = to ? path.resolve(home, to) : unusedFolder(home, defaultName)
-  return ok({
+  const host = folderHost(service, capabilities)
+  const label = host === undefined ? 'Folder on this machine' : 'HOST:DIR, or a folder on this machine'
+  return resolveTarget(to || unusedFolder(autopilot, service, home), host, home).map((folder) => ({
     target: {inPlace: false, target: folder},
     commands: [['--to', folder]],
     label: 'Restore to a folder',
     effect: 'The backup is restored to a new folder, and the current data stays unchanged.',
-    fields: [{name: 'to', label: 'Folder on this machine', value: folder}],
-  })
+    fields: [{name: 'to', label, value: folder}],
+  }))
 }
 
 function missingFiles(paths: readonly string[]): Result<TargetChoice, Failure> {

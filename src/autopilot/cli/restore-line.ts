@@ -14,7 +14,7 @@ import type {backupFlags} from './chosen-backup.js'
 /** The flags that say where and how `autopilot restore` writes. */
 export const placeFlags = {
   to: textFlag(
-    'Folder to restore files to. The folder must be new or empty, unless you select files with --path.',
+    'Folder to restore files to, or HOST:DIR for a folder on the host of the service. The folder must be new or empty, unless you select files with --path.',
     'DIR',
   ),
   as: textFlag('Name of the restored VM or container. Default: NAME-restored.', 'NAME'),
@@ -26,7 +26,9 @@ export const placeFlags = {
     description: 'Overwrite a Proxmox guest without backing it up first. If the restore fails, the guest is lost.',
     dependsOn: ['in-place'],
   }),
-  ...overcommitDataFlag,
+  overcommit: Flags.boolean({
+    description: `${overcommitDataFlag.overcommit.description} With --to, skip the check of the free space.`,
+  }),
   path: textFlag('Restore only this file or folder.', 'PATH'),
   'allow-other-disk': Flags.boolean({
     description: 'Restore files although the disk that usually holds them is not mounted.',

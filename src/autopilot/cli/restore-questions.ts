@@ -23,6 +23,7 @@ import type {backupFlags} from './chosen-backup.js'
 import type {AutopilotCommand} from './command.js'
 import {planMissing} from './missing-files.js'
 import type {placeFlags} from './restore-line.js'
+import {unusedHostFolder} from './unused-folder.js'
 
 /** How many of the newest backups are searched for missing files, in addition to the held ones. */
 const MAX_SEARCHED = 10
@@ -109,7 +110,12 @@ export async function askRestore(
         },
         refusal: async (id) => (id === NO_DATE ? 'there is no default: select a date with the arrow keys' : undefined),
       },
-      {key: '?to', ask: 'New folder for the files:', when: (given) => whatOf(given) === 'to', suggested: 'restored'},
+      {
+        key: '?to',
+        ask: 'New folder for the files:',
+        when: (given) => whatOf(given) === 'to',
+        suggested: (given) => unusedHostFolder(autopilot, serviceOf(given)) ?? 'restored',
+      },
     ],
     {},
     command.signal,

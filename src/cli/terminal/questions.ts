@@ -30,7 +30,7 @@ export interface Question {
   /** The default answer, which is omitted from the resulting command. */
   readonly usual?: (answers: Answers) => string | undefined
   /** A suggested text, which is included in the resulting command. */
-  readonly suggested?: string
+  readonly suggested?: (answers: Answers) => string
   /** Validates a typed answer, and returns the error message if it is invalid. */
   readonly check?: (text: string, answers: Answers) => string | undefined
   /** A slower check of a typed or selected answer. If it returns a reason, the question is asked again. */
@@ -127,7 +127,7 @@ async function ask(
       const text = await input(
         {
           message,
-          ...defined({default: usual ?? question.suggested}),
+          ...defined({default: usual ?? question.suggested?.(answers)}),
           validate: (typed) =>
             (typed.trim() === '' ? 'an answer is required' : question.check?.(typed.trim(), answers)) ?? true,
         },

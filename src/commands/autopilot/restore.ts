@@ -1,4 +1,3 @@
-import path from 'node:path'
 import {Args} from '@oclif/core'
 import {shortBackupId} from '../../autopilot/backup/catalog/selection.js'
 import {removedServices} from '../../autopilot/backup/removed.js'
@@ -18,6 +17,7 @@ import {putBackMissing} from '../../autopilot/cli/missing-files.js'
 import {fileFlagFailure, placeFlags, restoreLine} from '../../autopilot/cli/restore-line.js'
 import type {ChosenRestore} from '../../autopilot/cli/restore-questions.js'
 import {checkLinux} from '../../autopilot/core/programs/system.js'
+import {folderHost, isHostFolder, resolveTarget} from '../../autopilot/core/settings/host-folder.js'
 import {isInCluster} from '../../autopilot/core/settings/target.js'
 import type {Backup} from '../../autopilot/core/state/catalog-records.js'
 import {CommandError} from '../../cli/command-error.js'
@@ -76,6 +76,7 @@ export default class AutopilotRestore extends AutopilotCommand {
       restoreLine(service.name, id, {...flags, to}, this.runtime.cwd)
     const context = {command: this, autopilot: await this.open(), service, flags, commandFor}
     for (const flag of ['no-safety-copy', 'overcommit'] as const) {
+      if (flag === 'overcommit' && flags.to !== undefined) continue
       if (flags[flag] && !isInCluster(service)) {
         await this.warning(`--${flag} has no effect: ${service.name} is not a Proxmox guest`)
       }
@@ -83,6 +84,9 @@ export default class AutopilotRestore extends AutopilotCommand {
 
     if (flags.undo) return undoRestore(context)
 
+    const host = folderHost(service, context.autopilot.drivers.source(service).capabilities)
+    const typedFolder =
+      flags.to === undefined ? undefined : this.unwrap(resolveTarget(flags.to, host, this.runtime.cwd))
     const guestFile = isInCluster(service) && !service.isRemoved && !flags['in-place'] ? flags.path : undefined
     if (guestFile === undefined) checkRestoreFlags(context)
 
@@ -90,15 +94,16 @@ export default class AutopilotRestore extends AutopilotCommand {
     flags.to ??= offeredFolder
     if (isMissingOnly(context)) return putBackMissing(context, backup, wasAsked)
     if (guestFile !== undefined) return restoreGuestFile(context, backup, guestFile)
-    if (flags.path !== undefined && !flags['in-place']) return restorePath(context, backup, flags.path)
+    if (flags.path !== undefined && !flags['in-place'] && !isHostFolder(flags.to)) {
+      return restorePath(context, backup, flags.path)
+    }
 
-    const folder = flags.to === undefined ? undefined : path.resolve(this.runtime.cwd, flags.to)
     const where = defined({
       allowsOtherDisk: flags['allow-other-disk'] || undefined,
       skipsSafetyCopy: flags['no-safety-copy'] || undefined,
       overcommit: flags.overcommit || undefined,
       as: flags.as,
-      target: folder,
+      target: typedFolder ?? offeredFolder,
     })
     return restoreBackup(context, backup, {inPlace: flags['in-place'], ...where})
   }

@@ -117,12 +117,18 @@ describe('a deployed autopilot', () => {
       ['serve'],
       ['install'],
       [...restore, '--to', 'out'],
+      [...restore, '--to', String.raw`C:\out`],
       ['restore', 'dns', '--path', 'a', '--to', '.'],
     ]) {
       const {error} = (await run([...words, '--json'])).json()
       expect(error.code, words.join(' ')).to.equal('refused')
       expect(error.hint).to.contain('--local')
     }
+  })
+
+  it('a restore to a folder on a host is forwarded to the deployed autopilot', async () => {
+    program('echo "$@"')
+    expect((await run(['restore', 'dns', '--to', 'nas:/srv/out'])).stdout).to.contain('--to=nas:/srv/out')
   })
 
   it('--local and config file commands are not forwarded to the deployed autopilot', async () => {

@@ -14,6 +14,8 @@ export interface Restore {
 /** What all checks of a new backup know about it and about the earlier backups. */
 export interface InspectionContext {
   readonly service: string
+  /** Returns the value of `--to` to suggest for a new folder. Default: a local folder. */
+  readonly folderFor?: (name: string) => string
   /** The time of the new backup, in ms since 1970. */
   readonly now: number
   /** The disks, volumes, paths and databases in the new backup, with their file counts and sizes. */

@@ -1,5 +1,6 @@
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {Component} from '../../core/settings/component.js'
+import {suggestedFolder} from '../../core/settings/host-folder.js'
 import type {StoredFinding, FindingDraft, Hold} from '../../core/state/catalog-records.js'
 import {compare, type Comparison} from './compare.js'
 import {componentOf, inspectComponents, pathsOf, withCounts, withIntention} from './components.js'
@@ -135,6 +136,7 @@ function contextOf(input: InspectionInput): InspectionContext {
 
   return {
     service: service.name,
+    ...(files !== undefined && {folderFor: (name) => suggestedFolder(service.host, service.paths, name)}),
     now: current.time,
     components,
     files,

@@ -27,12 +27,13 @@ export function quotedPath(path: string): string {
  * @param toFolder false to put back missing files, or to restore a guest as a new guest
  */
 export function restoreCommand(
-  {earlier, service}: Pick<InspectionContext, 'earlier' | 'service'>,
+  {earlier, folderFor, service}: Pick<InspectionContext, 'earlier' | 'folderFor' | 'service'>,
   hold: Hold,
   toFolder = true,
 ): Advice {
   const nextSecond = new Date((Math.floor(hold.time / 1000) + 1) * 1000).toISOString().replace('.000', '')
-  const target = toFolder ? ['--to', `./${service}-${nextSecond.split('T')[0]}`] : []
+  const name = `${service}-${nextSecond.split('T')[0]}`
+  const target = toFolder ? ['--to', folderFor?.(name) ?? `./${name}`] : []
   const held = earlier.find(({run}) => run === hold.run)
   // Only an ID settles the doubts that an earlier loss casts on this backup.
   const choice = held === undefined ? ['--before', nextSecond] : ['--backup', shortBackupId(held.id)]

@@ -1,6 +1,7 @@
 import type {Interfaces} from '@oclif/core'
 import {compact} from '../../../domain/compact.js'
 import {dictionary} from '../../../domain/dictionary.js'
+import {isHostFolder} from '../../core/settings/host-folder.js'
 
 /** The command that the user typed, after parsing. */
 export interface TypedCommand {
@@ -60,7 +61,9 @@ export function isLocal({flags, id}: TypedCommand): boolean {
  * Returns the name of a flag, such as `--to`, that makes the command read or write a path on this machine. Undefined if
  * there is none.
  */
-export function localPathFlag({definitions, flags}: TypedCommand): string | undefined {
+export function localPathFlag({definitions, flags, id}: TypedCommand): string | undefined {
+  if (isRestore(id) && typeof flags['to'] === 'string' && isHostFolder(flags['to'])) return undefined
+
   const named = Object.entries(definitions).find(
     ([name, flag]) =>
       flag.type === 'option' &&
@@ -69,6 +72,11 @@ export function localPathFlag({definitions, flags}: TypedCommand): string | unde
       flags[name] !== undefined,
   )
   return named && `--${named[0]}`
+}
+
+/** True for the command ID of `autopilot restore`, and for that of its alias. */
+export function isRestore(id: string): boolean {
+  return id === 'autopilot:restore' || id === 'autopilot:backup:restore'
 }
 
 /** Returns the arguments for running the same command in the deployed container. */

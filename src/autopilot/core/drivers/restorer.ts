@@ -63,14 +63,14 @@ export interface RestoreCapabilities {
 export interface RestoreTarget {
   /** True if the restore overwrites the original guest or files. */
   readonly inPlace: boolean
-  /** Absolute path of a folder on this machine. */
+  /** Absolute path of a folder on this machine, or `HOST:DIR` on the service's host. See `resolveTarget`. */
   readonly target?: string
   /**
    * Name of the new guest. By default, a deleted guest gets its old name, and a clone of an existing guest is called
    * `NAME-restored`.
    */
   readonly as?: string
-  /** Limits an in-place restore to this file or folder. */
+  /** Limits a restore in place or to `HOST:DIR` to this file or folder. */
   readonly part?: BackupPart
   /**
    * Puts back the missing files at or below these absolute paths of the backup, and changes nothing that exists. `['/']`
@@ -81,7 +81,7 @@ export interface RestoreTarget {
   readonly allowsOtherDisk?: boolean
   /** True to overwrite a Proxmox guest without backing it up first. */
   readonly skipsSafetyCopy?: boolean
-  /** True to restore a Proxmox guest although its data does not fit on a thin storage. */
+  /** True to restore although the data does not fit on a thin storage, or on the disk of `target`. */
   readonly overcommit?: boolean
   /** The ID of an earlier in-place restore to undo. If this is set, no backup is read. */
   readonly undo?: string

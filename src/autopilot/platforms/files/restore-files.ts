@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
@@ -18,8 +18,10 @@ import {isWithin} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import {checkTar} from '../../core/programs/system.js'
 import {unpackingProgram} from '../../core/programs/tar.js'
+import {isHostFolder, parseHostFolder, resolveTarget} from '../../core/settings/host-folder.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {DUMPS} from '../databases/manifest.js'
+import {checkFolderSpace, isDiskFull} from './folder-space.js'
 import {checkOutsideGit} from './in-place/git.js'
 import {findMissing, missingText, restoreMissing} from './in-place/missing.js'
 import {withPreview} from './in-place/preview.js'
@@ -31,6 +33,7 @@ import {lastRestore, undoRestore} from './in-place/undo.js'
 import type {ServiceFiles} from './kind.js'
 import {checkDisks} from './mounts.js'
 import {tarOfPart} from './restore-part.js'
+import {checkHostFolder, restoreToHost} from './restore-to-host.js'
 import {discardFolder, emptyFolder, unlockFiles} from './temporary.js'
 import {foreignFile, isReplicaAtFault, pipeInto, tryFiles} from './unpack.js'
 import {checkUsualDisks} from './usual-disk.js'
@@ -81,11 +84,13 @@ export function fileRestorer(service: ServiceSettings, files: ServiceFiles, auto
       ...(files.prepareRestore !== undefined && {startsService: true}),
     },
     planRestore: (request) =>
-      checkRequest(context, request).andThen(() =>
-        request.missing === undefined
-          ? withPreview(planOf(context, request), context, request)
-          : planMissing(context, request),
-      ),
+      checkRequest(context, request)
+        .andThen(() => checkTarget(context, request))
+        .andThen(() =>
+          request.missing === undefined
+            ? withPreview(planOf(context, request), context, request)
+            : planMissing(context, request),
+        ),
     ...(files.putBack === undefined && {lastRestore: () => lastRestore(context)}),
     restore: (request) =>
       restore(context, request).mapErr((failed) =>
@@ -119,7 +124,10 @@ function planOf({files, service}: Context, request: RestoreRequest): RestorePlan
   const {backup, part, target, undo} = request
   const preview = resultOf(service, request)
   const id = shortBackupId(backup.id)
-  if (target !== undefined) return {preview, text: `would restore ${id} to ${target}`, warnings: []}
+  if (target !== undefined) {
+    const label = part === undefined ? id : `${part.path} from ${id}`
+    return {preview, text: `would restore ${label} to ${target}`, warnings: []}
+  }
 
   const originals = `${part?.path ?? `the files of ${service.name}`} on ${service.host?.destination ?? 'this machine'}`
   const isStopped =
@@ -178,12 +186,24 @@ function checkRequest(context: Context, request: RestoreRequest): ResultAsync<vo
 
     if (target === undefined) {
       yield* checkInPlace(context, request)
-    } else if (!isResumed && !isEmptyOrNew(target)) {
+    } else if (!isResumed && !isHostFolder(target) && !isEmptyOrNew(target)) {
       return fail('already-exists', `${target} is not an empty folder`, {hint: 'Choose a new folder'})
     }
 
     return ok()
   })
+}
+
+/** Checks that the folder of a request, if it has one, can take the files. */
+function checkTarget({autopilot: {programs}, service}: Context, request: RestoreRequest): ResultAsync<void, Failure> {
+  const {target} = request
+  if (target === undefined) return okAsync()
+
+  const remote = parseHostFolder(target)
+  if (remote === undefined) return checkFolderSpace({host: undefined, programs}, target, request)
+
+  const site = {host: service.host, programs}
+  return checkHostFolder(site, remote.folder, request).andThen((folder) => checkFolderSpace(site, folder, request))
 }
 
 function checkInPlace(context: Context, request: RestoreRequest): ResultAsync<void, Failure> {
@@ -241,7 +261,7 @@ function checkPart({service}: Context, chosen: string, roots: readonly string[])
 }
 
 function restore(context: Context, request: RestoreRequest): ResultAsync<RestoreResult & RestoredFiles, Failure> {
-  const {autopilot, service} = context
+  const {service} = context
   const {backup, part, target, undo} = request
   const result = resultOf(service, request)
   const id = shortBackupId(backup.id)
@@ -273,12 +293,48 @@ function restore(context: Context, request: RestoreRequest): ResultAsync<Restore
       return ok({...result, ...details, summary: joinProse([done, ...lines], '\n')})
     }
 
-    const payload = yield* request.open()
-    yield* extract(payload, {backup}, target, autopilot.programs).mapErr((failed) => withSalvageHint(failed, target))
-    const summary = `${done} to ${path.join(target, storedFolder(service, backup))}`
-    const dumps = path.join(target, METADATA_FOLDER, DUMPS)
-    if (!fs.existsSync(dumps) || isEmptyOrNew(dumps)) return ok({...result, summary})
+    const {folder, hasDumps} = yield* restoreToFolder(context, target, request)
+    const inner = part === undefined ? storedFolder(service, backup) : path.basename(part.path)
+    const summary = `${done} to ${path.join(folder, inner)}`
+    if (!hasDumps) return ok({...result, summary})
+
+    const dumps = path.join(folder, METADATA_FOLDER, DUMPS)
     return ok({...result, dumps, summary: `${summary}\nthe database dumps are in ${dumps}`})
+  })
+}
+
+function restoreToFolder(
+  context: Context,
+  target: string,
+  request: RestoreRequest,
+): ResultAsync<{readonly folder: string; readonly hasDumps: boolean}, Failure> {
+  const {programs} = context.autopilot
+  const remote = parseHostFolder(target)
+  return safeTry(async function* () {
+    if (remote !== undefined) {
+      // The service may have moved to another host since an interrupted restore began.
+      yield* resolveTarget(target, context.service.host, '/')
+      const {folder, hasDumps} = yield* restoreToHost(context, remote.folder, request)
+      return ok({folder: `${remote.host}:${folder}`, hasDumps})
+    }
+
+    const wasEmpty = isEmptyOrNew(target)
+    const payload = yield* request.open()
+    const extracted = await extract(payload, {backup: request.backup}, target, programs)
+    if (extracted.isOk()) {
+      const dumps = path.join(target, METADATA_FOLDER, DUMPS)
+      return ok({folder: target, hasDumps: fs.existsSync(dumps) && !isEmptyOrNew(dumps)})
+    }
+
+    const mayClear = wasEmpty && extracted.error.kind !== 'check-failed'
+    if (mayClear && (await isDiskFull({host: undefined, programs}, target))) {
+      yield* clearFolder(target, programs)
+      return fail('no-capacity', `the disk of ${target} filled up, so the restored files were deleted again`, {
+        hint: 'Choose a folder on a larger disk, or restore fewer files with --path',
+      })
+    }
+
+    return err(withSalvageHint(extracted.error, target))
   })
 }
 
@@ -349,7 +405,7 @@ function asPartial(failed: Failure): RestoreFailure {
 function interruption({name}: ServiceSettings, {target}: RestoreRequest, {isPartial}: RestoreFailure): RestoreFailure {
   const interrupted = failure('interrupted', `interrupted; ${name} may be only partly restored`, {
     hint:
-      target === undefined
+      target === undefined || isHostFolder(target)
         ? 'To complete the restore, run the same command again'
         : `To complete the restore, delete ${target} and run the same command again`,
   })

@@ -13,7 +13,13 @@ import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {SshSettings} from '../../../domain/shell/ssh-command.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Pve} from '../../../repositories/pve.js'
-import {localPathFlag, remoteVariables, remoteArguments, type TypedCommand} from '../../cli/remote/command-line.js'
+import {
+  isRestore,
+  localPathFlag,
+  remoteVariables,
+  remoteArguments,
+  type TypedCommand,
+} from '../../cli/remote/command-line.js'
 import {ENVIRONMENT, PROGRAM} from './container.js'
 import {deployedContainer} from './identity.js'
 
@@ -98,9 +104,10 @@ function checkForwardable({record: {file, name}, typed}: Forwarding): Result<voi
   // could be out of date.
   const kit =
     typed.id === 'autopilot:recovery-kit' && remoteArguments(typed).filter((word) => !word.startsWith('--to='))
+  const onHost = isRestore(typed.id) ? 'To restore to a folder on the host of the service, use --to HOST:DIR. ' : ''
   const hint = kit
     ? prose`To save the recovery kit on this machine, redirect the output: ${homelab`${kit} > ${String(typed.flags['to'])}`}`
-    : prose`To use the path on this machine, add --local. To use it in the container: ${containerCommand}`
+    : prose`${onHost}To use the path on this machine, add --local. To use it in the container: ${containerCommand}`
   return fail('refused', `${flag} uses a path on this machine, but the autopilot runs in the container ${name}`, {
     hint,
     details,

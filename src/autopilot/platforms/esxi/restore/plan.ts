@@ -3,6 +3,7 @@ import {fail, type Failure} from '../../../../domain/failure.js'
 import {shellWord} from '../../../../domain/text/shell-words.js'
 import {shortBackupId, UNSIGNED} from '../../../backup/catalog/selection.js'
 import type {RestorePlan, RestoreRequest} from '../../../core/drivers/restorer.js'
+import {checkFolderSpace} from '../../files/folder-space.js'
 import {isEmptyOrNew} from '../../files/restore-files.js'
 import {folderOf, formatPath} from '../api/datastores.js'
 import {listVms, selectVm, type Inventory, type Vm} from '../api/vms.js'
@@ -76,6 +77,7 @@ export function planRestore(context: Context, request: RestoreRequest): ResultAs
   return safeTry(async function* () {
     if (target !== undefined) {
       yield* checkFolder(request, target)
+      yield* checkFolderSpace({host: undefined, programs: context.autopilot.programs}, target, request)
       return ok({preview: {...preview, target}, text: `would restore ${id} to ${target}`, warnings: []})
     }
 

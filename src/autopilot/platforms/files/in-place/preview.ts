@@ -6,6 +6,7 @@ import {toBytes, toText, type ByteString} from '../../../core/programs/tar-forma
 import {listFiles} from '../restore-part.js'
 import {hasSizeAndTime, nameLines, treeOfList} from './listed.js'
 import {siteOf} from './scope.js'
+import {checkSpace} from './staging.js'
 import {rootsOf, type Context} from './steps.js'
 import {survey} from './survey.js'
 import {copyString, innermost} from './tree.js'
@@ -69,12 +70,12 @@ function withChangedFiles(
     const {placement, site} = yield* siteOf(context, request, read)
     const {tree} = placement
     const unknown: ByteString[] = []
-    const {extras} = yield* survey(site, tree, hasSizeAndTime, ({path, type}) => {
+    const found = yield* survey(site, tree, hasSizeAndTime, ({path, type}) => {
       if (type !== 'directory' && type !== 'protected' && !tree.has(path)) unknown.push(copyString(path))
     })
 
     const replaced = [...tree].filter(([, {state}]) => state === 'different').map(([path]) => path)
-    const leaving = new Set([...extras, ...replaced])
+    const leaving = new Set([...found.extras, ...replaced])
     const changed = replaced.map((path) => toText(path)).sort()
     const added = unknown
       .filter((path) => innermost(path, leaving) !== undefined)
@@ -90,7 +91,20 @@ function withChangedFiles(
     }
 
     if (lines.length === 1) lines.push('no file has been added, or has changed its size or time, since the backup')
-    return ok({...plan, preview: {...plan.preview, changedFiles: changed, addedFiles: added}, text: lines.join('\n')})
+
+    // Only a warning, because the file list shows neither sparse files nor those that differ only in their time.
+    const space = await checkSpace(site, tree, found)
+    const warnings = [...plan.warnings]
+    if (space.isErr() && space.error.kind === 'no-capacity') {
+      warnings.push(`the files do not fit: ${space.error.message}. Restore one folder at a time with --path`)
+    }
+
+    return ok({
+      ...plan,
+      warnings,
+      preview: {...plan.preview, changedFiles: changed, addedFiles: added},
+      text: lines.join('\n'),
+    })
   }).orElse(({message}) =>
     ok({...plan, warnings: [...plan.warnings, `cannot list the files that would change: ${message}`]}),
   )

@@ -20,16 +20,16 @@ const BLOCK_BYTES = 4096
 
 /**
  * Shell script that prints the disk space for a directory that may not exist yet: its device, total blocks, blocks free
- * for root, blocks free for others, and block size.
+ * for root, blocks free for others, block size, total inodes and free inodes.
  */
-const SPACE = String.raw`space() {
+export const SPACE = String.raw`space() {
   folder=$1
   while [ ! -d "$folder" ]; do folder=$(dirname -- "$folder"); done
-  printf '%s %s\0' "$(stat -c %d -- "$folder")" "$(stat -f -c '%b %f %a %S' -- "$folder")"
+  printf '%s %s\0' "$(stat -c %d -- "$folder")" "$(stat -f -c '%b %f %a %S %c %d' -- "$folder")"
 }`
 
 /** Shell function that deletes the staged files of a service, and their parent folder if it is then empty. */
-const DISCARD = `discard() {
+export const DISCARD = `discard() {
   if [ -d "$1" ] && [ ! -L "$1" ] && cd -P -- "$1" 2>/dev/null && [ "$PWD" = "$1" ]; then
     [ -L "$2" ] || [ ! -d "$2" ] || find "$2" -type d '!' -perm -700 -exec chmod u+rwx {} ';'
     rm -rf -- "$2"
@@ -68,10 +68,10 @@ export function discardStaged(site: RestoreSite, {boundaries}: Survey): ResultAs
  * Fails with `no-capacity` if a filesystem lacks the space to hold the files being restored alongside their current
  * versions.
  */
-export function checkSpace(site: RestoreSite, tree: Tree, changes: Changes): ResultAsync<void, Failure> {
+export function checkSpace(site: RestoreSite, tree: Tree, changes: Survey): ResultAsync<void, Failure> {
   const needed = new Map<ByteString, number>()
   const counted = new Set<string | undefined>()
-  for (const [path, {dataBytes = 0, linkGroup, state}] of tree) {
+  for (const [path, {size = 0, dataBytes = size, linkGroup, state}] of tree) {
     if (state === 'same' || counted.has(linkGroup)) continue
     if (linkGroup !== undefined) counted.add(linkGroup)
 

@@ -149,7 +149,10 @@ export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}
  * meantime, or the failures of `runCommand`.
  * @param incoming see `Moves`
  */
-export function moveIntoGaps(site: RestoreSite, incoming: Moves['incoming']): ResultAsync<ByteString[], Failure> {
+export function moveIntoGaps(
+  site: Pick<RestoreSite, 'host' | 'programs' | 'service'>,
+  incoming: Moves['incoming'],
+): ResultAsync<ByteString[], Failure> {
   function* commands(): Generator<ByteString> {
     yield* [ENTER, MOVE, 'options=--no-clobber']
     for (const [source, paths] of groupBy(incoming.keys(), (path) => parentOf(incoming.get(path)!))) {

@@ -16,6 +16,7 @@ import type {Backup} from '../../../../../src/autopilot/core/state/catalog-recor
 import type {ServiceFiles} from '../../../../../src/autopilot/platforms/files/kind.js'
 import {fileRestorer} from '../../../../../src/autopilot/platforms/files/restore-files.js'
 import {failure, type Failure} from '../../../../../src/domain/failure.js'
+import {pathWithLocalSsh} from '../../../../helpers/autopilot/local-ssh.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 
 type Entry = Partial<Header> & Pick<Header, 'name'>
@@ -68,9 +69,18 @@ describe('file restorer', () => {
   afterEach(() => fs.rmSync(home, {recursive: true, force: true}))
 
   function setUp(payload: Payload, more: Partial<RestoreRequest> = {}, files: Partial<ServiceFiles> = {}) {
-    const service: ServiceSettings = {name: 'photos', type: 'generic', backup: true, paths: [photos], exclude: []}
+    const remote = more.target?.startsWith('nas:') && {host: {destination: 'nas'}}
+    const service: ServiceSettings = {
+      name: 'photos',
+      type: 'generic',
+      backup: true,
+      paths: [photos],
+      exclude: [],
+      ...remote,
+    }
+    const env = remote ? {...process.env, PATH: pathWithLocalSsh(path.join(home, 'bin'))} : process.env
     const catalog = {history: () => undefined, openFindings: () => [], replicas: () => []}
-    const autopilot = new StubAutopilot({catalog, programs: new Programs(process.env)})
+    const autopilot = new StubAutopilot({catalog, programs: new Programs(env)})
     const restorer = fileRestorer(service, {paths: async () => ok([photos]), ...files}, autopilot)
     const request = {
       backup: BACKUP,
@@ -150,6 +160,44 @@ describe('file restorer', () => {
       expect(failed.message).to.contain('outside of the folders of photos')
       expect([failed.isPartial, fs.readFileSync(cat, 'utf8')]).to.deep.equal([undefined, 'new'])
     }
+  })
+
+  const ESCAPES: Record<string, () => Entry[]> = {
+    'a parent folder': () => [{name: './../../../photos/cat.jpg'}],
+    'a symbolic link': () => [{name: './a', type: 'symlink', linkname: photos}, {name: './a/cat.jpg'}],
+    'a hard link': () => [{name: './a', type: 'link', linkname: '../../../photos/cat.jpg'}, {name: './a'}],
+    'a hard link to a symbolic link': () => [
+      {name: './a', type: 'symlink', linkname: photos},
+      {name: './b', type: 'link', linkname: './a'},
+      {name: './b/cat.jpg'},
+    ],
+    'a replaced folder': () => [
+      {name: './a', type: 'directory', mode: 0o777},
+      {name: './a', type: 'symlink', linkname: photos},
+    ],
+  }
+  for (const [route, entries] of Object.entries(ESCAPES)) {
+    it(`a hostile backup cannot write outside HOST:DIR through ${route}`, async () => {
+      const failed = await setUp(payloadOf(await forgedArchive(entries())), {target: `nas:${home}/out`}).failure()
+      expect(failed.kind, failed.message).to.equal('refused')
+      expect([fs.readFileSync(cat, 'utf8'), fs.readdirSync(`${home}/out`)]).to.deep.equal(['new', []])
+    })
+  }
+
+  it('an unsigned backup puts absolute paths below HOST:DIR, and cannot open it or add setuid programs', async () => {
+    const forged = await forgedArchive([
+      {name: './', type: 'directory', mode: 0o777},
+      {name: cat, mode: 0o4755},
+    ])
+    const request = {backup: {...BACKUP, isUnauthenticated: true}, target: `nas:${home}/out`} as const
+    expect((await setUp(payloadOf(forged), request).restore()).isOk()).to.equal(true)
+    const modes = [`${home}/out`, `${home}/out${cat}`].map((file) => fs.statSync(file).mode & 0o7777)
+    expect([fs.readFileSync(cat, 'utf8'), ...modes]).to.deep.equal(['new', 0o700, 0o755])
+  })
+
+  it('a damaged backup leaves nothing in HOST:DIR', async () => {
+    expect(await setUp(payloadOf(archive, [DAMAGE]), {target: `nas:${home}/out`}).failure()).to.deep.equal(DAMAGE)
+    expect(fs.readdirSync(`${home}/out`)).to.deep.equal([])
   })
 
   it('overwrites files with an unsigned or foreign backup only if the user named it', async () => {

@@ -164,7 +164,7 @@ export interface RestorePlan {
   /** Set if the request has `missing`. */
   readonly missing?: MissingFiles
   /** Each file and directory that a request with `missing` would put back, by its path in the backup. */
-  readonly missingEntries?: readonly FileEntry[]
+  readonly missingEntries?: Iterable<FileEntry>
   /** The confirmation prompt, if the restore overwrites data. The user has to type `name`. */
   readonly confirmation?: {readonly question: string; readonly name?: string}
 }

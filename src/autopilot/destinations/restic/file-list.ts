@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {createInterface} from 'node:readline'
 import {pipeline} from 'node:stream/promises'
-import {createGunzip, createGzip, deflateRawSync, inflateRawSync} from 'node:zlib'
+import {createGunzip, createGzip} from 'node:zlib'
 import type {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
@@ -130,36 +130,6 @@ export function modifiedFiles(
   }
 
   return restic.run(['diff', '--json', earlier, later], {onLine}).map(() => modified)
-}
-
-/**
- * A backup's file list, kept compressed in memory. Uncompressed, 400,000 entries would occupy 70 MiB until the backup
- * ends.
- */
-export class PackedEntries {
-  length = 0
-  /** Number and total size of the regular files. */
-  files = 0
-  bytes = 0
-  readonly #blocks: Buffer[] = []
-  #last: FileEntry[] = []
-
-  push(entry: FileEntry): void {
-    this.length++
-    this.files += Number(entry.type === 'file')
-    this.bytes += entry.sizeBytes ?? 0
-    if (this.#last.push(entry) < BATCH_SIZE) return
-
-    // Copy the compressed bytes, because zlib returns a slice of a larger buffer that could otherwise not be freed.
-    this.#blocks.push(Buffer.from(deflateRawSync(JSON.stringify(this.#last), {level: 1})))
-    this.#last = []
-  }
-
-  *[Symbol.iterator](): Generator<FileEntry> {
-    for (const block of this.#blocks) yield* JSON.parse(inflateRawSync(block).toString()) as FileEntry[]
-
-    yield* this.#last
-  }
 }
 
 /** Returns the entries of a file list that match a query. Fails with `task-failed` if the list cannot be read. */

@@ -5,6 +5,7 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Remedies} from '../../core/drivers/destination.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
+import {PackedEntries} from '../../core/drivers/packed-entries.js'
 import type {FileTree, Stream} from '../../core/drivers/payload.js'
 import {TarListing} from '../../core/programs/tar.js'
 import type {Label} from '../../core/state/catalog-records.js'
@@ -13,7 +14,6 @@ import {
   changedDirectory,
   entryOf,
   listNodes,
-  PackedEntries,
   unchangedSubtrees,
   type Entries,
   type FileListCache,

@@ -6,6 +6,7 @@ import type {Failure} from '../../../domain/failure.js'
 import {openBackup, readFileList} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {FileQuery} from '../../core/drivers/destination.js'
+import {PackedEntries} from '../../core/drivers/packed-entries.js'
 import {sinkFailure, withCleanup, type Payload, type Stream} from '../../core/drivers/payload.js'
 import type {BackupPart} from '../../core/drivers/restorer.js'
 import {isWithin} from '../../core/programs/paths.js'
@@ -37,11 +38,34 @@ export function listFiles(
   })
 }
 
+/** Like `listFiles`, but keeps the list compressed, to save memory. */
+export function listPacked(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  backup: Backup,
+  scope: Pick<FileQuery, 'paths'> = {},
+): ResultAsync<PackedEntries, Failure> {
+  let packed = new PackedEntries()
+  const query: FileQuery = {
+    ...scope,
+    onStart: () => (packed = new PackedEntries()),
+    select: (file) => void packed.push(file),
+  }
+  return listFiles(autopilot, service, backup, query).map((unselected) => {
+    for (const file of unselected) packed.push(file)
+    return packed
+  })
+}
+
 /** Describes a file or folder for a restore, given a file list that has everything in it. */
-export function partOf(root: string, listed: readonly FileEntry[]): BackupPart {
-  const files = listed.filter((file) => file.type !== 'directory' && isWithin(file.path, root))
+export function partOf(root: string, listed: Iterable<FileEntry>): BackupPart {
   const links = new Map<string, string>()
-  for (const {link = '', path: file, type} of files) {
+  const totals = {files: 0, sizeBytes: 0}
+  for (const {link = '', path: file, sizeBytes = 0, type} of listed) {
+    if (type === 'directory' || !isWithin(file, root)) continue
+
+    totals.files++
+    totals.sizeBytes += sizeBytes
     // Skip hard links whose name is not valid UTF-8. Such names are garbled in the file list, so the link would be
     // restored under a wrong name.
     if (type !== 'link' || file.includes('\uFFFD')) continue
@@ -50,8 +74,7 @@ export function partOf(root: string, listed: readonly FileEntry[]): BackupPart {
 
   return {
     path: root,
-    files: files.length,
-    sizeBytes: files.reduce((sum, file) => sum + (file.sizeBytes ?? 0), 0),
+    ...totals,
     ...(links.size > 0 && {outsideLinks: [...links].map(([stored, link]) => ({stored, link}))}),
   }
 }

@@ -52,7 +52,7 @@ export function findDeleted(
     autopilot
       .part(RestoreRuns)
       .preview(service, {from, inPlace: false, missing: [folder]}, true)
-      .map(({missingEntries = []}) => missingEntries)
+      .map(({missingEntries = []}) => [...missingEntries])
       .orElse((failed) => (failed.kind === 'not-found' ? ok([]) : err(failed)))
       .map((missing) => {
         const entries = entriesOf(folder, missing, seen)

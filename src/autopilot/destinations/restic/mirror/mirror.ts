@@ -23,7 +23,7 @@ const MAX_METADATA_BYTES = 2 ** 28
  * The metadata of the files fetched from the host, by path, as JSON to save memory. The value is undefined for a file
  * that has been deleted.
  */
-type Fetched = ReadonlyMap<ByteString, {readonly json: string; readonly number: number} | undefined>
+type Fetched = Map<ByteString, {readonly json: string; readonly number: number} | undefined>
 
 /**
  * The file counts that restic should report after backing up the staging folder. Different counts mean that the
@@ -172,6 +172,7 @@ export class Mirror {
   /**
    * Puts the downloaded files into the local folder that restic backs up, and updates that folder's file list. Files
    * that are still waiting to be downloaded keep their old version.
+   * @param fetched is emptied to save memory
    */
   update(listing: PackedList, fetched: Fetched, warnings: readonly string[]): ResultAsync<ExpectedFiles, Failure> {
     // tar pads a file with zeros if it cannot read all of it. In that case, do not record any of the downloaded files
@@ -192,6 +193,7 @@ export class Mirror {
         const received = fetched.get(name)
         const fresh = received && withRevision({...(JSON.parse(received.json) as IndexEntry), fingerprint}, stored)
         const entry = fetched.has(name) ? fresh : stored
+        fetched.delete(name)
         if (entry === undefined) return
 
         const contents = received && entry.type === 'file' ? this.#incomingFile(received.number) : undefined

@@ -2,10 +2,12 @@ import {createHash} from 'node:crypto'
 import {Readable} from 'node:stream'
 import {pipeline} from 'node:stream/promises'
 import {createGunzip, createGzip} from 'node:zlib'
-import {ResultAsync, safeTry} from 'neverthrow'
+import {ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
+import {commonTree, parentOf} from '../../../backup/changes/paths.js'
 import {fileCollector, type FileQuery} from '../../../core/drivers/destination.js'
 import {sinkFailure, type Sink, type Stream} from '../../../core/drivers/payload.js'
+import {collectGarbage} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {drain, type Chunks} from '../../../core/programs/streams.js'
 import {
@@ -37,9 +39,16 @@ export interface SnapshotReader {
  * and the contents from `restic dump`.
  */
 export function indexedStream(reader: SnapshotReader, root = '/'): Stream {
+  // A restore reads the stream twice. restic needs much memory for a large index, so that is downloaded only once.
+  let selection: Selection | undefined
   return {
     format: 'tar',
-    read: (sink) => readArchive(reader, root, sink).map(() => []),
+    read: (sink) =>
+      safeTry(async function* () {
+        selection ??= yield* selectEntries(reader, root)
+        yield* await readArchive(reader, selection, sink)
+        return ok([])
+      }),
     subtree: (path) => indexedStream(reader, path),
   }
 }
@@ -57,58 +66,74 @@ export function indexedFiles(reader: SnapshotReader, query?: FileQuery): ResultA
   return reader.dump(INDEX_FILE, sink).map(() => files)
 }
 
-function readArchive(reader: SnapshotReader, root: string, sink: Sink): ResultAsync<void, Failure> {
-  return safeTry(async function* () {
-    // Keep the snapshot's file list compressed in memory. A list of 400,000 files then takes about 30 MB.
-    const packed: Buffer[] = []
-    let needed = 'nothing' as 'directory' | 'file' | 'nothing'
-    // restic cannot be given a path that is not valid UTF-8. For such a path, read the nearest parent directory with a
-    // valid name instead.
-    const target = root.replace(/\/[^/]*\uFFFD.*/s, '') || '/'
-    async function* select(index: Chunks): AsyncGenerator<string> {
-      let lines = ''
-      for await (const entry of readIndex(index)) {
-        const path = toText(entry.path)
-        const isParent = entry.type === 'directory' && isWithin(root, path)
-        if (!isParent && !isWithin(path, root)) continue
-        if (entry.size > 0) needed = path === target ? 'file' : 'directory'
+/** The entries of a snapshot's index that belong to one file or folder. */
+interface Selection {
+  /** The entries, compressed. 400,000 files then take about 30 MB. */
+  readonly packed: readonly Buffer[]
+  /** The innermost path that holds all their contents. Undefined if all files are empty. */
+  readonly source: {readonly path: string; readonly isFile: boolean} | undefined
+}
 
-        lines += `${JSON.stringify(entry)}\n`
-        if (lines.length < 2 ** 16) continue
-
-        yield lines
-        lines = ''
+function selectEntries(reader: SnapshotReader, root: string): ResultAsync<Selection, Failure> {
+  const packed: Buffer[] = []
+  let source: Selection['source']
+  async function* select(index: Chunks): AsyncGenerator<string> {
+    let lines = ''
+    for await (const entry of readIndex(index)) {
+      const path = toText(entry.path)
+      const isParent = entry.type === 'directory' && isWithin(root, path)
+      if (!isParent && !isWithin(path, root)) continue
+      if (entry.size > 0) {
+        // restic cannot be given a path that is not valid UTF-8. For such a path, read the nearest parent directory
+        // with a valid name instead.
+        const readable = (path === root ? path : parentOf(path)).replace(/\/[^/]*\uFFFD.*/s, '') || '/'
+        const common = commonTree([source?.path ?? readable, readable])
+        source = {path: common, isFile: common === path}
       }
+
+      lines += `${JSON.stringify({...entry, fingerprint: undefined})}\n`
+      if (lines.length < 2 ** 16) continue
 
       yield lines
+      lines = ''
     }
 
-    yield* reader.dump(INDEX_FILE, (index) =>
-      pipeline(select(index), toBuffers, createGzip({level: 1}), async (chunks: AsyncIterable<Buffer>) => {
-        for await (const chunk of chunks) packed.push(Buffer.from(chunk))
-      }),
-    )
+    yield lines
+  }
 
-    let defect: string | undefined
-    async function* archive(data: Chunks): Chunks {
-      try {
-        const entries = readIndex(Readable.from(packed).pipe(createGunzip()))
-        yield* assemble(entries, needed === 'directory' ? directoryContents(data) : fileContents(data))
-      } catch (error) {
-        defect = (error as Error).message
-        throw error
-      }
+  const sink: Sink = (index) =>
+    pipeline(select(index), toBuffers, createGzip({level: 1}), async (chunks: AsyncIterable<Buffer>) => {
+      for await (const chunk of chunks) packed.push(Buffer.from(chunk))
+    })
+  collectGarbage()
+  return reader.dump(INDEX_FILE, sink).map(() => ({packed, source}))
+}
+
+async function readArchive(
+  reader: SnapshotReader,
+  {packed, source}: Selection,
+  sink: Sink,
+): Promise<Result<void, Failure>> {
+  collectGarbage()
+  let defect: string | undefined
+  async function* archive(data: Chunks): Chunks {
+    try {
+      const entries = readIndex(Readable.from(packed).pipe(createGunzip()))
+      yield* assemble(entries, source?.isFile === false ? directoryContents(data) : fileContents(data))
+    } catch (error) {
+      defect = (error as Error).message
+      throw error
     }
+  }
 
-    const read =
-      needed === 'nothing'
-        ? await ResultAsync.fromThrowable(sink, sinkFailure)(archive(Readable.from([])))
-        : await reader.dump(target, (data) => sink(archive(data)))
-    // When restic fails, its output ends early, which looks like a damaged backup. Report restic's error in that case.
-    const isDamaged = defect !== undefined && (read.isOk() || read.error.message.endsWith(defect))
-    if (isDamaged) return reader.damaged(defect!)
-    return read
-  })
+  const read =
+    source === undefined
+      ? await ResultAsync.fromThrowable(sink, sinkFailure)(archive(Readable.from([])))
+      : await reader.dump(source.path, (data) => sink(archive(data)))
+  // When restic fails, its output ends early, which looks like a damaged backup. Report restic's error in that case.
+  const isDamaged = defect !== undefined && (read.isOk() || read.error.message.endsWith(defect))
+  if (isDamaged) return reader.damaged(defect!)
+  return read
 }
 
 async function* toBuffers(texts: AsyncIterable<string>): AsyncGenerator<Buffer> {

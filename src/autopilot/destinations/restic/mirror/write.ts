@@ -3,6 +3,7 @@ import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {failAsync, failure, type Failure} from '../../../../domain/failure.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {withCleanup, type FileSet, type Stream} from '../../../core/drivers/payload.js'
+import {collectGarbage} from '../../../core/programs/garbage.js'
 import {startMeter, type Meter} from '../../../core/programs/progress.js'
 import type {Chunks} from '../../../core/programs/streams.js'
 import type {FileEntry} from '../../../core/state/catalog-records.js'
@@ -149,6 +150,7 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): ResultA
       done += batch.length
       const isLast = done === changed.length && (batch.length === 0 || !endsEmpty)
       const stored = safeTry(async function* () {
+        collectGarbage()
         const [fetched, readWarnings] = yield* mirror.fetch(counted, batch, maxBytes)
         // Stop our own progress meter after the last batch of files is fetched, because restic reports the progress
         // from here on.
@@ -231,6 +233,7 @@ function snapshotMirror(
     const comparison =
       parent === undefined ? ['--force'] : [`--parent=${parent.id}`, '--ignore-inode', '--ignore-ctime']
     const args = [...comparison, ...(isLast ? [] : ['--tag', CHECKPOINT]), '.']
+    collectGarbage()
     const outcome = yield* backUp(writing, args, {...TREE_WALK_OPTIONS, cwd: mirror.root})
     // Unchanged files are not downloaded, so restic must take their data from the previous snapshot. An "incomplete"
     // exit code can mean that it stored our empty placeholder files instead. Reject such a backup.

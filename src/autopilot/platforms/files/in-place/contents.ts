@@ -9,6 +9,7 @@ import {
   type SnapshotEntry,
   type Stream,
 } from '../../../core/drivers/payload.js'
+import {collectGarbage} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import type {Program} from '../../../core/programs/program.js'
 import type {Chunks} from '../../../core/programs/streams.js'
@@ -133,6 +134,7 @@ export function readContents(
   host: Host,
   metadataFolder?: string,
 ): ResultAsync<Tree, Failure> {
+  collectGarbage()
   const tree: Tree = new Map()
   let escaping: ByteString | undefined
   let hasMetadata = false

@@ -31,8 +31,8 @@ export function occupiedGitDirectories(tree: Tree, extras: readonly ByteString[]
   const directories = new Set(outermost(folders))
   if (directories.size === 0) return directories
 
-  const existing = [...tree].filter(([, {state, type}]) => state !== 'missing' && type !== 'directory')
-  const paths = [...extras, ...existing.map(([path]) => path)]
+  const paths = [...extras]
+  for (const [path, {state, type}] of tree) if (state !== 'missing' && type !== 'directory') paths.push(path)
   return new Set(compact(paths.map((path) => innermost(path, directories))))
 }
 

@@ -3,6 +3,7 @@
 import {counted} from '../../../../domain/text/lines.js'
 import {quoted} from '../../../backup/changes/wording.js'
 import {METADATA_FOLDER} from '../../../core/drivers/metadata.js'
+import {collectGarbage} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toBytes} from '../../../core/programs/tar-format.js'
 import type {FileEntry} from '../../../core/state/catalog-records.js'
@@ -17,7 +18,8 @@ export function isGarbled(path: string): boolean {
 }
 
 /** Converts a file list to the files to restore. Garbled names are left out, because they match no file on the host. */
-export function treeOfList(files: readonly FileEntry[]): Tree {
+export function treeOfList(files: Iterable<FileEntry>): Tree {
+  collectGarbage()
   const tree: Tree = new Map()
   for (const {modifiedAt, path, sizeBytes, type} of files) {
     if (!isPlainPath(path) || isWithin(path, METADATA_FOLDER) || isGarbled(path)) continue

@@ -10,12 +10,13 @@ import {counted} from '../../../../domain/text/lines.js'
 import {shortBackupId} from '../../../backup/catalog/selection.js'
 import {commonTree} from '../../../backup/changes/paths.js'
 import {quotedPath} from '../../../backup/changes/wording.js'
+import {PackedEntries} from '../../../core/drivers/packed-entries.js'
 import {withCleanup} from '../../../core/drivers/payload.js'
 import type {MissingFiles, MissingFolder, RestoreRequest} from '../../../core/drivers/restorer.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {Backup, FileEntry} from '../../../core/state/catalog-records.js'
-import {listFiles, partOf} from '../restore-part.js'
+import {listPacked, partOf} from '../restore-part.js'
 import {setAttributes} from './attributes.js'
 import {readContents, withSource, type BackupSource} from './contents.js'
 import {gitProblem, occupiedGitDirectories} from './git.js'
@@ -54,15 +55,23 @@ export function findMissing(
   context: Context,
   request: Request,
 ): ResultAsync<
-  {readonly missing: MissingFiles; readonly entries: readonly FileEntry[]} & Pick<Request, 'part'>,
+  {readonly missing: MissingFiles; readonly entries: Iterable<FileEntry>} & Pick<Request, 'part'>,
   Failure
 > {
   const {autopilot, service} = context
   const {backup, missing: selection = []} = request
   const top = commonTree(selection)
   return safeTry(async function* () {
-    const listed = yield* listFiles(autopilot, service, backup, top === '/' ? {} : {paths: [top]})
-    const absent = selection.find((chosen) => !listed.some(({path}) => isWithin(path, chosen)))
+    const listed = yield* listPacked(autopilot, service, backup, top === '/' ? {} : {paths: [top]})
+    const unlisted = new Set(selection)
+    // Only the data of the backup shows whether a file with a garbled name is missing.
+    const unknown = new Set<string>()
+    for (const {path} of listed) {
+      for (const chosen of unlisted) if (isWithin(path, chosen)) unlisted.delete(chosen)
+      if (isGarbled(path)) unknown.add(path.replace(/\/[^/]*\uFFFD.*/s, ''))
+    }
+
+    const [absent] = unlisted
     if (absent !== undefined) return fail('not-found', `${shortBackupId(backup.id)} does not contain ${absent}`)
 
     const scoped = top === '/' ? request : {...request, part: partOf(top, listed)}
@@ -75,13 +84,15 @@ export function findMissing(
     ]
 
     const isSelected = (path: string): boolean => selection.some((chosen) => isWithin(path, chosen))
-    const entries = [...gaps.wanted].map((path) => {
+    const entries = new PackedEntries()
+    const needed = [...unknown].filter((path) => isSelected(path))
+    for (const path of gaps.wanted) {
       const {size: sizeBytes, type} = gaps.placement.tree.get(path)!
-      return {path: toText(storedPath(path, gaps.site.roots)), type, ...defined({sizeBytes})}
-    })
-    // Only the data of the backup shows whether a file with a garbled name is missing.
-    const unknown = listed.filter(({path}) => isGarbled(path)).map(({path}) => path.replace(/\/[^/]*\uFFFD.*/s, ''))
-    const needed = [...entries.map(({path}) => path), ...unknown].filter((path) => isSelected(path))
+      const stored = toText(storedPath(path, gaps.site.roots))
+      entries.push({path: stored, type, ...defined({sizeBytes})})
+      if (isSelected(stored)) needed.push(stored)
+    }
+
     const missing = {...totalsOf(gaps, gaps.wanted), differing: gaps.differing, problems}
     return ok({missing, entries, ...(needed.length > 0 && {part: partOf(commonTree(needed), listed)})})
   })
@@ -144,8 +155,9 @@ function fillGaps(
 
     const restored = new Set([...wanted].filter((path) => innermost(path, taken) === undefined))
     // Read-only directories were made writable for the move.
-    const directories = [...tree].filter(([path, {type}]) => type === 'directory' && restored.has(path))
-    if (directories.length > 0) yield* setAttributes(site, new Map(directories), found.isSuperuser)
+    const directories: Tree = new Map()
+    for (const [path, file] of tree) if (file.type === 'directory' && restored.has(path)) directories.set(path, file)
+    if (directories.size > 0) yield* setAttributes(site, directories, found.isSuperuser)
 
     const problems = [...taken]
       .filter((path) => tree.get(path)!.type === 'directory')
@@ -175,7 +187,9 @@ function findGaps(context: Context, request: Request, contents: Tree): ResultAsy
     const wanted = new Set<ByteString>()
     const databases = new Set<ByteString>()
     const obstacles = new Set<ByteString>()
-    const parents = new Set(Array.from(tree.keys(), (path) => parentOf(path)))
+    const parents = new Set<ByteString>()
+    for (const path of tree.keys()) parents.add(parentOf(path))
+
     let differing = 0
     for (const [path, {state, type}] of tree) {
       if (state === 'same' || innermost(storedPath(path, site.roots), selection) === undefined) continue

@@ -3,7 +3,7 @@ import type {Failure} from '../../../../domain/failure.js'
 import {counted} from '../../../../domain/text/lines.js'
 import type {RestorePlan, RestoreRequest} from '../../../core/drivers/restorer.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
-import {listFiles} from '../restore-part.js'
+import {listPacked} from '../restore-part.js'
 import {hasSizeAndTime, nameLines, treeOfList} from './listed.js'
 import {siteOf} from './scope.js'
 import {checkSpace} from './staging.js'
@@ -63,7 +63,7 @@ function withChangedFiles(
   return safeTry(async function* () {
     const roots = yield* findRoots()
     const allowed = new Map([...roots].map(([stored, current]) => [toBytes(stored), toBytes(current)]))
-    const contents = treeOfList(yield* listFiles(autopilot, service, backup, part ? {paths: [part.path]} : {}))
+    const contents = treeOfList(yield* listPacked(autopilot, service, backup, part ? {paths: [part.path]} : {}))
     for (const path of contents.keys()) if (innermost(path, allowed) === undefined) contents.delete(path)
 
     const read = {allowed, contents, dataDirectories: [], kept: [], metadataFolder: undefined}

@@ -14,7 +14,7 @@ import {queryScript, quote, runScript, withOpenDirectory} from './host.js'
 import type {Placement} from './roots.js'
 import {displacementBase, type RestoreSite, type Survey} from './survey.js'
 import {OPEN_STORE, displacedFolderIn} from './swap.js'
-import {copyString, parentOf, rebase, storedPath, upwardsFrom, type Tree} from './tree.js'
+import {parentOf, rebase, storedPath, upwardsFrom, type DesiredFile, type Tree} from './tree.js'
 
 const BLOCK_BYTES = 4096
 
@@ -137,15 +137,17 @@ export function stage(
 
   async function* changedEntries(bytes: Chunks, bases: readonly ByteString[], top: ByteString): Chunks {
     const entryPath = (path: ByteString): ByteString => rebase(extractedPath(path), top, '/')
-    const written = new Set<ByteString>()
+    const written = new Set<DesiredFile | undefined>()
     for await (const {entry, take} of readEntries(bytes)) {
       const path = pathOf(entry.path) ?? ''
       const wanted = tree.get(path)
-      if (wanted === undefined || wanted.state === 'same' || written.has(path)) continue
+      if (wanted === undefined || wanted.state === 'same' || written.has(wanted)) continue
       if (!bases.includes(displacementBase(path, site.roots, changes))) continue
       if (entry.type === 'link') {
         const target = pathOf(absoluteName(entry.link!)) ?? ''
-        if (!written.has(target)) throw new Error(`${toText(path)} is a hard link to a file that is not restored`)
+        if (!written.has(tree.get(target))) {
+          throw new Error(`${toText(path)} is a hard link to a file that is not restored`)
+        }
 
         yield* encodeEntry({...entry, path: entryPath(path), link: `.${entryPath(target)}`}, take)
       } else if (entry.type === wanted.type) {
@@ -154,7 +156,7 @@ export function stage(
         continue
       }
 
-      written.add(copyString(path))
+      written.add(wanted)
     }
 
     yield ARCHIVE_END

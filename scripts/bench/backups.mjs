@@ -4,9 +4,10 @@ import {execFileSync} from 'node:child_process'
 import {apiRequests, daemonWrites} from './cluster.mjs'
 import * as files from './files.mjs'
 import {resticPath} from './lab.mjs'
+import {manyFiles} from './many-files.mjs'
 
 const below = (limit, unit) => ({text: `below ${limit}${unit}`, unit, isMet: (value) => value < limit})
-const atMost = (limit) => ({text: `at most ${limit}`, unit: '', isMet: (value) => value <= limit})
+const atMost = (limit, unit = '') => ({text: `at most ${limit}${unit}`, unit, isMet: (value) => value <= limit})
 
 /** Each row has the name of a figure that `run` returns, a description and a target. */
 const SCENARIOS = {
@@ -56,6 +57,16 @@ const SCENARIOS = {
     rows: [
       ['backup', 'Peak memory of a backup of 400,000 files', below(300, ' MiB')],
       ['restore', 'Peak memory of a single-file restore from 400,000 files', below(300, ' MiB')],
+    ],
+  },
+  'many-files': {
+    run: manyFiles,
+    rows: [
+      ['firstNight', 'Peak memory with 300,000 files: first backup', atMost(500, ' MiB')],
+      ['unchangedNight', 'Peak memory with 300,000 files: unchanged night', atMost(500, ' MiB')],
+      ['restoreTest', 'Peak memory with 300,000 files: restore test', atMost(500, ' MiB')],
+      ['missing', 'Peak memory with 300,000 files: putting back one file in 16', atMost(500, ' MiB')],
+      ['inPlace', 'Peak memory with 300,000 files: restoring all files in place', atMost(500, ' MiB')],
     ],
   },
 }

@@ -83,6 +83,12 @@ describe('a deployed autopilot', () => {
     home.remove()
   })
 
+  it('a new container gets 2 GiB of memory, and the root disk of --disk', async () => {
+    const {stdout} = await deploy('second', '--disk', '12GiB', '--dry-run')
+    expect(stdout).to.match(/\b2 GiB/)
+    expect(stdout).to.contain('12 GiB')
+  })
+
   it('a forwarded command gets its arguments unchanged, and returns its output and exit code', async () => {
     program(`printf '%s\\n' "$@" "$HOMELAB_QUIET"; echo note >&2; exit 10`)
     const file = path.join(home.path, 'homelab-autopilot.yaml')

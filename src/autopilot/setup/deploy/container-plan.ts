@@ -6,6 +6,7 @@ import {newGuestText} from '../../../cli/create/preview-text.js'
 import type {GuestCreateInput} from '../../../cli/create/read.js'
 import {terminalWidth} from '../../../cli/output/wrap.js'
 import type {ContextSettings} from '../../../config/configuration.js'
+import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {notSimulated} from '../../../domain/shell/simulation.js'
@@ -23,6 +24,14 @@ const TEMPLATE = 'debian'
 const GIB = 1024 ** 3
 const WAIT_FOR = [{text: 'ip4', kind: 'ip4'}] as const
 
+/** The container to deploy to. Further flags are passed on as those of `lxc create`. */
+interface ContainerRequest {
+  readonly name: string
+  readonly template?: string | undefined
+  /** The size of the root disk, in bytes. */
+  readonly disk?: number | undefined
+}
+
 /** The plan to create or start the autopilot's container. */
 interface ContainerPlan {
   readonly text: string
@@ -36,7 +45,7 @@ interface ContainerPlan {
 export function planContainer(
   pve: Pve,
   existing: Guest | undefined,
-  {name, template = TEMPLATE, ...flags}: {readonly name: string; readonly template?: string | undefined},
+  {disk: diskBytes, name, template = TEMPLATE, ...flags}: ContainerRequest,
   context: ContextSettings,
   input: GuestCreateInput,
   options: ApplyOptions,
@@ -48,7 +57,7 @@ export function planContainer(
   }
 
   const usual = {
-    memory: GIB,
+    memory: 2 * GIB,
     'on-boot': true,
     start: true,
     tag: [DEPLOYED_TAG],
@@ -60,7 +69,7 @@ export function planContainer(
     // These disks hold backups, which the container's own backups should not repeat.
     const {mount: disks} = flags as {readonly mount?: readonly string[]}
     const mount = disks?.map((disk) => (/,backup\b/.test(disk) ? disk : `${disk},backup=no`))
-    const chosen = {...usual, ...flags, ...(mount && {mount}), description}
+    const chosen = {...usual, ...flags, ...defined({mount, 'disk-size': diskBytes}), description}
     const [batch] = (yield* readContainerCreate({name, template}, chosen, context, input)).batches
     if (existing !== undefined) {
       // The command-line flags only configure a new container, so do not require an existing container to match them.

@@ -1,12 +1,13 @@
 import {Flags} from '@oclif/core'
 import {containerFlags} from '../../../cli/create/container-options.js'
-import {confirmFlags, dryRunFlag, textFlag, waitFlags} from '../../../cli/flags.js'
+import {confirmFlags, diskSizeFlag, dryRunFlag, textFlag, waitFlags} from '../../../cli/flags.js'
 
 const {bridge, cores, gateway, ip, mount, node, storage, vlan, vmid} = containerFlags
-const memory = {...containerFlags.memory, description: 'Memory size, e.g. 2GiB. Default: 1GiB.'}
+const memory = {...containerFlags.memory, description: 'Memory size, e.g. 4GiB. Default: 2GiB.'}
+const disk = diskSizeFlag({description: 'Size of the root disk, e.g. 32GiB. Default: 8GiB.'})
 
 /** The `deploy` flags that configure the new container. */
-export const CONTAINER_FLAGS = {bridge, cores, gateway, ip, memory, mount, node, storage, vlan, vmid}
+export const CONTAINER_FLAGS = {bridge, cores, disk, gateway, ip, memory, mount, node, storage, vlan, vmid}
 
 export const deployFlags = {
   ...CONTAINER_FLAGS,

@@ -10,6 +10,7 @@ import {formatSize} from '../../../domain/text/size.js'
 import {monthlyReadBack} from '../../backup/catalog/read-back.js'
 import {isNotTestable} from '../../backup/catalog/test-outcome.js'
 import {readFileList, targetOf} from '../../backup/lookup.js'
+import {PackedEntries} from '../../core/drivers/packed-entries.js'
 import type {RestoreContext} from '../../core/drivers/restorer.js'
 import {Transfers} from '../../core/runs/transfers.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
@@ -29,7 +30,7 @@ import {endUnconfirmed} from './unconfirmed.js'
 const UNRECORDED: RestoreContext = {isScheduled: false, progress: {}, onProgress() {}, onTask() {}}
 
 interface TestPlan {
-  readonly entries: readonly FileEntry[]
+  readonly entries: Iterable<FileEntry>
   /** With a `shortage`, the backup is streamed. */
   readonly work: WorkFolder
 }
@@ -65,7 +66,11 @@ function planTest(trial: RunningTest): ResultAsync<TestPlan, Failure> {
       (entry) => entry.type === 'directory' || (entry.type === 'symlink' && service.paths.includes(entry.path)),
     )
     if (isEmpty) return fail('check-failed', 'the restore test restored no files')
-    return ok({entries, work: yield* await workFolderFor(trial, entries.length)})
+
+    // restic needs the memory during the restore.
+    const packed = new PackedEntries()
+    for (const entry of entries) packed.push(entry)
+    return ok({entries: packed, work: yield* await workFolderFor(trial, entries.length)})
   })
 }
 
@@ -134,11 +139,11 @@ function restoreAndCompare(
     if (work.shortage === undefined) {
       yield* restoreAll(trial, folder)
       await makeReadable(trial, folder)
-      return ok({files: yield* compareFiles(entries, folder)})
+      return ok({files: yield* compareFiles([...entries], folder)})
     }
 
     const budget = {bytes: work.freeBytes / 2, inodes: work.freeInodes / 2}
-    const restored = yield* restoreStreamed(trial, entries, folder, budget)
+    const restored = yield* restoreStreamed(trial, [...entries], folder, budget)
     await makeReadable(trial, folder)
     return ok(restored)
   })

@@ -7,6 +7,7 @@ import sinon from 'sinon'
 import {verdictOfFailure} from '../../src/autopilot/backup/catalog/test-outcome.js'
 import type {Autopilot} from '../../src/autopilot/core/autopilot.js'
 import type {FileEntry} from '../../src/autopilot/core/state/catalog-records.js'
+import {processFolder} from '../../src/autopilot/platforms/files/temporary.js'
 import {RestoreTests} from '../../src/autopilot/restore/restore-tests/runs.js'
 import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
@@ -131,6 +132,15 @@ describe('restore tests of backups that do not fit', () => {
     const result = await succeeded(test())
     expect(result).to.include({partial: true, writtenBytes: 0})
     expect(String(result.warnings)).to.contain('backup.work_folder')
+  })
+
+  it('the files of a killed process are deleted first, because they take the space of the test', async () => {
+    await backUpAndShrink()
+    const autopilot = lab.open()
+    const impossiblePid = String(2 ** 23)
+    const leftover = processFolder({holder: autopilot.state.holder.replace(/^\d+/, impossiblePid)})
+    await succeeded(test({autopilot}))
+    expect(fs.existsSync(leftover)).to.equal(false)
   })
 
   it('a lowered read_back skips only a scheduled test of a backup that does not fit', async () => {

@@ -15,7 +15,7 @@ import type {RestoreContext} from '../../core/drivers/restorer.js'
 import {Transfers} from '../../core/runs/transfers.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
 import {chooseWorkFolder, WORK_FOLDER_HINT, type WorkFolder} from '../../core/work-folder.js'
-import {removeFolder, unlockFiles} from '../../platforms/files/temporary.js'
+import {removeFolder, removeLeftovers, unlockFiles} from '../../platforms/files/temporary.js'
 import {tryFiles} from '../../platforms/files/unpack.js'
 import {compareFiles} from './compare.js'
 import {testContents} from './contents.js'
@@ -43,6 +43,8 @@ interface TestPlan {
 export function testInFolder(trial: RunningTest): ResultAsync<TestProof, Failure> {
   const {autopilot, run, service} = trial
   return safeTry(async function* () {
+    // A killed test may have left half of the disk in use.
+    await removeLeftovers(autopilot)
     const plan = yield* planTest(trial).mapErr((failed) => inPhase('restore', failed))
     const folder = path.join(plan.work.folder, `homelab-${run}-test-${service.name}`)
     const tested = await restoreAndCheck(trial, plan, folder)

@@ -1,4 +1,5 @@
 import {deflateRawSync, inflateRawSync} from 'node:zlib'
+import {pacedCollection} from '../programs/garbage.js'
 import type {FileEntry} from '../state/catalog-records.js'
 
 const ENTRIES_PER_BLOCK = 1000
@@ -24,7 +25,13 @@ export class PackedEntries {
   }
 
   *[Symbol.iterator](): Generator<FileEntry> {
-    for (const block of this.#blocks) yield* JSON.parse(inflateRawSync(block).toString()) as FileEntry[]
+    const collect = pacedCollection()
+    for (const block of this.#blocks) {
+      for (const entry of JSON.parse(inflateRawSync(block).toString()) as FileEntry[]) {
+        collect()
+        yield entry
+      }
+    }
 
     yield* this.#last
   }

@@ -1,3 +1,6 @@
+/** Handling this many files leaves 20 to 40 MiB of garbage. */
+const FILES_PER_COLLECTION = 20_000
+
 /**
  * Frees unused memory now, in the standalone binary. Its runtime otherwise waits until the heap has doubled, so the file
  * list of a finished step would stay in memory beside that of the next step. Does nothing under Node.js.
@@ -5,4 +8,21 @@
 export function collectGarbage(): void {
   const {Bun: runtime} = globalThis as {Bun?: {gc(isSynchronous: boolean): void}}
   runtime?.gc(true)
+}
+
+/** Returns a function for a long loop to call once per file. It runs `collectGarbage` at intervals. */
+export function pacedCollection(): () => void {
+  let files = 0
+  return () => {
+    if (++files % FILES_PER_COLLECTION === 0) collectGarbage()
+  }
+}
+
+/** Iterates over a long list of files, and runs `collectGarbage` at intervals. */
+export function* collecting<T>(files: Iterable<T>): Generator<T> {
+  const collect = pacedCollection()
+  for (const file of files) {
+    collect()
+    yield file
+  }
 }

@@ -9,6 +9,7 @@ import type {FileQuery} from '../../core/drivers/destination.js'
 import {PackedEntries} from '../../core/drivers/packed-entries.js'
 import {sinkFailure, withCleanup, type Payload, type Stream} from '../../core/drivers/payload.js'
 import type {BackupPart} from '../../core/drivers/restorer.js'
+import {collectGarbage} from '../../core/programs/garbage.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {subtreeOf} from '../../core/programs/tar-subtree.js'
 import {absoluteName} from '../../core/programs/tar.js'
@@ -45,6 +46,7 @@ export function listPacked(
   backup: Backup,
   scope: Pick<FileQuery, 'paths'> = {},
 ): ResultAsync<PackedEntries, Failure> {
+  collectGarbage()
   let packed = new PackedEntries()
   const query: FileQuery = {
     ...scope,

@@ -4,7 +4,7 @@ import path from 'node:path'
 import {setImmediate} from 'node:timers/promises'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {collectGarbage} from '../../core/programs/garbage.js'
+import {pacedCollection} from '../../core/programs/garbage.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
 import {tryFiles} from '../../platforms/files/unpack.js'
@@ -19,7 +19,6 @@ export const COMPARED_TYPES: ReadonlySet<string> = new Set(['directory', 'file',
 const SMALL_FILE_BYTES = 2 ** 16
 /** Yield to the event loop after this many files, because small files are compared synchronously. */
 const FILES_PER_TURN = 200
-const FILES_PER_COLLECTION = 20_000
 
 /**
  * Compares restored files with the file list of their backup: by checksum if the list has one, otherwise by size. Returns the
@@ -36,12 +35,13 @@ export function compareFiles(entries: readonly FileEntry[], folder: string): Res
   }
 
   return safeTry(async function* () {
+    const collect = pacedCollection()
     let count = 0
     for (const entry of entries) {
       if (latest.get(entry.type)?.get(entry.path) !== entry) continue
       if (++count % FILES_PER_TURN === 0) await setImmediate()
-      if (count % FILES_PER_COLLECTION === 0) collectGarbage()
 
+      collect()
       const missingOrDifferent = yield* tryFiles(`read ${entry.path}`, () => differenceOf(entry, folder))
       if (missingOrDifferent !== undefined) {
         return fail('check-failed', `${entry.path} is ${missingOrDifferent} in the restored files`)

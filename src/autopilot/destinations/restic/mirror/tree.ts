@@ -1,5 +1,5 @@
 import fs from 'node:fs'
-import {collectGarbage} from '../../../core/programs/garbage.js'
+import {pacedCollection} from '../../../core/programs/garbage.js'
 import {toBytes, type ByteString} from '../../../core/programs/tar-format.js'
 import {INDEX_FILE, type IndexEntry} from './index-file.js'
 
@@ -15,8 +15,6 @@ const MAX_SECONDS = 2 ** 31 - 2
  * even for a file without data.
  */
 const MAX_PLACEHOLDER_BLOCKS = 16
-/** The filesystem calls for this many files leave about 40 MiB of garbage. */
-const FILES_PER_COLLECTION = 20_000
 
 /**
  * Returns the modification time to set on a file in the staging folder, in seconds. The fractional part holds a change
@@ -48,7 +46,7 @@ export class MirrorTree {
   readonly #root: ByteString
   readonly #isRoot: boolean
   readonly #open: OpenDirectory[] = []
-  #handledFiles = 0
+  readonly #collect = pacedCollection()
 
   constructor(folder: string) {
     this.#root = toBytes(folder)
@@ -183,8 +181,7 @@ export class MirrorTree {
    * them right. Adds read permission for the owner, so that restic can back up the file.
    */
   #setMetadata(file: Buffer, entry: IndexEntry, stats = fs.lstatSync(file)): void {
-    if (++this.#handledFiles % FILES_PER_COLLECTION === 0) collectGarbage()
-
+    this.#collect()
     const {gid, type, uid} = entry
     if ((stats.uid !== uid || stats.gid !== gid) && this.#isRoot) {
       try {

@@ -1,6 +1,7 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {dictionary} from '../../../../domain/dictionary.js'
 import type {Failure} from '../../../../domain/failure.js'
+import {collecting} from '../../../core/programs/garbage.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {runCommand} from './host.js'
 import {checkMovable, survey, type LiveFile, type RestoreSite, type Survey} from './survey.js'
@@ -69,7 +70,7 @@ export function compare(
 
     const incoming: ByteString[] = []
     const warnings: string[] = []
-    for (const [path, wanted] of tree) {
+    for (const [path, wanted] of collecting(tree)) {
       if (wanted.state === 'same') continue
       if (wanted.type === 'file' && found.boundaries.has(path)) {
         warnings.push(`${toText(path)} was not restored, because it is a mount point`)

@@ -9,7 +9,7 @@ import {
   type SnapshotEntry,
   type Stream,
 } from '../../../core/drivers/payload.js'
-import {collectGarbage} from '../../../core/programs/garbage.js'
+import {pacedCollection} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import type {Program} from '../../../core/programs/program.js'
 import type {Chunks} from '../../../core/programs/streams.js'
@@ -134,12 +134,13 @@ export function readContents(
   host: Host,
   metadataFolder?: string,
 ): ResultAsync<Tree, Failure> {
-  collectGarbage()
+  const collect = pacedCollection()
   const tree: Tree = new Map()
   let escaping: ByteString | undefined
   let hasMetadata = false
 
   async function add(entry: SnapshotEntry, take: Take | undefined): Promise<void> {
+    collect()
     const {path, type} = entry
     hasMetadata ||= path.startsWith(`${METADATA_FOLDER}/`)
     // Skip duplicates, which an archive contains if the backed-up paths overlap.

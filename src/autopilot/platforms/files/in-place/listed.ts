@@ -3,7 +3,6 @@
 import {counted} from '../../../../domain/text/lines.js'
 import {quoted} from '../../../backup/changes/wording.js'
 import {METADATA_FOLDER} from '../../../core/drivers/metadata.js'
-import {collectGarbage} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toBytes} from '../../../core/programs/tar-format.js'
 import type {FileEntry} from '../../../core/state/catalog-records.js'
@@ -19,7 +18,6 @@ export function isGarbled(path: string): boolean {
 
 /** Converts a file list to the files to restore. Garbled names are left out, because they match no file on the host. */
 export function treeOfList(files: Iterable<FileEntry>): Tree {
-  collectGarbage()
   const tree: Tree = new Map()
   for (const {modifiedAt, path, sizeBytes, type} of files) {
     if (!isPlainPath(path) || isWithin(path, METADATA_FOLDER) || isGarbled(path)) continue
@@ -27,8 +25,8 @@ export function treeOfList(files: Iterable<FileEntry>): Tree {
     const wanted: DesiredFile = {
       type: type === 'link' ? 'file' : type,
       state: 'missing',
-      ...(type === 'file' && sizeBytes !== undefined && {size: sizeBytes}),
-      ...(modifiedAt !== undefined && {mtime: String(modifiedAt)}),
+      size: type === 'file' ? sizeBytes : undefined,
+      mtime: modifiedAt?.toString(),
     }
     tree.set(toBytes(path), wanted)
   }

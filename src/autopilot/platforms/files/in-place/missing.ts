@@ -1,6 +1,5 @@
-/** The default restore of files: it puts back what is missing, and changes nothing that exists. */
-
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+/** The default restore of files: it puts back what is missing, and changes nothing that exists. */
 import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
@@ -13,6 +12,7 @@ import {quotedPath} from '../../../backup/changes/wording.js'
 import {PackedEntries} from '../../../core/drivers/packed-entries.js'
 import {withCleanup} from '../../../core/drivers/payload.js'
 import type {MissingFiles, MissingFolder, RestoreRequest} from '../../../core/drivers/restorer.js'
+import {collecting} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {Backup, FileEntry} from '../../../core/state/catalog-records.js'
@@ -180,7 +180,7 @@ function findGaps(context: Context, request: Request, contents: Tree): ResultAsy
     const selection = new Set((request.missing ?? []).map((path) => toBytes(path)))
     const components = (request.backup.components ?? []).filter(({database}) => database !== undefined)
     const known = new Set(compact(pathsOf(components).map((path) => pathOf(path))))
-    const journaled = compact([...tree.keys(), ...found.extras].map((path) => databaseOf(path)))
+    const journaled = compact(Array.from(collecting([...tree.keys(), ...found.extras]), (path) => databaseOf(path)))
     const allDatabases = new Set([...known, ...journaled.filter((path) => tree.get(path)?.type === 'file')])
     const gitDirectories = occupiedGitDirectories(tree, found.extras)
     const incompleteGit = new Set<ByteString>()
@@ -188,10 +188,10 @@ function findGaps(context: Context, request: Request, contents: Tree): ResultAsy
     const databases = new Set<ByteString>()
     const obstacles = new Set<ByteString>()
     const parents = new Set<ByteString>()
-    for (const path of tree.keys()) parents.add(parentOf(path))
+    for (const path of collecting(tree.keys())) parents.add(parentOf(path))
 
     let differing = 0
-    for (const [path, {state, type}] of tree) {
+    for (const [path, {state, type}] of collecting(tree)) {
       if (state === 'same' || innermost(storedPath(path, site.roots), selection) === undefined) continue
       // A directory with contents comes back only if some of them do.
       if (parents.has(path)) continue
@@ -243,7 +243,7 @@ function markForExtraction(tree: Tree, wanted: ReadonlySet<ByteString>): ByteStr
   const groups = new Set(compact([...wanted].map((path) => tree.get(path)!.linkGroup)))
   const partial = new Set<ByteString>()
   const needed = new Set<ByteString>()
-  for (const [path, file] of tree) {
+  for (const [path, file] of collecting(tree)) {
     file.state = wanted.has(path) || groups.has(file.linkGroup ?? '') ? 'missing' : 'same'
     if (file.state === 'missing') needed.add(path)
     else if (!partial.has(parentOf(path))) for (const folder of upwardsFrom(parentOf(path))) partial.add(folder)

@@ -2,6 +2,7 @@ import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {counted} from '../../../../domain/text/lines.js'
 import type {RestorePlan, RestoreRequest} from '../../../core/drivers/restorer.js'
+import {collecting} from '../../../core/programs/garbage.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {listPacked} from '../restore-part.js'
 import {hasSizeAndTime, nameLines, treeOfList} from './listed.js'
@@ -64,7 +65,9 @@ function withChangedFiles(
     const roots = yield* findRoots()
     const allowed = new Map([...roots].map(([stored, current]) => [toBytes(stored), toBytes(current)]))
     const contents = treeOfList(yield* listPacked(autopilot, service, backup, part ? {paths: [part.path]} : {}))
-    for (const path of contents.keys()) if (innermost(path, allowed) === undefined) contents.delete(path)
+    for (const path of collecting(contents.keys())) {
+      if (innermost(path, allowed) === undefined) contents.delete(path)
+    }
 
     const read = {allowed, contents, dataDirectories: [], kept: [], metadataFolder: undefined}
     const {placement, site} = yield* siteOf(context, request, read)

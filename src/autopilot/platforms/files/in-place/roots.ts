@@ -1,6 +1,7 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../../domain/failure.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
+import {collecting} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {queryScript, quote, type Host} from './host.js'
@@ -68,7 +69,7 @@ export function planPlacement(contents: Tree, limits: Limits, host: Host): Resul
     }
 
     const tree: Tree = new Map()
-    for (const [stored, wanted] of contents) {
+    for (const [stored, wanted] of collecting(contents)) {
       const path = pathOf(stored)!
       if (!tree.has(path)) tree.set(path, wanted)
 
@@ -121,7 +122,7 @@ function anchorPaths(contents: Tree, {allowed, foreign}: Limits): Result<ByteStr
   }
 
   const starts: ByteString[] = []
-  for (const path of contents.keys()) {
+  for (const path of collecting(contents.keys())) {
     const parent = parentOf(path)
     const hasParent = path !== '/' && contents.get(parent)?.type === 'directory'
     if (hasParent && (!allowed.has(path) || nameOf(path) === rebase(path, parent, nameOf(parent) ?? ''))) continue
@@ -181,7 +182,7 @@ function journalsOf(root: Root): Root[] {
 
 /** Adds any missing parent directories to the list of files to restore. Fails if a file lies below a symbolic link. */
 function addMissingParents(tree: Tree, roots: ReadonlySet<ByteString>): Result<void, Failure> {
-  for (const path of tree.keys()) {
+  for (const path of collecting(tree.keys())) {
     if (roots.has(path)) continue
 
     const parent = parentOf(path)

@@ -3,6 +3,7 @@ import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {DISPLACED_FOLDER, METADATA_FOLDER} from '../../../core/drivers/metadata.js'
 import type {RestoreRequest} from '../../../core/drivers/restorer.js'
+import {collecting} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {Component} from '../../../core/settings/component.js'
@@ -28,7 +29,9 @@ export function removeKept(contents: Tree, {kept = [], roots}: RestoreSteps): vo
   const skipped = new Set(kept.map((path) => toBytes(path)))
   if (skipped.size === 0) return
 
-  for (const path of contents.keys()) if (skipped.has(innermost(path, folders) ?? '')) contents.delete(path)
+  for (const path of collecting(contents.keys())) {
+    if (skipped.has(innermost(path, folders) ?? '')) contents.delete(path)
+  }
 }
 
 /**
@@ -116,7 +119,7 @@ export function siteOf(
       ...absent,
       ...(metadataFolder === undefined ? [] : [metadataFolder]),
     ])
-    for (const path of tree.keys()) {
+    for (const path of collecting(tree.keys())) {
       if (isDisplaced(path) || innermost(path, protectedPaths) !== undefined) tree.delete(path)
     }
 

@@ -3,6 +3,7 @@ import {fail, type Failure} from '../../../../domain/failure.js'
 import {groupBy} from '../../../../domain/group-by.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
+import {collecting, pacedCollection} from '../../../core/programs/garbage.js'
 import {ENTER, isWithin} from '../../../core/programs/paths.js'
 import type {Chunks} from '../../../core/programs/streams.js'
 import {ARCHIVE_END, readEntries} from '../../../core/programs/tar-entries.js'
@@ -71,7 +72,7 @@ export function discardStaged(site: RestoreSite, {boundaries}: Survey): ResultAs
 export function checkSpace(site: RestoreSite, tree: Tree, changes: Survey): ResultAsync<void, Failure> {
   const needed = new Map<ByteString, number>()
   const counted = new Set<string | undefined>()
-  for (const [path, {size = 0, dataBytes = size, linkGroup, state}] of tree) {
+  for (const [path, {size = 0, dataBytes = size, linkGroup, state}] of collecting(tree)) {
     if (state === 'same' || counted.has(linkGroup)) continue
     if (linkGroup !== undefined) counted.add(linkGroup)
 
@@ -138,7 +139,9 @@ export function stage(
   async function* changedEntries(bytes: Chunks, bases: readonly ByteString[], top: ByteString): Chunks {
     const entryPath = (path: ByteString): ByteString => rebase(extractedPath(path), top, '/')
     const written = new Set<DesiredFile | undefined>()
+    const collect = pacedCollection()
     for await (const {entry, take} of readEntries(bytes)) {
+      collect()
       const path = pathOf(entry.path) ?? ''
       const wanted = tree.get(path)
       if (wanted === undefined || wanted.state === 'same' || written.has(wanted)) continue

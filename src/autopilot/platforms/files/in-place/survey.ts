@@ -3,6 +3,7 @@ import {compact} from '../../../../domain/compact.js'
 import {dictionary} from '../../../../domain/dictionary.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
+import {pacedCollection} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {literalPattern} from '../../../core/programs/tar.js'
@@ -86,9 +87,13 @@ export function listHost(
     ...parents.map((path) => `list ${quote(path)} -maxdepth 0`),
     ...site.roots.map(({path}) => `list ${quote(path)}`),
   ]
+  const collect = pacedCollection()
   let pending: string | undefined
   return runScript(site, `list the files of ${site.service}`, commands, (record) => {
-    if (pending !== undefined) onFile(parseFile(pending, record))
+    if (pending !== undefined) {
+      onFile(parseFile(pending, record))
+      collect()
+    }
 
     pending = pending === undefined ? record : undefined
   })

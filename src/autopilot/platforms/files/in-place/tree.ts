@@ -27,9 +27,10 @@ export interface Attributes {
 /**
  * The desired state of a path after a restore. If owner, mode and time are not given, the path keeps its current ones.
  */
-export interface DesiredFile extends Partial<Attributes> {
+export interface DesiredFile extends Partial<Omit<Attributes, 'mtime'>> {
   readonly type: string
-  readonly size?: number
+  readonly mtime?: string | undefined
+  readonly size?: number | undefined
   /** The size of the file, not counting sparse holes. */
   readonly dataBytes?: number
   /** The checksum of a file, or the target of a symbolic link. Absent if it is unknown. */

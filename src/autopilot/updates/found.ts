@@ -7,6 +7,11 @@ export function isInstallable({state}: AvailableUpdate): boolean {
   return state === undefined || state === 'half-installed'
 }
 
+/** True for an entry that is no update, but says what the check has left out. */
+export function isUnchecked({state}: AvailableUpdate): boolean {
+  return state === 'not checked' || state === 'pinned'
+}
+
 /**
  * Returns a warning for each update that will not be installed automatically, and for each unreachable package source.
  */
@@ -16,6 +21,7 @@ export function skippedUpdateWarnings(found: readonly AvailableUpdate[]): string
     if (state === 'kept back') return [`${name} ${available ?? ''}`.trimEnd() + ` is kept back${reasonSuffix}`]
     if (state === 'half-installed') return [`${name} is only partly installed${reasonSuffix}`]
     if (state === 'not checked') return [`${name} was not checked${reasonSuffix}`]
+    if (state === 'pinned') return [`${name} is pinned to a version${reasonSuffix}`]
     return state === 'out of reach' ? [`cannot read ${name}${reasonSuffix}`] : []
   })
 }

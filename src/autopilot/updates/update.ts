@@ -23,7 +23,7 @@ import type {Step} from '../core/state/state.js'
 import {reviewStop} from '../monitoring/stops.js'
 import {Outbox} from '../notifications/outbox.js'
 import {cannotUndo, notInstalled, notUndone, rolledBack, tooLateToRollBack} from './failures.js'
-import {isInstallable, skippedUpdateWarnings, unreachableSourcesFailure} from './found.js'
+import {isInstallable, isUnchecked, skippedUpdateWarnings, unreachableSourcesFailure} from './found.js'
 import {HELPER_COMMAND} from './helper-script.js'
 import {findUpdates, forgetSightings} from './min-age.js'
 import {CheckedChanges, type RollbackProgress} from './rollback.js'
@@ -128,7 +128,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
   private recordAvailable(name: string, found: readonly AvailableUpdate[]): void {
     const {state} = this.autopilot
     const known = found.filter(
-      ({state: status}) => status !== 'on hold' && status !== 'phased' && status !== 'not checked',
+      (update) => update.state !== 'on hold' && update.state !== 'phased' && !isUnchecked(update),
     )
     const updates = known.filter(({state: status}) => status === undefined)
     const texts = [...(updates.length > 0 ? [updatesText(updates)] : []), ...skippedUpdateWarnings(known)]
@@ -353,7 +353,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     // Warn about skipped updates here, unless the install step does so later. With `min_age` set, that step is not told
     // which updates were skipped.
     const warnings: Prose[] = skippedUpdateWarnings(
-      found.filter(({state}) => (isLimited ? state !== 'half-installed' : state === 'not checked')),
+      found.filter((update) => (isLimited ? update.state !== 'half-installed' : isUnchecked(update))),
     )
     if (backup === undefined && needsBackup(service)) warnings.push(WITHOUT_BACKUP)
 

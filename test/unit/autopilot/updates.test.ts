@@ -229,6 +229,12 @@ describe('updates', () => {
       expect([await start(), told.length]).to.deep.equal(['shop: up to date', 1])
     })
 
+    it('a pinned version is not reported as up to date, and sends no alert', async () => {
+      find({name: 'app:1.2', state: 'pinned', reason: 'newer tags are not checked'})
+      const text = 'shop: nothing installed\n  warning: app:1.2 is pinned to a version: newer tags are not checked'
+      expect([await start(), told, state.updates().get('shop')]).to.deep.equal([text, [], []])
+    })
+
     it('an unreadable package source is reported as possibly missing updates', async () => {
       const away = {name: 'http://deb.example.org', state: 'out of reach', reason: 'Connection refused'} as const
       find(away)

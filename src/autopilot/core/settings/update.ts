@@ -96,7 +96,15 @@ export function lacksUpdateCheck(update: UpdateSettings | undefined): boolean {
  * that a package source was unreachable, so updates may be missing. `waiting` means that the version is more recent
  * than the `min_age` setting allows.
  */
-type UpdateState = 'half-installed' | 'kept back' | 'not checked' | 'on hold' | 'out of reach' | 'phased' | 'waiting'
+type UpdateState =
+  | 'half-installed'
+  | 'kept back'
+  | 'not checked'
+  | 'on hold'
+  | 'out of reach'
+  | 'phased'
+  | 'pinned'
+  | 'waiting'
 
 /** An available update of a package, an image or a program. */
 export interface AvailableUpdate {

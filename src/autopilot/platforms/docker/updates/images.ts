@@ -17,7 +17,7 @@ import {stoppedServices} from '../one-shot.js'
 import {StackHealth} from './health.js'
 import {ageImages, describeImage, type ChangedImage} from './image-age.js'
 import {ImageStore, type ImageIds} from './image-store.js'
-import {isUpdatable, outdatedImages, pullImages, uncheckedImages} from './pull.js'
+import {isUpdatable, outdatedImages, pinnedImages, pullImages, uncheckedImages} from './pull.js'
 import {RollbackImages, type ServiceImages} from './rollback-images.js'
 import type {Stack} from './stack.js'
 
@@ -79,7 +79,8 @@ export class ImageUpdates implements Updater {
         const outdated = outdatedImages(services, containers, newest)
         this.#lastCheck = {newest, outdated}
         const updates = yield* this.#describe(outdated)
-        return ok([...updates, ...uncheckedImages(services, containers, local), ...stopped.map(uncheckedService)])
+        const unchecked = [...uncheckedImages(services, containers, local), ...stopped.map(uncheckedService)]
+        return ok([...updates, ...pinnedImages(newest), ...unchecked])
       }.bind(this),
     )
   }

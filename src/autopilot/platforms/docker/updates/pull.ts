@@ -10,6 +10,8 @@ import {isActive} from './stack.js'
 
 /** How registries say that they have no such image. Docker exits with 1 for every failure, so only the text tells. */
 const NOT_IN_REGISTRY = /: not found$|manifest unknown|pull access denied|registry: denied|403 Forbidden/
+/** A tag with a dotted version, a date or a commit ID. Tags such as `latest` or `16` follow new releases. */
+const PINNED_TAG = /:[\w.-]*(?:\d\.\d|\d{4}|[\da-f]{7})[\w.-]*$/
 
 interface PulledImages {
   /** The newest ID of each image that was pulled. */
@@ -108,6 +110,13 @@ export function outdatedImages(
     const outdated = containers.find(({image, service = ''}) => users.includes(service) && image !== newest)
     return outdated === undefined ? [] : [{name, newest, old: outdated.image}]
   })
+}
+
+/** Lists the pulled images whose tag names a version. A pull finds rebuilds of that tag, but no release with another. */
+export function pinnedImages(pulled: ImageIds): AvailableUpdate[] {
+  return [...pulled.keys()]
+    .filter((name) => PINNED_TAG.test(name))
+    .map((name) => ({name, state: 'pinned', reason: 'newer tags are not checked'}))
 }
 
 /** Lists the Docker images that were not checked for updates, so that they are not mistaken for up-to-date images. */

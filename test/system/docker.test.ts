@@ -276,6 +276,39 @@ describeAsRoot('Compose projects', () => {
       expect(inspect('watcher', '.HostConfig.PidMode')).to.equal(`container:${inspect('client', '.Id')}`)
     })
 
+    it('an update never replaces a container whose network another project uses', async () => {
+      for (const name of ['gateway', 'relay', 'panel']) docker.publish(name, release('1'))
+
+      const folder = project('tunnel', {
+        gateway: {image: docker.image('gateway'), container_name: 'gateway', env_file: 'settings'},
+        relay: {image: docker.image('relay'), container_name: 'relay', network_mode: 'service:gateway'},
+        panel: {image: docker.image('panel')},
+      })
+      const outside = project('downloads', {
+        loader: {image: docker.image('relay'), container_name: 'loader', network_mode: 'container:relay'},
+      })
+      fs.writeFileSync(path.join(folder, 'settings'), 'COUNTRY=se')
+      compose(folder, 'up', '--detach')
+      compose(outside, 'up', '--detach')
+      const startTimes = () => docker.run('docker', 'inspect', '--format', '{{.State.StartedAt}}', 'gateway', 'relay')
+      const before = startTimes()
+
+      fs.writeFileSync(path.join(folder, 'settings'), 'COUNTRY=ch')
+      docker.publish('panel', release('2'))
+      const harmless = updater(folder)
+      valueOf(await harmless.available())
+      valueOf(await harmless.createRollbackPoint(RUN))
+      expect(valueOf(await harmless.apply(RUN, false)).updates).to.have.length(1)
+
+      docker.publish('gateway', release('2'))
+      const harmful = updater(folder)
+      valueOf(await harmful.available())
+      const message = 'refusing to recreate gateway: loader would be cut off from its network'
+      expect((await harmful.createRollbackPoint(RUN))._unsafeUnwrapErr()).to.include({kind: 'conflict', message})
+      expect((await harmful.apply(RUN, true))._unsafeUnwrapErr()).to.include({kind: 'conflict', message})
+      expect(startTimes()).to.equal(before)
+    })
+
     it('an update is rolled back if one of two containers never becomes healthy, also after a crash', async () => {
       docker.publish('web', release('web-1'))
       docker.publish('worker', release('worker-1'))

@@ -25,7 +25,11 @@ const containersSchema = z.array(
       StartedAt: z.string(),
       Health: z.nullish(z.object({Status: z.string()})),
     }),
-    HostConfig: z.object({AutoRemove: z.optional(z.boolean()), RestartPolicy: z.object({Name: z.string()})}),
+    HostConfig: z.object({
+      AutoRemove: z.optional(z.boolean()),
+      NetworkMode: z.optional(z.string()),
+      RestartPolicy: z.object({Name: z.string()}),
+    }),
     Config: z.object({Image: z.string(), Labels: labelsSchema}),
     Mounts: z.nullish(
       z.array(
@@ -190,6 +194,7 @@ function toContainer(
     })),
     ...defined({
       health: State.Health?.Status,
+      networkOwner: /^container:(.+)$/.exec(HostConfig.NetworkMode ?? '')?.[1],
       project: /^\w[\w-]*$/.test(project) ? project : undefined,
       service: labels[`${LABEL}.oneoff`] === 'False' ? labels[`${LABEL}.service`] : undefined,
     }),

@@ -100,6 +100,8 @@ export interface Container {
   readonly isAutoRemoved?: boolean
   /** When the container last started. A change means that it was restarted. */
   readonly startedAt: string
+  /** The ID or name of the container whose network this one uses, such as a VPN client. */
+  readonly networkOwner?: string
   readonly mounts: readonly Mount[]
   /** The labels that were set when the container was created, without those inherited from its image. */
   readonly labels: Readonly<Record<string, string>>

@@ -1,5 +1,5 @@
 import {ok, ResultAsync, safeTry, type Result} from 'neverthrow'
-import type {Failure} from '../../../../domain/failure.js'
+import {fail, type Failure} from '../../../../domain/failure.js'
 import {trimmedLines} from '../../../../domain/text/lines.js'
 import type {Clock} from '../../../../domain/time/clock.js'
 import type {Programs} from '../../../core/programs/program.js'
@@ -11,6 +11,7 @@ import type {ComposeLocation, ComposeService, Container} from '../compose/types.
 import {runDocker} from '../containers.js'
 import type {ImageIds} from './image-store.js'
 import {ImageUpdates} from './images.js'
+import {sharedNetworks} from './shared-networks.js'
 import {isActive, type Stack} from './stack.js'
 
 /**
@@ -71,9 +72,24 @@ function composeStack(location: ComposeLocation, programs: Programs): Stack {
         return containersOf(yield* loadProject(), programs)
       }),
 
+    checkOutsiders: async (images) => loadProject().andThen((project) => checkNetworkUsers(project, images, programs)),
+
     start: async (images, _areNewest, stopped) =>
       loadProject().andThen((project) => startProject(project, images, stopped, programs)),
   }
+}
+
+/** Fails with `conflict` if a container that gets another image provides the network of one outside the project. */
+function checkNetworkUsers(project: ComposeProject, images: ImageIds, programs: Programs): ResultAsync<void, Failure> {
+  return sharedNetworks(project, programs).andThen((shared) => {
+    const lost = shared.find(({owner}) => project.services.some((service) => hasWrongImage(service, [owner], images)))
+    if (lost === undefined) return ok()
+
+    const users = lost.users.map(({name}) => name).join(', ')
+    return fail('conflict', `refusing to recreate ${lost.owner.name}: ${users} would be cut off from its network`, {
+      hint: `Move ${users} into the Compose project ${project.name}, with "network_mode: service:${lost.owner.service}". Or remove ${users}, try again, and then recreate ${users}`,
+    })
+  })
 }
 
 /** Runs `compose up` for all services but the stopped ones, and then recreates the containers that this has orphaned. */
@@ -91,7 +107,14 @@ function startProject(
     const affected = services.filter(
       (service) => isActive(service, containers) || hasWrongImage(service, containers, images),
     )
-    const wanted = affected.filter((service) => !isIrreplaceable(service, containers, images))
+    // Compose also recreates a container whose settings were edited, which would cut off the users of its network.
+    const shared = yield* sharedNetworks(project, programs)
+    const inUse = shared.filter(({owner}) => owner.status === 'running').map(({owner}) => owner.service)
+    const wanted = affected.filter(
+      (service) => !inUse.includes(service.name) && !isIrreplaceable(service, containers, images),
+    )
+    if (wanted.length === 0) return ok()
+
     // Compose would otherwise start a service that was left out, if another one depends on it.
     const options = stopped.length === 0 && wanted.length === affected.length ? [] : ['--no-deps']
     const startWanted = () => composeUp(project, [...options, '--', ...wanted.map(({name}) => name)], programs)

@@ -110,6 +110,7 @@ export class ImageUpdates implements Updater {
         const containers = yield* await this.#stack.containers()
         if (containers.length === 0) return ok(undefined)
 
+        yield* await this.#checkOutsiders(this.#lastCheck?.newest ?? new Map())
         this.#health.expectStillRunning(containers)
 
         // A container whose image is gone cannot be rolled back. That only matters if the update replaces it.
@@ -227,11 +228,16 @@ export class ImageUpdates implements Updater {
   ): ResultAsync<void, Failure> {
     return safeTry(
       async function* (this: ImageUpdates) {
+        yield* await this.#checkOutsiders(images)
         yield* this.#store.tag(images)
         this.#health.expectRestart()
         return this.#stack.start(images, areNewest, stopped)
       }.bind(this),
     )
+  }
+
+  async #checkOutsiders(images: ImageIds): Promise<Result<void, Failure>> {
+    return this.#stack.checkOutsiders?.(images) ?? ok()
   }
 
   #describe(changed: readonly ChangedImage[]): ResultAsync<AvailableUpdate[], Failure> {

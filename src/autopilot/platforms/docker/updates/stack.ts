@@ -20,6 +20,8 @@ export interface Stack {
   read(change?: 'rollback' | 'update'): Promise<Result<StackDefinition, Failure>>
   /** Returns the existing containers, each with the name of its service. */
   containers(): Promise<Result<readonly Container[], Failure>>
+  /** Fails with `conflict` if `start` with these images would break a container outside the stack. */
+  checkOutsiders?(images: ReadonlyMap<string, string>): Promise<Result<void, Failure>>
   /**
    * Recreates the containers whose image has changed, and starts all containers except those of `stopped`.
    * @param images the image ID to run for each image name. The caller has already tagged these images.

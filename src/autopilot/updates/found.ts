@@ -7,6 +7,11 @@ export function isInstallable({state}: AvailableUpdate): boolean {
   return state === undefined || state === 'half-installed'
 }
 
+/** True if a check has read all package sources, and found nothing to install now or after `min_age`. */
+export function hasNothingToUpdate(found: readonly AvailableUpdate[]): boolean {
+  return !found.some((update) => isInstallable(update) || update.state === 'waiting' || update.state === 'out of reach')
+}
+
 /** True for an entry that is no update, but says what the check has left out. */
 export function isUnchecked({state}: AvailableUpdate): boolean {
   return state === 'not checked' || state === 'pinned'

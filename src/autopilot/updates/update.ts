@@ -5,6 +5,7 @@ import {warnOnFailure} from '../../domain/minor-failure.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {counted} from '../../domain/text/lines.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
+import {settleUpdates} from '../backup/catalog/update-status.js'
 import {nextStep} from '../core/alert.js'
 import {type Notice, type RunOptions} from '../core/runs/service-runs.js'
 import {leftOutText} from '../core/settings/component.js'
@@ -23,7 +24,13 @@ import type {Step} from '../core/state/state.js'
 import {reviewStop} from '../monitoring/stops.js'
 import {Outbox} from '../notifications/outbox.js'
 import {cannotUndo, notInstalled, notUndone, rolledBack, tooLateToRollBack} from './failures.js'
-import {isInstallable, isUnchecked, skippedUpdateWarnings, unreachableSourcesFailure} from './found.js'
+import {
+  hasNothingToUpdate,
+  isInstallable,
+  isUnchecked,
+  skippedUpdateWarnings,
+  unreachableSourcesFailure,
+} from './found.js'
 import {HELPER_COMMAND} from './helper-script.js'
 import {findUpdates, forgetSightings} from './min-age.js'
 import {CheckedChanges, type RollbackProgress} from './rollback.js'
@@ -133,6 +140,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const updates = known.filter(({state: status}) => status === undefined)
     const texts = [...(updates.length > 0 ? [updatesText(updates)] : []), ...skippedUpdateWarnings(known)]
     state.transaction(() => {
+      if (hasNothingToUpdate(found)) settleUpdates(state, name)
       if (!state.putUpdates(name, known)) return
 
       const step = nextStep('To install', homelab`autopilot update ${name}`)

@@ -3,8 +3,26 @@
 import type {Health} from '../../core/settings/health.js'
 import {updatesText} from '../../core/settings/update.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
+import {StoredValue} from '../../core/state/stored-value.js'
 
 const RECENT_UPDATES = 50
+/** The latest update run of a service after which a check has found nothing to update. */
+const SETTLED_RUN = new StoredValue<string>('settled-update-run')
+
+/** Ends the warnings about a service's past updates. Call it when a check finds nothing to update. */
+export function settleUpdates(state: AutopilotState, service: string): void {
+  let step = state.lastStep(service, 'update')
+  // Skip the steps that are running or may be resumed, because they can still fail after this check.
+  while (step !== undefined && step.outcome !== 'ok' && step.outcome !== 'failed') {
+    step = state.lastStep(service, 'update', step.run)
+  }
+
+  if (step !== undefined) SETTLED_RUN.set(state, service, step.run)
+}
+
+function isSettled(state: AutopilotState, service: string, {run}: ServiceStep<'update'>): boolean {
+  return run <= (SETTLED_RUN.get(state, service) ?? '')
+}
 
 /** An update records its first phase before it installs anything. */
 function neverBegan({outcome, result}: ServiceStep<'update'>): boolean {
@@ -28,12 +46,12 @@ export function lastChange(state: AutopilotState, service: string): ServiceStep 
   return update?.result?.kind === 'rolled-back' ? undefined : update
 }
 
-/** Names the versions that were rolled back automatically, until a later run installs updates or finds none. */
+/** Names the versions that were rolled back automatically, until a later run installs updates or a check finds none. */
 export function rejectedUpdate(state: AutopilotState, service: string): string | undefined {
   const steps = state.stepsOf(service, RECENT_UPDATES, ['update'])
-  const result = steps.find((step) => !neverBegan(step) && !wasSkipped(step))?.result
-  if (result?.kind !== 'rolled-back') return undefined
-  return `the last update failed and was rolled back (${updatesText(result.updates ?? [])})`
+  const last = steps.find((step) => !neverBegan(step) && !wasSkipped(step))
+  if (last?.result?.kind !== 'rolled-back' || isSettled(state, service, last)) return undefined
+  return `the last update failed and was rolled back (${updatesText(last.result.updates ?? [])})`
 }
 
 /**
@@ -51,5 +69,5 @@ export function unstartedUpdate(
   const {message = '', reason} = step.result ?? {}
   const hasRecovered = health !== undefined && health.problem === undefined && health.checkedAt >= (step.endedAt ?? 0)
   if (reason === 'unhealthy' && !hasRecovered) return {problem: message}
-  return {warning: `the last update did not start: ${message}`}
+  return isSettled(state, service, step) ? {} : {warning: `the last update did not start: ${message}`}
 }

@@ -196,10 +196,28 @@ describe('update runs', () => {
     expect(lab.status()).not.to.have.property('updateWarning')
   })
 
+  it('the warning about a rolled-back update ends for good when a check finds nothing to update', async () => {
+    const warningAfterCheck = async (newest: number) => {
+      app.newest = newest
+      await new UpdateRuns(lab.autopilot).check(service)
+      return lab.status().updateWarning
+    }
+
+    app.crashes = true
+    await update()
+    expect(await warningAfterCheck(2)).to.contain('the last update failed')
+    expect(await warningAfterCheck(1)).to.equal(undefined)
+    expect(await warningAfterCheck(3)).to.equal(undefined)
+    await update()
+    expect(lab.status().updateWarning).to.contain('app 3')
+  })
+
   it('a failed rollback leaves the service a problem', async () => {
     configure(COMPOSE, {backup: false})
     Object.assign(app, {crashes: true, migrates: true})
     expect((await update()).kind).to.equal('rollback-failed')
+    app.newest = app.version
+    await new UpdateRuns(lab.autopilot).check(service)
     expect(lab.status().problem).to.contain('the rollback failed')
   })
 

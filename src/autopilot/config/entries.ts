@@ -21,7 +21,7 @@ export interface ConfigEdit {
 }
 
 /** The config keys whose values are names of services. */
-const REFERENCE_KEYS = /(?:^|\.)(?:depends_on|services|steps\.restore|deploy\.(?!ssh_from)\w+)$/
+const REFERENCE_KEYS = /(?:^|\.)(?:depends_on|services|steps\.restore|deploy\.(?!mount|ssh_from)\w+)$/
 
 /**
  * Applies an edit to a config file and its `services.d` folder in memory. Fails with `refused` if the result is invalid,

@@ -605,6 +605,10 @@ const deploy = z.strictObject({
     'Let a deployed autopilot read the passwords of its Proxmox Backup Server storages. It adds them to the printed recovery kit and the recovery bundle (config backup). This setting makes its SSH key equivalent to root on the nodes.',
     false,
   ),
+  mount: optional(
+    text,
+    'Default for `deploy --mount`: the disk that a new container gets for `backup.root`, such as `nas:500GiB,mp=/mnt/backups`.',
+  ),
   ssh_from: optional(
     z.array(titled('IP address, network or *', z.string().check(z.regex(/^[\d*./:A-Fa-f]+$/)))),
     'Additional addresses or networks from which hosts accept the SSH key of a deployed autopilot, such as your public address for a host behind NAT. `*` allows all addresses.',

@@ -3,6 +3,7 @@ import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {tokenOf} from '../../autopilot/platforms/proxmox/deployed.js'
 import {createLoginLink} from '../../autopilot/server/dashboard/access/login-codes.js'
 import {DeployedAccess} from '../../autopilot/setup/deploy/access.js'
+import {backupDiskWarning} from '../../autopilot/setup/deploy/backup-disk.js'
 import {planContainer, programFor} from '../../autopilot/setup/deploy/container-plan.js'
 import {Deployment, type DeployParts} from '../../autopilot/setup/deploy/deployment.js'
 import {deployFlags, CONTAINER_FLAGS} from '../../autopilot/setup/deploy/flags.js'
@@ -14,6 +15,7 @@ import {removeDeployment} from '../../autopilot/setup/deploy/remove.js'
 import {sshGrants, sshPlan} from '../../autopilot/setup/deploy/ssh.js'
 import {planTimeZone} from '../../autopilot/setup/deploy/time-zone.js'
 import {applyOptions, confirm} from '../../cli/change.js'
+import {compact} from '../../domain/compact.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 
@@ -24,7 +26,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
   static override description = [
     'Creates a Debian container and starts the autopilot and its dashboard there. The container gets the homelab program, your autopilot config file and its secrets, and an API token with only the privileges that the file requires, on only the guests, storages and bridges that it uses. --dry-run lists each grant with its reason. Run the command again to upgrade homelab in the container, apply config changes or continue an interrupted deployment.',
     'After the deployment, autopilot commands on this machine run in the container, unless you add --local. Deploying again and --remove wait for running jobs, up to --timeout.',
-    "You need SSH access to the node; see `homelab proxmox lxc exec --help`. The container's new SSH key is authorized on every host in the config file, and on all nodes if container updates, restore tests, copies or restores of guests need it. On the nodes, a forced command limits the key to the operations and guests in the config file. The deployment ends with `validate --online` in the container, and exits with 9 if any access is missing. The container cannot see folders on this machine. To back up a folder outside the container, set `host` for its service in the config file. To give the container a disk for backups, use --mount.",
+    "You need SSH access to the node; see `homelab proxmox lxc exec --help`. The container's new SSH key is authorized on every host in the config file, and on all nodes if container updates, restore tests, copies or restores of guests need it. On the nodes, a forced command limits the key to the operations and guests in the config file. The deployment ends with `validate --online` in the container, and exits with 9 if any access is missing. The container cannot see folders on this machine. To back up a folder outside the container, set `host` for its service in the config file. To give the container a disk for backups, use --mount, or deploy.mount in the config file.",
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -83,7 +85,11 @@ export default class AutopilotDeploy extends AutopilotCommand {
     const {timezone, warning} = await this.unwrap(planTimeZone(pve, existing, settings))
     if (warning !== undefined) await this.warning(warning)
 
-    const request = {...guest, name, template: flags.template, timezone}
+    const mount = flags.mount ?? compact([settings.deploy?.mount])
+    const diskWarning = await backupDiskWarning(pve, settings, existing, mount)
+    if (diskWarning !== undefined) await this.warning(diskWarning)
+
+    const request = {...guest, ...(mount.length > 0 && {mount}), name, template: flags.template, timezone}
     const plan = await this.unwrap(planContainer(pve, existing, request, await this.settings(), input, options))
     const needs = await this.unwrap(readNeeds(pve, settings, 'deployed-token'))
     const granted = await this.unwrap(sshGrants(pve, needs, (await this.settings()).ssh))

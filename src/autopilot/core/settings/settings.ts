@@ -360,6 +360,7 @@ export interface AutopilotSettings {
    * guests, none, or the named services. See `deployAllows`.
    */
   readonly deploy?: Readonly<Partial<Record<DeployOption, boolean | readonly string[] | undefined>>> & {
+    readonly mount?: string | undefined
     readonly ssh_from?: readonly string[] | undefined
     readonly storage_passwords?: boolean | undefined
   }

@@ -9,21 +9,27 @@ import {systemClock} from '../../src/domain/time/clock.js'
 import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {probe} from '../helpers/autopilot/probe.js'
-import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
+import {DockerHost} from '../helpers/programs/docker-host.js'
+import {describeAsRoot} from '../helpers/programs/docker.js'
 
 const RUN = '20260131-033000-aaaa'
 const STAY = 'trap "exit 0" TERM; /busybox sleep 1000 & wait'
 
-describeAsRoot('Docker services', () => {
-  const docker = new TestDocker()
-  const programs = new Programs(docker.environment)
+describeAsRoot('Docker services', () => dockerServiceTests(false))
+describeAsRoot('Docker services on a host, for an autopilot without Docker', () => dockerServiceTests(true))
+
+function dockerServiceTests(isOnHost: boolean): void {
+  const host = new DockerHost()
+  const {docker} = host
+  const server = isOnHost ? host : docker
+  const programs = isOnHost ? host.programs : new Programs(docker.environment)
   let lab: FileLab
 
   before(async () => {
-    await docker.start()
+    await server.start()
     docker.run('docker', 'import', '--change', 'ENTRYPOINT ["/busybox", "sh", "-c"]', docker.at('root.tar'), 'box')
   })
-  after(() => docker.stop())
+  after(() => server.stop())
 
   beforeEach(async () => {
     lab = await FileLab.create()
@@ -41,6 +47,7 @@ describeAsRoot('Docker services', () => {
     backup: true,
     paths: [],
     exclude: [],
+    ...(isOnHost && {host: host.address}),
     ...settings,
   })
 
@@ -60,7 +67,11 @@ describeAsRoot('Docker services', () => {
     expect(docker.run('docker', 'ps', '--all', '--quiet', '--filter', 'name=homelab-test')).to.equal('')
     return tested.match(
       (result) =>
-        [testOutcome({...result, seconds: 0}), ...result.checks.slice(1), ...(result.warnings ?? [])].join('; '),
+        [
+          testOutcome({...result, seconds: 0}),
+          ...result.checks.slice(isOnHost ? 2 : 1),
+          ...(result.warnings ?? []),
+        ].join('; '),
       ({message}) => message,
     )
   }
@@ -128,6 +139,8 @@ describeAsRoot('Docker services', () => {
     expect(await restoreTest()).to.match(/^check: notes exited with code 1/)
   })
 
+  if (isOnHost) return
+
   it('a finished one-shot container is not down, but a stopped server is', async () => {
     writeProject({setup: {command: ['true']}, web: {command: [STAY]}, db: {command: [STAY], container_name: 'db'}})
     compose('up', '--detach')
@@ -162,4 +175,4 @@ describeAsRoot('Docker services', () => {
       },
     ])
   })
-})
+}

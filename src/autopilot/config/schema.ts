@@ -122,6 +122,11 @@ const restoreTesting = z.strictObject({
     'Schedule on which the daemon runs the restore tests that are due. Tests of guests wait for Proxmox backup jobs.',
     DEFAULT_TEST_SCHEDULE,
   ),
+  on_host: optional(
+    z.boolean(),
+    "If the autopilot's machine has no Docker, load dumps and start test containers on the `host` of each service. Set `on_host: false` to keep tests off these hosts.",
+    true,
+  ),
   random_services: optional(
     count,
     'Test this many services in every run, longest untested first. By default, each service is tested once a month.',
@@ -415,6 +420,10 @@ const healthCheck = z.discriminatedUnion(
 
 const serviceRestoreTesting = z.strictObject({
   enabled: optional(z.boolean(), 'Set to `false` to exclude the service from restore tests.', true),
+  on_host: optional(
+    z.boolean(),
+    'Allow restore tests on the `host` of this service. Default: `backup.restore_testing.on_host`.',
+  ),
   priority: optional(
     z.enum(PRIORITIES),
     'A service with `high` priority gets restore tests twice as often as the others. One with `low` priority gets its first test after all the others.',

@@ -383,6 +383,7 @@ function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Conf
       restoreTest: {
         priority: test?.priority ?? 'normal',
         ...defined({
+          onHost: test?.on_host,
           checks: test?.health_checks?.map((check) =>
             checkOf(check, {host: undefined, timeoutMs: DEFAULT_TIMEOUT_MS, service: raw, reading}),
           ),
@@ -409,6 +410,7 @@ function restoreTestsOf({
       storage,
       perRound,
       acceptedKeys: raw.accept_keys,
+      onHost: raw.on_host,
     }),
     vmids: parseVmidSpan(vmids)._unsafeUnwrap(),
     keep: !clean,

@@ -111,6 +111,8 @@ export interface ServiceSettings {
   /** Restore test settings. Absent if the service is excluded from restore tests. */
   readonly restoreTest?: {
     readonly priority: Priority
+    /** Overrides `RestoreTestSettings.onHost`. */
+    readonly onHost?: boolean
     /** Checks that run inside the restored guest. Default: the health checks of the service. */
     readonly checks?: readonly HealthCheck[]
   }
@@ -151,6 +153,8 @@ export interface RestoreTestSettings {
   readonly schedule?: string
   /** A fixed number of services per run. Absent if each service is tested once a month. */
   readonly perRound?: number
+  /** False if tests must not use the Docker daemon of a service's host. Default: true. */
+  readonly onHost?: boolean
   readonly vmids: VmidSpan
   readonly storage?: string
   /** Unknown keys that a temporary Proxmox guest may keep if they cannot be removed. */

@@ -7,6 +7,7 @@ import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {withCleanup} from '../../core/drivers/payload.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {failureOfProgram} from '../../core/programs/program.js'
+import {WORK_SUBFOLDER} from '../../core/work-folder.js'
 import {inspectContainers, parseDockerJson} from '../docker/containers.js'
 import {Shell, watchOutput} from './shell.js'
 
@@ -31,7 +32,9 @@ export const SCRATCH_LABEL = 'homelab.scratch'
 const WAIT = 'echo ready; cat >/dev/null; exit'
 
 /** Keeps a hostile dump from exhausting the test machine. A scratch server with default settings needs far less. */
-const TEST_LIMITS = ['--memory=4g', '--pids-limit=1024']
+const TEST_LIMITS = ['--memory=4g', '--pids-limit=1024', '--oom-score-adj=1000']
+/** Shell script that fails if the container `$1` has ended, or if the kernel has killed one of its processes. */
+const IS_UNHARMED = `docker exec "$1" sh -c : && [ "$(docker container inspect --format '{{.State.OOMKilled}}' "$1")" = false ]`
 
 const runningSchema = z.array(
   z.object({
@@ -82,7 +85,11 @@ export function writableMounts(host: Shell, includesStopped = false): ResultAsyn
     .andThen((text) => parseDockerJson(`[${text.trim().split('\n').join(',')}]`, runningSchema))
     .map((containers) =>
       containers.flatMap(({mounts, ...container}) =>
-        (mounts ?? []).filter(({RW, Source}) => RW && Source.startsWith('/')).map((mount) => ({container, ...mount})),
+        (mounts ?? [])
+          .filter(({RW, Source}) => RW && Source.startsWith('/'))
+          // A backup must not stop the containers of a restore test.
+          .filter(({Source}) => !Source.includes(`/${WORK_SUBFOLDER}/`))
+          .map((mount) => ({container, ...mount})),
       ),
     )
 }
@@ -191,8 +198,18 @@ export function withScratchContainer<T>(
       await running.ended
     }
 
-    return ok(yield* withCleanup(use(name), () => host.programs.finish(remove())))
+    const used = use(name).orElse((failed) => (isTest ? blameContainer(failed, name, host) : err(failed)))
+    return ok(yield* withCleanup(used, () => host.programs.finish(remove())))
   })
+}
+
+/** A container ends with its SSH connection, or for lack of memory. The load then fails as if the dump were faulty. */
+function blameContainer(failed: Failure, name: string, host: Shell): ResultAsync<never, Failure> {
+  const lost = failure('unreachable', 'the test container lost its connection or ran out of memory')
+  return host
+    .run(IS_UNHARMED, {args: [name]})
+    .mapErr(() => (failed.kind === 'check-failed' || failed.kind === 'task-failed' ? lost : failed))
+    .andThen(() => err(failed))
 }
 
 /** Removes a temporary container. Never fails. */

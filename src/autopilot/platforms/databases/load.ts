@@ -212,6 +212,7 @@ export function loadAndCompare(dump: StoredDump, folder: string, shell: Shell): 
   })
 }
 
-function isRootOn(host: Shell): ResultAsync<boolean, Failure> {
+/** True if the login on a host is root. Fails like `Shell.run`. */
+export function isRootOn(host: Shell): ResultAsync<boolean, Failure> {
   return host.run('id -u').map((uid) => uid.trim() === '0')
 }

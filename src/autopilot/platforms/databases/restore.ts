@@ -1,4 +1,3 @@
-import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
@@ -13,9 +12,10 @@ import {checkSqlite} from './engines/sqlite.js'
 import {titleOf} from './list.js'
 import {accountFor, compareRows, imageFor, loadInto, moveLoaded, type DumpToLoad, type LoadSummary} from './load.js'
 import {DUMPS, MANIFEST, parseManifest, type Manifest, type StoredDump} from './manifest.js'
+import {plainPaths} from './plain-paths.js'
 import {waitForServer} from './ready.js'
 import {Shell} from './shell.js'
-import {requireDocker, testLoad} from './test-load.js'
+import {requireDocker, testLoad, testLoadInto} from './test-load.js'
 
 /**
  * Shell script that prints the database manifest in the restored folder `$1`, if there is one. It fails if the folder
@@ -211,22 +211,31 @@ interface TestedDatabases extends LoadedDatabases {
   readonly differences: readonly string[]
   /** Maps each original data directory to the temporary directory into which its dump was loaded. */
   readonly directories: ReadonlyMap<string, string>
+  /** True if one of these directories is missing, because its dump could not be tested. */
+  readonly lacksDirectory: boolean
+}
+
+interface TestOptions extends Pick<DatabaseTargets, 'imageOf'> {
+  /** The host with the restored files. Default: this machine. */
+  readonly host?: RemoteHost | undefined
+  /** Keeps no data directories. Only root could delete them. */
+  readonly discardsData?: boolean
 }
 
 /**
  * Tests the databases of a restored backup. Loads each dump in a scratch container, checks the integrity of
  * all databases, and compares their row counts with the recorded ones. Does not modify the restored files. Fails with
  * `check-failed`.
- * @param root the folder on this machine with the restored files
- * @param scratch an empty folder on this machine
+ * @param root the folder with the restored files, as a path without symbolic links
+ * @param scratch an empty folder, also without links
  */
 export function testDatabases(
   root: string,
   scratch: string,
-  options: Pick<DatabaseTargets, 'imageOf'>,
+  options: TestOptions,
   programs: Programs,
 ): ResultAsync<TestedDatabases, Failure> {
-  const host = new Shell(programs, undefined, undefined)
+  const host = new Shell(programs, options.host, undefined)
   const metadata = path.join(root, METADATA_FOLDER)
   return safeTry(async function* () {
     const manifest = yield* readManifest(metadata, host)
@@ -235,37 +244,36 @@ export function testDatabases(
     const warnings = [...files.warnings]
     const differences: string[] = []
     const directories = new Map<string, string>()
+    let lacksDirectory = false
     for (const dump of manifest.dumps) {
-      const directory = path.join(fs.realpathSync(scratch), dump.folder)
+      const directory = path.join(scratch, dump.folder)
       // The test containers of an application need the data directory afterwards.
-      const keptPath = dump.container && dump.path
+      const keptPath = options.discardsData ? undefined : dump.container && dump.path
       const loaded = await requireDocker(host)
         .andThen(() => prepareLoad(dump, metadata, options, host))
-        .andThen((load) =>
-          keptPath === undefined ? testLoad(load, host) : loadInto({...load, isTest: true}, directory, host),
-        )
+        .andThen((load) => (keptPath === undefined ? testLoad(load, host) : testLoadInto(load, directory, host)))
       if (loaded.isOk()) {
         passed.push(loaded.value.summary)
         differences.push(...loaded.value.warnings)
         if (keptPath !== undefined) directories.set(keptPath, directory)
       } else if (loaded.error.kind === 'not-found' || loaded.error.kind === 'not-supported') {
+        lacksDirectory ||= keptPath !== undefined
         warnings.push(`the dump of ${titleOf(dump)} was not load-tested: ${loaded.error.message}`)
       } else {
         return err(about(dump, loaded.error))
       }
     }
 
-    return ok({passed, warnings, differences, directories})
+    return ok({passed, warnings, differences, directories, lacksDirectory})
   })
 }
 
 /**
  * Test-loads one dump of a restored backup. Fails with `check-failed` only if the dump is faulty or missing.
- * @param root the folder on this machine with the restored metadata folder
+ * @param root the folder on the shell's host with the restored metadata folder
  * @param title names the database, such as `PostgreSQL in /srv/db`
  */
-export function testDump(root: string, title: string, programs: Programs): ResultAsync<unknown, Failure> {
-  const host = new Shell(programs, undefined, undefined)
+export function testDump(root: string, title: string, host: Shell): ResultAsync<unknown, Failure> {
   const metadata = path.join(root, METADATA_FOLDER)
   return safeTry(async function* () {
     const {dumps} = yield* readManifest(metadata, host)
@@ -283,25 +291,21 @@ function testSqlite(
   host: Shell,
 ): ResultAsync<LoadedDatabases, Failure> {
   const recorded = new Map(sqlite.map(({path: file, tables}) => [path.join(root, file), tables]))
-  const realRoot = fs.realpathSync(root)
-  // Do not follow symbolic links among the restored files, because they could point to a live database on this machine.
-  const isInside = (file: string): boolean =>
-    fs.existsSync(file) && fs.realpathSync(file) === realRoot + file.slice(root.length)
-  const hasData = (file: string): boolean => isInside(file) && fs.statSync(file).size > 0
   return safeTry(async function* () {
-    const found = yield* findDatabases({paths: [root], exclude: [], excludedPaths: []}, host.programs)
+    const found = yield* findDatabases({paths: [root], exclude: [], excludedPaths: [], host: host.host}, host.programs)
     const sqliteFiles = found.filter(({engine}) => engine === 'sqlite').map(({name}) => name)
     const files = new Set([...recorded.keys(), ...sqliteFiles])
     const unchecked = new Set<string>()
     let checked = 0
     for (const file of files) {
       const name = `SQLite in ${file.slice(root.length)}`
-      if (!isInside(file)) return fail('check-failed', `${name} is missing`)
+      const plain = yield* plainPaths([file, `${file}-journal`, `${file}-wal`], host)
+      if (!plain.has(file)) return fail('check-failed', `${name} is missing`)
       // Do not check an SQLite database that has a rollback journal. Opening the database would apply the journal, and
       // a malicious journal can make SQLite delete any file by naming it as its "super-journal".
-      if (hasData(`${file}-journal`)) continue
+      if (plain.get(`${file}-journal`) === 'filled') continue
 
-      const mergesWal = hasData(`${file}-wal`)
+      const mergesWal = plain.get(`${file}-wal`) === 'filled'
       const copy = mergesWal ? path.join(scratch, 'sqlite') : file
       if (mergesWal) yield* host.run(COPY_WITH_WAL, {args: [file, copy]})
 

@@ -1,25 +1,28 @@
+import {posix} from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {containerShell, withScratchContainer} from './containers.js'
-import {CHANGE_OWNER, imageFor, loadAndCompare, NAME_USER, NOBODY, type DumpToLoad} from './load.js'
+import {CHANGE_OWNER, imageFor, loadAndCompare, loadInto, NAME_USER, NOBODY, type DumpToLoad} from './load.js'
 import type {StoredDump} from './manifest.js'
 import type {Shell} from './shell.js'
 
 const DATA_DIRECTORY = '/homelab-scratch'
 /** A loaded database is larger than its dump, because of its indexes and logs. */
-const SPACE_FACTOR = 3
-/** Shell script that fails unless `$1` KiB are free in a container, whose disk it shares with the live containers. */
-const REQUIRE_SPACE = `set -- "$1" $(df -Pk / | tail -n 1)
-[ "\${5:-$1}" -ge "$1" ] || { echo 'Docker has too little free space' >&2; exit 1; }`
+export const SPACE_FACTOR = 3
+/** Shell script that fails unless `$1` KiB are free in the folder `$2`, whose disk the live containers may need. */
+const REQUIRE_SPACE = `set -- "$1" $(df -Pk "$2" | tail -n 1)
+[ "\${5:-$1}" -ge "$1" ] || { echo 'there is too little free space to load it' >&2; exit 1; }`
 
-const DISK_FULL = /No space left on device|table '.*' is full|disk full/i
+/** Matches the errors of programs that ran out of disk space. */
+export const DISK_FULL = /No space left on device|quota exceeded|table '.*' is full|disk (?:is )?full/i
 /** Matches the errors of a server that lacks an extension, plugin or locale of the original. */
 const MISSING_FEATURE =
   /extension .* is not available|could not (?:open extension control|access|open dictionary) file|invalid (?:locale|LC_\w+ locale) name|could not create locale|collation .* does not exist|unknown (?:storage engine|collation|data type)|plugin .* is not loaded/i
 
-/** Fails with `not-supported` if a host cannot run containers. */
+/** Fails with `not-supported` if a host cannot run containers, and with `unreachable` if a remote one is down. */
 export function requireDocker(host: Shell): ResultAsync<unknown, Failure> {
-  return host.run('docker version').mapErr((failed) => asObstacle(failed, 'Docker is not available on this machine'))
+  const reason = `Docker is not available on ${host.host?.destination ?? 'this machine'}`
+  return host.run('docker version').mapErr((failed) => asObstacle(failed, host, reason))
 }
 
 /**
@@ -33,19 +36,34 @@ export function testLoad({dump, folder, image: own}: DumpToLoad, host: Shell): R
   const user = own === undefined ? NOBODY : (dump.user ?? NOBODY)
   return safeTry(async function* () {
     const image = own ?? (yield* officialImage(dump).asyncAndThen((name) => findOrPull(dump, name, host)))
-    const dumpKib = Number.parseInt(yield* host.run('du -sk -- "$1" || echo 0', {args: [folder]}), 10)
+    const kib = yield* neededKib(folder, host)
     return withScratchContainer({key: folder, image, isTest: true}, host, (id) => {
       const asRoot = containerShell(host, id, '0:0', DATA_DIRECTORY)
       return asRoot
-        .run(REQUIRE_SPACE, {args: [String(dumpKib * SPACE_FACTOR)]})
+        .run(REQUIRE_SPACE, {args: [kib, '/']})
         .andThen(() => asRoot.run(`${NAME_USER}\nmkdir -- "$2" && ${CHANGE_OWNER}`, {args: [user, DATA_DIRECTORY]}))
         .andThen(() => loadAndCompare(dump, folder, containerShell(host, id, user, DATA_DIRECTORY)))
     })
   }).mapErr((failed) => {
     const lacksFeature = own === undefined && MISSING_FEATURE.test(failed.message)
     const isFaulty = failed.kind === 'check-failed' && !lacksFeature && !DISK_FULL.test(failed.message)
-    return isFaulty ? failed : asObstacle(failed, failed.message)
+    return isFaulty ? failed : asObstacle(failed, host)
   })
+}
+
+/** Like `loadInto`, but with the limits of a test. Fails with `not-supported` if there is too little free space. */
+export function testLoadInto(load: DumpToLoad, directory: string, host: Shell): ReturnType<typeof loadInto> {
+  return neededKib(load.folder, host)
+    .andThen((kib) => host.run(REQUIRE_SPACE, {args: [kib, posix.dirname(directory)]}))
+    .mapErr((failed) => asObstacle(failed, host))
+    .andThen(() => loadInto({...load, isTest: true}, directory, host))
+    .mapErr((failed) => (DISK_FULL.test(failed.message) ? asObstacle(failed, host) : failed))
+}
+
+function neededKib(dumpFolder: string, host: Shell): ResultAsync<string, Failure> {
+  return host
+    .run('du -sk -- "$1" || echo 0', {args: [dumpFolder]})
+    .map((text) => String(Number.parseInt(text, 10) * SPACE_FACTOR))
 }
 
 /** Returns the official Docker image for the server that made a dump. Fails with `not-supported` if there is none. */
@@ -61,6 +79,8 @@ function findOrPull(dump: StoredDump, image: string, host: Shell): ResultAsync<s
   return imageFor({...dump, container: {image}}, (name) => name, host).map((id) => id ?? image)
 }
 
-function asObstacle(failed: Failure, reason: string): Failure {
+function asObstacle(failed: Failure, {host}: Shell, reason = failed.message): Failure {
+  // A test is retried when its host is back.
+  if (host !== undefined && failed.kind === 'unreachable') return failed
   return failed.kind === 'interrupted' || failed.kind === 'terminated' ? failed : failure('not-supported', reason)
 }

@@ -3,7 +3,7 @@ import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Programs, RemoteHost} from '../../core/programs/program.js'
-import type {Container} from './compose/types.js'
+import {TEST_LABEL, type Container} from './compose/types.js'
 import {identifyImage, inspectedImageSchema, type InspectedImage} from './image-identity.js'
 import {finishedJobs} from './one-shot.js'
 
@@ -70,7 +70,7 @@ const CREATOR_LABELS = ['oneoff', 'config-hash', 'image'].map((name) => `${LABEL
 /**
  * Returns the containers of a host, including stopped ones, newest first. Fails with `unexpected` if Docker's output
  * cannot be parsed. Also returns the failures of `Programs.run`.
- * @param filters values for `docker ps --filter`
+ * @param filters values for `docker ps --filter`. Without any, the containers of restore tests are left out.
  */
 export async function listContainers(
   filters: readonly string[],
@@ -102,7 +102,7 @@ export async function inspectContainers(
       described.push(toContainer(container, image))
     }
 
-    return ok(described)
+    return ok(filters.length > 0 ? described : described.filter(({labels}) => !(TEST_LABEL in labels)))
   })
 }
 

@@ -52,8 +52,8 @@ export function isDiskFull(site: Host, folder: string): Promise<boolean> {
     .unwrapOr(false)
 }
 
-/** An amount that cannot be measured is infinite, so that it does not prevent a restore. */
-function measureFree(site: Host, folder: string): ResultAsync<{bytes: number; inodes: number}, never> {
+/** Measures the free space for a folder. An amount that cannot be measured is infinite, so that it does not prevent a restore. */
+export function measureFree(site: Host, folder: string): ResultAsync<{bytes: number; inodes: number}, never> {
   return queryScript(site, 'measure the free space', [SPACE, `space ${quote(toBytes(folder))}`])
     .orElse(() => ok(['']))
     .map(([record = '']) => {

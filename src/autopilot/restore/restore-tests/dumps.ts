@@ -18,9 +18,10 @@ import {chooseWorkFolder, WORK_FOLDER_HINT} from '../../core/work-folder.js'
 import {testDump} from '../../platforms/databases/restore.js'
 import {Shell} from '../../platforms/databases/shell.js'
 import {requireDocker} from '../../platforms/databases/test-load.js'
-import {extract} from '../../platforms/files/restore-files.js'
 import {discardFolder, processFolder} from '../../platforms/files/temporary.js'
 import {tryFiles} from '../../platforms/files/unpack.js'
+import {extractMetadata} from './streamed.js'
+import {chooseTestHost, dumpBytes, hostSpace, removeHostLeftovers, withHostFolders} from './test-host.js'
 
 /** Slightly less than a week, so that a nightly backup that starts a little earlier is still tested on the same weekday. */
 const INTERVAL_MS = 6.5 * DAY_MS
@@ -28,7 +29,7 @@ const INTERVAL_MS = 6.5 * DAY_MS
 /**
  * Test-loads the dumps that are due in the newest backups of these services: each database's first dump, one a week,
  * and every dump after one that failed or could not be tested. Call it after a backup run. It takes no lock, so it
- * delays no backup. Never fails.
+ * delays no backup. Also cleans up after killed tests on the services' hosts. Never fails.
  * @returns a message for each database whose dump does not load. Each is also an open problem.
  */
 export async function loadDueDumps(
@@ -38,6 +39,7 @@ export async function loadDueDumps(
 ): Promise<string[]> {
   const {settings, state} = autopilot
   const messages: string[] = []
+  await removeHostLeftovers(autopilot, services)
   for (const service of services) {
     const backup = knownBackups(autopilot, primaryTarget(settings, service)).find((known) => isTrusted(known))
     if (backup === undefined) continue
@@ -90,23 +92,35 @@ function loadDumps(
   databases: readonly Component[],
 ): ResultAsync<Map<string, Result<unknown, Failure>>, Failure> {
   const {programs, state} = autopilot
-  const sizeBytes = dumpedDatabases(backup).reduce((sum, database) => sum + (database.sizeBytes ?? 0), 0)
+  const sizeBytes = dumpBytes(backup)
   const inodes = dumpedDatabases(backup).reduce((sum, database) => sum + (database.files ?? 0), 0)
   const part = {path: METADATA_FOLDER, files: 0, sizeBytes}
+  const loadIn = (root: string, shell: Shell) =>
+    safeTry(async function* () {
+      yield* extractMetadata(yield* openBackup(autopilot, service, backup), {backup, part}, root, shell)
+      const results = new Map<string, Result<unknown, Failure>>()
+      for (const {name} of databases) results.set(name, await testDump(root, name, shell))
+      return ok(results)
+    })
+
   return safeTry(async function* () {
-    yield* requireDocker(new Shell(programs, undefined, undefined))
+    const host = yield* chooseTestHost(autopilot, service, backup)
+    const shell = new Shell(programs, host, undefined)
+    if (host !== undefined) {
+      return withHostFolders(autopilot, host, backup, ({budget, root}) => {
+        const fits = sizeBytes <= budget.bytes && inodes <= budget.inodes
+        const space = fits ? ok() : fail('no-capacity', `${hostSpace(host)} has too little free space`)
+        return space.asyncAndThen(() => loadIn(root, shell))
+      })
+    }
+
+    yield* requireDocker(shell)
     const work = await chooseWorkFolder(autopilot, {bytes: sizeBytes, inodes})
     if (work.shortage !== undefined) return fail('no-capacity', `${work.shortage}. ${WORK_FOLDER_HINT}`)
 
     const folder = yield* tryFiles(`write to ${work.folder}`, () => processFolder(state, work.folder))
     // A restore can change the mode of its target, so the target is inside the private folder.
-    const root = path.join(folder, 'files')
-    const loading = safeTry(async function* () {
-      yield* extract(yield* openBackup(autopilot, service, backup), {backup, part}, root, programs)
-      const results = new Map<string, Result<unknown, Failure>>()
-      for (const {name} of databases) results.set(name, await testDump(root, name, programs))
-      return ok(results)
-    })
+    const loading = loadIn(path.join(folder, 'files'), shell)
     return withCleanup(loading, () => discardFolder(folder, programs))
   })
 }

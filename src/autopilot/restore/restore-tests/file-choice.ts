@@ -19,6 +19,8 @@ export type FileIndex = ReadonlyMap<string, FileEntry>
 export interface Budget {
   readonly bytes: number
   readonly inodes: number
+  /** Set if no application will be started, so that other files would be of no use. */
+  readonly isForDatabasesOnly?: boolean
 }
 
 /** The paths in a backup that matter to a test. */
@@ -54,6 +56,7 @@ export function chooseFiles(index: FileIndex, layout: Layout, budget: Budget): R
   const choice = new Choice(index, budget)
   const metadata = [...index.values()].filter(({path}) => isWithin(path, METADATA_FOLDER))
   if (!choice.add([...metadata, ...entriesAt(layout.sqliteFiles)])) return undefined
+  if (budget.isForDatabasesOnly) return choice.entries
 
   choice.freeBytes = Math.min(choice.freeBytes, MAX_FILE_BYTES)
   // Even an empty folder gives a container its mount, with the right owner.

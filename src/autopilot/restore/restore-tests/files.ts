@@ -12,6 +12,7 @@ import {isNotTestable} from '../../backup/catalog/test-outcome.js'
 import {readFileList, targetOf} from '../../backup/lookup.js'
 import {PackedEntries} from '../../core/drivers/packed-entries.js'
 import type {RestoreContext} from '../../core/drivers/restorer.js'
+import type {RemoteHost} from '../../core/programs/program.js'
 import {Transfers} from '../../core/runs/transfers.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
 import {chooseWorkFolder, WORK_FOLDER_HINT, type WorkFolder} from '../../core/work-folder.js'
@@ -21,6 +22,7 @@ import {compareFiles} from './compare.js'
 import {testContents} from './contents.js'
 import {DISK_BLOCK_BYTES} from './file-choice.js'
 import {restoreStreamed} from './streamed.js'
+import {chooseTestHost, hostSpace, withHostFolders} from './test-host.js'
 import {inPhase, type RestoredData, type TestProof, type RunningTest} from './trial.js'
 import {endUnconfirmed} from './unconfirmed.js'
 
@@ -37,21 +39,19 @@ interface TestPlan {
 
 /**
  * Restores a backup to a temporary folder, compares the files, checks the databases, and starts the containers of a
- * Docker service. A backup that does not fit is read completely, but written only in part. Fails with `check-failed` if
- * the backup is faulty, with `no-capacity`, or with the failure of the restore.
+ * Docker service. A backup that does not fit is read completely, but written only in part. So is one that is tested
+ * on the service's host. Fails with `check-failed` if the backup is faulty,
+ * with `no-capacity`, or with the failure of the restore.
  */
 export function testInFolder(trial: RunningTest): ResultAsync<TestProof, Failure> {
-  const {autopilot, run, service} = trial
+  const {autopilot, service} = trial
   return safeTry(async function* () {
     // A killed test may have left half of the disk in use.
     await removeLeftovers(autopilot)
+    const host = yield* chooseTestHost(autopilot, service, trial.backup).mapErr((failed) => inPhase('restore', failed))
     const plan = yield* planTest(trial).mapErr((failed) => inPhase('restore', failed))
-    const folder = path.join(plan.work.folder, `homelab-${run}-test-${service.name}`)
-    const tested = await restoreAndCheck(trial, plan, folder)
+    const tested = await (host === undefined ? testLocally(trial, plan) : testOnHost(trial, plan, host))
     if (tested.isOk() || !isNotTestable(tested.error)) endUnconfirmed(autopilot, service.name)
-
-    const removed = await tryFiles(`delete ${folder}`, () => removeFolder(folder, autopilot.programs))
-    warnOnFailure(removed, 'clean up after the restore test', autopilot.installation)
     return tested
   })
 }
@@ -100,9 +100,22 @@ async function workFolderFor(
   })
 }
 
-function restoreAndCheck(trial: RunningTest, plan: TestPlan, folder: string): ResultAsync<TestProof, Failure> {
-  const {autopilot, service, stopwatch, warn} = trial
-  return safeTry(async function* () {
+function testOnHost(trial: RunningTest, {entries}: TestPlan, host: RemoteHost): ResultAsync<TestProof, Failure> {
+  const {autopilot, backup, service} = trial
+  return withHostFolders(autopilot, host, backup, ({budget, isRoot, ...folders}) => {
+    const isForDatabasesOnly = !isRoot || service.type !== 'docker'
+    return restoreAndCheck(trial, {
+      restore: () => restoreStreamed(trial, [...entries], folders, {...budget, isForDatabasesOnly}),
+      check: (lacksFiles) => testContents(trial, folders, {lacksFiles, lacksRoot: !isRoot}),
+      space: hostSpace(host),
+    })
+  })
+}
+
+async function testLocally(trial: RunningTest, plan: TestPlan): Promise<Result<TestProof, Failure>> {
+  const {autopilot, run, service} = trial
+  const folder = path.join(plan.work.folder, `homelab-${run}-test-${service.name}`)
+  const tested = await safeTry(async function* () {
     // Other users must not be able to run restored setuid programs. A restore can change the mode of its target folder,
     // so put that folder inside a private one.
     const folders = yield* tryFiles(`create ${folder}`, async () => {
@@ -111,22 +124,40 @@ function restoreAndCheck(trial: RunningTest, plan: TestPlan, folder: string): Re
       const real = fs.realpathSync(folder)
       return {root: path.join(real, 'files'), scratch: path.join(real, 'scratch')}
     }).mapErr((failed) => inPhase('restore', failed))
+    return restoreAndCheck(trial, {
+      restore: () => restoreAndCompare(trial, plan, folders.root),
+      check: (lacksFiles) => testContents(trial, folders, {lacksFiles}),
+      space: `${plan.work.folder}. ${WORK_FOLDER_HINT}`,
+    })
+  })
+  const removed = await tryFiles(`delete ${folder}`, () => removeFolder(folder, autopilot.programs))
+  warnOnFailure(removed, 'clean up after the restore test', autopilot.installation)
+  return tested
+}
+
+interface TestSteps {
+  readonly restore: () => ResultAsync<RestoredData, Failure>
+  readonly check: (lacksFiles: boolean) => ResultAsync<TestProof, Failure>
+  /** Ends the warning about too little space: the folder, and any advice. */
+  readonly space: string
+}
+
+function restoreAndCheck(trial: RunningTest, steps: TestSteps): ResultAsync<TestProof, Failure> {
+  const {autopilot, service, stopwatch, warn} = trial
+  return safeTry(async function* () {
     const label = {name: service.name, action: 'restoring', expectedBytes: trial.backup.sizeBytes}
-    const restore = () => autopilot.part(Transfers).track(label, () => restoreAndCompare(trial, plan, folders.root))
+    const restore = () => autopilot.part(Transfers).track(label, steps.restore)
     const {files, omitted, streamed} = yield* stopwatch.measure('restore', restore)
     const checks = compact([
       counted(files, 'file'),
       streamed && `read ${formatSize(streamed.readBytes)} and wrote ${formatSize(streamed.writtenBytes)}`,
     ])
     if (omitted === 'all') {
-      const reason = `the databases need more than half of the free space in ${plan.work.folder}`
-      warn(`only the files were checked, because ${reason}. ${WORK_FOLDER_HINT}`)
+      warn(`only the files were checked, because the databases need more than half of the free space in ${steps.space}`)
       return ok({...streamed, checks, partial: true as const})
     }
 
-    const tested = yield* stopwatch.measure('check', () =>
-      testContents(trial, folders, {lacksFiles: omitted === 'some'}),
-    )
+    const tested = yield* stopwatch.measure('check', () => steps.check(omitted === 'some'))
     return ok({...tested, ...streamed, checks: [...checks, ...tested.checks]})
   })
 }
@@ -145,7 +176,7 @@ function restoreAndCompare(
     }
 
     const budget = {bytes: work.freeBytes / 2, inodes: work.freeInodes / 2}
-    const restored = yield* restoreStreamed(trial, [...entries], folder, budget)
+    const restored = yield* restoreStreamed(trial, [...entries], {root: folder}, budget)
     await makeReadable(trial, folder)
     return ok(restored)
   })

@@ -1,8 +1,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, type Failure} from '../../../domain/failure.js'
-import type {Programs} from '../../core/programs/program.js'
-import {docker, inspect} from '../../platforms/docker/backup/definitions.js'
+import {docker, inspect, type Docker} from '../../platforms/docker/backup/definitions.js'
 import {findImage, obtainImage} from '../../platforms/docker/backup/images.js'
 import type {RecordedService} from './recorded-services.js'
 
@@ -12,22 +11,22 @@ const imageSchema = z.object({
 })
 
 /**
- * Makes the Docker image of a service available on this machine, and returns its ID and TCP ports. Uses the exact
+ * Makes the Docker image of a service available on a host, and returns its ID and TCP ports. Uses the exact
  * version recorded in the backup if there is one. Images are pulled, never built. Fails with `not-found` or
  * `task-failed`.
  */
 export function imageFor(
   {config, container, name}: RecordedService,
-  programs: Programs,
+  daemon: Docker,
 ): ResultAsync<{image: string; exposed: number[]}, Failure> {
-  const daemon = {host: undefined, programs}
+  const {host, programs} = daemon
   return safeTry(async function* () {
-    const image = container === undefined ? config['image'] : yield* obtainImage(container.image, undefined, programs)
+    const image = container === undefined ? config['image'] : yield* obtainImage(container.image, host, programs)
     if (typeof image !== 'string' || image.startsWith('-')) {
       return fail('not-found', `the Compose service ${name} has no image`)
     }
 
-    if ((yield* findImage([image], undefined, programs)) === undefined) {
+    if ((yield* findImage([image], host, programs)) === undefined) {
       yield* docker(['pull', '--quiet', image], daemon)
     }
 

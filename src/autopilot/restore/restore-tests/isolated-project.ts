@@ -1,15 +1,15 @@
-import os from 'node:os'
 import {defined} from '../../../domain/defined.js'
+import {TEST_LABEL} from '../../platforms/docker/compose/types.js'
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** A Compose service to start in a restore test, with the image and mounts that it gets on this machine. */
+/** A Compose service to start in a restore test, with the image and mounts that it gets on the test machine. */
 export interface TestService {
   readonly name: string
   /** The settings of the Compose service. They come from the backup, so they are untrusted. */
   readonly config: Fields
   readonly isJob: boolean
-  /** ID of the Docker image on this machine. */
+  /** ID of the Docker image on the test machine. */
   readonly image: string
   /** The TCP ports that the image exposes. */
   readonly exposed: readonly number[]
@@ -18,10 +18,18 @@ export interface TestService {
 }
 
 export interface TestMount {
-  /** The path on this machine that is mounted into the test container. */
+  /** The path on the test machine that is mounted into the test container. */
   readonly source: string
   readonly destination: string
   readonly isReadOnly: boolean
+}
+
+/** Where the containers of a test run. */
+interface TestMachine {
+  /** Docker refuses a limit above its number of CPUs. */
+  readonly cpuCount: number
+  /** The folder with the restored files. */
+  readonly root: string
 }
 
 export interface IsolatedProject {
@@ -67,7 +75,7 @@ const CONDITIONS: readonly unknown[] = ['service_completed_successfully', 'servi
 export const isDefaultCapability = (name: unknown): boolean => typeof name === 'string' && DEFAULT_CAPABILITY.test(name)
 /**
  * True for a Docker security option that only restricts a container. All other options are unsafe in a restore test,
- * because they remove a restriction or read a file on this machine.
+ * because they remove a restriction or read a file on the test machine.
  */
 export const isRestriction = (option: unknown): boolean =>
   typeof option === 'string' && /^no-new-privileges(?:[:=]true)?$/.test(option)
@@ -94,7 +102,11 @@ export function whyNotIsolated({config, name}: Pick<TestService, 'config' | 'nam
  * namespace without outside access, and reach each other on localhost under their usual names. Returns the reason if
  * that is impossible.
  */
-export function isolatedProject(project: string, services: readonly TestService[]): IsolatedProject | string {
+export function isolatedProject(
+  project: string,
+  services: readonly TestService[],
+  machine: TestMachine,
+): IsolatedProject | string {
   const conflict = portConflict(services)
   if (conflict !== undefined) return conflict
 
@@ -125,14 +137,14 @@ export function isolatedProject(project: string, services: readonly TestService[
             network_mode: `container:${project}-${owner.name}`,
             depends_on: {[owner.name]: {condition: 'service_started'}, ...dependencies},
           }
-    return [service.name, {...restricted(service), ...network, container_name: `${project}-${service.name}`}]
+    return [service.name, {...restricted(service, machine), ...network, container_name: `${project}-${service.name}`}]
   })
   const ports = new Map(services.flatMap(({config}) => portsOf(config)))
   return {services: Object.fromEntries(isolated), owner: owner.name, ports}
 }
 
 /**
- * Serializes a Compose file, with `$` escaped so that Compose does not substitute this machine's environment variables.
+ * Serializes a Compose file, with `$` escaped so that Compose does not substitute the test machine's environment variables.
  */
 export function composeFile(services: IsolatedProject['services']): string {
   return JSON.stringify({services}).replaceAll('$', () => '$$')
@@ -142,10 +154,10 @@ export function hasRestartPolicy({restart}: Fields): boolean {
   return Boolean(restart) && restart !== 'no'
 }
 
-function restricted({config, image, mounts, tmpfs}: TestService): Fields {
+function restricted({config, image, mounts, tmpfs}: TestService, {cpuCount, root}: TestMachine): Fields {
   const limits = fieldsOf(fieldsOf(fieldsOf(config['deploy'])['resources'])['limits'])
   const cpus = Number(config['cpus'] ?? limits['cpus'])
-  // Drop variables without a value, because Compose would fill them in from this machine's environment.
+  // Drop variables without a value, because Compose would fill them in from the test machine's environment.
   const variables = Object.entries(fieldsOf(config['environment'])).filter(([, value]) => value !== null)
   return defined({
     ...Object.fromEntries(KEPT_KEYS.map((key) => [key, config[key] ?? undefined])),
@@ -153,12 +165,15 @@ function restricted({config, image, mounts, tmpfs}: TestService): Fields {
     environment: Object.fromEntries(variables.map(([name, value]) => [name, String(value)])),
     cap_add: listOf(config['cap_add']).filter((name) => isDefaultCapability(name)),
     security_opt: listOf(config['security_opt']).filter((option) => isRestriction(option)),
-    cpus: cpus > 0 ? Math.min(cpus, os.availableParallelism()) : undefined,
+    cpus: cpus > 0 ? Math.min(cpus, cpuCount) : undefined,
     mem_limit: config['mem_limit'] ?? limits['memory'],
     pids_limit: config['pids_limit'] ?? limits['pids'],
+    labels: {[TEST_LABEL]: root},
+    // If memory runs out, the kernel kills these containers before the live ones.
+    oom_score_adj: 1000,
     // Many containers crash if their database is not ready yet, so let Docker restart them.
     restart: hasRestartPolicy(config) ? 'on-failure' : 'no',
-    // Log to a file, because this machine's default logging driver may send the output elsewhere.
+    // Log to a file, because the test machine's default logging driver may send the output elsewhere.
     logging: {driver: 'json-file', options: {'max-size': '10m'}},
     tmpfs: [...tmpfs, config['tmpfs'] ?? []].flat().map((entry) => plainTmpfs(String(entry))),
     volumes: mounts.map(({destination, isReadOnly, source}) => ({

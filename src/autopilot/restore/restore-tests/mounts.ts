@@ -1,15 +1,17 @@
-import fs from 'node:fs'
 import path from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {isWithin} from '../../core/programs/paths.js'
-import type {Programs} from '../../core/programs/program.js'
-import {tryFiles} from '../../platforms/files/unpack.js'
+import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import {plainPaths} from '../../platforms/databases/plain-paths.js'
+import {Shell} from '../../platforms/databases/shell.js'
 import type {TestMount} from './isolated-project.js'
 import type {RecordedService} from './recorded-services.js'
 
 /** The temporary folders of a restore test. Their paths contain no symbolic links. */
 export interface TestFolders {
+  /** The host that has the folders, and runs the containers. Default: this machine. */
+  readonly host?: RemoteHost | undefined
   /** The folder with the restored files. */
   readonly root: string
   /** The folder for the restore test's own temporary files. It is on the same filesystem as the restored files. */
@@ -32,11 +34,16 @@ export function prepareMounts(
   programs: Programs,
   warn: (text: string) => void,
 ): ResultAsync<TestMount[][], Failure> {
+  const shell = new Shell(programs, folders.host, undefined)
+  const folder = path.join(folders.scratch, 'mounts')
   return safeTry(async function* () {
-    const folder = yield* tryFiles('create a folder', () => fs.mkdtempSync(path.join(folders.scratch, 'mounts-')))
-    const mounts = yield* tryFiles('prepare the mounts', () =>
-      services.map((service) => [...restoredMounts(service, folders, warn), ...inlineFiles(service, folder)]),
-    )
+    yield* shell.run('mkdir -p -- "$1"', {args: [folder]})
+    const mounts: TestMount[][] = []
+    for (const service of services) {
+      const restored = yield* restoredMounts(service, folders, shell, warn)
+      const inline = yield* inlineFiles(service, path.join(folder, `config-${mounts.length}`), shell)
+      mounts.push([...restored, ...inline])
+    }
 
     // Suppose that both /a and /a/b are mounted. A test container could replace /a/b with a symbolic link, and Docker
     // would then mount the link's target from the host. To prevent this, mount a copy of /a/b that is stored outside
@@ -47,7 +54,7 @@ export function prepareMounts(
       if (!writable.some((outer) => outer.source !== source && isWithin(source, outer.source))) continue
 
       const copy = path.join(folder, `nested-${copies.size}`)
-      yield* await programs.run({command: 'cp', args: ['--archive', '--link', '--', source, copy]})
+      yield* await programs.run({command: 'cp', args: ['--archive', '--link', '--', source, copy], host: folders.host})
       copies.set(source, copy)
     }
 
@@ -55,9 +62,14 @@ export function prepareMounts(
   })
 }
 
-function restoredMounts(service: RecordedService, folders: TestFolders, warn: (text: string) => void): TestMount[] {
+function restoredMounts(
+  service: RecordedService,
+  folders: TestFolders,
+  shell: Shell,
+  warn: (text: string) => void,
+): ResultAsync<TestMount[], Failure> {
   const mounts = service.mounts.filter(({source}) => !TIME_ZONE_FILES.includes(source))
-  return mounts.flatMap(({destination, isReadOnly, source}) => {
+  const redirected = mounts.map(({destination, isReadOnly, source}) => {
     const databases = [...folders.databases]
     const [original, loaded] = databases.find(([directory]) => isWithin(source, directory)) ?? ['/', folders.root]
     const restored = path.join(loaded, path.relative(original, source))
@@ -71,33 +83,32 @@ function restoredMounts(service: RecordedService, folders: TestFolders, warn: (t
       // Skip a database directory that a nested mount hides. For example, a mount at `/data/db` hides the `db` folder
       // of the mount at `/data`.
       .filter((mount) => !mounts.some((other) => isBetween(destination, other.destination, mount.destination)))
-    const found = [{source: restored, destination, isReadOnly}, ...below].filter((mount) => isPlain(mount.source))
-    if (found.length === 0) warn(`${service.name} is tested without ${source}, which is not in the backup`)
-    return found
+    return {source, candidates: [{source: restored, destination, isReadOnly}, ...below]}
   })
+  const paths = redirected.flatMap(({candidates}) => candidates.map(({source}) => source))
+  return plainPaths(paths, shell).map((plain) =>
+    redirected.flatMap(({candidates, source}) => {
+      const found = candidates.filter((mount) => plain.has(mount.source))
+      if (found.length === 0) warn(`${service.name} is tested without ${source}, which is not in the backup`)
+      return found
+    }),
+  )
 }
 
 function isBetween(outer: string, middle: string, inner: string): boolean {
   return middle !== outer && isWithin(middle, outer) && isWithin(inner, middle)
 }
 
-/**
- * True for a regular file or directory with no symbolic link in its path. Only such paths are safe to mount in a test
- * container.
- */
-function isPlain(file: string): boolean {
-  if (!fs.existsSync(file) || fs.realpathSync(file) !== file) return false
-
-  const stats = fs.lstatSync(file)
-  return stats.isFile() || stats.isDirectory()
-}
-
 /** Writes the Compose `configs` entries that have inline content to temporary files, and returns mounts for them. */
-function inlineFiles({files}: RecordedService, folder: string): TestMount[] {
-  return files.map(({content = '', destination}) => {
-    const source = path.join(fs.mkdtempSync(path.join(folder, 'config-')), 'content')
-    fs.writeFileSync(source, content)
-    fs.chmodSync(source, 0o444)
-    return {source, destination, isReadOnly: true}
+function inlineFiles({files}: RecordedService, prefix: string, shell: Shell): ResultAsync<TestMount[], Failure> {
+  return safeTry(async function* () {
+    const mounts: TestMount[] = []
+    for (const {content = '', destination} of files) {
+      const source = `${prefix}-${mounts.length}`
+      yield* shell.run('cat >"$1" && chmod 444 "$1"', {args: [source], input: content})
+      mounts.push({source, destination, isReadOnly: true})
+    }
+
+    return ok(mounts)
   })
 }

@@ -1,4 +1,3 @@
-import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
@@ -6,12 +5,13 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import {counted} from '../../../domain/text/lines.js'
 import {awakeTime, type Clock} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
-import {notTestable} from '../../backup/catalog/test-outcome.js'
+import {isNotTestable, notTestable} from '../../backup/catalog/test-outcome.js'
 import {withCleanup} from '../../core/drivers/payload.js'
-import type {Programs} from '../../core/programs/program.js'
+import type {Programs, RemoteHost} from '../../core/programs/program.js'
 import {CANNOT_CHECK, type HealthCheck} from '../../core/settings/health-check.js'
 import {isProjectCheck} from '../../monitoring/checks/probe.js'
 import {insideCheck} from '../../platforms/check-kinds.js'
+import {Shell} from '../../platforms/databases/shell.js'
 import {docker, inspect} from '../../platforms/docker/backup/definitions.js'
 import {containersOf} from '../../platforms/docker/compose/project.js'
 import {
@@ -21,7 +21,6 @@ import {
   type ContainerProblem,
 } from '../../platforms/docker/compose/types.js'
 import {LABEL, runDocker} from '../../platforms/docker/containers.js'
-import {tryFiles} from '../../platforms/files/unpack.js'
 import {imageFor} from './images.js'
 import {isolationBreach, createdSchema} from './inspection.js'
 import {
@@ -34,6 +33,7 @@ import {
   type IsolatedProject,
   type TestService,
 } from './isolated-project.js'
+import {memoryShortage} from './memory.js'
 import {prepareMounts, TIME_ZONE_FILES, type TestFolders} from './mounts.js'
 import type {RecordedService} from './recorded-services.js'
 
@@ -49,9 +49,11 @@ const STABLE_POLLS = 3
 
 const REMOVE = `ids=$(docker ps --all --quiet --filter "label=${LABEL}.project=$1") || exit
 [ -z "$ids" ] || docker rm --force --volumes $ids`
-const HAS_COMPOSE = 'docker compose version >/dev/null 2>&1 || command -v docker-compose'
-const COMPOSE = `if docker compose version >/dev/null 2>&1; then exec docker compose "$@"; fi; exec docker-compose "$@"`
-/** Shell script that runs a command on this machine, but inside a container's network namespace. */
+const FIND_COMPOSE = 'docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null || echo missing'
+/** Shell script that saves its input as a Compose file in the folder `$1`, and runs Compose with the other arguments. */
+const COMPOSE = `mkdir -p -- "$1" && cd -- "$1" && cat >compose.json && shift || exit
+if docker compose version >/dev/null 2>&1; then exec docker compose "$@"; fi; exec docker-compose "$@"`
+/** Shell script that runs a command on the test machine, but inside a container's network namespace. */
 const RUN_IN_CONTAINER_NETWORK = `pid=$(docker container inspect --format '{{.State.Pid}}' "$1") && exec nsenter --net --target "$pid" sh -c "$2"`
 
 interface Context {
@@ -64,11 +66,12 @@ interface Context {
 
 /**
  * The result of starting a Compose project in a restore test: either the checks that passed, or why its containers
- * cannot run on this machine.
+ * cannot run on the test machine.
  */
 export type ProjectResult = {readonly passed: readonly string[]} | {readonly notStarted: string}
 
 interface Sandbox extends IsolatedProject {
+  readonly host: RemoteHost | undefined
   readonly name: string
   readonly recorded: readonly RecordedService[]
 }
@@ -85,29 +88,42 @@ export function tryProject(
   context: Context,
 ): ResultAsync<ProjectResult, Failure> {
   const {programs, signal, warn} = context
+  const {host, root} = folders
+  const shell = new Shell(programs, host, undefined)
   const name = TEST_PROJECT + service.toLowerCase().replaceAll(/[^a-z\d]+/g, '-')
   return safeTry<ProjectResult, Failure>(async function* () {
     const obstacle = recorded.map((entry) => obstacleOf(entry)).find(Boolean)
     if (obstacle !== undefined) return ok({notStarted: obstacle})
 
-    const hasCompose = (await programs.run({command: 'sh', args: ['-c', HAS_COMPOSE]})).isOk()
-    if (!hasCompose && !signal.aborted) return ok({notStarted: 'Docker Compose is not installed on this machine'})
+    if ((yield* shell.run(FIND_COMPOSE)) !== '') {
+      return ok({notStarted: `Docker Compose is not installed on ${host?.destination ?? 'this machine'}`})
+    }
+
+    if (host !== undefined) {
+      const live = compact(recorded.map(({container}) => container?.name))
+      const shortage = yield* memoryShortage(live, shell).mapErr(notTestable)
+      if (shortage !== undefined) return ok({notStarted: shortage})
+    }
 
     const mounts = yield* prepareMounts(recorded, folders, programs, warn)
     const services: TestService[] = []
     for (const [index, entry] of recorded.entries()) {
-      const image = await imageFor(entry, programs)
-      if (image.isErr()) return signal.aborted ? err(image.error) : ok({notStarted: image.error.message})
+      const image = await imageFor(entry, shell)
+      if (image.isErr()) {
+        const isHostLost = host !== undefined && image.error.kind === 'unreachable'
+        return signal.aborted || isHostLost ? err(image.error) : ok({notStarted: image.error.message})
+      }
 
       services.push({...entry, ...image.value, mounts: mounts[index]!})
     }
 
-    const isolated = isolatedProject(name, services)
+    const cpuCount = Number(yield* shell.run('nproc'))
+    const isolated = isolatedProject(name, services, {cpuCount, root})
     if (typeof isolated === 'string') return ok({notStarted: isolated})
 
-    const sandbox = {...isolated, name, recorded}
+    const sandbox = {...isolated, host, name, recorded}
     const sources = new Set(mounts.flat().map(({source}) => source))
-    const remove = (using: Programs) => runDocker(REMOVE, [name], undefined, using)
+    const remove = (using: Programs) => runDocker(REMOVE, [name], host, using)
     // Remove any containers left over from a restore test that was killed.
     yield* await remove(programs)
     const tested = start(sandbox, sources, folders.scratch, programs).andThen(() => waitUntilHealthy(sandbox, context))
@@ -144,16 +160,29 @@ function start(
   scratch: string,
   programs: Programs,
 ): ResultAsync<void, Failure> {
-  const {name, services} = sandbox
-  const daemon = {host: undefined, programs}
+  const {host, name, services} = sandbox
+  const daemon = {host, programs}
   return safeTry(async function* () {
-    const folder = yield* tryFiles('create a folder', () => fs.mkdtempSync(path.join(scratch, 'project-')))
-    const file = path.join(folder, 'compose.json')
+    const folder = path.join(scratch, 'project')
     const up = (some: IsolatedProject['services'], option: string): ResultAsync<unknown, Failure> => {
-      const args = ['-c', COMPOSE, 'sh', '--project-name', name, '--file', file, 'up', '--no-recreate', option]
-      return tryFiles(`write ${file}`, () => fs.writeFileSync(file, composeFile(some), {mode: 0o600}))
-        .andThen(() => new ResultAsync(programs.within(START_MS, (own) => own.run({command: 'sh', args, cwd: folder}))))
-        .mapErr((failed) => ({...failed, message: failed.message.replace(/^sh /, 'docker compose ')}))
+      const args = [
+        '-c',
+        COMPOSE,
+        'sh',
+        folder,
+        '--project-name',
+        name,
+        '--file',
+        'compose.json',
+        'up',
+        '--no-recreate',
+        option,
+      ]
+      const done = programs.within(START_MS, (own) => own.run({command: 'sh', args, host}, {input: composeFile(some)}))
+      return new ResultAsync(done).mapErr((failed) => ({
+        ...failed,
+        message: failed.message.replace(/^sh /, 'docker compose '),
+      }))
     }
 
     // Create the container that provides the shared network first, because Compose 1 rejects a file that refers to a
@@ -168,6 +197,7 @@ function start(
 
     const started = await up(services, '--detach')
     if (started.isOk()) return ok()
+    if (isNotTestable(started.error)) return err(started.error)
 
     // Inspect the containers to find the real cause. If one exits immediately, Compose's error names only the
     // containers that depend on it.
@@ -177,12 +207,15 @@ function start(
   })
 }
 
-async function problemsOf({name, recorded}: Sandbox, programs: Programs): Promise<Result<ContainerProblem[], Failure>> {
+async function problemsOf(
+  {host, name, recorded}: Sandbox,
+  programs: Programs,
+): Promise<Result<ContainerProblem[], Failure>> {
   const services = recorded.map((service) => ({name: service.name, isJob: service.isJob, isOptional: false}))
   // Servers must keep running, whereas one-off jobs may exit. Identify servers from the configuration in the backup,
   // because the test containers lack the original ports and restart policies.
   const servers = recorded.filter((service) => isServer(service)).map((service) => service.name)
-  return (await containersOf({name}, programs)).map((containers) =>
+  return (await containersOf({host, name}, programs)).map((containers) =>
     containerProblems(
       services,
       containers.map((container) =>
@@ -204,7 +237,7 @@ function waitUntilHealthy(
   sandbox: Sandbox,
   {checks, clock, programs, signal}: Context,
 ): ResultAsync<readonly string[], Failure> {
-  const {name: project, owner, ports, recorded} = sandbox
+  const {host, name: project, owner, ports, recorded} = sandbox
   const own = compact(checks.filter(isProjectCheck).map((check) => insideCheck(withInnerPort(check, ports))))
   let problem = ''
   let good = 0
@@ -219,7 +252,10 @@ function waitUntilHealthy(
       const output = await programs.run({
         command: 'sh',
         args: ['-c', RUN_IN_CONTAINER_NETWORK, 'sh', `${project}-${owner}`, script],
+        host,
       })
+      if (output.isErr() && isNotTestable(output.error)) return err(output.error)
+
       const found = output.match(
         (text) => text.trim(),
         ({message}) => message,

@@ -3,22 +3,26 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {notTestable} from '../../backup/catalog/test-outcome.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
-import type {Payload, Sink, Stream} from '../../core/drivers/payload.js'
-import type {Programs} from '../../core/programs/program.js'
+import type {Payload, Stream} from '../../core/drivers/payload.js'
+import type {BackupPart} from '../../core/drivers/restorer.js'
+import {isWithin} from '../../core/programs/paths.js'
 import {checkTar} from '../../core/programs/system.js'
-import type {TarHeader} from '../../core/programs/tar-format.js'
-import {filterTar} from '../../core/programs/tar-subtree.js'
-import {absoluteName, unpackingProgram} from '../../core/programs/tar.js'
-import type {FileEntry} from '../../core/state/catalog-records.js'
+import type {TarEntry} from '../../core/programs/tar-entries.js'
+import {toText} from '../../core/programs/tar-format.js'
+import type {Backup, FileEntry} from '../../core/state/catalog-records.js'
 import {UNENCODABLE_HEADER} from '../../destinations/restic/messages.js'
 import {MAX_SQLITE_COMPONENTS} from '../../platforms/databases/components.js'
 import {MANIFEST} from '../../platforms/databases/manifest.js'
 import {readManifest} from '../../platforms/databases/restore.js'
 import {Shell} from '../../platforms/databases/shell.js'
+import type {Host} from '../../platforms/files/in-place/host.js'
 import {extract} from '../../platforms/files/restore-files.js'
-import {pipeInto, tarOf} from '../../platforms/files/unpack.js'
+import {tarOfPart} from '../../platforms/files/restore-part.js'
+import {unpackConfined} from '../../platforms/files/unpack-confined.js'
+import {tarOf} from '../../platforms/files/unpack.js'
 import {COMPARED_TYPES} from './compare.js'
 import {chooseFiles, indexFiles, keyOf, type Budget, type FileIndex} from './file-choice.js'
+import type {TestFolders} from './mounts.js'
 import type {RestoredData, RunningTest} from './trial.js'
 
 const SQLITE_NAME = /\.(?:db|sqlite3?)$/
@@ -30,18 +34,19 @@ const SQLITE_NAME = /\.(?:db|sqlite3?)$/
 export function restoreStreamed(
   trial: RunningTest,
   entries: readonly FileEntry[],
-  folder: string,
+  {host, root: folder}: Pick<TestFolders, 'host' | 'root'>,
   budget: Budget,
 ): ResultAsync<RestoredData, Failure> {
   const {autopilot, backup, open} = trial
+  const shell = new Shell(autopilot.programs, host, undefined)
   return safeTry(async function* () {
-    yield* await checkTar(autopilot.programs)
+    yield* await checkTar(autopilot.programs, host)
     const payload = yield* open()
     const stream = yield* tarOf(payload, backup.id)
     const index = indexFiles(entries.filter(({type}) => COMPARED_TYPES.has(type)))
-    const sqliteFiles = yield* sqliteFilesOf(trial, payload, index, folder)
+    const sqliteFiles = yield* sqliteFilesOf(trial, payload, index, folder, shell)
     const chosen = chooseFiles(index, {sqliteFiles, folders: foldersOf(trial)}, budget)
-    yield* unpackChosen(stream, index, chosen ?? new Set(), folder, autopilot.programs)
+    yield* unpackChosen(stream, index, chosen ?? new Set(), folder, shell)
 
     const files = [...index.values()].filter(({type}) => type === 'file')
     const restored: RestoredData = {
@@ -64,23 +69,37 @@ function foldersOf({backup: {components = []}, service}: RunningTest): string[] 
  * that happens only if the receipt may not name them all.
  */
 function sqliteFilesOf(
-  {autopilot: {programs}, backup}: RunningTest,
+  {backup}: RunningTest,
   payload: Payload,
   index: FileIndex,
   folder: string,
+  shell: Shell,
 ): ResultAsync<string[], Failure> {
   const named = (backup.components ?? []).filter(({database}) => database?.engine === 'sqlite').map(({name}) => name)
   return safeTry(async function* () {
     if (named.length < MAX_SQLITE_COMPONENTS) return ok(named)
 
     const part = {path: `${METADATA_FOLDER}/${MANIFEST}`, files: 1, sizeBytes: 0}
-    if (index.has(part.path)) yield* extract(payload, {backup, part}, folder, programs)
+    if (index.has(part.path)) yield* extractMetadata(payload, {backup, part}, folder, shell)
 
-    const {sqlite} = yield* readManifest(path.join(folder, METADATA_FOLDER), new Shell(programs, undefined, undefined))
+    const {sqlite} = yield* readManifest(path.join(folder, METADATA_FOLDER), shell)
     // The manifest lacks the databases that were backed up as plain files.
     const likely = [...index.keys()].filter((file) => SQLITE_NAME.test(file))
     return ok([...named, ...sqlite.map((database) => database.path), ...likely])
   })
+}
+
+/** Extracts a backup's metadata folder, or a file in it, into an empty, private folder. Fails like `unpackConfined`. */
+export function extractMetadata(
+  payload: Payload,
+  {backup, part}: {readonly backup: Backup; readonly part: BackupPart},
+  folder: string,
+  site: Host,
+): ResultAsync<void, Failure> {
+  if (site.host === undefined) return extract(payload, {backup, part}, folder, site.programs)
+
+  const select = (entry: TarEntry) => (entry.type === 'file' && isWithin(entry.path, part.path) ? entry : undefined)
+  return tarOfPart(payload, backup.id, part).asyncAndThen((stream) => unpackConfined(site, stream, folder, select))
 }
 
 /** Compares every entry of the stream with the file list, and extracts the chosen ones. */
@@ -89,13 +108,14 @@ function unpackChosen(
   index: FileIndex,
   chosen: ReadonlySet<FileEntry>,
   folder: string,
-  programs: Programs,
+  site: Host,
 ): ResultAsync<void, Failure> {
   const unseen = new Set(index.values())
   let unlisted: string | undefined
 
-  function select(bytes: Buffer, {name, sparseBytes, storedBytes, type}: TarHeader): Buffer | undefined {
-    const file = absoluteName(name)
+  function select(entry: TarEntry): TarEntry | undefined {
+    const {size, type} = entry
+    const file = toText(entry.path)
     const listed = index.get(keyOf(file))
     if (listed === undefined) {
       // restic also sends the parents of the backed-up folders.
@@ -104,16 +124,15 @@ function unpackChosen(
     }
 
     // Write an entry only once, and only with its listed size, so that the budget holds.
-    const isAsListed = listed.type === type && (listed.sizeBytes ?? 0) === (sparseBytes ?? storedBytes)
+    const isAsListed = listed.type === type && (listed.sizeBytes ?? 0) === size
     if (!isAsListed || !unseen.has(listed)) return undefined
 
     unseen.delete(listed)
-    return chosen.has(listed) ? bytes : undefined
+    return chosen.has(listed) ? entry : undefined
   }
 
-  const read = (sink: Sink) => stream.read((chunks) => sink(filterTar(chunks, select)))
   return safeTry(async function* () {
-    yield* pipeInto({read}, unpackingProgram(folder, undefined), programs).mapErr((failed) =>
+    yield* unpackConfined(site, stream, folder, select).mapErr((failed) =>
       failed.kind !== 'check-failed' && failed.message.includes(UNENCODABLE_HEADER) ? notTestable(failed) : failed,
     )
 

@@ -3,6 +3,8 @@ import {homelab, prose} from '../../../domain/text/advice.js'
 import {isNotTestable, notTestable} from '../../backup/catalog/test-outcome.js'
 import {reportFindings} from '../../backup/findings.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import type {RemoteHost} from '../../core/programs/program.js'
+import {hostSpace} from './test-host.js'
 import type {RunningTest} from './trial.js'
 
 const CODE = 'test-unconfirmed'
@@ -11,11 +13,19 @@ const CODE = 'test-unconfirmed'
  * Handles the failure of an application that was started without some of its files. The backup may be fine, so the
  * test becomes `unconfirmed`. Such a test sends no alert, so this also opens a warning.
  */
-export function reportUnconfirmed({autopilot, service: {name}}: RunningTest, failed: Failure): Failure {
+export function reportUnconfirmed(
+  {autopilot, service: {name}}: RunningTest,
+  failed: Failure,
+  host: RemoteHost | undefined,
+): Failure {
   if (isNotTestable(failed) || failed.kind === 'refused') return failed
 
   const message = `the application failed its restore test, possibly because there was no space for all its files: ${failed.message}`
-  const advice = prose`Set backup.work_folder to a folder with more free space, then test again: ${homelab`autopilot backup test ${name}`}`
+  const remedy =
+    host === undefined
+      ? 'Set backup.work_folder to a folder with more free space'
+      : `Free some space in ${hostSpace(host)}, or give the autopilot's machine Docker and a large backup.work_folder`
+  const advice = prose`${remedy}, then test again: ${homelab`autopilot backup test ${name}`}`
   reportFindings(autopilot, {service: name, codes: [CODE]}, [
     {code: CODE, subject: name, severity: 'warning', message, advice},
   ])

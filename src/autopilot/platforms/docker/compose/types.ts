@@ -131,6 +131,8 @@ export function serviceMounts(containers: readonly Container[]): ServiceMount[] 
 
 /** Name prefix of the temporary Compose projects that restore tests create. */
 export const TEST_PROJECT = 'homelab-test-'
+/** The label of the containers of a restore test. Its value is the folder with their restored files. */
+export const TEST_LABEL = 'homelab.test'
 
 export interface ContainerProblem {
   readonly text: string

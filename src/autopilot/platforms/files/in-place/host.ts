@@ -96,19 +96,19 @@ export function queryScript(
  * Runs shell commands that enter a directory, and passes `use` a path that leads to this directory even if someone
  * renames it or replaces a parent with a link. Fails like `runCommand` and `use`.
  */
-export function withOpenDirectory(
+export function withOpenDirectory<T>(
   {host, programs}: Host,
   commands: readonly ByteString[],
-  use: (path: string) => ResultAsync<void, Failure>,
-): ResultAsync<void, Failure> {
+  use: (path: string, shellPid: string) => ResultAsync<T, Failure>,
+): ResultAsync<T, Failure> {
   const program = {command: 'sh', args: ['-e'], host}
   const {ended, process} = programs.start(program)
   // Ignore a broken pipe. The exit code gives the reason.
   process.stdin.on('error', () => {})
   process.stdin.write(`{ ${commands.join('\n')}\nprintf '%s\\0' $$\n}\n`, 'latin1')
-  async function run(): Promise<Result<void, Failure>> {
+  async function run(): Promise<Result<T, Failure>> {
     for await (const pid of splitRecords(process.stdout as Chunks, '\0')) {
-      if (/^\d+$/.test(pid)) return await use(`/proc/${pid}/cwd`)
+      if (/^\d+$/.test(pid)) return await use(`/proc/${pid}/cwd`, pid)
     }
 
     const failed = failureOfProgram(program, await ended)

@@ -186,6 +186,7 @@ function restoreTestsOf(tests: RestoreTestSettings): object {
     includesDuration,
     keep,
     onFailure,
+    onHost,
     onSuccess,
     perRound,
     schedule,
@@ -197,6 +198,7 @@ function restoreTestsOf(tests: RestoreTestSettings): object {
   assertComplete(rest)
   return {
     schedule,
+    on_host: onHost,
     random_services: perRound,
     vmid_range: `${vmids.first}-${vmids.last}`,
     storage,
@@ -335,7 +337,11 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     restore_testing:
       restoreTest === undefined
         ? {enabled: false}
-        : {priority: restoreTest.priority, health_checks: restoreTest.checks?.map((check) => checkOf(check))},
+        : {
+            priority: restoreTest.priority,
+            on_host: restoreTest.onHost,
+            health_checks: restoreTest.checks?.map((check) => checkOf(check)),
+          },
   }
 }
 

@@ -27,7 +27,8 @@ describe('isolation of restored containers', () => {
     tmpfs: [],
     ...more,
   })
-  const isolate = (...services: TestService[]) => isolatedProject('test', services) as IsolatedProject
+  const machine = {cpuCount: 2, root: '/restored'}
+  const isolate = (...services: TestService[]) => isolatedProject('test', services, machine) as IsolatedProject
 
   it('a test uses the variables and the command of the container, not those in the Compose file', () => {
     const config = {environment: {PASSWORD: ''}, command: ['serve', ''], read_only: true}
@@ -86,6 +87,11 @@ describe('isolation of restored containers', () => {
     expect(services['web']).to.deep.include({...limits, mem_limit: '64m'})
   })
 
+  it('a test container is killed first, and gets no more CPUs than its machine has', () => {
+    const {services} = isolate(service('web', {cpus: 8, oom_score_adj: -1000}))
+    expect(services['web']).to.include({cpus: 2, oom_score_adj: 1000})
+  })
+
   it('a job never owns the shared network, and a worker does not compete for the port of its image', () => {
     const {owner, services} = isolate(
       service('migrate', {command: 'migrate'}, {isJob: true, exposed: [80]}),
@@ -99,7 +105,7 @@ describe('isolation of restored containers', () => {
       'container:test-web',
     ])
     const rivals = ['a', 'b'].map((name) => service(name, {ports: ['8080:80']}))
-    expect(isolatedProject('test', rivals)).to.contain('a and b both use port 80')
+    expect(isolatedProject('test', rivals, machine)).to.contain('a and b both use port 80')
   })
 
   it('a created container is refused if Docker would give it anything of the host', () => {

@@ -1,0 +1,150 @@
+/** Lets tests use the Docker daemon of a service's host, where the live application runs. */
+
+import {posix} from 'node:path'
+import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
+import {failure, type Failure} from '../../../domain/failure.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
+import {dumpedDatabases} from '../../backup/catalog/load-history.js'
+import {isTrusted} from '../../backup/catalog/selection.js'
+import {notTestable} from '../../backup/catalog/test-outcome.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {withCleanup} from '../../core/drivers/payload.js'
+import {ENTER} from '../../core/programs/paths.js'
+import {addressOf, type Programs, type RemoteHost} from '../../core/programs/program.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {Backup} from '../../core/state/catalog-records.js'
+import {StoredValue} from '../../core/state/stored-value.js'
+import {TEMPORARY, WORK_SUBFOLDER} from '../../core/work-folder.js'
+import {isRootOn} from '../../platforms/databases/load.js'
+import {Shell} from '../../platforms/databases/shell.js'
+import {DISK_FULL, requireDocker, SPACE_FACTOR} from '../../platforms/databases/test-load.js'
+import {TEST_LABEL, TEST_PROJECT} from '../../platforms/docker/compose/types.js'
+import {measureFree} from '../../platforms/files/folder-space.js'
+import {withOpenDirectory} from '../../platforms/files/in-place/host.js'
+import type {Budget} from './file-choice.js'
+import type {TestFolders} from './mounts.js'
+
+/** Backups leave this folder out on every host. */
+const PARENT = `${TEMPORARY}/${WORK_SUBFOLDER}`
+
+/** Shell script that enters `PARENT`. Any account can write to /var/tmp, and could have prepared that name. */
+const ENTER_PARENT = `${ENTER}
+cd -P ${TEMPORARY} || exit
+enter "$PWD/${WORK_SUBFOLDER}"
+[ -O . ] || { echo "$PWD belongs to another user" >&2; exit 1; }`
+
+/** Shell script that creates the folder of a test. The folder is in use for as long as this shell stays in `PARENT`. */
+const CLAIM = `mkdir -p -m 700 ${PARENT}
+${ENTER_PARENT}
+chmod 700 .
+mkdir -m 700 test-$$ test-$$/files test-$$/scratch`
+
+/** Shell script that deletes the test folder named `$1` and all that are no longer in use, with their containers. */
+const SWEEP = `[ -e ${PARENT} ] || exit 0
+${ENTER_PARENT}
+for name in test-[0-9]*; do
+  [ -d "$name" ] || continue
+  if [ "$name" != "$1" ] && [ "/proc/\${name#test-}/cwd" -ef . ]; then continue; fi
+  ids=$(docker ps --all --quiet --filter name=${TEST_PROJECT} --filter "label=${TEST_LABEL}=$PWD/$name/files") || exit
+  [ -z "$ids" ] || docker rm --force --volumes $ids || exit
+  [ "$(id -u)" = 0 ] || chmod -R u+rwX "$name"
+  rm -rf --one-file-system "$name" || exit
+done
+rmdir ${PARENT} 2>/dev/null || :`
+
+/** Set for the address of each host on which a test has run, so that no other host is searched for leftovers. */
+const WAS_USED = new StoredValue<true>('test-host')
+
+/** The private, empty folders of a test on a host, and the most that may be restored into them. */
+interface HostFolders extends Omit<TestFolders, 'databases'> {
+  readonly budget: Budget
+  readonly isRoot: boolean
+}
+
+/**
+ * Returns the host on which a backup is tested, or undefined for this machine. Fails with `unreachable` if the test
+ * needs a host that is down.
+ */
+export function chooseTestHost(
+  {programs, settings}: Autopilot,
+  {host, restoreTest, type}: ServiceSettings,
+  backup: Backup,
+): ResultAsync<RemoteHost | undefined, Failure> {
+  const isAllowed = restoreTest?.onHost ?? settings.restoreTests.onHost ?? true
+  const needsDocker = type === 'docker' || dumpedDatabases(backup).length > 0
+  return safeTry<RemoteHost | undefined, Failure>(async function* () {
+    if (host === undefined || !isAllowed || !needsDocker || !isTrusted(backup)) return ok(undefined)
+    if (yield* hasDocker(undefined, programs)) return ok(undefined)
+
+    const isAvailable = await hasDocker(host, programs)
+    // Other services do not need the daemon, so it may be stopped for good.
+    const isDaemonStopped = isAvailable.isErr() && isAvailable.error.details?.dockerHost !== undefined
+    if (isDaemonStopped && type !== 'docker') return ok(undefined)
+    return ok((yield* isAvailable) ? host : undefined)
+  })
+}
+
+function hasDocker(host: RemoteHost | undefined, programs: Programs): ResultAsync<boolean, Failure> {
+  return requireDocker(new Shell(programs, host, undefined))
+    .map(() => true)
+    .orElse((failed) => (failed.kind === 'not-supported' ? ok(false) : err(failed)))
+}
+
+/**
+ * Runs the test of a backup in new folders on a host, and deletes them afterwards. Passes on the failure of `use`, as
+ * `no-capacity` if the disk was full. Its own failures say nothing about the backup.
+ */
+export function withHostFolders<T>(
+  {programs, state}: Autopilot,
+  host: RemoteHost,
+  backup: Backup,
+  use: (folders: HostFolders) => ResultAsync<T, Failure>,
+): ResultAsync<T, Failure> {
+  const shell = new Shell(programs, host, undefined)
+  let hasBegun = false
+  return safeTry(async function* () {
+    WAS_USED.set(state, addressOf(host), true)
+    yield* shell.run(SWEEP)
+    const isRoot = yield* isRootOn(shell)
+    const temporary = (yield* shell.run(`cd -P ${TEMPORARY} && pwd`)).trim()
+    const free = yield* measureFree(shell, temporary)
+    if (free.bytes === Infinity) return err(failure('no-capacity', `cannot measure the space in ${hostSpace(host)}`))
+
+    const budget = {bytes: free.bytes / 2 - dumpBytes(backup) * SPACE_FACTOR, inodes: free.inodes / 2}
+    return withOpenDirectory(shell, [CLAIM], (_, pid) => {
+      hasBegun = true
+      const name = `test-${pid}`
+      const folder = posix.join(temporary, WORK_SUBFOLDER, name)
+      const used = use({host, root: `${folder}/files`, scratch: `${folder}/scratch`, budget, isRoot})
+      return withCleanup(used, () => programs.finish(sweep(shell.uninterruptible(), name)))
+    })
+  }).mapErr((failed): Failure => {
+    if (DISK_FULL.test(failed.message)) return {...failed, kind: 'no-capacity'}
+    return hasBegun ? failed : notTestable(failed)
+  })
+}
+
+/** Deletes the containers and files that killed tests have left on the hosts of these services. Never fails. */
+export async function removeHostLeftovers(
+  {programs, state}: Autopilot,
+  services: readonly ServiceSettings[],
+): Promise<void> {
+  for (const [address, host] of new Map(services.map((service) => [addressOf(service.host), service.host]))) {
+    if (host !== undefined && WAS_USED.get(state, address)) await sweep(new Shell(programs, host, undefined))
+  }
+}
+
+async function sweep(shell: Shell, finished = ''): Promise<void> {
+  const swept = await shell.run(SWEEP, {args: [finished]})
+  warnOnFailure(swept, `clean up after a restore test on ${addressOf(shell.host)}`, shell.programs)
+}
+
+/** Names the folder whose free space limits the tests on a host. */
+export function hostSpace(host: RemoteHost): string {
+  return `${TEMPORARY} on ${host.destination}`
+}
+
+/** Returns the total size of the database dumps in a backup. */
+export function dumpBytes(backup: Backup): number {
+  return dumpedDatabases(backup).reduce((sum, database) => sum + (database.sizeBytes ?? 0), 0)
+}

@@ -72,6 +72,7 @@ describe('the first hour', () => {
     for (const [question, keys = ''] of [
       ['Which guests'],
       ['Storage for the backups'],
+      ['Where does Docker run'],
       ['Back up a folder'],
       ['get alerts', DOWN],
       ['Your email address', address],

@@ -148,6 +148,7 @@ for (const viewport of [PHONE, DESKTOP]) {
 
     async function setUp(): Promise<void> {
       const daemon = await user.starts('homelab autopilot init', [
+        ['Where does Docker run'],
         ['Back up a folder'],
         ['Folder to back up', '~/documents'],
         ['Where do you want to store', 'Another'],

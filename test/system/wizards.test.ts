@@ -2,7 +2,10 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
+import {mediaHost} from '../helpers/autopilot/media-host.js'
+import {ConfigFolder} from '../helpers/cli/config-folder.js'
 import {HOMELAB} from '../helpers/cli/program.js'
+import {fakeSsh} from '../helpers/network/fake-ssh.js'
 import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 import {PtySession} from '../helpers/terminal/pty.js'
 import {expectScreens} from '../helpers/terminal/screens.js'
@@ -134,6 +137,51 @@ describe('interactive prompts', () => {
       await session.exited
     })
   }
+
+  it('autopilot init finds the applications of a host, and plans a disk on the cluster', async () => {
+    const home = new ConfigFolder()
+    const ssh = fakeSsh()
+    const places = {HOME: home.path, HOMELAB_CONFIG_DIR: home.path, PATH: `${mediaHost(home)}:${ssh.env.PATH}`}
+    const env = {...cluster.env, ...ssh.env, ...places, LANG: 'C.UTF-8', TERM: 'xterm'}
+    session = new PtySession(`${HOMELAB} autopilot init`, env, {cols: 80, rows: 60})
+    try {
+      const screens: string[] = []
+      for (const [question, keys = ''] of [
+        ['Which guests'],
+        ['Storage for the backups'],
+        ['Where does Docker run', DOWN],
+        ['SSH address', 'root@apps'],
+        ['Which machine'],
+        ['large mounts', DOWN],
+        ['Mounts that get no backup', ' '],
+        ['backup disk'],
+        ['Size of the disk'],
+        ['get alerts', DOWN + DOWN],
+        ['packages in your containers'],
+        ['second copy'],
+        ['Encrypt'],
+        ['Save this setup'],
+      ]) {
+        await session.sees(new RegExp(`${question}[^]*?\\u001B\\[\\d+G`))
+        // Later screens show a temporary folder, whose length decides where lines break.
+        if (question === 'Where does Docker run' || question === 'Which machine') {
+          screens.push((await session.screen()).text)
+        }
+
+        session.type(keys + ENTER)
+      }
+
+      expect(await session.exited).to.equal(0)
+      expectScreens('autopilot-init-80', screens)
+      expect(home.read('homelab-autopilot.yaml'))
+        .to.contain('\n  root: /mnt/backups')
+        .and.to.contain('nas:61GiB,mp=/mnt/backups')
+        .and.to.contain(`exclude_mounts: [${home.path}/films]`)
+    } finally {
+      ssh.remove()
+      home.remove()
+    }
+  })
 
   for (const [name, [argv, ...steps]] of Object.entries(WIZARDS)) {
     for (const [cols, colors] of TERMINALS) {

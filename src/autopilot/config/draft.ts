@@ -20,6 +20,8 @@ export interface DraftChoices {
   readonly hosted?: readonly FoundService[]
   /** Folder on this machine for file backups. */
   readonly root?: string | undefined
+  /** The disk of the autopilot's container that holds `root`, as for `deploy --mount`. */
+  readonly mount?: string | undefined
   /** The storage format for file backups. Default: `restic`. */
   readonly backend?: 'files' | 'restic'
   /** The setting that encrypts the file backups, such as `repository_password_file`. */
@@ -63,6 +65,8 @@ export function escapeControls(text: string): string {
 export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoices): string {
   const {backend = 'restic', channels = [], context, copies = [], except = [], hosted = [], root, updates} = choices
   const {coverage, isPinned, services = [], storage} = draft ?? {}
+  const {mount} = choices
+  const rootPlace = mount === undefined ? 'on this machine' : "in the autopilot's container"
   const password = Object.entries(choices.password ?? {})
   const set = (key: string, value: unknown, example: string, what = ''): string =>
     `${value === undefined ? `#${key}: ${example}` : `${key}: ${inline(value)}`}${what && `  # ${what}`}`
@@ -76,7 +80,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
     isPinned
       ? `  ${set('storage', storage, 'nas', 'Proxmox storage for VMs and containers')}`
       : `  ${set('fallback_storage', storage, 'nas', 'Proxmox storage for guests that no backup job covers')}`,
-    `  ${set('root', root, '/mnt/backups', 'folder on this machine for file backups')}`,
+    `  ${set('root', root, '/mnt/backups', `folder ${rootPlace} for file backups`)}`,
     `  backend: ${backend}  # ${BACKEND_REMARKS[password.length === 0 ? backend : 'encrypted']}`,
     ...password.map(([key, value]) => `  ${key}: ${inline(value)}`),
     '  retention: {keep_last: 3, keep_daily: 14, keep_weekly: 8, keep_monthly: 6}',
@@ -86,6 +90,7 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
       : ["  system_files: true  # backs up each node's fstab, kernel options, etc. over SSH"]),
     copies.length === 0 ? `  #copies: ${COPY}  # a second destination` : '  copies:',
     ...copies.map((copy) => `    - ${inline(copy)}`),
+    ...(mount === undefined ? [] : ['deploy:', `  mount: ${inline(mount)}  # deleted together with the container`]),
     set('updates', updates && {mode: updates}, '{mode: apply}', 'only for services with an "update" setting'),
     'notifications:',
     ...channels.map((channel) => `  - ${inline(channel)}`),

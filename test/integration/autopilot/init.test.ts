@@ -3,7 +3,6 @@ import path from 'node:path'
 import {expect} from 'chai'
 import type {ServiceEstimate} from '../../../src/autopilot/destinations/estimate/storage.js'
 import {initQuestions} from '../../../src/autopilot/setup/init/questions.js'
-import type {AppEnvironment} from '../../../src/config/locations.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
@@ -121,7 +120,7 @@ describe('the storage prompt of autopilot init', () => {
     except?: string[],
   ): Promise<string | undefined> {
     const typed = {args: {}, argv: [], flags: {except}}
-    const question = initQuestions(facts, typed, {} as AppEnvironment, async () => undefined).find(
+    const question = initQuestions(facts, typed, [], async () => undefined).find(
       ({key}) => key === '--fallback-storage',
     )
     return (await question?.choices?.({}))?.[0]?.text

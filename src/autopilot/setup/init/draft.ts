@@ -1,6 +1,6 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
-import {prose, type Prose} from '../../../domain/text/advice.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import {draftText, type DraftChoices} from '../../config/draft.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {destinationsOf} from '../../core/settings/target.js'
@@ -33,6 +33,9 @@ export async function checkDestinations(
   const checked = await safeTry(async function* () {
     const warnings: Prose[] = []
     for (const destination of destinationsOf(settings)) {
+      // The disk of the autopilot's container does not exist yet.
+      if (destination.isPrimary && settings.deploy?.mount !== undefined) continue
+
       warnings.push(...(yield* checkDestination(autopilot, destination)))
     }
 
@@ -40,14 +43,4 @@ export async function checkDestinations(
   })
   command.progress.stop()
   return checked
-}
-
-/** Ends the command if a destination of an unsaved config file is refused. Returns the warnings. */
-export async function requireDestinations(init: InitContext, settings: AutopilotSettings): Promise<Prose[]> {
-  const {command} = init
-  const checked = await checkDestinations(init, settings)
-  if (checked.isOk()) return checked.value
-
-  const {hint = 'Fix the cause and try again, or add --skip-test'} = checked.error
-  return command.fail({...checked.error, hint: prose`Nothing was saved. ${hint}`})
 }

@@ -8,8 +8,9 @@ import type {InitContext} from './context.js'
 import type {InitFlags} from './flags.js'
 import {firstBackupArgs} from './jobs.js'
 import {nextSteps} from './next-steps.js'
+import {warnIfNoDestination} from './risks.js'
 import {defaultFile} from './save.js'
-import {askStartPlan, kitLines, runStartPlan, type StartPlan} from './start.js'
+import {askStartPlan, hasProgram, kitLines, runStartPlan, type StartPlan} from './start.js'
 import type {Written} from './summary.js'
 
 /** Makes the first backup and starts the daemon if the user wants that, and prints the outcome with the next steps. */
@@ -21,6 +22,8 @@ export async function finishSetup(
 ): Promise<object> {
   const {command, file} = init
   const settings = await command.unwrap(init.load({file}))
+  await warnIfNoDestination(init, settings, isNew)
+
   const autopilot = await withAllGuests(init, await init.openWith(settings, 'read'))
   // Pass `--file` to the follow-up commands if they would otherwise pick a different config file, such as one in the
   // current folder.
@@ -28,17 +31,18 @@ export async function finishSetup(
   const backupArgs = await firstBackupArgs(autopilot)
   const setup = {command, autopilot, home: command.environment.home, backupArgs, fileArgs}
 
+  const needsDeploy = settings.deploy?.mount !== undefined || checkLinux(command.runtime.platform).isErr()
+  const needsProgram = !hasProgram(command)
   const daemon = flags.start ? 'install' : undefined
   const firstBackup = flags['first-backup'] ?? (flags.start || undefined)
-  const needsDeploy = checkLinux(command.runtime.platform).isErr()
   const plan: StartPlan =
-    init.isAsked && !needsDeploy
-      ? await askStartPlan(setup, {daemon, firstBackup})
+    init.isAsked && !(needsDeploy && needsProgram)
+      ? await askStartPlan(setup, {daemon: needsDeploy ? 'deploy' : daemon, firstBackup})
       : {daemon, firstBackup: firstBackup === true, savesKit: false}
   const proof = await runStartPlan(setup, plan)
 
   const isRunning = autopilot.state.daemons.find() !== undefined || init.isDeployed()
-  const steps = nextSteps(settings, {...plan, backupArgs, isRunning, needsDeploy})
+  const steps = nextSteps(settings, {...plan, backupArgs, isRunning, needsDeploy, needsProgram})
   const isLocal = plan.daemon === 'serve' || (plan.daemon === 'install' && isRunning)
   const phone = isLocal && settings.channels.length > 0 ? [phoneAccessText(command.environment)] : []
   const kit = isNew ? ['', ...(await kitLines(setup, plan.savesKit))] : []

@@ -32,6 +32,12 @@ export const answerFlags = {
   }),
   folder: textsFlag('Back up this folder on this machine. Needs --root. Can be repeated.', 'DIR'),
   root: textFlag('Folder on this machine in which to store file backups.', 'DIR'),
+  mount: Flags.string({
+    description:
+      'Store file backups on a disk of the container that `autopilot deploy` creates, e.g. nas:500GiB. Deleting the container deletes these backups.',
+    helpValue: 'STORAGE:SIZE',
+    exclusive: ['folder', 'root', 'start', 'first-backup'],
+  }),
   backend: Flags.option({
     description:
       'How to store file backups: in a restic repository, which stores only changes, or as one full archive per backup (files). Default: restic if it is installed.',
@@ -39,7 +45,7 @@ export const answerFlags = {
   })(),
   encrypt: Flags.boolean({
     description:
-      'Encrypt the backups in the folders of --root and --copy-to, with passwords that stay on this machine.',
+      'Encrypt the backups in the folders of --root, --mount and --copy-to, with passwords that stay on this machine.',
   }),
   'install-restic': Flags.boolean({
     description:
@@ -83,6 +89,10 @@ export const initFlags = {
     'Add the Compose projects, Docker containers and libvirt VMs found on this SSH host. Pass localhost to scan this machine, or esxi:[USER@]ADDRESS for the VMs of an ESXi host. Can be repeated.',
     'HOST',
   ),
+  'exclude-mount': textsFlag(
+    'Leave this mount, such as a film library, out of the backups of the Docker applications that --host adds. Use its path on the host. Can be repeated.',
+    'PATH',
+  ),
   ...esxiFlags,
   ...startFlags,
   'skip-test': Flags.boolean({description: 'Do not check the destinations, for example while a server is offline.'}),
@@ -99,5 +109,5 @@ type SetupFlags = AnswerFlags & {host?: string[] | undefined}
 export function handlesFilesHere(flags: SetupFlags, isDeployed: () => boolean): boolean {
   const {folder, host: hosts = [], root} = flags
   if (folder !== undefined || root !== undefined || /^[./~]/.test(flags['copy-to'] ?? '')) return true
-  return hosts.includes('localhost') || (hosts.length > 0 && !isDeployed())
+  return hosts.includes('localhost') || (hosts.length > 0 && flags.mount === undefined && !isDeployed())
 }

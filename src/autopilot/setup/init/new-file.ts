@@ -1,21 +1,28 @@
+import {err, ok} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
+import {prose, type Prose} from '../../../domain/text/advice.js'
 import {namedLocalZone} from '../../../domain/time/zone.js'
+import {freeSpace} from '../../backup/forecast.js'
 import {currentContext} from '../../cli/cluster-context.js'
 import {draftText, type DraftChoices} from '../../config/draft.js'
 import {existingText} from '../../config/load.js'
 import {localPath} from '../../core/programs/paths.js'
 import {checkLinux} from '../../core/programs/system.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
-import type {FoundService} from '../../platforms/host-kind.js'
+import {destinationsOf} from '../../core/settings/target.js'
 import {AutopilotInventory} from '../../platforms/proxmox/discovery.js'
 import {prepareDestination} from '../add/destination-check.js'
 import {mailPassword, testChannels} from './alerts.js'
 import {chooseBackend} from './backend.js'
 import {copiesOf, createTopic, mailChannels, rootPassword} from './choices.js'
 import {warnOfSimulator} from './cluster.js'
+import {checkDiskSize, CONTAINER_ROOT, diskBytes} from './container-disk.js'
 import type {InitContext} from './context.js'
-import {draftSettings, requireDestinations} from './draft.js'
+import {checkDestinations, draftSettings} from './draft.js'
+import {blameMounts, excludeMounts, reportLargeMounts} from './exclusions.js'
 import type {AnswerFlags, InitFlags} from './flags.js'
 import {draftGuests} from './guests.js'
+import {totalBytes, type MeasuredService} from './large-mounts.js'
 import {reportRisks} from './risks.js'
 import {createFile} from './save.js'
 import {findInFolders} from './services.js'
@@ -24,21 +31,25 @@ import {setupSummary, writtenOf, type Written} from './summary.js'
 /** Drafts, checks and writes a new config file. Returns undefined if the user declines it. */
 export async function writeNewFile(
   init: InitContext,
-  onHosts: readonly FoundService[],
+  onHosts: readonly MeasuredService[],
   flags: InitFlags,
 ): Promise<Written | undefined> {
   const {command, file} = init
   const {environment} = command
   const {except = [], folder: folders = [], updates} = flags
-  const root = flags.root === undefined ? undefined : localPath(flags.root, environment)
+  const diskSize = flags.mount === undefined ? undefined : command.unwrap(diskBytes(flags.mount))
+  const mount = flags.mount && `${flags.mount},mp=${CONTAINER_ROOT}`
+  const localRoot = flags.root === undefined ? undefined : localPath(flags.root, environment)
+  const root = mount === undefined ? localRoot : CONTAINER_ROOT
   if (folders.length > 0 && root === undefined) {
     command.fail('usage', '--folder needs a folder to store the backups in', {hint: 'Add e.g. --root /mnt/backups'})
   }
 
-  const hosted = [...onHosts, ...(await findInFolders(init, folders))]
+  const hosted = [...excludeMounts(init, onHosts, flags['exclude-mount']), ...(await findInFolders(init, folders))]
   const context = await currentContext(environment, command.globals.context)
   // Files and hosts can be backed up without Proxmox VE.
-  const hasCluster = context !== undefined || (!init.isAsked && flags.host === undefined && root === undefined)
+  const hasCluster =
+    context !== undefined || mount !== undefined || (!init.isAsked && flags.host === undefined && root === undefined)
   const draft = hasCluster ? await draftGuests(command, await command.use(AutopilotInventory), flags) : undefined
 
   const unsaved = passwordChoices(init, root, flags, {isSaved: false})
@@ -47,13 +58,13 @@ export async function writeNewFile(
   const storesFiles = root !== undefined || hosted.length > 0 || /^[./~]/.test(flags['copy-to'] ?? '')
   const wanted = flags.backend ?? (unsaved.password && 'restic')
   const choice = {...flags, backend: wanted, root, storesFiles, isAsked: init.isAsked, uid: environment.uid}
-  // On another system, the config file is for the autopilot's container, which has restic.
-  const isForContainer = checkLinux(command.runtime.platform).isErr()
+  // With --mount or on another system, the config file is for the autopilot's container, which has restic.
+  const isForContainer = mount !== undefined || checkLinux(command.runtime.platform).isErr()
   const backend = isForContainer ? (wanted ?? 'restic') : await chooseBackend(command, choice, init.programs())
 
-  const choices = {context: context?.name, hosted, root, backend, except, updates, timeZone: namedLocalZone()}
+  const choices = {context: context?.name, hosted, root, mount, backend, except, updates, timeZone: namedLocalZone()}
   const planned = await command.unwrap(draftSettings(init, draft, {...choices, ...unsaved}))
-  const warnings = flags['skip-test'] ? [] : await requireDestinations(init, planned)
+  const warnings = flags['skip-test'] ? [] : await requireDestinations(init, planned, hosted, diskSize)
 
   const mail = mailChannels(flags, await mailPassword(init, flags), environment)
   const topic = command.unwrap(createTopic(flags, environment))
@@ -67,6 +78,8 @@ export async function writeNewFile(
   if (init.isAsked) {
     command.note(`\n${setupSummary(complete, draft, updates)}\n`)
     if (!(await command.unwrap(command.prompt.confirm('Save this setup?', '--yes', true)))) return undefined
+  } else {
+    reportLargeMounts(init, hosted)
   }
 
   const text = draftText(draft, {...choices, ...passwordChoices(init, root, flags, {isSaved: true}), channels})
@@ -74,7 +87,28 @@ export async function writeNewFile(
   await createFile(init, text)
   if (!flags['skip-test']) await prepareCopies(init, settings)
 
-  return writtenOf(file, draft, hosted.length, root)
+  return writtenOf(settings, draft, hosted.length)
+}
+
+/**
+ * Ends the command if a destination of an unsaved config file is refused. Returns the warnings.
+ * @param diskSize the bytes of the disk in `--mount`
+ */
+async function requireDestinations(
+  init: InitContext,
+  settings: AutopilotSettings,
+  hosted: readonly MeasuredService[],
+  diskSize: number | undefined,
+): Promise<Prose[]> {
+  const fits = diskSize === undefined ? ok() : checkDiskSize(diskSize, totalBytes(hosted))
+  const checked = fits.isErr() ? err(fits.error) : await checkDestinations(init, settings)
+  if (checked.isOk()) return checked.value
+
+  const folders = compact(destinationsOf(settings).map(({backup}) => backup.root))
+  const free = diskSize === undefined ? await Promise.all(folders.map((folder) => freeSpace(folder))) : [diskSize]
+  const failed = blameMounts(init, checked.error, hosted, Math.min(...compact(free)))
+  const {hint = 'Fix the cause and try again, or add --skip-test'} = failed
+  return init.command.fail({...failed, hint: prose`Nothing was saved. ${hint}`})
 }
 
 /** Returns the choices that may need a repository password. New passwords are stored only with `isSaved`. */

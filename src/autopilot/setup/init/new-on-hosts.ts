@@ -3,14 +3,18 @@ import {addressOf} from '../../core/programs/program.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import type {FoundService} from '../../platforms/host-kind.js'
 
-/** Returns a config file entry for each discovered service that the config file does not have yet. */
-export function newOnHosts(
-  {services, skipped}: AutopilotSettings,
-  hosted: readonly FoundService[],
-): readonly {readonly name: string; readonly line: string}[] {
-  const found = hosted.filter(
+/** Returns the discovered services that the config file does not have yet. */
+export function newOnHosts<T extends FoundService>({services}: AutopilotSettings, hosted: readonly T[]): T[] {
+  return hosted.filter(
     (candidate) => !services.some((service) => candidate.matches?.(service) ?? isSame(service, candidate)),
   )
+}
+
+/** Returns a config file entry with an unused name for each new service. */
+export function newEntries(
+  {services, skipped}: AutopilotSettings,
+  found: readonly FoundService[],
+): readonly {readonly name: string; readonly line: string}[] {
   const names = new Set([...services, ...skipped].map(({name}) => name))
   const before = names.size
   return hostedLines(found, names).map((line, index) => ({line, name: [...names][before + index] ?? ''}))

@@ -7,11 +7,16 @@ import type {Setup, StartPlan} from './start.js'
  */
 export function nextSteps(
   settings: AutopilotSettings,
-  plan: StartPlan & Pick<Setup, 'backupArgs'> & {readonly isRunning: boolean; readonly needsDeploy: boolean},
+  plan: StartPlan &
+    Pick<Setup, 'backupArgs'> & {
+      readonly isRunning: boolean
+      readonly needsDeploy: boolean
+      readonly needsProgram: boolean
+    },
 ): Prose[] {
   const backsUpAll = plan.backupArgs?.length === 0
   const deploy = {
-    command: homelab`autopilot deploy --program homelab-linux-amd64`,
+    command: plan.needsProgram ? homelab`autopilot deploy --program homelab-linux-amd64` : homelab`autopilot deploy`,
     purpose: 'run it on your cluster',
     isOpen: true,
   }

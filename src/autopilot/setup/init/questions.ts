@@ -1,7 +1,6 @@
 import type {Typed} from '../../../cli/ask-missing.js'
 import {asBytes} from '../../../cli/output/human.js'
 import type {Answers, Choice, Question} from '../../../cli/terminal/questions.js'
-import type {AppEnvironment} from '../../../config/locations.js'
 import {guestLabel, guestArgumentFor, guestNameOrId} from '../../../domain/guest.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
@@ -14,23 +13,23 @@ import {diskChoices, storageChoices} from '../add/disks.js'
 import {
   copyDestinationQuestions,
   encryptQuestion,
-  folderQuestion,
   ntfyServerQuestion,
   removableQuestion,
-  rootQuestions,
   unanswered,
 } from '../add/questions.js'
+import {DISK_RISK} from './container-disk.js'
 import {spaceFor, type ClusterFacts} from './space.js'
 
 /**
  * Returns the questions for a new config file.
  * @param cluster undefined for a setup without Proxmox VE
+ * @param fileQuestions the questions about applications and folders
  * @param refusal returns why the destinations among the answers cannot be used
  */
 export function initQuestions(
   cluster: ClusterFacts | undefined,
   typed: Typed,
-  environment: AppEnvironment,
+  fileQuestions: readonly Question[],
   refusal: (answers: Answers) => Promise<string | undefined>,
 ): Question[] {
   const except = (typed.flags['except'] ?? []) as string[]
@@ -39,50 +38,35 @@ export function initQuestions(
     ...(cluster === undefined || isReadOnly || typed.flags['jobs-only'] === true
       ? []
       : clusterQuestions(cluster, except)),
-    ...folderQuestions(cluster !== undefined || typed.flags['host'] !== undefined, environment),
-    ...rootQuestions((root, answers) => refusal({...answers, '--root': [root], '--copy-to': []})).map((question) => ({
-      ...question,
-      when: (answers: Answers) => hasFiles(answers) && question.when?.(answers) !== false,
-    })),
+    ...fileQuestions,
     ...alertQuestions(),
     ...(cluster === undefined || isReadOnly ? [] : [updates]),
     ...copyDestinationQuestions(
       '--copy-to',
-      async (answers) => [
-        {value: '', text: 'Not now', details: String(prose`to add one later: ${homelab`autopilot add copy`}`)},
-        ...storageChoices(cluster?.storages ?? [], storageIn(answers) ?? cluster?.best),
-        ...(await diskChoices(answers['--root'] ?? [])),
-      ],
+      (answers) => copyChoices(cluster, answers),
       (copy, answers) => refusal({...answers, '--copy-to': [copy]}),
     ),
     {...removableQuestion, when: copiesToFolder},
     {
       ...encryptQuestion('backups'),
       when: (answers: Answers) =>
-        answers['--backend']?.[0] !== 'files' && (answers['--root'] !== undefined || copiesToFolder(answers)),
+        answers['--backend']?.[0] !== 'files' &&
+        ((answers['--root'] ?? answers['--mount']) !== undefined || copiesToFolder(answers)),
     },
   ]
   return unanswered(questions, typed)
 }
 
-const hasFiles = (answers: Answers): boolean => (answers['--folder'] ?? answers['--host']) !== undefined
 const copiesToFolder = (answers: Answers): boolean => /^[./~]/.test(answers['--copy-to']?.[0] ?? '')
 
-/**
- * Returns the setup wizard's prompts for backing up a folder.
- * @param hasOtherServices false if there is nothing else to back up, which makes "yes" the default answer
- */
-function folderQuestions(hasOtherServices: boolean, environment: AppEnvironment): readonly Question[] {
-  const yes = {value: 'yes', text: 'Yes', details: 'you can add more folders later'}
-  const no = {value: '', text: 'Not now', details: String(prose`to add one later: ${homelab`autopilot add folder`}`)}
+async function copyChoices(cluster: ClusterFacts | undefined, answers: Answers): Promise<Choice[]> {
+  const storages = storageChoices(cluster?.storages ?? [], storageIn(answers) ?? cluster?.best)
+  // The autopilot's container cannot see the disks of this machine.
+  if (answers['--mount'] !== undefined) return [{value: '', text: 'Not now', details: DISK_RISK}, ...storages]
   return [
-    {
-      key: '?folder',
-      ask: 'Back up a folder on this machine?',
-      when: (answers) => answers['--folder'] === undefined,
-      choices: () => (hasOtherServices ? [no, yes] : [yes, no]),
-    },
-    {...folderQuestion('--folder', environment), when: (answers) => answers['?folder']?.[0] === 'yes'},
+    {value: '', text: 'Not now', details: String(prose`to add one later: ${homelab`autopilot add copy`}`)},
+    ...storages,
+    ...(await diskChoices(answers['--root'] ?? [])),
   ]
 }
 

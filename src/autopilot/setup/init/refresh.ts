@@ -1,14 +1,17 @@
+import {freeSpace} from '../../backup/forecast.js'
 import {clusterMismatch, currentContext, type ClusterMismatch} from '../../cli/cluster-context.js'
 import {declarationsOf, inline} from '../../config/draft.js'
 import {withServices} from '../../config/edit.js'
 import {isDefaultFile} from '../../config/load.js'
 import {refreshText} from '../../config/refresh.js'
 import {isInCluster} from '../../core/settings/target.js'
-import type {FoundService} from '../../platforms/host-kind.js'
 import {AutopilotInventory} from '../../platforms/proxmox/discovery.js'
 import {offerSwitch} from './cluster.js'
 import type {InitContext} from './context.js'
-import {newOnHosts} from './new-on-hosts.js'
+import {offerExclusions} from './exclusions.js'
+import type {InitFlags} from './flags.js'
+import type {MeasuredService} from './large-mounts.js'
+import {newEntries, newOnHosts} from './new-on-hosts.js'
 import {offerStorages} from './offer-storage.js'
 import {reportFileSpace} from './risks.js'
 import {saveFile} from './save.js'
@@ -21,10 +24,11 @@ import type {Written} from './summary.js'
 export async function refreshFile(
   init: InitContext,
   before: string,
-  hosted: readonly FoundService[],
-  mayAsk: boolean,
+  hosted: readonly MeasuredService[],
+  flags: InitFlags,
 ): Promise<Written | undefined> {
   const {command, file} = init
+  const mayAsk = !flags.yes
   const settings = await command.unwrap(init.load({file}))
   const {context} = command.globals
   const mismatch = await clusterMismatch(command.environment, settings, context)
@@ -38,11 +42,15 @@ export async function refreshFile(
     ? await command.unwrap((await command.unwrap(autopilot.cluster())).service(AutopilotInventory).changes(settings))
     : {added: [], gone: []}
 
+  const localRoot = init.isDeployed() || settings.deploy?.mount !== undefined ? undefined : settings.backup.root
+  const freeBytes = localRoot === undefined ? undefined : await freeSpace(localRoot)
+  const found = await offerExclusions(init, newOnHosts(settings, hosted), flags, freeBytes)
+
   const isValid = async (text: string): Promise<boolean> => (await init.load({file, text})).isOk()
   let declared = before
   for (const {entry, section} of declarationsOf(hosted)) declared = withServices(declared, [inline(entry)], section)
 
-  const {added, gone, needed, text} = await refreshText(declared, changes, newOnHosts(settings, hosted), isValid)
+  const {added, gone, needed, text} = await refreshText(declared, changes, newEntries(settings, found), isValid)
   for (const name of needed) {
     await command.warning(
       `${name} was deleted from the cluster, but other settings in ${file} still refer to it, e.g. depends_on`,

@@ -1,11 +1,13 @@
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {reportSpace, reportUncovered} from '../../cli/output/findings.js'
+import {nameList} from '../../core/settings/notification.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
-import {isInCluster} from '../../core/settings/target.js'
+import {isInCluster, storesFiles} from '../../core/settings/target.js'
 import {shortageText} from '../../destinations/estimate/capacity.js'
 import {StorageEstimates} from '../../destinations/estimate/storage.js'
 import type {AutopilotDraft} from '../../platforms/proxmox/discovery.js'
 import {uncoveredData} from '../../platforms/uncovered.js'
+import {DISK_RISK} from './container-disk.js'
 import type {InitContext} from './context.js'
 import {reportGuests} from './guests.js'
 import {spaceFor} from './space.js'
@@ -13,7 +15,7 @@ import {spaceFor} from './space.js'
 /** Warns about guests and Docker data that an unsaved config file would protect badly, or not at all. */
 export async function reportRisks(
   init: InitContext,
-  {services}: AutopilotSettings,
+  {copies, deploy, services}: AutopilotSettings,
   draft: AutopilotDraft | undefined,
   except: readonly string[],
 ): Promise<void> {
@@ -22,6 +24,31 @@ export async function reportRisks(
   if (draft?.storage !== undefined) await warnIfNoSpace(init, draft.storage, except)
 
   await reportUncovered(command, await uncoveredData(services, init.programs()))
+  if (deploy?.mount !== undefined && !copies.some(({backup}) => storesFiles(backup))) {
+    await command.warning(prose`${DISK_RISK}. To keep a copy on a server: ${homelab`autopilot add copy`}`)
+  }
+}
+
+/** Warns about the services of a saved config file whose backups have no destination. */
+export async function warnIfNoDestination(
+  {command, isDeployed}: InitContext,
+  settings: AutopilotSettings,
+  isNew: boolean,
+): Promise<void> {
+  const stored = settings.services.filter((service) => service.backup && !isInCluster(service))
+  if (stored.length === 0 || storesFiles(settings.backup)) return
+
+  const problem = `${nameList(stored.map(({name}) => name))} cannot be backed up yet, because backup.root names no folder for file backups`
+  if (!isNew || isDeployed()) return command.warning(prose`${problem}. To set it: ${homelab`autopilot edit`}`)
+
+  const words = [...command.argv.filter((word) => word !== '--replace'), '--replace']
+  const canDeploy = settings.monitoring.cluster && stored.every(({host}) => host !== undefined)
+  const onCluster = canDeploy
+    ? prose`\nTo store them on the cluster: ${homelab`autopilot init ${words} --mount STORAGE:SIZE`}`
+    : ''
+  return command.warning(
+    prose`${problem}.\nTo store them on this machine: ${homelab`autopilot init ${words} --root DIR`}${onCluster}`,
+  )
 }
 
 /**
@@ -48,7 +75,7 @@ async function warnIfNoSpace(init: InitContext, storage: string | undefined, exc
 export async function reportFileSpace(init: InitContext, settings: AutopilotSettings): Promise<void> {
   const {command} = init
   await reportUncovered(command, await uncoveredData(settings.services, init.programs()))
-  if (settings.backup.root === undefined) return
+  if (settings.backup.root === undefined || settings.deploy?.mount !== undefined) return
 
   const services = settings.services.filter((service) => service.backup && !isInCluster(service))
   if (services.length === 0) return

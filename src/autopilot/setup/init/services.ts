@@ -1,11 +1,15 @@
-import {ok} from 'neverthrow'
+import {err, ok, type Result} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import {formatSize} from '../../../domain/text/size.js'
 import {databaseLines} from '../../cli/output/databases.js'
 import {simulatedHosts} from '../../cli/simulation.js'
 import {draftText, servicesOnHosts} from '../../config/draft.js'
 import {existingText} from '../../config/load.js'
-import {localPath} from '../../core/programs/paths.js'
+import {isWithin, localPath} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import {checkTar} from '../../core/programs/system.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {measureApplication, type ApplicationSize} from '../../platforms/docker/sizes.js'
 import {esxiLogin, type EsxiFlags} from '../../platforms/esxi/login.js'
 import type {FoundService, HostSetup} from '../../platforms/host-kind.js'
 import {kindOf} from '../../platforms/service-kinds.js'
@@ -16,9 +20,13 @@ import {usesSimulator} from './cluster.js'
 import type {InitContext} from './context.js'
 import {proposeDatabases} from './databases.js'
 import type {InitFlags} from './flags.js'
+import type {MeasuredService} from './large-mounts.js'
 
-/** Discovers the services that run on the hosts given with `--host`. */
-export async function findOnHosts(init: InitContext, flags: InitFlags): Promise<readonly FoundService[]> {
+/** Discovers and lists the services on the hosts given with `--host`. Fails like `servicesOnHosts`. */
+export async function findOnHosts(
+  init: InitContext,
+  flags: InitFlags,
+): Promise<Result<readonly MeasuredService[], Failure>> {
   const {command, file} = init
   const hosts = flags.host ?? []
   const configFile = {file, uid: command.environment.uid}
@@ -27,12 +35,14 @@ export async function findOnHosts(init: InitContext, flags: InitFlags): Promise<
   const programs = init.programs().withSimulation(() => simulated)
 
   const setup = await hostSetup(init, hosts.length > 0 && !flags.replace, flags)
-  const found = await command.unwrap(servicesOnHosts(hosts, programs, configFile, setup))
-  for (const [host, services] of found) {
+  const found = await servicesOnHosts(hosts, programs, configFile, setup)
+  if (found.isErr()) return err(found.error)
+
+  for (const [host, services] of found.value) {
     if (services.length === 0) command.note(`no Compose projects, Docker containers or libvirt VMs found on ${host}`)
   }
 
-  return withDatabases(init, [...found.values()].flat(), programs)
+  return ok(await inspectServices(init, [...found.value.values()].flat(), programs))
 }
 
 /** Returns a service for each folder given with `--folder`. Exits with an error if a folder cannot be read. */
@@ -45,7 +55,7 @@ export async function findInFolders(init: InitContext, typed: readonly string[])
   }
 
   const found = folders.map((folder) => folderService(folder))
-  return withDatabases(init, found, init.programs())
+  return inspectServices(init, found, init.programs())
 }
 
 /** Returns the service that backs up a folder on this machine, given by its absolute path. */
@@ -73,19 +83,19 @@ async function hostSetup(init: InitContext, usesFile: boolean, flags: EsxiFlags)
 }
 
 /**
- * Prints the databases found in each service. If a database cannot be dumped, adds the setting that pauses its
+ * Prints the size and databases of each service. If a database cannot be dumped, adds the setting that pauses its
  * service during backups. Exits with an error if a service's host lacks GNU tar.
  */
-async function withDatabases(
+async function inspectServices(
   init: InitContext,
   hosted: readonly FoundService[],
   programs: Programs,
-): Promise<FoundService[]> {
+): Promise<MeasuredService[]> {
   const {command, file} = init
   if (hosted.length === 0) return []
 
   const draft = await init.load({file, text: draftText(undefined, {hosted, root: '/'})})
-  const completed: FoundService[] = []
+  const completed: MeasuredService[] = []
   for (const [index, found] of hosted.entries()) {
     const service = draft.unwrapOr(undefined)?.services[index]
     const hasRemoteFiles = service?.host !== undefined && kindOf(service).layout !== undefined
@@ -96,13 +106,33 @@ async function withDatabases(
     command.progress.stop()
     if (proposal?.isErr() === true) await command.warning(proposal.error.message)
 
-    const {isPaused = false, plans = []} = proposal?.unwrapOr(undefined) ?? {}
+    const {folders = [], isPaused = false, plans = []} = proposal?.unwrapOr(undefined) ?? {}
+    const size = service && (await reportSize(init, service, folders, programs))
     if (found.note !== undefined) command.note(`${service?.name ?? found.name}: ${found.note}`)
 
     for (const line of databaseLines(service?.name ?? found.name, plans)) command.note(line)
 
-    completed.push(isPaused ? {...found, consistency: 'pause'} : found)
+    completed.push({...found, size, ...(isPaused && {consistency: 'pause'})})
   }
 
   return completed
+}
+
+/** Measures a Docker application, and prints its size. Mounts with a database are never offered for exclusion. */
+async function reportSize(
+  {command}: InitContext,
+  service: ServiceSettings,
+  databaseFolders: readonly string[],
+  programs: Programs,
+): Promise<ApplicationSize | undefined> {
+  if (service.type !== 'docker' || !service.backup) return undefined
+
+  command.progress.start(`measure ${service.name}`)
+  const size = await measureApplication(service, programs).unwrapOr(undefined)
+  command.progress.stop()
+  command.note(`${service.name}: ${size === undefined ? 'size unknown' : formatSize(size.sizeBytes)}`)
+  if (size === undefined) return undefined
+
+  const mounts = size.mounts.filter(({realPath}) => !databaseFolders.some((folder) => isWithin(folder, realPath)))
+  return {...size, mounts}
 }

@@ -46,6 +46,11 @@ interface Proof {
   readonly isOk: boolean
 }
 
+/** True if the running program is the standalone binary that the autopilot's container needs. */
+export function hasProgram({config, runtime}: BaseCommand): boolean {
+  return programFor(undefined, config.root, runtime.cwd).isOk()
+}
+
 /** Asks whether to make the first backup and where to run the daemon, unless the flags have answered that. */
 export async function askStartPlan(
   {autopilot, backupArgs, command}: Setup,
@@ -61,9 +66,9 @@ export async function askStartPlan(
           details: 'no systemd found; use a second terminal for other commands',
         },
   ]
-  // Offer to deploy the autopilot to a container only if the standalone binary is available, because the container
-  // needs it.
-  if (autopilot.settings.monitoring.cluster && programFor(undefined, command.config.root, command.runtime.cwd).isOk()) {
+  // A container could not see a backup folder on this machine.
+  const {backup, monitoring} = autopilot.settings
+  if (monitoring.cluster && backup.root === undefined && hasProgram(command)) {
     daemons.push({value: 'deploy', text: 'On the cluster', details: 'in a small container of its own'})
   }
 
@@ -89,7 +94,7 @@ export async function askStartPlan(
         key: '?kit',
         ask: 'Save the recovery kit for printing?',
         // A deployed autopilot would write the file in its container.
-        when: (known) => known['?daemon']?.[0] !== 'deploy',
+        when: (known) => (given.daemon ?? known['?daemon']?.[0]) !== 'deploy',
         choices: () => [
           {value: 'now', text: 'Now', details: 'one page with the steps and passwords to restore on a new machine'},
           {value: '', text: 'Later'},
@@ -118,9 +123,12 @@ export async function runStartPlan(
   // Deploy before the first backup. The backup then runs in the autopilot's container, which proves that the container
   // has the access it needs.
   if (daemon === 'deploy') proofs.push(await deploy(setup))
+
+  // After a failed deployment, the backup would run on this machine and create the container's folder here.
+  const canBackUp = proofs.every(({isOk}) => isOk)
   // Start a daemon on this machine only after the first backup, so that the two do not work on the same services at
   // once.
-  if (firstBackup && setup.backupArgs !== undefined) proofs.push(await backUp(setup, setup.backupArgs))
+  if (firstBackup && canBackUp && setup.backupArgs !== undefined) proofs.push(await backUp(setup, setup.backupArgs))
   if (daemon === 'install') proofs.push(await install(setup))
   return {
     fields: Object.assign({}, ...proofs.map(({fields}) => fields)),

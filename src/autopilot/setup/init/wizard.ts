@@ -3,6 +3,7 @@ import type {Answers, Question} from '../../../cli/terminal/questions.js'
 import {byVmid} from '../../../domain/guest.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
+import {freeSpace} from '../../backup/forecast.js'
 import {currentContext} from '../../cli/cluster-context.js'
 import {existingText} from '../../config/load.js'
 import {localPath} from '../../core/programs/paths.js'
@@ -10,19 +11,26 @@ import {StorageEstimates} from '../../destinations/estimate/storage.js'
 import {AutopilotInventory, draftOf, needsOwnBackup} from '../../platforms/proxmox/discovery.js'
 import {refusalOf} from '../add/questions.js'
 import {copiesOf} from './choices.js'
+import {guestDiskStorages, type DiskFacts} from './container-disk.js'
 import type {InitContext} from './context.js'
 import {checkDestinations, draftSettings} from './draft.js'
+import {fileQuestions} from './file-questions.js'
+import type {InitFlags} from './flags.js'
 import {jobLines} from './jobs.js'
+import {largeMounts, totalBytes, withoutMounts, type MeasuredService} from './large-mounts.js'
 import {initQuestions} from './questions.js'
-import {folderService} from './services.js'
+import {findOnHosts, folderService} from './services.js'
 import type {ClusterFacts} from './space.js'
 
-const WITHOUT_CLUSTER = prose`no Proxmox VE cluster is connected, so only folders can be backed up.\nTo include VMs and containers, first run: ${homelab`auth login`}`
+const WITHOUT_CLUSTER = prose`no Proxmox VE cluster is connected.\nTo include its VMs and containers, first run: ${homelab`auth login`}`
+const NO_APPLICATIONS = 'Check that "docker ps" lists your containers for this user, or press Escape to go back'
 
 /** The questions of the setup wizard, and what it has read from the cluster to ask them. */
 export interface Wizard {
   readonly questions: readonly Question[]
   readonly clusterFacts: ClusterFacts | undefined
+  /** Returns the services that the wizard has found on the hosts of `--host`. */
+  servicesOn(hosts: readonly string[] | undefined): readonly MeasuredService[]
 }
 
 /** Prepares the setup wizard. Ends the command if there is no cluster, and this machine cannot back up files. */
@@ -36,9 +44,44 @@ export async function prepareWizard(init: InitContext, typed: Typed): Promise<Wi
   }
 
   const clusterFacts = context === undefined ? undefined : await readClusterFacts(init)
-  const all = initQuestions(clusterFacts, typed, command.environment, (answers) => refusal(init, clusterFacts, answers))
-  const questions = machine.isOk() ? all : all.filter(({key}) => key !== '?folder')
-  return {questions, clusterFacts}
+  const flags = typed.flags as InitFlags
+  // The services of the last scan. The user may go back and choose no host after all.
+  let found = command.unwrap(await findOnHosts(init, flags))
+  const servicesOn: Wizard['servicesOn'] = (hosts) => (hosts === undefined ? [] : found)
+  const chosen = (answers: Answers) => withoutMounts(servicesOn(answers['--host']), answers['--exclude-mount'] ?? [])
+  const freeIn = async (root: string | undefined) =>
+    root === undefined ? undefined : freeSpace(localPath(root, command.environment))
+  let freeInRoot = await freeIn(flags.root)
+
+  const canDeploy = clusterFacts !== undefined && clusterFacts.coverage?.isReadOnly !== true
+  const files = fileQuestions({
+    environment: command.environment,
+    hasCluster: clusterFacts !== undefined,
+    canRunHere: machine.isOk(),
+    disk: canDeploy ? await readDiskFacts(init, (answers) => totalBytes(chosen(answers))) : undefined,
+    async scan(host) {
+      const scanned = await findOnHosts(init, {...flags, host: [host]})
+      found = scanned.unwrapOr([])
+      return refusalOf(scanned) ?? (found.length === 0 ? NO_APPLICATIONS : undefined)
+    },
+    largeMounts: (answers) => largeMounts(chosen(answers), answers['--root'] && freeInRoot),
+    async folderRefusal(answers) {
+      freeInRoot = await freeIn(answers['--root']?.[0])
+      return refusal(init, clusterFacts, answers, [])
+    },
+    refusal: (answers) => refusal(init, clusterFacts, answers, chosen(answers)),
+  })
+  const questions = initQuestions(clusterFacts, typed, files, (answers) =>
+    refusal(init, clusterFacts, answers, chosen(answers)),
+  )
+  return {questions, clusterFacts, servicesOn}
+}
+
+async function readDiskFacts({command}: InitContext, neededBytes: DiskFacts['neededBytes']): Promise<DiskFacts> {
+  const pve = await command.pve()
+  const {guests, storages} = await command.unwrap(pve.repository(Inventory).resources())
+  const withoutTemplates = guests.filter(({template}) => !template)
+  return {storages, neededBytes, guestDisks: () => guestDiskStorages(pve, withoutTemplates)}
 }
 
 /**
@@ -73,6 +116,7 @@ async function refusal(
   init: InitContext,
   clusterFacts: ClusterFacts | undefined,
   answers: Answers,
+  onHosts: readonly MeasuredService[],
 ): Promise<string | undefined> {
   const {command, file} = init
   const {environment} = command
@@ -82,13 +126,18 @@ async function refusal(
   const copies = copiesOf({'copy-to': answers['--copy-to']?.[0]}, passwords)
 
   const machine = await init.checkThisMachine()
-  if (machine.isErr() && /^[./~]/.test(answers['--copy-to']?.[0] ?? '')) return refusalOf(machine)
+  const copiesToFolder = /^[./~]/.test(answers['--copy-to']?.[0] ?? '')
+  if (copiesToFolder && answers['--mount'] !== undefined) {
+    return 'The container cannot see folders on this machine. Enter a server'
+  }
+
+  if (copiesToFolder && machine.isErr()) return refusalOf(machine)
   if (copies.isErr() || answers['--skip-test'] !== undefined) return refusalOf(copies)
 
-  const hosted = (answers['--folder'] ?? []).map((folder) => folderService(localPath(folder, environment)))
+  const folders = (answers['--folder'] ?? []).map((folder) => folderService(localPath(folder, environment)))
   const draft = clusterFacts && draftOf(clusterFacts, (answers['--storage'] ?? answers['--fallback-storage'])?.[0], [])
   // The backend is chosen later. It changes only the warnings, which are shown after the last question.
-  const choices = {hosted, root, backend: 'files', copies: copies.value} as const
+  const choices = {hosted: [...onHosts, ...folders], root, backend: 'files', copies: copies.value} as const
   const settings = await draftSettings(init, draft, choices)
   return refusalOf(settings.isOk() ? await checkDestinations(init, settings.value) : settings)
 }

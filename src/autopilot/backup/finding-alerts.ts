@@ -24,6 +24,7 @@ const TITLES: Readonly<Record<FindingCode, (noun: 'backup' | 'copy') => string>>
   'component-problem': () => 'backup is incomplete',
   'data-uncovered': () => 'Docker data is not backed up',
   'dump-not-loadable': () => 'database dump does not load',
+  'exclude-pattern': () => 'check the exclude patterns in the config file',
   'export-failed': () => 'cluster configuration is not exported',
   'files-corrupted': () => 'files may be corrupted',
   'files-lost': () => 'files deleted or overwritten',

@@ -23,6 +23,7 @@ import {
 import {targetStatus} from './catalog/target-status.js'
 import {assess} from './catalog/verdict.js'
 import {findingAlerts, nameOf, plural, subjectOf} from './finding-alerts.js'
+import {excludeFindings} from './unsupported-excludes.js'
 
 /** The kinds of findings that the stored backups at a destination can have: too old, deleted or damaged. */
 export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const
@@ -132,6 +133,9 @@ function review(autopilot: Autopilot, target: BackupTarget, mayReportAge: () => 
       ({code}) => code !== 'backup-too-old' || isAgeReported(autopilot, target) || mayReportAge(),
     )
     reportFindings(autopilot, scope, due, () => isWatched && hasNewestBackup(autopilot, target))
+    if (target.destination.isPrimary) {
+      reportFindings(autopilot, scopeOf(target, ['exclude-pattern']), isWatched ? excludeFindings(target.service) : [])
+    }
   })
 }
 

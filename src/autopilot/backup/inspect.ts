@@ -35,6 +35,7 @@ export const CONTENT_FINDINGS = FINDING_CODES.filter(
       'audit',
       'data-uncovered',
       'dump-not-loadable',
+      'exclude-pattern',
       'guest-disk-full',
       'installation-cloned',
       'low-space',

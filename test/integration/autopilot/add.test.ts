@@ -115,6 +115,11 @@ describe('autopilot add and autopilot edit', () => {
     await succeeds(`add folder photos --root photos/2025 --exclude ${at('photos/2025')}`)
   })
 
+  it('refuses a relative exclude pattern, and shows its absolute path', async () => {
+    await isRefused('add folder photos --exclude ./cache', 2, `"${at('photos/cache')}"`)
+    await isRefused('add folder photos --exclude ./photos/cache --skip-test', 2, `"${at('photos/cache')}"`)
+  })
+
   it('refuses a folder whose first backup does not fit', async () => {
     const {bavail, bsize} = fs.statfsSync(folder.path)
     fs.truncateSync(at('photos/cat.txt'), 2 * bavail * bsize)

@@ -179,6 +179,8 @@ export const FINDING_CODES = [
   'replica-damaged',
   'shared-disk',
   'storage-setting',
+  // Problems with the settings of a service.
+  'exclude-pattern',
   // Problems with a host.
   'data-uncovered',
   // Problems with the permissions that a restore needs.

@@ -7,11 +7,12 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {checkNotAdopting} from '../../backup/removed.js'
+import {unsupportedExclude} from '../../backup/unsupported-excludes.js'
 import {draftText} from '../../config/draft.js'
 import type {Insertion} from '../../config/insert.js'
 import {existingText, findAutopilotFile} from '../../config/load.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {localPath} from '../../core/programs/paths.js'
+import {isWithin, localPath} from '../../core/programs/paths.js'
 import {addressOf, hostOf} from '../../core/programs/program.js'
 import {checkTar} from '../../core/programs/system.js'
 import {sshAddress} from '../../core/settings/fields.js'
@@ -143,7 +144,20 @@ export abstract class AddServiceCommand extends AddCommand {
     return isInContainer ? path.posix.resolve(typed) : localPath(typed, this.environment)
   }
 
+  /** Ends the command if an exclude pattern is not supported, and shows how to write it. */
+  private checkExcludes({folder}: NewService, flags: ServiceFlags): void {
+    const {cwd, home} = this.environment
+    const isLocal = hostFlag(flags) === undefined
+    for (const pattern of flags.exclude ?? []) {
+      // The shell completes paths from the current folder, while a Compose file spells them from its own.
+      const isFromCwd = isLocal && isWithin(path.resolve(cwd, pattern), folder)
+      const unsupported = unsupportedExclude(pattern, isFromCwd ? cwd : folder, isLocal ? home : undefined)
+      if (unsupported !== undefined) this.fail('usage', unsupported.message, {hint: unsupported.hint})
+    }
+  }
+
   protected serviceAddition(service: NewService, flags: ServiceFlags): Addition {
+    this.checkExcludes(service, flags)
     const {folder, name, noun, settings, type} = service
     const host = hostFlag(flags)
     const address = addressOf(host === undefined ? undefined : hostOf(host))

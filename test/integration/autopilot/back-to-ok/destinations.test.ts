@@ -36,6 +36,17 @@ describe('the way back to ok: backup folders', () => {
     follow: (advice) => advice.run('autopilot backup run'),
   })
 
+  backToOk('exclude-pattern', 'the pattern is replaced with its absolute path', () => site, {
+    async cause() {
+      site.configure({}, {exclude: ['./cache']})
+      expect((await backUp()).stdout).to.contain('"./cache"')
+    },
+    follow({text}) {
+      expect(text).to.contain(site.at('photos/cache'))
+      site.configure({}, {exclude: [site.at('photos/cache')]})
+    },
+  })
+
   backToOk('history-deleted', 'the deletion is acknowledged', () => site, {
     async cause() {
       await backUp()

@@ -19,9 +19,10 @@ export interface Subtree {
  * Reads the whole input, because its integrity may only be checked at the end.
  * @throws if the archive is invalid or incomplete
  */
-export function subtreeOf(chunks: Chunks, {outsideLinks = [], path: root}: Subtree): Chunks {
+export async function* subtreeOf(chunks: Chunks, {outsideLinks = [], path: root}: Subtree): Chunks {
   const newNames = new Map(outsideLinks.map(({link, stored}) => [stored, link]))
 
+  /** Returns the header to write to the filtered tar archive, or undefined to skip the entry. */
   function select(bytes: Buffer, {link, name, sparseBytes, type}: TarHeader): Buffer | undefined {
     const file = absoluteName(name)
     const newName = newNames.get(file)
@@ -36,18 +37,6 @@ export function subtreeOf(chunks: Chunks, {outsideLinks = [], path: root}: Subtr
     return newTarget === file ? undefined : withRecords(bytes, {linkpath: `.${newTarget}`})
   }
 
-  return filterTar(chunks, select)
-}
-
-/**
- * Filters a tar archive. The output ends only after the whole input was read.
- * @param select returns the header blocks to write for an entry, or undefined to skip the entry
- * @throws if the archive is invalid or incomplete
- */
-export async function* filterTar(
-  chunks: Chunks,
-  select: (bytes: Buffer, header: TarHeader) => Buffer | undefined,
-): Chunks {
   const splitter = new TarSplitter()
   let missingBytes = 0
   for await (const chunk of chunks) {

@@ -4,6 +4,7 @@ import {expect} from 'chai'
 import {ResultAsync} from 'neverthrow'
 import sinon from 'sinon'
 import {serviceStatus} from '../../src/autopilot/backup/catalog/status.js'
+import {testDatabases} from '../../src/autopilot/platforms/databases/restore.js'
 import {discoverApplications} from '../../src/autopilot/platforms/docker/discovery.js'
 import {loadDueDumps} from '../../src/autopilot/restore/restore-tests/dumps.js'
 import {RestoreTests} from '../../src/autopilot/restore/restore-tests/runs.js'
@@ -157,6 +158,24 @@ describeAsRoot("Restore tests on a service's host", () => {
 
     expect(String((await succeeded(test())).warnings)).to.contain(`web is tested without ${uploads}`)
     expect(fs.readdirSync(lab.at('live'))).to.deep.equal([])
+  })
+
+  it('a restored SQLite database is checked on the host, unless it is a link to the live one', async () => {
+    const live = inSource('library/index')
+    docker.run('sqlite3', live, 'CREATE TABLE notes (text)')
+    start({web: web('true')})
+    const {backup} = await succeeded(lab.backUp())
+    const root = '/var/tmp/restored'
+    host.run(`cp -a ${await succeeded(lab.extract(backup))} ${root}`)
+    const check = () => testDatabases(root, root, {host: host.address}, host.programs)
+
+    try {
+      expect((await succeeded(check())).passed).to.deep.equal(['1 SQLite database'])
+      host.run(`ln -sf ${live} ${root}${live}`)
+      expect((await failed(check())).message).to.equal(`SQLite in ${live} is missing`)
+    } finally {
+      host.run(`rm -r ${root}`)
+    }
   })
 
   it('a host without root, space or a lasting connection does not make a dump look faulty', async () => {

@@ -178,6 +178,19 @@ describeAsRoot("Restore tests on a service's host", () => {
     }
   })
 
+  it('a container that restarts between the polls does not pass, although each poll finds it running', async () => {
+    start({web: web('true')})
+    await succeeded(lab.backUp())
+    const polls = lab.at('polls')
+    // The fourth poll finds it stopped, so that the test does not wait for its time limit.
+    const crash = `echo >>${polls}
+      if [ "$(wc -l <${polls})" -le 3 ]; then action=restart; else action=stop; fi
+      docker $action $(docker ps --quiet --filter name=homelab-test-) >/dev/null`
+    host.wrap('docker', `case "$*" in *oneoff=False*) ${crash} ;; esac`)
+
+    expect((await failed(test())).message).to.contain('web exited')
+  })
+
   it('a host without root, space or a lasting connection does not make a dump look faulty', async () => {
     await startWithDatabase()
     await succeeded(lab.backUp())

@@ -18,6 +18,7 @@ import {
   containerProblems,
   isSystemPath,
   TEST_PROJECT,
+  type Container,
   type ContainerProblem,
 } from '../../platforms/docker/compose/types.js'
 import {LABEL, runDocker} from '../../platforms/docker/containers.js'
@@ -201,28 +202,32 @@ function start(
 
     // Inspect the containers to find the real cause. If one exits immediately, Compose's error names only the
     // containers that depend on it.
-    const problems = (await problemsOf(sandbox, programs)).unwrapOr([]).map(({text}) => text)
+    const containers = await containersOf({host, name}, programs)
+    const problems = containers.isOk() ? problemsOf(sandbox, containers.value).map(({text}) => text) : []
     const isExplained = problems.some((text) => !text.endsWith('was not started'))
     return isExplained ? fail('check-failed', problems.join(', ')) : err(started.error)
   })
 }
 
-async function problemsOf(
-  {host, name, recorded}: Sandbox,
-  programs: Programs,
-): Promise<Result<ContainerProblem[], Failure>> {
+function problemsOf({recorded}: Sandbox, containers: readonly Container[]): ContainerProblem[] {
   const services = recorded.map((service) => ({name: service.name, isJob: service.isJob, isOptional: false}))
   // Servers must keep running, whereas one-off jobs may exit. Identify servers from the configuration in the backup,
   // because the test containers lack the original ports and restart policies.
   const servers = recorded.filter((service) => isServer(service)).map((service) => service.name)
-  return (await containersOf({host, name}, programs)).map((containers) =>
-    containerProblems(
-      services,
-      containers.map((container) =>
-        servers.includes(container.service ?? '') ? {...container, isFinishedJob: false} : container,
-      ),
+  return containerProblems(
+    services,
+    containers.map((container) =>
+      servers.includes(container.service ?? '') ? {...container, isFinishedJob: false} : container,
     ),
   )
+}
+
+/** Docker restarts a crashed container so quickly that every poll may find it running. */
+function restartsSince(earlier: readonly Container[], containers: readonly Container[]): ContainerProblem[] {
+  return containers
+    .filter(({status}) => status === 'running')
+    .filter(({id, startedAt}) => earlier.some((before) => before.id === id && before.startedAt !== startedAt))
+    .map(({name, service = name}) => ({text: `${service} keeps restarting`, state: 'restarting'}))
 }
 
 function isServer({config, container}: RecordedService): boolean {
@@ -241,12 +246,15 @@ function waitUntilHealthy(
   const own = compact(checks.filter(isProjectCheck).map((check) => insideCheck(withInnerPort(check, ports))))
   let problem = ''
   let good = 0
+  let previous: readonly Container[] = []
   const poll = async (): Promise<Result<readonly string[], Failure> | undefined> => {
-    const problems = await problemsOf(sandbox, programs)
-    if (problems.isErr()) return err(problems.error)
+    const containers = await containersOf({host, name: project}, programs)
+    if (containers.isErr()) return err(containers.error)
 
-    problem = problems.value.map(({text}) => text).join(', ')
-    if (problems.value.some(({state}) => state === 'failed')) return fail('check-failed', problem)
+    const problems = [...problemsOf(sandbox, containers.value), ...restartsSince(previous, containers.value)]
+    previous = containers.value
+    problem = problems.map(({text}) => text).join(', ')
+    if (problems.some(({state}) => state === 'failed')) return fail('check-failed', problem)
 
     for (const {name, script} of problem === '' ? own : []) {
       const output = await programs.run({

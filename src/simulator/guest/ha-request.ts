@@ -1,6 +1,7 @@
 import {isAtLeast} from '../../schema/release.js'
 import {queueCommand} from '../ha/resources.js'
 import type {Call} from '../kernel/call.js'
+import {die} from '../kernel/pve-error.js'
 import type {PropertyRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 import {guestLabel, type GuestType} from './guests.js'
@@ -37,7 +38,7 @@ export function haStatus(world: World, type: GuestType, vmid: number): PropertyR
   return {managed: 1, state: service?.state ?? null, ...(!isAtLeast(world.release, '9.2') && {group: group ?? null})}
 }
 
-/** Asks HA to start or stop a guest. The task only queues the request, so it succeeds at once. */
+/** Asks HA to start or stop a guest. The task only queues the request, so it ends at once. */
 export function requestHaState(call: Call, type: GuestType, vmid: number, action: 'start' | 'stop'): string {
   const {world} = call
   return call.startTask(`ha${action}`, vmid, async (task) => {
@@ -47,7 +48,18 @@ export function requestHaState(call: Call, type: GuestType, vmid: number, action
     const resource = haResource(world, type, vmid)
     // `stop` has no time limit for the shutdown
     const timeout = call.template.endsWith('/stop') ? 0 : call.number('timeout')
-    if (action === 'stop') queueCommand(world, ['stop', id, timeout].join(' ').trim())
+    const stop = ['stop', id, timeout].join(' ').trim()
+    if (action === 'stop' && !world.isQuorate(call.node)) {
+      task.log("cfs-lock 'domain-ha' error: no quorum!")
+      die(`command 'ha-manager crm-command ${stop}' failed: exit code 13`)
+    }
+
+    if (action === 'start' && haStatus(world, type, vmid)['state'] === 'error') {
+      task.log(`service '${id}' in error state, must be disabled and fixed first`)
+      die(`command 'ha-manager set ${id} --state started' failed: exit code 255`)
+    }
+
+    if (action === 'stop') queueCommand(world, stop)
     else if (resource) world.store.of('haResources').put(id, {...resource, state: 'started'})
   })
 }

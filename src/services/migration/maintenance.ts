@@ -3,6 +3,7 @@ import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {inMaintenance, maintenanceCommand} from '../../domain/node/node.js'
 import {takesMemory} from '../../domain/placement/facts.js'
+import type {TaskSummary} from '../../domain/task/task.js'
 import {homelab, prose, runOn} from '../../domain/text/advice.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -61,8 +62,7 @@ export class MaintenanceMode extends Service {
     vmids: ReadonlySet<number>,
     waitOptions: WaitOptions,
   ): Promise<Result<readonly Guest[], Failure>> {
-    const tries = new Map<number, number>()
-    let moving = new Set<number>()
+    const failures = new FailedMigrations()
     let changedAt = awakeTime(this.clock)
     for (;;) {
       const resourcesRead = await this.cluster.resources()
@@ -76,13 +76,13 @@ export class MaintenanceMode extends Service {
       const isReady = nodeState !== undefined && inMaintenance(nodeState) === (direction === 'away')
       if (missing.length === 0 && (isReady || direction === 'away')) return ok(guests)
 
-      const now = new Set(missing.filter((guest) => isMoving(guest)).map(({vmid}) => vmid))
-      for (const vmid of moving) if (!now.has(vmid)) tries.set(vmid, (tries.get(vmid) ?? 0) + 1)
-      if (now.size > 0 || moving.size > 0) changedAt = awakeTime(this.clock)
+      if (missing.some((guest) => isMoving(guest))) changedAt = awakeTime(this.clock)
 
-      moving = now
-      const stuck = missing.find(({haState, vmid}) => haState === 'error' || (tries.get(vmid) ?? 0) >= MAX_TRIES)
-      if (stuck !== undefined) return err(notMoved(stuck, node, direction))
+      const tasks = await this.taskList.recent()
+      if (tasks.isOk()) failures.record(tasks.value)
+
+      const stuck = missing.find(({haState, vmid}) => haState === 'error' || failures.count(vmid) >= MAX_TRIES)
+      if (stuck !== undefined) return err(notMoved(stuck, node, direction, failures.count(stuck.vmid)))
       if (awakeTime(this.clock) - changedAt > GRACE_MS) {
         if (isReady && direction === 'back') return ok(guests)
 
@@ -104,9 +104,29 @@ export class MaintenanceMode extends Service {
   }
 }
 
-function notMoved(guest: Guest, node: string, direction: 'away' | 'back'): Failure {
+/** Counts failed migration tasks. The HA state does not show them, because HA retries within the same round. */
+class FailedMigrations {
+  #earlier: ReadonlySet<string> | undefined
+  readonly #byUpid = new Map<string, TaskSummary>()
+
+  /** Failures in the first list are from before the wait, and do not count. */
+  record(tasks: readonly TaskSummary[]): void {
+    const failed = tasks.filter(({state, type}) => state === 'failed' && ['qmigrate', 'vzmigrate'].includes(type))
+    this.#earlier ??= new Set(failed.map(({upid}) => upid))
+    for (const task of failed) {
+      if (!this.#earlier.has(task.upid)) this.#byUpid.set(task.upid, task)
+    }
+  }
+
+  count(vmid: number): number {
+    return [...this.#byUpid.values()].filter((task) => task.vmid === vmid).length
+  }
+}
+
+function notMoved(guest: Guest, node: string, direction: 'away' | 'back', failures = 0): Failure {
   const destination = direction === 'away' ? `away from ${node}` : `back to ${node}`
-  return failure('refused', `HA cannot move ${guestLabel(guest)} ${destination}`, {
+  const reason = failures >= MAX_TRIES ? `: ${failures} migrations failed` : ''
+  return failure('refused', `HA cannot move ${guestLabel(guest)} ${destination}${reason}`, {
     hint: prose`To see why: ${homelab`proxmox task why ${guest.vmid}`}; to see what HA does: ${homelab`proxmox ha status`}`,
     details: {vmid: guest.vmid, node: guest.node, ...(guest.haState !== undefined && {haState: guest.haState})},
   })

@@ -4,6 +4,7 @@ import {asReported} from '../../domain/cluster/stalled.js'
 import {compact} from '../../domain/compact.js'
 import type {Failure} from '../../domain/failure.js'
 import {CLOCK_TOLERANCE_SECONDS, type NodeTime} from '../../domain/node/info.js'
+import {inMaintenance} from '../../domain/node/node.js'
 import {ClusterInfoRepository} from '../../repositories/cluster/cluster.js'
 import type {Fields} from '../../repositories/reply.js'
 import {NodeInfoService} from '../node/info.js'
@@ -93,6 +94,7 @@ export function remarksOn(
   return compact([
     quorumRemark(overview, ha),
     quorumDeviceRemark(overview),
+    maintenanceRemark(overview),
     versionRemark(overview),
     clockRemark(offsets),
     haRemark(ha),
@@ -119,6 +121,11 @@ function quorumRemark(overview: ClusterOverview, ha: HaStatus | undefined): stri
 function quorumDeviceRemark({quorumDevice}: ClusterOverview): string | undefined {
   if (quorumDevice?.connected !== false) return undefined
   return `quorum device not connected (${quorumDevice.state}): its ${votesText(quorumDevice.votes)} missing`
+}
+
+function maintenanceRemark({nodes}: ClusterOverview): string | undefined {
+  const names = nodes.filter((node) => inMaintenance(node)).map(({node}) => node)
+  return names.length === 0 ? undefined : `in HA maintenance mode: ${names.join(', ')}`
 }
 
 function versionRemark({nodes}: ClusterOverview): string | undefined {

@@ -40,7 +40,11 @@ export default class HaAdd extends GuestActionCommand<HaFlags, GuestChange, HaPr
 
   protected override readonly selectedType = undefined
   protected readonly verb = 'put under HA'
-  protected readonly past = 'put under HA'
+  protected past = 'put under HA'
+
+  protected override async prepare(_guests: readonly Guest[], {state}: HaFlags): Promise<void> {
+    if (state !== undefined) this.past = `set to the HA state ${state}`
+  }
 
   protected async plan(guest: Guest, flags: HaFlags) {
     const {comment, state} = flags
@@ -57,11 +61,16 @@ export default class HaAdd extends GuestActionCommand<HaFlags, GuestChange, HaPr
     return planned.andThen((plan) => stranding.warnings(guest.vmid).map((warnings) => ({...plan, warnings})))
   }
 
-  protected override planned(guest: Guest, {changed}: HaPreview): string {
+  protected override planned(guest: Guest, {changed}: HaPreview, {state}: HaFlags): string {
+    if (state !== undefined) return `would set the HA state of ${guestLabel(guest)} to ${state}`
     return changed ? `would put ${guestLabel(guest)} under HA` : `${guestLabel(guest)} is already under HA`
   }
 
   protected override sentence(changed: GuestChange): string {
+    if (changed.changed && changed.status !== 'started') {
+      return `${guestLabel(changed)} now has the HA state ${changed.status}`
+    }
+
     return `${guestLabel(changed)} is ${changed.changed ? 'now' : 'already'} under HA`
   }
 }

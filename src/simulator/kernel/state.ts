@@ -323,6 +323,8 @@ export interface VolumeRecord {
   readonly size: number
   /** Space that the volume uses on the storage, in bytes. */
   readonly used: number
+  /** What the inode tables of a restored container take on LVM-thin, besides `used`; 0 until its first start. */
+  readonly tableBytes?: number
   readonly ctime: number
   readonly vmid?: number
   /** The base volume of a linked clone. */

@@ -22,6 +22,7 @@ import {parseVolumeName} from '../storage/volume-name.js'
 import {findVolume, hasContent, storageConfig, storageOnNode} from '../storage/volumes.js'
 import {checkOptionAccess} from './access.js'
 import {archiveContents, findArchive, type Source, unpack} from './archive.js'
+import {deferInodeTables} from './inode-tables.js'
 import {mountPoints, printMountPoint, printNetwork, withNewAddress} from './mount-points.js'
 import {ociOptions} from './oci.js'
 import {normalOption, optionsOf} from './options.js'
@@ -235,7 +236,7 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
   const {vmid, replaces} = plan
   const old = guestOn(world, 'lxc', node, vmid)
   let volumes: readonly VolumeRecord[] = []
-  let isOldGone = !replaces
+  let losesConfig = !replaces
   try {
     const recovered = plan.restore ? recover(call, task, plan) : undefined
     if (old && recovered) checkIdentity(call, old, recovered.contents.config)
@@ -248,15 +249,18 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
       return key === 'rootfs' ? templateBytes(world, plan, node) : 0
     }
 
+    // If the allocation fails, the old volumes stay without a configuration.
+    losesConfig = true
     const created = createVolumes(world, {node, vmid}, mounts, task.log, sizes)
     ;({volumes} = created)
+    if (recovered) deferInodeTables(world, volumes)
+
     const bytes = volumes.reduce((sum, {used}) => sum + used, 0)
     const seconds = UNPACK_SECONDS + (bytes / GIB) * SECONDS_PER_GIB
     const writer = writingTo(world, task, volumes, seconds)
     const archive = findArchive(world, plan.archive, node)
     if (old && replaces) {
       await destroyVolumes(world, old, task)
-      isOldGone = true
       leaveIfKilled(world, task, vmid, {lock: 'create'})
     }
 
@@ -287,7 +291,7 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
     if (plan.pool !== undefined) addToPool(world, plan.pool, vmid)
   } catch (error) {
     freeVolumes(world, volumes)
-    if (isOldGone) world.store.of('guests').delete(vmid)
+    if (losesConfig) world.store.of('guests').delete(vmid)
     else setOptions(world, vmid, {lock: undefined})
 
     throw error

@@ -8,6 +8,7 @@ import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
 import {findVolume, storageOnNode} from '../storage/volumes.js'
 import {hasEntryPoint} from '../system/boot.js'
+import {writeInodeTables} from './inode-tables.js'
 import {mountPoints} from './mount-points.js'
 import {takePending} from './update.js'
 
@@ -45,6 +46,7 @@ async function boot(world: World, guest: GuestRecord, task: Task): Promise<void>
   checkInit(next, task)
   await task.sleep(START_SECONDS)
   const current = loadGuest(world, 'lxc', node, vmid)
+  writeInodeTables(world, current)
   world.store.of('guests').update(vmid, {
     run: newRun(world, current),
   })

@@ -138,7 +138,7 @@ export class Figures {
       if (!storage) continue
 
       const key = filesystemKey(storage, volume.node ?? '')
-      sums.set(key, (sums.get(key) ?? 0) + volume.used)
+      sums.set(key, (sums.get(key) ?? 0) + volume.used + (volume.tableBytes ?? 0))
     }
 
     return sums

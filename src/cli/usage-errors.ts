@@ -113,6 +113,8 @@ function foreignValueHint(value: string, {argv, command}: CommandLine): Prose | 
     return prose`put -f before each path: ${homelab`${command} -f ${value}`}`
   }
 
+  if (command.includes('api') && value.includes('=')) return 'put -d before each parameter: -d key=value'
+
   const before = argv[argv.lastIndexOf(value) - 1]
   if (before === '-q' && value.startsWith('.')) return `-q means --quiet; use --jq ${shellWord(value)}`
   return before === '--json' ? fieldsHint(value) : undefined
@@ -135,8 +137,9 @@ export function valueOfBoolean(word: string, line: CommandLine): Failure {
 
 /** The usage failure for words that a command does not take. */
 export function unexpectedArguments(values: readonly string[], line: CommandLine): Failure {
-  // A variable whose --env was forgotten may be a password.
-  const shown = line.flags.includes('env') ? values.map((value) => value.replace(/=.*/s, '=…')) : values
+  // A value whose --env or --data was forgotten may be a password.
+  const takesPairs = line.flags.includes('env') || line.flags.includes('data')
+  const shown = takesPairs ? values.map((value) => value.replace(/=.*/s, '=…')) : values
   const message = `unexpected argument ${shown.map((value) => `"${value}"`).join(', ')}`
   const [first = ''] = values
   return failure('usage', message, {

@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
 import {commandTopic, guestLabel, guestNoun, type Guest, type GuestType} from '../guest.js'
-import {homelab, prose, type Advice} from '../text/advice.js'
+import {homelab, prose, type Advice, type Prose} from '../text/advice.js'
 import {formatSize, parseSize} from '../text/size.js'
 import type {DiskKind, GuestDisk} from './disks.js'
 
@@ -82,18 +82,31 @@ export function newSize(guest: Guest, disk: GuestDisk, desired: NewSize): Result
   const bytes = Math.ceil(requested / 1024) * 1024
   if (bytes >= oldBytes) return ok(bytes)
 
-  const name = guest.name ?? guest.vmid
-  const smaller = `${disk.storage ?? 'STORAGE'}:${formatSize(bytes).replace(' ', '')}`
-  const add = homelab`proxmox ${commandTopic(guest.type)} disk add ${name} ${smaller}`
-  const remove = homelab`proxmox ${commandTopic(guest.type)} disk remove ${name} ${key}`
   return fail(
     'invalid-parameter',
     `${key} of ${guestLabel(guest)} has ${formatSize(oldBytes)} and cannot shrink to ${formatSize(bytes)}`,
     {
-      hint: prose`Add a smaller disk (${add}), copy the data over inside the ${guestNoun(guest.type)}, then remove this one (${remove})`,
+      hint: shrinkHint(guest, disk, bytes),
       details: {reason: 'disk-shrink', disk: key, sizeBytes, wantedBytes: bytes},
     },
   )
+}
+
+function shrinkHint(
+  guest: Guest,
+  {key, mountPath = '/mnt/data', storage = 'STORAGE'}: GuestDisk,
+  bytes: number,
+): Prose {
+  if (key === 'rootfs') {
+    return 'A root disk cannot be replaced either. Create a container with a smaller disk, and copy the data over'
+  }
+
+  const name = guest.name ?? guest.vmid
+  const smaller = `${storage}:${formatSize(bytes).replace(' ', '')}`
+  const mount = guest.type === 'lxc' ? ['--mount', mountPath.replace(/\/?$/, '-new')] : []
+  const add = homelab`proxmox ${commandTopic(guest.type)} disk add ${name} ${smaller} ${mount}`
+  const remove = homelab`proxmox ${commandTopic(guest.type)} disk remove ${name} ${key}`
+  return prose`Add a smaller disk (${add}), copy the data over inside the ${guestNoun(guest.type)}, then remove this one (${remove})`
 }
 
 /**

@@ -70,7 +70,14 @@ The command always lists the snapshots before deleting them.`
           preview: {...plan.preview, decisions: plan.preview.decisions.map(decisionRow)},
         }))
       },
-      review: async (plans) => announceIfConfirmed(this, plans, flags),
+      review: async (plans) => {
+        const decisions = plans.flatMap(({plan}) => (plan.isOk() ? plan.value.preview.decisions : []))
+        if (decisions.some(({mark}) => mark === 'foreign')) {
+          this.note('manual snapshots are skipped; to prune them too, add --any')
+        }
+
+        announceIfConfirmed(this, plans, flags)
+      },
       question: (plans) => confirmDeletion(this, plans, flags),
       planned: plannedText,
       done: deletedText,

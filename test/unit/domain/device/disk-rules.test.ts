@@ -43,6 +43,13 @@ describe('the new size of a disk', () => {
     for (const text of ['-4GiB', '+-1G', '', '+', '10 apples']) expect(size(text), text).to.equal('usage')
   })
 
+  it("the advice for a container's smaller disk has a mount path, and never removes the root disk", () => {
+    const hint = (change: Partial<GuestDisk>) =>
+      String(newSize({...vm, type: 'lxc'}, {...disk, ...change}, {relative: false, bytes: GIB})._unsafeUnwrapErr().hint)
+    expect(hint({key: 'mp0', mountPath: '/srv/'})).to.contain('lxc disk add web s:1GiB --mount /srv-new')
+    expect(hint({key: 'rootfs'})).not.to.contain('disk remove')
+  })
+
   it('a relative size needs a known current size', () => {
     const {sizeBytes: _sizeBytes, ...unknown} = disk
     expect(size('+1G', unknown)).to.equal('refused')

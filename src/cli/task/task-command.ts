@@ -18,6 +18,13 @@ export abstract class TaskCommand<R extends object = object> extends BaseCommand
     return upid!
   }
 
+  /** Returns a function that describes each of these tasks as `task list` does. */
+  protected async describer(upids: readonly string[]): Promise<(upid: string) => string> {
+    const service = await this.use(TaskListService)
+    const descriptions = await service.describe(upids)
+    return (upid) => descriptions.get(upid) ?? upid
+  }
+
   protected override async questions({argv}: Typed): Promise<readonly Question[]> {
     if (argv.length > 0) return []
     return [{key: 'upid', ask: 'Which task?', choices: () => this.recentTasks(), none: () => 'no tasks found'}]

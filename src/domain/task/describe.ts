@@ -54,19 +54,31 @@ export function describeTasks(
   tasks: readonly TaskSummary[],
   guests: readonly Pick<Guest, 'name' | 'vmid'>[],
 ): DescribedTask[] {
-  const deletions = tasks.filter(
-    ({state, type}) => /^(?:qm|vz)destroy$/.test(type) && (state === 'ok' || state === 'warnings'),
-  )
-
-  return tasks.map((task) => {
-    // The VMID of a deleted guest may belong to another guest by now.
-    const isDeleted = deletions.some(({startedAt, vmid}) => vmid === task.vmid && startedAt >= task.startedAt)
-    const guest = isDeleted ? undefined : guests.find(({vmid}) => vmid === task.vmid)
-    return {...task, shortId: shortTaskId(task.upid), description: describeTask(task, guest?.name)}
-  })
+  const deletions = tasks.filter((task) => isDeletion(task))
+  return tasks.map((task) => ({
+    ...task,
+    shortId: shortTaskId(task.upid),
+    description: describeTask(task, guests, deletions),
+  }))
 }
 
-function describeTask({id, type, vmid}: TaskSummary, guestName: string | undefined): string {
+function isDeletion({state, type}: TaskSummary): boolean {
+  return /^(?:qm|vz)destroy$/.test(type) && (state === 'ok' || state === 'warnings')
+}
+
+/**
+ * Says what a task does, e.g. `backup of db`.
+ * @param others tasks that show whether its guest has been deleted since
+ */
+export function describeTask(
+  {id, startedAt, type, vmid}: Pick<TaskSummary, 'id' | 'startedAt' | 'type' | 'vmid'>,
+  guests: readonly Pick<Guest, 'name' | 'vmid'>[],
+  others: readonly TaskSummary[],
+): string {
+  // The VMID of a deleted guest may belong to another guest by now.
+  const isDeleted = others.some((other) => other.vmid === vmid && other.startedAt >= startedAt && isDeletion(other))
+  const guestName = isDeleted ? undefined : guests.find((guest) => guest.vmid === vmid)?.name
+
   const [action] = ACTIONS.find(([, types]) => types.includes(type)) ?? [type]
   if (vmid !== undefined) return `${action} of ${guestName ?? `guest ${vmid}`}`
   if (id) return `${action} (${id})`

@@ -35,3 +35,10 @@ export function createdVolumes(
   })
   return proven.map(({volume}) => volume)
 }
+
+/** The VMID that a clone wrote to, according to its log. Its UPID names only the source. */
+export function clonedVmid(log: readonly string[]): number | undefined {
+  const name = log.map((line) => NEW_NAME.exec(line)?.[1]).find((text) => text !== undefined)
+  const vmid = /^vm-(\d+)-/.exec(name ?? '')?.[1]
+  return vmid === undefined ? undefined : Number(vmid)
+}

@@ -1,5 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
+import {vmidIn} from '../guest.js'
 import {homelab, prose} from '../text/advice.js'
 
 /** The parts of `UPID:node:pid:pstart:starttime:type:id:user:` (docs/proxmox/tasks.md, "UPIDs"). */
@@ -33,4 +34,12 @@ export function readUpid(text: string): Result<Upid, Failure> {
         details: {field: 'upid', value: text},
       })
     : ok(upid)
+}
+
+/** Other tasks can have a numeric ID too, such as that of a Ceph OSD. */
+const GUEST_TASK = /^(?:qm|vz|ha|resize|move_volume|(?:vnc|spice|term)proxy|(?:push|pull)_file)/
+
+/** The VMID of the guest that a task works on, if its ID is one. */
+export function vmidOfTask(type: string, id: string): number | undefined {
+  return GUEST_TASK.test(type) ? vmidIn(id) : undefined
 }

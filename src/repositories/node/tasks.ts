@@ -2,9 +2,8 @@ import type {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import {vmidIn} from '../../domain/guest.js'
 import {parseOutcome, type TaskSummary} from '../../domain/task/task.js'
-import type {Upid} from '../../domain/task/upid.js'
+import {vmidOfTask, type Upid} from '../../domain/task/upid.js'
 import {maskVariableLines} from '../../domain/text/mask.js'
 import {momentAt, type Moment} from '../../domain/time/moment.js'
 import {
@@ -113,9 +112,6 @@ function summaries(rows: readonly Fields[]): TaskSummary[] {
   return rows.map((row) => summaryFrom(row))
 }
 
-/** Other tasks can have a numeric ID too, such as that of a Ceph OSD. */
-const GUEST_TASK = /^(?:qm|vz|ha|resize|move_volume|(?:vnc|spice|term)proxy|(?:push|pull)_file)/
-
 /**
  * Parses a row of a task list. `status` holds the exit status of a finished task, and is missing or `RUNNING`
  * otherwise.
@@ -130,7 +126,7 @@ function summaryFrom(row: Fields): TaskSummary {
     node: asText(row.node) ?? '',
     type: asText(row.type) ?? '',
     id: asText(row.id),
-    vmid: GUEST_TASK.test(asText(row.type) ?? '') ? vmidIn(asText(row.id) ?? '') : undefined,
+    vmid: vmidOfTask(asText(row.type) ?? '', asText(row.id) ?? ''),
     user: asText(row.user) ?? '',
     state: running ? ('running' as const) : parseOutcome(status ?? 'unexpected status'),
     outcome: running ? undefined : parseOutcome(status ?? 'unexpected status'),

@@ -6,7 +6,7 @@ import {dictionary} from '../../domain/dictionary.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, commandTopic, type Guest, type GuestType} from '../../domain/guest.js'
 import {isCreationTask} from '../../domain/restore-test/test-guest.js'
-import {createdVolumes, wasKilled} from '../../domain/task/killed.js'
+import {clonedVmid, createdVolumes, wasKilled} from '../../domain/task/killed.js'
 import {parseUpid, type Upid} from '../../domain/task/upid.js'
 import {homelab, prose, runOn, sentences, type Prose} from '../../domain/text/advice.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
@@ -64,7 +64,24 @@ export class KilledTaskCleanup extends Service {
     return {...failed, hint, ...(steps.length > 0 && {cleanup: sentences(...steps)})}
   }
 
-  /** Removes what this login may remove, and never a guest. The task must be our own, and must have ended. */
+  /** Cleans up after a task that a stop has just killed. Returns what was removed, and then the remaining steps. */
+  async afterStop(upid: string): Promise<Prose[]> {
+    const {id, type = ''} = parseUpid(upid) ?? {}
+    const isClone = type.endsWith('clone')
+    const vmid = isClone ? clonedVmid(await this.pve.service(TaskService).log(upid).unwrapOr([])) : Number(id)
+    if (vmid === undefined) {
+      return [`The task may have left an incomplete clone, its volumes, and a lock on guest ${id}`]
+    }
+
+    const {notes, steps} = await this.clean(upid, {vmid})
+    if (type.endsWith('restore')) {
+      steps.push(`Guest ${vmid} may be incomplete. Restore it again, or delete it if it is new`)
+    }
+
+    return [...notes, ...steps]
+  }
+
+  /** Removes what this login may remove, and never a guest. We must have started or stopped the task, and it has ended. */
   async clean(upid: string, {storages = [], vmid}: Target = {}): Promise<Remains> {
     const remains: Remains = {notes: [], steps: []}
     const task = parseUpid(upid)

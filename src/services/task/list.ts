@@ -1,13 +1,14 @@
 import {err, errAsync, ok, okAsync, type Result, ResultAsync} from 'neverthrow'
 import {hasOnNode, type Permissions} from '../../domain/access/privileges.js'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {vmidIn} from '../../domain/guest.js'
 import type {ClusterNode} from '../../domain/node/node.js'
-import {describeTasks, type DescribedTask} from '../../domain/task/describe.js'
+import {describeTask, describeTasks, type DescribedTask} from '../../domain/task/describe.js'
 import {isShortTaskId, shortTaskId} from '../../domain/task/short-id.js'
 import type {TaskState, TaskSummary} from '../../domain/task/task.js'
-import {readUpid} from '../../domain/task/upid.js'
+import {parseUpid, readUpid, vmidOfTask} from '../../domain/task/upid.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import type {Moment} from '../../domain/time/moment.js'
@@ -70,6 +71,21 @@ export class TaskListService extends Service {
       ...overview,
       tasks: describeTasks(overview.tasks, guests),
     }))
+  }
+
+  /** Describes tasks like `listDescribed`, by UPID. A guest that cannot be read keeps its VMID. */
+  async describe(upids: readonly string[]): Promise<Map<string, string>> {
+    const {guests} = await this.cluster.resources('vm').unwrapOr({guests: []})
+    const descriptions = new Map<string, string>()
+    for (const {id, node, startTime, type, upid} of compact(upids.map((text) => parseUpid(text)))) {
+      const vmid = vmidOfTask(type, id)
+      const guest = guests.find((candidate) => candidate.vmid === vmid)
+      const others = guest === undefined ? [] : await this.taskList.list(node, {vmid: guest.vmid}).unwrapOr([])
+      const task = defined({id, type, vmid, startedAt: startTime.toISOString()})
+      descriptions.set(upid, describeTask(task, guests, others))
+    }
+
+    return descriptions
   }
 
   /**

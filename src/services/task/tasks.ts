@@ -26,7 +26,8 @@ const TRANSIENT_FAILURES: ReadonlySet<Failure['kind']> = new Set([
   'unreachable',
 ])
 
-interface StopPreview {
+/** The state of a task that is to be stopped. */
+export interface StopPreview {
   readonly upid: string
   /** False if the task had already ended. */
   readonly changed: boolean

@@ -333,7 +333,7 @@ export function steady(text: string): string {
     .replaceAll(/rtime=\d+,uid=[a-z2-7]{20}/g, 'rtime=TIME,uid=UID')
     .replaceAll(/[▁▂▃▄▅▆▇█]+/g, '▁▂▃')
     .replaceAll(/(UPID:\w+:)\w+:\w+:\w+:/g, '$1…:')
-    .replaceAll(/(?<="shortId":"|Which task\? |task log )[\da-f]{8}/g, '…')
+    .replaceAll(/(?<="shortId":"|Which task\? |task log |Task {2,})[\da-f]{8}/g, '…')
     .replaceAll(/(PVE:\w+@\w+:)[^"]+/g, '$1…')
     .replaceAll(/\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d)?(\.\d+)?Z?/g, 'TIME')
     .replaceAll(/TIME -0[78]:00/g, 'TIME OFFSET')

@@ -45,6 +45,18 @@ describe('after a killed task', () => {
     })
   }
 
+  for (const line of [CLONE, 'backup restore files --as copy --vmid 777 --node pve1']) {
+    it(`task stop cleans up after ${line}`, async () => {
+      if (line !== CLONE) await lab.backUp('files')
+
+      lab.leave(6)
+      const output = await lab.expectExit(124, `${line} --overcommit --timeout 15s`)
+      const stopped = await lab.expectExit(0, `task stop ${/UPID:\S+:/.exec(output)?.[0]}`)
+      expect(stopped).to.contain('thin:vm-777-disk-0 was deleted').and.to.contain('pct unlock 777')
+      expect(strayVolumes(lab)).to.deep.equal([])
+    })
+  }
+
   it('root@pam unlocks a VM', async () => {
     await kill('qmclone')
     const {stderr} = await lab.cluster.run(['vm', 'clone', 'shop', 'copy'], {env: ROOT, runtime: lab.clock})

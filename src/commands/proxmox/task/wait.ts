@@ -36,9 +36,12 @@ ${NOTIFY_HELP}`
     'fail-fast': Flags.boolean({description: 'Stop waiting as soon as any task fails.'}),
   }
 
+  private describe: (upid: string) => string = String
+
   async run(): Promise<TaskWaitOutput> {
     const {argv, flags} = await this.parse(TaskWait)
     const upids = await this.upids(argv as string[])
+    this.describe = await this.describer(upids)
 
     const finished = await this.waitForTasks(upids, flags)
     await this.runNotifyCommand(flags['notify-cmd'], finished)
@@ -54,12 +57,13 @@ ${NOTIFY_HELP}`
     const enough = new AbortController()
     const waitForTask = async (upid: string) => {
       const signal = AbortSignal.any([this.signal, enough.signal])
-      const result = await tasks.waitOk(upid, 'the task', {...this.waitOptions(flags), signal})
+      const result = await tasks.waitOk(upid, this.describe(upid), {...this.waitOptions(flags), signal})
       if (flags.any || (flags['fail-fast'] && result.isErr())) enough.abort()
       return result
     }
 
-    this.progress.start(upids.length === 1 ? `wait for ${upids[0]}` : `wait for ${upids.length} tasks`)
+    const [first = ''] = upids
+    this.progress.start(upids.length === 1 ? `wait for ${this.describe(first)}` : `wait for ${upids.length} tasks`)
     const results = await fanOut(upids, (upid) => upid, waitForTask, {
       parallel: upids.length,
       failFast: flags['fail-fast'],
@@ -84,7 +88,7 @@ ${NOTIFY_HELP}`
     if (!result.ok) this.fail(result.error)
 
     this.checkWarnings(flags, [result.value], result.value)
-    return this.present(result.value, {text: sentence(result.value)})
+    return this.present(result.value, {text: this.sentence(result.value)})
   }
 
   private showSeveral(
@@ -93,7 +97,7 @@ ${NOTIFY_HELP}`
     flags: WaitFlags,
   ): Results<TaskReport> {
     const lines = finished.map((result) =>
-      result.ok ? sentence(result.value) : failedText(this.hints.inFields(result)),
+      result.ok ? this.sentence(result.value) : failedText(this.hints.inFields(result)),
     )
     const exitCode = exitCodeOfResults(finished, finished.length)
     const results = showResults(this, finished, requested, {text: joinProse(lines, '\n')}, {exitCode})
@@ -101,12 +105,12 @@ ${NOTIFY_HELP}`
     this.checkWarnings(flags, successfulValues(finished), results)
     return results
   }
+
+  private sentence({upid, exitStatus, durationSeconds}: TaskReport): string {
+    return `${this.describe(upid)} ended with ${exitStatus} (waited ${durationSeconds}s)`
+  }
 }
 
 function isGivenUp(result: TargetResult<TaskReport>): boolean {
   return !result.ok && result.error.kind === 'interrupted'
-}
-
-function sentence({upid, exitStatus, durationSeconds}: TaskReport): string {
-  return `${upid} ended with ${exitStatus} (waited ${durationSeconds}s)`
 }

@@ -368,6 +368,7 @@ export type FailureReason =
   | 'own-connection'
   | 'passed-through'
   | 'pool-filled'
+  | 'pool-full'
   | 'pool-unknown'
   | 'privilege-missing'
   | 'process-unknown'

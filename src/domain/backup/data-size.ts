@@ -8,8 +8,17 @@ import {ARCHIVE_LINE} from './log.js'
 const COMPRESSION = 2
 /** Files and thin volumes take whole blocks. */
 const BLOCK_OVERHEAD = 1.05
-/** The share of a container's volume that the tables and the journal of ext4 take. */
-const EXT4_SHARE = 0.02
+/** The share of a container's volume that the inode tables of ext4 take. Most are written after the first start. */
+const TABLE_SHARE = 1 / 64
+/** The journal that mkfs.ext4 gives a volume. Larger volumes get 1 GiB. */
+const JOURNALS = [
+  {belowBytes: GIB, bytes: 16 * MIB},
+  {belowBytes: 2 * GIB, bytes: 32 * MIB},
+  {belowBytes: 16 * GIB, bytes: 64 * MIB},
+  {belowBytes: 32 * GIB, bytes: 128 * MIB},
+  {belowBytes: 64 * GIB, bytes: 256 * MIB},
+  {belowBytes: 128 * GIB, bytes: 512 * MIB},
+]
 const COMPRESSING_STORAGES: ReadonlySet<string> = new Set(['btrfs', 'zfs', 'zfspool'])
 const TIB = 1024 * GIB
 
@@ -35,6 +44,8 @@ interface DisksOnStorage {
   readonly storageType: string
   /** Their full size; 0 for a container volume without a limit. */
   readonly diskBytes: number
+  /** For a container, the size of each of these volumes. Default: there is only one. */
+  readonly volumeBytes?: readonly number[] | undefined
   /** The full size of the guest's disks on each of its storages. */
   readonly bytesPerStorage: readonly number[]
 }
@@ -79,24 +90,34 @@ export function dataSize(
 }
 
 /** The space that the data takes on one storage. It is a guess if that storage compresses, or is one of several. */
-export function dataNeed(size: DataSize, {bytesPerStorage, diskBytes, storageType, type}: DisksOnStorage): DataNeed {
+export function dataNeed(size: DataSize, disks: DisksOnStorage): DataNeed {
+  const {bytesPerStorage, diskBytes, storageType, type, volumeBytes = [diskBytes]} = disks
   const totalBytes = bytesPerStorage.reduce((sum, bytes) => sum + bytes, 0)
   const share = diskBytes === 0 ? 1 : diskBytes / totalBytes
   const compresses = COMPRESSING_STORAGES.has(storageType)
-  const tableBytes = type === 'lxc' ? diskBytes * EXT4_SHARE : 0
+  const formatted = type === 'lxc' && !compresses ? volumeBytes : []
+  const ext4Bytes = formatted.reduce((sum, bytes) => sum + emptyExt4Bytes(bytes), 0)
   const dataBytes = size.bytes * share
-  const withOverhead = size.isKnown && !compresses ? dataBytes * BLOCK_OVERHEAD + tableBytes : dataBytes
+  const withOverhead = size.isKnown && !compresses ? dataBytes * BLOCK_OVERHEAD : dataBytes
 
-  const bytes = Math.ceil(Math.min(diskBytes || Infinity, withOverhead))
-  const archiveBytes = Math.min(bytes, size.archiveBytes * share)
+  const bytes = Math.ceil(Math.min(diskBytes || Infinity, withOverhead + ext4Bytes))
+  const archiveBytes = Math.min(bytes, size.archiveBytes * share + ext4Bytes)
   if (compresses || bytesPerStorage.length > 1) {
     // No storage compresses the data much better than its archive does, and the other disks hold at most their size.
     const leastBytes = size.isCompressed || !compresses ? size.archiveBytes : 0
-    const minBytes = Math.min(bytes, Math.max(0, leastBytes - (totalBytes - diskBytes)))
+    const minBytes = Math.min(bytes, Math.max(0, leastBytes - (totalBytes - diskBytes)) + ext4Bytes)
     return {bytes, archiveBytes, isKnown: false, minBytes}
   }
 
   return {bytes, archiveBytes, isKnown: size.isKnown, minBytes: size.isKnown ? bytes : archiveBytes}
+}
+
+/** The space that ext4 takes whatever the data. A volume without a size limit is only a folder. */
+function emptyExt4Bytes(volumeBytes: number): number {
+  if (volumeBytes === 0) return 0
+
+  const journalBytes = JOURNALS.find(({belowBytes}) => volumeBytes < belowBytes)?.bytes ?? GIB
+  return volumeBytes * TABLE_SHARE + journalBytes
 }
 
 /** The bytes that formatting a container's volumes writes at once: mostly the journal of ext4, which grows to 1 GiB. */

@@ -72,7 +72,7 @@ export interface RestorePlan {
   readonly moves: Readonly<Record<string, string>>
   readonly name: string
   readonly memoryBytes: number
-  readonly storages: readonly StorageNeed[]
+  readonly storages: readonly TargetStorage[]
   readonly reach: Pick<GuestNeeds, 'bridges' | 'devices'>
   /** Disconnected NICs. */
   readonly unplugged: readonly string[]
@@ -180,10 +180,15 @@ export function parseStorageMap(texts: readonly string[]): Result<StorageMap, Fa
   return ok({...(all !== undefined && {all}), from})
 }
 
+interface TargetStorage extends StorageNeed {
+  /** For a container, the size of each new volume. */
+  readonly volumeBytes?: readonly number[]
+}
+
 interface PlacedDisks {
   readonly moves?: Readonly<Record<string, string>>
   readonly parameters: Readonly<Record<string, string>>
-  readonly storages: readonly StorageNeed[]
+  readonly storages: readonly TargetStorage[]
   readonly leftOut: readonly LeftOutMount[]
   readonly emptied: readonly string[]
 }
@@ -260,7 +265,7 @@ function containerDisks(
   const parameters: Record<string, string> = {}
   const leftOut: LeftOutMount[] = []
   const emptied: string[] = []
-  const needs = new Map<string, number>()
+  const needs = new Map<string, number[]>()
   for (const disk of disks) {
     const {key, kind, mountPath, options, storage: on, volume} = disk
     // The files of any other omitted mount point would be unpacked into the root volume.
@@ -281,13 +286,18 @@ function containerDisks(
     const rest = [...parts].filter(([name]) => name !== 'volume' && name !== 'size')
     // The server rounds down to MiB, and ten decimals express every number of MiB exactly.
     parameters[key] = formatPropertyString([['', `${target}:${Number((sizeBytes / GIB).toFixed(10))}`], ...rest])
-    needs.set(target, (needs.get(target) ?? 0) + sizeBytes)
+    needs.set(target, [...(needs.get(target) ?? []), sizeBytes])
     if (isLeftOut) emptied.push(key)
   }
 
   return ok({
     parameters,
-    storages: [...needs].map(([id, bytes]): StorageNeed => ({storage: id, content: 'rootdir', bytes})),
+    storages: [...needs].map(([id, volumeBytes]): TargetStorage => ({
+      storage: id,
+      content: 'rootdir',
+      bytes: volumeBytes.reduce((sum, bytes) => sum + bytes, 0),
+      volumeBytes,
+    })),
     leftOut,
     emptied,
   })

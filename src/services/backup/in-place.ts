@@ -6,7 +6,7 @@ import {compact} from '../../domain/compact.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestNoun, commandTopic, type Guest} from '../../domain/guest.js'
 import {haveSameUid, isBackupOf, vmCreationTime} from '../../domain/guest/identity.js'
-import {homelab, joinProse, prose, sentences} from '../../domain/text/advice.js'
+import {homelab, joinProse, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import type {PreparedRestore} from './restore-request.js'
 
 /** Returns why a guest must not be overwritten now. */
@@ -85,6 +85,20 @@ export function otherGuestWarning(target: Guest, isCertain: boolean): string {
 export function allowingMismatch(plan: RestorePlan, config: Readonly<Record<string, unknown>>): RestorePlan {
   if (haveSameUid(config, plan.saved.values) !== false) return plan
   return {...plan, parameters: {...plan.parameters, 'allow-identity-mismatch': true}}
+}
+
+/**
+ * Says how to put a container's safety copy back if its pool is full, where a restore in place cannot work.
+ * @param copy a safety copy that holds all volumes of the container
+ */
+export function recreateHint({node, pool, status, vmid}: Guest, copy: string, starts: boolean): Prose {
+  const force = status === 'stopped' ? [] : ['--force']
+  const inPool = pool === undefined ? [] : ['--pool', pool]
+  const start = starts ? ['--start'] : []
+  return sentences(
+    prose`The safety copy holds all volumes of the container. To make space for it, delete the container: ${homelab`proxmox lxc delete ${vmid} ${force}`}`,
+    prose`Then restore the previous state: ${homelab`proxmox backup restore ${copy} --vmid ${vmid} --node ${node} ${inPool} ${start}`}`,
+  )
 }
 
 function notInSafetyCopy(target: Guest, archive: string, lost: readonly VolumeFate[]): Failure {

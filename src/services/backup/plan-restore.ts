@@ -21,7 +21,7 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {compact} from '../../domain/compact.js'
 import {checkNewNames, nameWarnings} from '../../domain/create/names.js'
 import {defined} from '../../domain/defined.js'
-import {fail, failure, type Failure} from '../../domain/failure.js'
+import {fail, failure, hasReason, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestNoun, findGuestsByName, type Guest, type GuestType} from '../../domain/guest.js'
 import {parseNics} from '../../domain/guest/address.js'
 import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
@@ -247,7 +247,7 @@ export class RestorePreparation extends Service {
       const replaced = erasedVolumes(base.volumes)
       const fit = await new RestoreSpaceCheck(this.pve, {...base, target}, replaced).check(node)
       const space = yield* fit.mapErr((failed) =>
-        needsOvercommit(failed) ? failed : cannotInPlace(target, failed.message),
+        needsOvercommit(failed) || hasReason(failed, ['pool-full']) ? failed : cannotInPlace(target, failed.message),
       )
       // Proxmox VE allocates a container's new volumes before it deletes the old ones, and then writes the data.
       const allocated = target.type === 'lxc' && !isPuttingBack(base) ? plan.storages : []

@@ -17,6 +17,7 @@ import {isTaskStillRunning, type WaitOptions} from '../operation/wait-options.js
 import {NO_SPACE_HINT} from '../storage/pool-guard.js'
 import {fullLogHint} from '../task/causes.js'
 import {isProtectedAfter} from './complete-restore.js'
+import {recreateHint} from './in-place.js'
 import type {PreparedRestore} from './restore-request.js'
 import type {BackupMade} from './verify.js'
 
@@ -232,6 +233,19 @@ export function withSafetyCopyHint(failed: Failure, copy: BackupMade | undefined
   return {
     ...failed,
     hint: sentences(failed.hint, back),
+    details: {...failed.details, safetyCopy: copy.volume},
+  }
+}
+
+/** Adds how to get the previous state back after a restore in place has filled a pool. */
+export function afterFilledPool(failed: Failure, prepared: PreparedRestore, copy: BackupMade | undefined): Failure {
+  const {running, target, volumes} = prepared
+  const isContainerLeft = target?.type === 'lxc' && failed.details?.leftBehind === true
+  const holdsAll = copy !== undefined && !volumes.some(({unsaved}) => unsaved)
+  if (!isContainerLeft || !holdsAll) return withSafetyCopyHint(failed, copy, running)
+  return {
+    ...failed,
+    hint: sentences(failed.hint, recreateHint({...target, status: 'stopped'}, copy.volume, running)),
     details: {...failed.details, safetyCopy: copy.volume},
   }
 }

@@ -2,6 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {amountText, dataNeed, formattingBytes, type DataNeed, type DataSize} from '../../domain/backup/data-size.js'
 import type {DeletedVolume} from '../../domain/device/deletion.js'
 import {parseStorageId} from '../../domain/device/disks.js'
+import type {FailureDetails} from '../../domain/failure-details.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {POOL_RISK, stopReserve} from '../../domain/storage/pool-watch.js'
 import {formatSize} from '../../domain/text/size.js'
@@ -10,8 +11,9 @@ import type {Pve} from '../../repositories/pve.js'
 import {NodeStorageRepository, type StorageState} from '../../repositories/storage/node-storages.js'
 import {Service} from '../service.js'
 import {insufficientSpace, isThick, StorageCheck} from '../storage/check.js'
-import type {TaskWrites, WrittenVolume} from '../storage/pool-guard.js'
+import {NO_SPACE_HINT, type TaskWrites, type WrittenVolume} from '../storage/pool-guard.js'
 import {readDataSize} from './data-size.js'
+import {recreateHint} from './in-place.js'
 import type {PreparedRestore, RestoreSpace} from './restore-request.js'
 
 /** What a restore test leaves free, because nobody needs its guest. */
@@ -20,7 +22,10 @@ const TEST_RESERVE = {share: 0.05, minBytes: 5 * GIB}
 /** Introduces `--overcommit` in a hint. */
 export const RESTORE_ANYWAY = 'To restore anyway, which puts every guest on the storage at risk'
 
-type Restore = Pick<PreparedRestore, 'backup' | 'kind' | 'plan' | 'request' | 'resources' | 'target' | 'type'>
+type Restore = Pick<
+  PreparedRestore,
+  'backup' | 'kind' | 'plan' | 'request' | 'resources' | 'target' | 'type' | 'volumes'
+>
 
 /** A storage that a restore writes to. */
 interface Pool extends StorageState {
@@ -123,6 +128,9 @@ export class RestoreSpaceCheck extends Service {
       return ok(keepsReserve ? {reserveBytes: testReserve(pool)} : {})
     }
 
+    const isFull = pool.type === 'lvmthin' && pool.active && freeBytes === 0
+    if (type === 'lxc' && isFull) return err(this.#fullPoolRefusal(pool))
+
     if (kind !== 'in-place') {
       // The choice of the node refuses disks that cannot be allocated.
       const reserved = await this.pve
@@ -138,18 +146,37 @@ export class RestoreSpaceCheck extends Service {
       const state = `storage "${pool.storage}" has ${formatSize(freeBytes)} free on node ${node}`
       const needed = `about ${formatSize(formattingBytes(diskBytes))} before the old ones are deleted`
       return fail('no-capacity', `${state}, but formatting the new volumes takes ${needed}`, {
-        hint: freeBytes > 0 ? `Free up space. ${RESTORE_ANYWAY}, add --overcommit` : 'Free up space',
-        details: {reason: 'storage-full', needsOvercommit: freeBytes > 0},
+        hint: `Free up space. ${RESTORE_ANYWAY}, add --overcommit`,
+        details: {reason: 'storage-full', needsOvercommit: true},
       })
     }
 
     const size = await (this.#size ??= this.#readSize())
     const bytesPerStorage = plan.storages.map(({bytes = 0}) => bytes)
-    const need = size && dataNeed(size, {type, storageType: pool.type, diskBytes, bytesPerStorage})
+    const volumeBytes = plan.storages.find(({storage}) => storage === pool.storage)?.volumeBytes
+    const need = size && dataNeed(size, {type, storageType: pool.type, diskBytes, volumeBytes, bytesPerStorage})
     if (isTest) return this.#judgeTest(pool, need)
     if (size && need && this.#isRefused(pool, need)) return err(this.#refusal(pool, need, size))
     if (kind === 'in-place' || isPuttingBack(this.restore)) return ok(this.#judgeReplacement(pool, need))
     return ok(this.#judgeNewGuest(pool, need))
+  }
+
+  /** Nothing overrides this: the task would fail, delete the container that it replaces, and leave its volumes. */
+  #fullPoolRefusal(pool: Pool): Failure {
+    const {backup, request, target, volumes} = this.restore
+    const {freeBytes, node, storage} = pool
+    const message = `storage "${storage}" on node ${node} is full, so no volume can be created for the container`
+    const details: FailureDetails = {reason: 'pool-full', storage, node, freeBytes}
+
+    const discardsState = target !== undefined && backup.safetyCopy === true && !request.safetyCopy
+    const holdsAll = volumes.every(({fate, unsaved}) => fate === 'kept' || (fate === 'replaced' && !unsaved))
+    const freesSpace = this.#replacedOn(pool).length > 0
+    if (!discardsState || !holdsAll || !freesSpace) {
+      return failure('no-capacity', message, {hint: NO_SPACE_HINT, details})
+    }
+
+    const starts = request.start ?? target.status === 'running'
+    return failure('no-capacity', message, {hint: recreateHint(target, backup.volume, starts), details})
   }
 
   /** A container that is restored in place gets its new file systems while its old volumes still exist. */
@@ -263,7 +290,8 @@ export class RestoreSpaceCheck extends Service {
 function hasSpace(restore: Restore, state: StorageState, size: DataSize): boolean {
   const {type} = restore
   const diskBytes = totalBytes(restore)
-  const need = dataNeed(size, {type, storageType: state.type, diskBytes, bytesPerStorage: [diskBytes]})
+  const volumeBytes = restore.plan.storages.flatMap((storage) => storage.volumeBytes ?? [])
+  const need = dataNeed(size, {type, storageType: state.type, diskBytes, volumeBytes, bytesPerStorage: [diskBytes]})
   const mayReserve = isThick(state) || (type === 'qemu' && state.type.startsWith('zfs'))
   return state.active && (mayReserve ? diskBytes : need.bytes) <= (state.freeBytes ?? 0)
 }

@@ -27,6 +27,7 @@ import {allowingMismatch} from './in-place.js'
 import {invalidRuleWarnings} from './invalid-rules.js'
 import {RestorePreparation} from './plan-restore.js'
 import {
+  afterFilledPool,
   afterRollback,
   forcedExitHint,
   isLackingVolumes,
@@ -265,7 +266,7 @@ export class BackupRestoreService extends Service {
 
     // A rollback into a full pool would lose data too.
     if (hasFilledPool(failed)) {
-      return withSafetyCopyHint(await withLeftovers(this.pve, failed, prepared), copy, running)
+      return afterFilledPool(await withLeftovers(this.pve, failed, prepared), prepared, copy)
     }
 
     if (wasRefused(failed)) return this.restartAfterFailure(withKeptCopy(failed, copy), target, running, waitOptions)

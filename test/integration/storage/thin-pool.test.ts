@@ -224,10 +224,33 @@ describe('tasks that write to a thin pool', () => {
     expect(await lab.expectExit(0, line)).not.to.contain('may fill up')
     lab.leave(0.5)
     expect(await lab.expectExit(0, line)).to.contain('may fill up')
-    for (const freeGib of [0.02, 0]) {
-      lab.leave(freeGib)
-      expect(await lab.expectExit(8, line)).to.contain('formatting the new volumes takes about 320 MiB')
+    lab.leave(0.02)
+    expect(await lab.expectExit(8, line)).to.contain('formatting the new volumes takes about 320 MiB')
+  })
+
+  it('a restored container writes its inode tables at the first start', async () => {
+    await lab.backUp('files')
+    await lab.expectExit(0, COPY)
+    lab.leave(2)
+    await lab.expectExit(0, 'lxc start 777')
+    expect(lab.freeBytes).to.equal(1.5 * GIB)
+  })
+
+  it('a full pool refuses a container, and advises deleting it only for a complete safety copy', async () => {
+    await lab.backUp('files')
+    const restored = await lab.expectExit(0, 'backup restore files --in-place --yes')
+    const back = `backup restore ${/previous state: (\S+)/.exec(restored)?.[1]} --in-place --no-safety-copy --yes`
+    lab.leave(0)
+    for (const line of [COPY, 'backup restore files --in-place --yes']) {
+      expect(await lab.expectExit(8, `${line} --overcommit`))
+        .to.contain('is full')
+        .and.not.to.contain('lxc delete')
     }
+
+    expect(await lab.expectExit(8, back)).to.match(/lxc delete 600[^]*--vmid 600/)
+    await lab.expectExit(0, 'lxc disk add files local-lvm:1GiB --mount /srv')
+    expect(await lab.expectExit(8, back)).not.to.contain('lxc delete')
+    expect(lab.restores()).to.deep.equal(['OK'])
   })
 
   it('a safety copy is put back although its estimate does not fit', async () => {
@@ -240,7 +263,7 @@ describe('tasks that write to a thin pool', () => {
     )
   })
 
-  it('a pool that is full at the end fails a restore, and the printed command puts the safety copy back', async () => {
+  it('a pool that is full at the end fails a restore, and the printed commands put the safety copy back', async () => {
     await lab.backUp('files')
     await lab.expectExit(0, 'lxc start files')
     lab.whenRestore('OK', () => lab.leave(0))
@@ -249,8 +272,7 @@ describe('tasks that write to a thin pool', () => {
     expect(output).not.to.contain('unchanged')
     expect(lab.isRunning(600)).to.equal(false)
 
-    lab.leave(0.01)
-    await lab.expectExit(0, `${/previous state: homelab (.*)/.exec(output)?.[1]} --yes`)
+    await followCleanup(lab, output)
     expect(lab.isRunning(600)).to.equal(true)
   })
 

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {dataNeed, dataSize, loggedDataBytes} from '../../../../src/domain/backup/data-size.js'
-import {GIB} from '../../../../src/domain/units.js'
+import {GIB, MIB} from '../../../../src/domain/units.js'
 
 const SPARSE = 'backup is sparse: 28.50 GiB (89%) total zero data'
 const TRANSFERRED = 'transferred 32.00 GiB in 41 seconds (799.2 MiB/s)'
@@ -37,10 +37,23 @@ describe('the size of the data in a backup', () => {
     expect(dataNeed(size, disks)).to.include({minBytes: 496, isKnown: false})
   })
 
+  it('each volume of a container needs the tables and the journal of ext4, also in a guess', () => {
+    const volumeBytes = [8 * GIB, 100 * GIB]
+    const diskBytes = 108 * GIB
+    const disks = {type: 'lxc', storageType: 'lvmthin', diskBytes, volumeBytes, bytesPerStorage: [diskBytes]} as const
+    const bytes = (128 + 64 + 1600 + 512) * MIB
+    for (const isKnown of [true, false]) {
+      const size = {bytes: 0, archiveBytes: 0, isKnown}
+      expect(dataNeed(size, disks)).to.include({bytes, minBytes: bytes})
+      expect(dataNeed(size, {...disks, bytesPerStorage: [diskBytes, GIB]})).to.include({bytes, minBytes: bytes})
+      expect(dataNeed(size, {...disks, storageType: 'zfspool'})).to.include({bytes: 0})
+    }
+  })
+
   it('a known size gets the overhead, and is a guess on ZFS, Btrfs or several storages', () => {
     const size = {bytes: 100, archiveBytes: 50, isKnown: true}
-    const disks = {type: 'lxc', storageType: 'lvmthin', diskBytes: 1000, bytesPerStorage: [1000]} as const
-    expect(dataNeed(size, disks)).to.include({bytes: 125, minBytes: 125, isKnown: true})
+    const disks = {type: 'qemu', storageType: 'lvmthin', diskBytes: 1000, bytesPerStorage: [1000]} as const
+    expect(dataNeed(size, disks)).to.include({bytes: 105, minBytes: 105, isKnown: true})
     for (const change of [{storageType: 'zfspool'}, {storageType: 'btrfs'}, {bytesPerStorage: [1000, 1000]}]) {
       expect(dataNeed(size, {...disks, ...change})).to.include({minBytes: 0, isKnown: false})
     }

@@ -123,11 +123,16 @@ async function readNeed(
   const storages = new Set(planned.volumes.map(({storage}) => storage))
   const bytesPerStorage = [...storages].map((storage) => diskBytesOn(planned, storage))
   const diskBytes = diskBytesOn(planned, state.storage)
-  return size && dataNeed(size, {type, storageType: state.type, diskBytes, bytesPerStorage})
+  const volumeBytes = volumeBytesOn(planned, state.storage)
+  return size && dataNeed(size, {type, storageType: state.type, diskBytes, volumeBytes, bytesPerStorage})
 }
 
-function diskBytesOn({volumes}: PlannedGuest, storage: string): number {
-  return sum(volumes.filter((volume) => volume.storage === storage).map(({sizeBytes}) => sizeBytes))
+function volumeBytesOn({volumes}: PlannedGuest, storage: string): number[] {
+  return volumes.filter((volume) => volume.storage === storage).map(({sizeBytes}) => sizeBytes)
+}
+
+function diskBytesOn(guest: PlannedGuest, storage: string): number {
+  return sum(volumeBytesOn(guest, storage))
 }
 
 /** True if a guest's disks take their full size on a storage. */

@@ -1,4 +1,5 @@
 import {defined} from '../../domain/defined.js'
+import {parseVariables} from '../../domain/guest-config/variables.js'
 import type {GuestConfig} from '../kernel/state.js'
 import type {ImageConfig} from '../storage/registry.js'
 import {printNetwork} from './mount-points.js'
@@ -24,4 +25,19 @@ export function ociOptions(requested: GuestConfig, image: ImageConfig): GuestCon
     ...(env.length > 0 && {env: env.join('\0')}),
     ...Object.fromEntries([...nics, ['lxc', Object.entries(raw)]]),
   }
+}
+
+/** The console output of a program that exits at once; undefined if it runs. Existing databases are not simulated. */
+export function startupError(config: GuestConfig): string | undefined {
+  if (config['entrypoint'] !== 'docker-entrypoint.sh postgres') return undefined
+
+  const variables = parseVariables(config['env'])
+  const hasPassword = variables.get('POSTGRES_PASSWORD') || variables.get('POSTGRES_PASSWORD_FILE')
+  if (hasPassword || variables.get('POSTGRES_HOST_AUTH_METHOD') === 'trust') return undefined
+
+  return [
+    'Error: Database is uninitialized and superuser password is not specified.',
+    '       You must specify POSTGRES_PASSWORD to a non-empty value for the superuser.',
+    '',
+  ].join('\r\n')
 }

@@ -1,4 +1,5 @@
 import {dictionary} from '../../domain/dictionary.js'
+import {joinVariables, splitVariables} from '../../domain/guest-config/variables.js'
 import {listItems} from '../../domain/text/lines.js'
 import {commentLines} from '../config/sections.js'
 import {withOptions} from '../guest/guests.js'
@@ -61,6 +62,8 @@ export function normalOption(call: Call, key: string, value: number | string): n
   if (/^(?:rootfs|mp\d+)$/.test(key)) checkContentType(call.world, key, value)
 
   switch (key) {
+    case 'env':
+      return storedVariables(String(value))
     case 'nameserver':
       return listItems(String(value)).join(' ')
     case 'searchdomain':
@@ -75,6 +78,12 @@ export function normalOption(call: Call, key: string, value: number | string): n
     default:
       return value
   }
+}
+
+/** Perl writes Latin-1 unless a character needs UTF-8, and reads each byte back as one character. */
+function storedVariables(env: string): string {
+  const trimmed = joinVariables(splitVariables(env).map((variable) => variable.replace(/ +$/, '')))
+  return /[\u{100}-\u{10FFFF}]/u.test(trimmed) ? Buffer.from(trimmed).toString('latin1') : trimmed
 }
 
 function checkContentType(world: World, key: string, value: number | string): void {

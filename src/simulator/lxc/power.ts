@@ -10,6 +10,7 @@ import {findVolume, storageOnNode} from '../storage/volumes.js'
 import {hasEntryPoint} from '../system/boot.js'
 import {writeInodeTables} from './inode-tables.js'
 import {mountPoints} from './mount-points.js'
+import {startupError} from './oci.js'
 import {takePending} from './update.js'
 
 const ENTRY_POINT_SECONDS = 2
@@ -47,6 +48,8 @@ async function boot(world: World, guest: GuestRecord, task: Task): Promise<void>
   await task.sleep(START_SECONDS)
   const current = loadGuest(world, 'lxc', node, vmid)
   writeInodeTables(world, current)
+  if (startupError(current.config) !== undefined) die(`unable to get PID for CT ${vmid} (not running?)`)
+
   world.store.of('guests').update(vmid, {
     run: newRun(world, current),
   })

@@ -68,7 +68,10 @@ export function interfaces(world: World, guest: GuestRecord | undefined): Json {
     const lease = hasLink ? leasedAddress(hwaddr) : undefined
     const staticAddress = ip === 'manual' ? undefined : ip
     const address = ip === 'dhcp' ? lease : staticAddress
-    const addresses = isBootStuck ? [] : [address, hasLink ? linkLocal(hwaddr) : undefined]
+    // The node sets the address of an interface that it manages only at the start.
+    const atStart = parsePropertyString(String(guest.run.config[key] ?? ''))
+    const missedSetup = atStart.get('host-managed') === '1' && atStart.get('link_down') === '1'
+    const addresses = isBootStuck || missedSetup ? [] : [address, hasLink ? linkLocal(hwaddr) : undefined]
     found.push(interfaceEntry(world, net.get('name') ?? key, hwaddr, ...addresses))
   }
 

@@ -1,3 +1,4 @@
+import {parseVariables} from '../../domain/guest-config/variables.js'
 import {parseScriptHeader} from '../../domain/shell/script-name.js'
 import {queueCommand} from '../ha/resources.js'
 import type {GuestRecord} from '../kernel/state.js'
@@ -67,7 +68,7 @@ export function guestMachine(world: World, guest: GuestRecord): Machine {
 
       const [program = '', ...rest] = args.slice(start)
       const path = args.slice(0, start).find((variable) => variable.startsWith('PATH='))
-      const folders = path?.slice('PATH='.length).split(':') ?? []
+      const folders = path?.slice('PATH='.length).split(':') ?? configuredPath(guest)
       return machine.run([findProgram(machine, folders, program) ?? program, ...rest], input)
     },
     // Folders and permissions are not simulated.
@@ -153,6 +154,8 @@ export function nodeMachine(world: World, node: string, tools?: GuestTools): Mac
 
       const container = guestMachine(world, guest)
       const [program = ''] = words
+      const onOwnPath = findProgram(container, configuredPath(guest), program)
+      if (onOwnPath !== undefined) return container.run([onOwnPath, ...words.slice(1)], input)
       if (findProgram(container, LOCAL_FOLDERS, program) !== undefined) {
         return failed(`lxc-attach: ${vmid}: No such file or directory - Failed to exec "${program}"`, NOT_FOUND)
       }
@@ -199,6 +202,11 @@ function runProgram(machine: Machine, own: Programs, words: readonly string[], i
   if (Object.hasOwn(programs, program)) return programs[program]!(args, input)
 
   throw new NotSimulated(`run ${program} on ${name}; it only has ${Object.keys(programs).sort().join(', ')}`)
+}
+
+/** The folders in a container's own variable PATH, which `pct exec` passes on. */
+function configuredPath({config}: GuestRecord): string[] {
+  return parseVariables(config['env']).get('PATH')?.split(':') ?? []
 }
 
 /** The path of a program that was written to one of these folders. */

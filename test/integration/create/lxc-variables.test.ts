@@ -1,12 +1,15 @@
 import {expect} from 'chai'
 import {parseVariables} from '../../../src/domain/guest-config/variables.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const PASSWORD = 'correct-horse'
-const CREATE = 'create app --oci postgres:17 --vmid 300 --node pve1 --storage local-lvm --env PASSWORD'
+const CREATE =
+  'create app --oci postgres:17 --vmid 300 --node pve1 --storage local-lvm --env POSTGRES_HOST_AUTH_METHOD=trust --env PASSWORD'
 const AUDITOR = {HOMELAB_TOKEN_ID: 'auditor@pve!readonly', HOMELAB_TOKEN_SECRET: 'aaaaaaaa-0000-4000-8000-000000000002'}
 
 describe('the variables of a container', () => {
+  const clock = new FakeClock(Date.now())
   let cluster: TestCluster
 
   beforeEach(async () => {
@@ -18,7 +21,10 @@ describe('the variables of a container', () => {
   /** Runs a command, and checks that its output has neither the password nor a value of the image. */
   async function lxc(line: string, expectedCode = 0, env = {}): Promise<string> {
     const words = ['proxmox', 'lxc', ...line.split(' '), '--debug']
-    const {exitCode, stderr, stdout} = await cluster.run(words, {env: {PASSWORD, ...env}})
+    const {exitCode, stderr, stdout} = await cluster.run(words, {
+      env: {PASSWORD, ...env},
+      runtime: {now: () => clock.now(), sleep: (ms) => clock.sleep(ms)},
+    })
     const output = stdout + stderr
     expect(exitCode, output).to.equal(expectedCode)
     expect(output).not.to.contain(PASSWORD).and.not.contain('/usr/sbin')
@@ -36,7 +42,7 @@ describe('the variables of a container', () => {
   })
 
   it('previews and refusals of variables change nothing', async () => {
-    expect(await lxc(`${CREATE} --dry-run -o table`)).to.match(/Variables +PASSWORD/)
+    expect(await lxc(`${CREATE} --dry-run -o table`)).to.match(/Variables .*PASSWORD/)
     expect(await lxc(`${CREATE} --dry-run --json`)).to.contain('set env')
     expect(await lxc(`${CREATE} --print-native -o table`)).to.contain('PASSWORD=$VALUE')
     expect(await lxc('create app debian-12 --env PASSWORD --no-wait', 2)).to.contain('set env')
@@ -89,7 +95,13 @@ describe('the variables of a container', () => {
     expect(await lxc('set app --env PASSWORD -o table')).to.contain('no changes')
     await lxc('reboot app')
 
-    expect(variables()).to.deep.equal({PASSWORD, COPY: PASSWORD, LIST: 'a,c,b', PG_MAJOR: '17'})
+    expect(variables()).to.deep.equal({
+      PASSWORD,
+      COPY: PASSWORD,
+      LIST: 'a,c,b',
+      POSTGRES_HOST_AUTH_METHOD: 'trust',
+      PG_MAJOR: '17',
+    })
   })
 
   it('removing the last variable removes the option', async () => {

@@ -37,7 +37,7 @@ interface Host {
 
 /**
  * Collects the variables of `--env-from`, `env=` and `--env` in a single `env=` pair. As in Docker, flags override
- * files. Fails with `usage` for an unreadable file, or a name or value that Proxmox VE would refuse.
+ * files. Fails with `usage` for an unreadable file, or a name or value that Proxmox VE would refuse or corrupt.
  * @param pairs `key=value` arguments; those with other keys are returned unchanged
  */
 export function withVariables(
@@ -111,6 +111,13 @@ function resolveEntry({origin, text}: Entry, local: Runtime['env']): Result<stri
   if (/(?!\t)\p{Cc}/u.test(value)) {
     return fail('usage', `invalid value for the variable ${name} in ${origin}`, {
       hint: 'Proxmox VE allows no line breaks or control characters. For a file of variables, use --env-from',
+      details: {field: 'env'},
+    })
+  }
+
+  if (/\P{ASCII}/u.test(value)) {
+    return fail('usage', `the value of the variable ${name} in ${origin} is not ASCII`, {
+      hint: 'Proxmox VE corrupts such a value, and can corrupt the other variables too. Use only ASCII characters',
       details: {field: 'env'},
     })
   }

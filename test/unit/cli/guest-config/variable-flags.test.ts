@@ -29,7 +29,16 @@ describe('variable flags', () => {
     expect(warnings.join()).to.contain('MISSING').and.contain('--env number 2').and.not.contain('hunter2')
   })
 
-  for (const text of ['a.b=hunter2', '=hunter2', 'export A=hunter2', 'A: hunter2', 'A=hunter2\u007F', 'LINES']) {
+  for (const text of [
+    'a.b=hunter2',
+    '=hunter2',
+    'export A=hunter2',
+    'A: hunter2',
+    'A=hunter2\u007F',
+    'A=hunter2ä',
+    'A=hunter2€',
+    'LINES',
+  ]) {
     it(`refuses the variable ${JSON.stringify(text)} without printing its value`, async () => {
       const {result} = await read({'env-from': ['-']}, `\n${text}`)
 

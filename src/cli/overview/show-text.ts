@@ -1,4 +1,5 @@
 import {guestLabel, commandTopic} from '../../domain/guest.js'
+import {isApplicationContainer} from '../../domain/guest/application.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {PendingValue} from '../../services/guest-config/config.js'
 import type {ShownGuest} from '../../services/overview/show.js'
@@ -64,7 +65,13 @@ function stateFields(guest: ShownGuest): Field[] {
     ['Tags', guest.tags.join(', ')],
     ['Addresses', limited(guest.ipAddresses ?? []).join(', ')],
     ['User', guest.user],
-    ['Login', isRunning && address && homelab`proxmox ${commandTopic(guest.type)} ssh ${guest.vmid}`],
+    [
+      'Login',
+      isRunning &&
+        !isApplicationContainer(config) &&
+        address &&
+        homelab`proxmox ${commandTopic(guest.type)} ssh ${guest.vmid}`,
+    ],
   ]
 }
 

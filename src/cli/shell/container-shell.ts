@@ -15,8 +15,8 @@ import type {Ssh} from './ssh.js'
 
 export interface ContainerRun extends Pick<ProcessPlan, 'signal' | 'stderr' | 'stdin' | 'stdout'> {
   readonly command: readonly string[]
-  /** Give the command `CONTAINER_ENVIRONMENT`, at the cost of a second `pct exec`. */
-  readonly setsEnvironment?: boolean
+  /** Variables for the command, as words that need no quoting. They cost a second `pct exec`. */
+  readonly environment?: readonly string[]
   /** Request a terminal in the container. */
   readonly tty: boolean
   /** Never prompt for passwords or host keys. */
@@ -34,12 +34,14 @@ export function runInContainer(
   ssh: Ssh,
   container: Guest,
   target: SshTarget & {readonly user: string},
-  {command, setsEnvironment = false, ...options}: ContainerRun,
+  {command, environment, ...options}: ContainerRun,
 ): ResultAsync<ProcessEnd, Failure> {
   if (container.status !== 'running' && container.status !== 'unknown') return errAsync(containerNotRunning(container))
 
-  const lineFor = setsEnvironment ? containerLineWithEnvironment : containerLine
-  const line = lineFor(container.vmid, command, target.user)
+  const line =
+    environment === undefined
+      ? containerLine(container.vmid, command, target.user)
+      : containerLineWithEnvironment(container.vmid, command, target.user, environment)
   return ssh
     .run(target, {line, ...options})
     .andThen((end) => (end.exitCode === SSH_FAILED ? errAsync(sshFailed(container, target, end)) : okAsync(end)))
@@ -50,7 +52,8 @@ export function describeSshRoute({node, vmid}: Guest, target: SshTarget): string
   return `OpenSSH to ${sshLabel(target)} (${node}), and pct exec ${vmid} there`
 }
 
-function sshFailed(container: Guest, target: SshTarget, {stderr}: ProcessEnd): Failure {
+/** The `unreachable` failure for exit code 255 of ssh. */
+export function sshFailed(container: Guest, target: SshTarget, {stderr}: ProcessEnd): Failure {
   const said = Buffer.from(stderr).toString('utf8').trim()
   return failure(
     'unreachable',

@@ -188,6 +188,8 @@ function rootFaults({guest}: GuestFacts, config: GuestConfig): Fault[] {
   // Any login with Sys.Modify can restore a privileged container.
   const lines = rootSettings(guest.type, asSavedValues(config)).filter((line) => line !== PRIVILEGED)
   const names = new Set(lines.map((line) => settingNames([line])))
+  // Every container from an OCI image has a stop signal, and runs without it.
+  names.delete('lxc.signal.halt')
   const advice =
     'Make sure that you have SSH access as root to the nodes, or the password of root@pam. Then ignore this finding.'
   return [...names].map((name) =>

@@ -66,11 +66,6 @@ export function memoryOverrides(saved: Config, freeBytes: number): Record<string
   return options
 }
 
-/** True for a container that runs a program instead of an init system, like those from OCI images. */
-export function isApplicationContainer(saved: Config): boolean {
-  return !/^(?:(?:\/usr)?\/sbin\/init|\S*\/systemd)(?: |$)/.test(String(saved['entrypoint'] ?? '/sbin/init'))
-}
-
 function bootOrder(saved: Config): string[] {
   const order = parsePropertyString(String(saved['boot'] ?? '')).get('order')
   return order?.split(';') ?? []

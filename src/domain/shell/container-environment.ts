@@ -9,5 +9,8 @@ export const CONTAINER_ENVIRONMENT = [
   'LC_ALL=C.UTF-8',
 ]
 
+/** For a container with a PATH of its own, which `pct exec` passes on. */
+export const ENVIRONMENT_WITHOUT_PATH = CONTAINER_ENVIRONMENT.filter((variable) => !variable.startsWith('PATH='))
+
 /** Variables for a script in a container, where nobody can answer the questions of a package. */
 export const SCRIPT_ENVIRONMENT = [...CONTAINER_ENVIRONMENT, 'DEBIAN_FRONTEND=noninteractive']

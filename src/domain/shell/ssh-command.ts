@@ -162,16 +162,21 @@ export function containerLine(vmid: number, words: readonly string[], user = 'ro
 }
 
 /**
- * Like `containerLine`, but the command gets `CONTAINER_ENVIRONMENT` if the container has `env`, which an OCI image may
+ * Like `containerLine`, but the command gets these variables if the container has `env`, which an OCI image may
  * lack. The node tests that first, because exit code 127 would not tell whether the command has run.
  */
-export function containerLineWithEnvironment(vmid: number, words: readonly string[], user = 'root'): string {
+export function containerLineWithEnvironment(
+  vmid: number,
+  words: readonly string[],
+  user = 'root',
+  environment: readonly string[] = CONTAINER_ENVIRONMENT,
+): string {
   // `env` would take such a program for a variable.
   if (words[0]?.includes('=') === true) return containerLine(vmid, words, user)
 
   const enter = containerLine(vmid, [], user)
   const hasEnv = `${enter} /usr/bin/env </dev/null >/dev/null 2>&1`
-  const prependEnv = `set -- /usr/bin/env ${CONTAINER_ENVIRONMENT.join(' ')} "$@"`
+  const prependEnv = `set -- /usr/bin/env ${environment.join(' ')} "$@"`
   return shellLine(['sh', '-c', `${hasEnv} && ${prependEnv}; ${enter} "$@"`, 'sh', ...words])
 }
 

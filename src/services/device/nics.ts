@@ -14,6 +14,7 @@ import {
 import {dictionary} from '../../domain/dictionary.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
+import {isApplicationContainer} from '../../domain/guest/application.js'
 import {formatPropertyString} from '../../domain/text/property-string.js'
 import {closest} from '../../domain/text/suggest.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
@@ -90,7 +91,14 @@ export class NicService extends Service {
           return ok({action: 'set', key, facts: {nic, ...defined({restartNeeded})}})
         }
 
-        return this.#planSet(target, 'set', key, net, Object.hasOwn(changes, 'bridge'))
+        const planned = yield* this.#planSet(target, 'set', key, net, Object.hasOwn(changes, 'bridge'))
+        const reconnects = nic.linkDown && net.get('link_down') !== '1'
+        const isHostManaged = net.get('host-managed') === '1' || isApplicationContainer(settings.now)
+        if (!reconnects || !isHostManaged || (yield* this.guests.status(guest)) !== 'running') return ok(planned)
+
+        // The node sets the address of such an interface only when the container starts.
+        const facts = {...planned.facts, restartNeeded: true as const}
+        return ok({...planned, facts, finish: () => okAsync(facts)})
       }),
     )
   }

@@ -4,7 +4,10 @@ import {fail, type Failure} from '../../domain/failure.js'
 import type {ConfigValues} from '../../domain/guest-config/config.js'
 import {mergeVariables, variableNames} from '../../domain/guest-config/variables.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {isApplicationContainer} from '../../domain/guest/application.js'
+import {CONTAINER_ENVIRONMENT, ENVIRONMENT_WITHOUT_PATH} from '../../domain/shell/container-environment.js'
 import {AccessRepository} from '../../repositories/access/access.js'
+import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 
 /** The parts of a configuration change that can affect a container's variables. */
@@ -46,6 +49,17 @@ export function keepOtherVariables<R extends VariableRequest>(
     if (env === '') return ok({...request, set: others, delete: [...deletedKeys, 'env']})
     return ok({...request, set: {...others, env}})
   })
+}
+
+/** The variables to add for a command in a container. They leave the PATH of its image or configuration alone. */
+export async function commandEnvironment(pve: Pve, container: Guest): Promise<readonly string[]> {
+  const config = await pve
+    .repository(GuestRepository)
+    .config(container, {current: true})
+    .unwrapOr<Record<string, unknown>>({})
+  // Every login sees the entry point, but not the variables.
+  const hasOwnPath = isApplicationContainer(config) || variableNames(config['env']).includes('PATH')
+  return hasOwnPath ? ENVIRONMENT_WITHOUT_PATH : CONTAINER_ENVIRONMENT
 }
 
 /** Without the privilege, Proxmox VE answers as if the container had no variables. */

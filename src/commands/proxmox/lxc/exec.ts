@@ -12,10 +12,11 @@ import {Ssh} from '../../../cli/shell/ssh.js'
 import {fail} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
+import {commandEnvironment} from '../../../services/guest-config/variables.js'
 
 export default class LxcExec extends GuestExecCommand {
   static override summary = 'Run a command in a container (requires SSH to the node).'
-  static override description = `Proxmox VE has no API for running commands in containers, so homelab connects to the node over SSH and uses "pct exec". Your command runs as root in the container, with /usr/local in PATH, TERM=xterm-256color and the locale C.UTF-8. An OCI container without /usr/bin/env keeps the environment of pct. Add --shell to use pipes, variables or globs.
+  static override description = `Proxmox VE has no API for running commands in containers, so homelab connects to the node over SSH and uses "pct exec". Your command runs as root in the container, with /usr/local in PATH, TERM=xterm-256color and the locale C.UTF-8. An OCI container keeps its image's PATH. Without /usr/bin/env, it keeps the whole environment of pct. Add --shell to use pipes, variables or globs.
 
 By default, homelab connects over SSH as root to the node's IP address in the cluster, or to the login's host if that address cannot be reached. SSH users other than root need sudo access to pct on the node. To change the SSH settings, add an ssh section to the context in your config file:
 
@@ -49,7 +50,7 @@ ${SEVERAL_GUESTS_HELP}`
     this.detail(describeSshRoute(container, target.value))
     const end = await runInContainer(new Ssh(runtime, await this.pve()), container, target.value, {
       command,
-      setsEnvironment: true,
+      environment: await commandEnvironment(await this.pve(), container),
       tty: flags.tty ?? (terminal && flags.stdin !== false),
       batch: this.globals['no-input'],
       stdin: input ?? (flags.stdin === false ? 'none' : 'pass'),

@@ -1,11 +1,6 @@
 import {expect} from 'chai'
-import {
-  bootImages,
-  isApplicationContainer,
-  isoDrives,
-  memoryOverrides,
-  vmOverrides,
-} from '../../../../src/domain/restore-test/adapt.js'
+import {isApplicationContainer} from '../../../../src/domain/guest/application.js'
+import {bootImages, isoDrives, memoryOverrides, vmOverrides} from '../../../../src/domain/restore-test/adapt.js'
 import {parseFailedUnits} from '../../../../src/domain/restore-test/units.js'
 import {GIB} from '../../../../src/domain/units.js'
 

@@ -372,6 +372,7 @@ export type FailureReason =
   | 'pool-unknown'
   | 'privilege-missing'
   | 'process-unknown'
+  | 'program-exited'
   | 'program-failed'
   | 'program-not-executable'
   | 'proxy'

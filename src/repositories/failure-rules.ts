@@ -1,6 +1,7 @@
 import {TMPDIR_ADVICE, TMPDIR_DENIED} from '../domain/backup/tmpdir.js'
 import type {FailureDetails, FailureReason} from '../domain/failure-details.js'
 import type {FailureKind} from '../domain/failure.js'
+import {trialHint} from '../domain/guest/application.js'
 import {homelab, prose, runOn, type Prose} from '../domain/text/advice.js'
 import {TASK_NOT_STARTED} from '../proxmox/request-error.js'
 
@@ -169,6 +170,14 @@ const RULES: readonly Rule[] = [
     kind: 'not-found',
     reason: 'task-unknown',
     hint: prose`To list the tasks: ${homelab`proxmox task list`}`,
+  },
+
+  // The start task of a container races with a program that exits (docs/proxmox/files.md, "OCI images").
+  {
+    pattern: /unable to get PID for CT (?<vmid>\d+)|DHCP failed - command 'lxc-attach .*' failed: exit code 1$/,
+    kind: 'task-failed',
+    reason: 'program-exited',
+    hint: ({vmid = 'NAME'}) => prose`The image's program exited. ${trialHint(vmid)}`,
   },
 
   // Actions that the current state does not allow.

@@ -4,6 +4,7 @@ import {startupGroups, type StartupDirection} from '../../domain/guest-config/st
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {prose, type Prose} from '../../domain/text/advice.js'
 import {PowerService, type PowerPreview, type PowerVerb} from '../../services/guest/power.js'
+import {ProgramWatch} from '../../services/guest/program-watch.js'
 import {WaitService, type StartedGuest} from '../../services/guest/wait.js'
 import {guestChange} from '../../services/lookup/guests.js'
 import type {Stage} from '../change.js'
@@ -48,7 +49,7 @@ export const vmSuspendFlags = {
   }),
 }
 
-type PowerFlags = GuestActionFlags &
+export type PowerFlags = GuestActionFlags &
   Partial<FlagValues<typeof shutdownFlags & typeof startFlags & typeof vmSuspendFlags>>
 
 /** Past participle, when to ask for confirmation, and the direction of the startup order, for each command. */
@@ -101,7 +102,11 @@ export abstract class GuestPowerCommand extends GuestActionCommand<PowerFlags, S
     const timeoutSeconds = grace === undefined ? undefined : Math.ceil(grace / 1000)
     const [power, waits] = [await this.use(PowerService), await this.use(WaitService)]
     const planned = await power.plan(this.verb, guest, defined({toDisk: disk, force, timeoutSeconds}))
-    return planned.map((plan) => waits.afterStart(plan, guest, flags['wait-for'] ?? []))
+    const programs = await this.use(ProgramWatch)
+    const awaitsStart = flags.wait && (this.verb === 'start' || this.verb === 'reboot')
+    return planned
+      .map((plan) => waits.afterStart(plan, guest, flags['wait-for'] ?? []))
+      .map((plan) => (awaitsStart && plan.changes ? programs.afterStart(plan, guest) : plan))
   }
 
   protected override planned(guest: Guest, {changed, status}: PowerPreview): Prose {

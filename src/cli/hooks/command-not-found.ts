@@ -197,7 +197,9 @@ class CommandTree {
   }
 
   #commandsFor(topic: Path, word: string, next: string): readonly string[] {
-    const own = COMMAND_WORDS.get(`${guestTopic(topic)} ${word.replace(/s$/, '')}`)
+    const singular = word.replace(/s$/, '')
+    const own =
+      COMMAND_WORDS.get(`${topic.join(' ')} ${singular}`) ?? COMMAND_WORDS.get(`${guestTopic(topic)} ${singular}`)
     const others = own ?? COMMAND_WORDS.get(`${word} ${next}`) ?? COMMAND_WORDS.get(word) ?? []
     const below = (start: Path) =>
       [word, ...others].map((command) => [...start, command].join(' ')).filter((line) => this.isCommand(pathOf(line)))

@@ -223,6 +223,7 @@ export const COMMAND_WORDS: ReadonlyMap<string, readonly string[]> = new Map([
   ['job disable', ['set JOB --disable']],
   ['job enable', ['set JOB --enable']],
   ['job start', ['run']],
+  ['lxc log', ['lxc start NAME --trial', 'task list --guest NAME']],
   ['network reload', ['apply']],
   ['node off', ['shutdown']],
   ['node on', ['wake']],

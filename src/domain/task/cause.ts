@@ -125,6 +125,10 @@ const CAUSES: Partial<Record<FailureReason, Entry>> = {
   'restore-incomplete': {cause: 'The restore task ended before it had written all disks.', next: show},
   'archive-unreadable': {cause: 'The archive could not be unpacked; see the messages above.'},
   'root-only': {cause: 'Only root@pam with a password may do this, not an API token.'},
+  'program-exited': {
+    cause: "The image's program exited, so the container stopped. A trial start shows the program's output.",
+    next: (facts) => guestCommand(facts, (_noun, vmid) => homelab`proxmox lxc start ${vmid} --trial`),
+  },
   'program-failed': {cause: 'A program on the node failed; see its messages above.', next: LOG},
   'task-stopped': {
     cause: 'The task was stopped, or its node was shut down. Its changes may be incomplete.',

@@ -166,6 +166,14 @@ function grantsByRule(line: CommandLine, release: string): readonly string[] | u
   // `ssh` needs only the guest's address. It reads the host keys and the state of cloud-init if it may.
   if (line.command === 'proxmox vm ssh') return grantsFor([], recordedUses({command: 'proxmox vm ip'}, release))
   if (line.command === 'proxmox lxc ssh') return grantsFor([], recordedUses({command: 'proxmox lxc ip'}, release))
+  if (line.command === 'proxmox lxc start' && line.options.includes('--trial')) {
+    // A trial reaches the node as `exec` does.
+    const grants = [line.command, 'proxmox lxc exec'].flatMap(
+      (command) => grantsFor([], recordedUses({command}, release)) ?? [],
+    )
+    return [...new Set(grants)]
+  }
+
   if (line.newGuests === undefined) return backupGrants(line, release)
 
   const type = line.command === 'proxmox vm create' ? 'qemu' : 'lxc'

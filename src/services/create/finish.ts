@@ -19,6 +19,7 @@ import {isAlreadyRunning, isGuestNotOnNode} from '../../repositories/failure.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {setAsRoot} from '../guest-config/as-root.js'
 import {DeletionQueue} from '../guest/deletion-queue.js'
+import {ProgramWatch} from '../guest/program-watch.js'
 import {SeedImages} from '../guest/seed-images.js'
 import {WaitService} from '../guest/wait.js'
 import {locateGuest} from '../lookup/follow-guest.js'
@@ -157,7 +158,10 @@ export class GuestFinishService extends Service {
   start(setup: Setup): ResultAsync<Finished, Failure> {
     const {finish, guest, steps, warnings} = setup
     const finished = this.guarded(setup, async () => {
-      const status = await this.startAndWait(setup)
+      const started = await this.startAndWait(setup)
+      const status = finish.start
+        ? await this.pve.service(ProgramWatch).confirm(guest, started, setup.options)
+        : started
       if (status.isErr() || finish.isMarked !== true) return status
 
       setup.at = 'finish'
@@ -390,7 +394,10 @@ export class GuestFinishService extends Service {
     if (waitFor.length === 0) {
       setup.at = 'start'
       const status = await this.guests.status(guest).orElse(orUnknown)
-      return status.unwrapOr('') === 'stopped' ? fail('task-failed', 'it was started, but has stopped again') : status
+      if (status.unwrapOr('') !== 'stopped') return status
+      return fail('task-failed', 'it was started, but has stopped again', {
+        details: {reason: 'wrong-status', status: 'stopped'},
+      })
     }
 
     setup.at = 'wait'
@@ -464,7 +471,8 @@ export class GuestFinishService extends Service {
     if (removed.isOk()) {
       const message = `${label} was removed because the step "${at}" failed: ${cause.message}`
       // A hint about the stopped task, or about the guest's log, no longer works.
-      const isHintStale = (isTaskStillRunning(cause) && at !== 'cloud-init') || cause.details?.logFile !== undefined
+      const isAboutLog = cause.details?.logFile !== undefined || cause.details?.reason === 'program-exited'
+      const isHintStale = (isTaskStillRunning(cause) && at !== 'cloud-init') || isAboutLog
       return {...(isHintStale ? stopped : cause), kind: kindOr('rolled-back'), message, details}
     }
 

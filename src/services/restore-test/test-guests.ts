@@ -26,6 +26,7 @@ import {BackupInventoryService, type BackupPlaces} from '../backup/find.js'
 import {addInitOptions, type MissingInitOptions} from '../backup/init-options.js'
 import type {PreparedRestore, RestoreRequest} from '../backup/restore-request.js'
 import {PowerService} from '../guest/power.js'
+import {hasStoppedAgain} from '../guest/program-watch.js'
 import {isRootLogin} from '../node/node-shell.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
@@ -253,7 +254,7 @@ export class TestGuests extends Service {
       .service(PowerService)
       .power('start', guest, {}, this.access.waitOptions())
       .map(() => undefined)
-      .orElse((failed) => (failed.details?.reason === 'wrong-status' ? ok() : err(failed)))
+      .orElse((failed) => (failed.details?.reason === 'wrong-status' || hasStoppedAgain(failed) ? ok() : err(failed)))
   }
 
   /** Waits for evidence that a started guest has booted. */

@@ -76,6 +76,7 @@ const EXITS: readonly (readonly [string, string, string | undefined])[] = [
   ["unable to find configuration file for VM 100 on node 'n2'", 'guest-not-there', 'homelab proxmox vm show 100'],
   ["no such cluster node 'n9'", 'node-unknown', 'homelab proxmox node list'],
   ['VM 100 already running', 'already-running', 'homelab proxmox vm show 100'],
+  ['unable to get PID for CT 100 (not running?)', 'program-exited', 'homelab proxmox lxc start 100 --trial'],
   ['CT 200 not running', 'not-running', 'homelab proxmox vm show 100'],
   ['unable to restore VM 100 - vm is running', 'is-running', 'homelab proxmox vm show 100'],
   ['VM is paused - cannot shutdown', 'is-paused', 'homelab proxmox vm resume 100'],

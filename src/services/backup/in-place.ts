@@ -1,13 +1,34 @@
+import {ok, type Result} from 'neverthrow'
 import type {RestorePlan} from '../../domain/backup/restore-plan.js'
 import type {SavedConfig} from '../../domain/backup/saved-config.js'
 import {erasedVolumes, type VolumeFate} from '../../domain/backup/volume-fates.js'
 import {volumeLabel} from '../../domain/backup/volume-text.js'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {compact} from '../../domain/compact.js'
-import {failure, type Failure} from '../../domain/failure.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestNoun, commandTopic, type Guest} from '../../domain/guest.js'
 import {haveSameUid, isBackupOf, vmCreationTime} from '../../domain/guest/identity.js'
 import {homelab, joinProse, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import type {PreparedRestore} from './restore-request.js'
+
+/**
+ * Fails with `node-offline` if the guest's node is offline, or was removed from the cluster. The hint does not say how
+ * to free the VMID, because the node may only be rebooting.
+ */
+export function checkNodeNotLost(guest: Guest, {nodes}: ClusterResources): Result<void, Failure> {
+  const {node, vmid} = guest
+  const member = nodes.find((candidate) => candidate.node === node)
+  if (member !== undefined && member.status !== 'offline') return ok()
+
+  const state = member === undefined ? 'no longer in the cluster' : 'offline'
+  return fail('node-offline', `cannot replace ${guestLabel(guest)}: its node ${node} is ${state}`, {
+    hint: sentences(
+      'Restore a copy on another node with --as NAME instead',
+      `If ${node} will not return, see "A node is lost for good" in the guide "Maintain and upgrade nodes"`,
+    ),
+    details: {vmid, node},
+  })
+}
 
 /** Returns why a guest must not be overwritten now. */
 export function refusalInPlace(

@@ -35,11 +35,12 @@ import {shellWord} from '../../domain/text/shell-words.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
 import {bestNode} from '../create/placement.js'
 import {TakenCheck} from '../create/taken.js'
+import {checkCanRestart} from '../guest/quorum.js'
 import {VolumeUseService} from '../guest/volume-use.js'
 import {ReachCheck} from '../placement/reach.js'
 import {Service} from '../service.js'
 import {BackupInventoryService} from './find.js'
-import {allowingMismatch, otherGuestWarning, refusalInPlace} from './in-place.js'
+import {allowingMismatch, checkNodeNotLost, otherGuestWarning, refusalInPlace} from './in-place.js'
 import {withMissingIsos} from './missing-isos.js'
 import {checkNotOwnConnection} from './own-connection.js'
 import type {PlacedRestore, PreparedRestore, RestoreRequest, RestoreSpace} from './restore-request.js'
@@ -77,6 +78,11 @@ export class RestorePreparation extends Service {
       const {all, from} = asked.settings.storage
       const storages = [backup.storage, ...(all === undefined ? [] : [all]), ...from.values()]
       const resources = yield* this.cluster.current({storages})
+      const holder = resources.guests.find((guest) => guest.vmid === vmid)
+      if (holder !== undefined && !backup.uploaded && needsOriginalVmid(asked, vmid)) {
+        yield* checkNodeNotLost(holder, resources)
+      }
+
       const request = yield* withTarget(asked, backup, vmid, resources)
       const kind = yield* kindOf(request, backup, vmid, type, resources)
       const unknown = compact(storages.map((storage) => unknownStorage(storage, resources.storages)))[0]
@@ -90,7 +96,7 @@ export class RestorePreparation extends Service {
 
       const saved = parseSavedConfig(text)
       const wanted = {...saved, values: withoutKeys(saved.values, request.recovery?.without ?? [])}
-      const target = kind === 'in-place' ? resources.guests.find((guest) => guest.vmid === vmid) : undefined
+      const target = kind === 'in-place' ? holder : undefined
       const restore = {request, backup, type, kind, resources}
       const survey = yield* this.#volumes.survey(restore, wanted.values, target)
       const planned = yield* planRestore(type, request.vmid ?? vmid, wanted, {
@@ -239,7 +245,10 @@ export class RestorePreparation extends Service {
       const config = yield* this.guests.config(target)
       const status = yield* this.guests.status(target)
       const running = status !== 'stopped'
-      if (running) yield* await checkNotOwnConnection(this.pve, target)
+      if (running) {
+        yield* await checkNotOwnConnection(this.pve, target)
+        yield* await checkCanRestart(this.pve, target)
+      }
 
       const refusal = refusalInPlace(target, config, saved, running, base)
       if (refusal !== undefined) return err(refusal)
@@ -304,6 +313,12 @@ function checkRequest({inPlace, name, vmid}: RestoreRequest): Result<void, Failu
     if (vmid !== undefined) yield* checkVmid(vmid)
     return ok()
   })
+}
+
+function needsOriginalVmid({done, inPlace, keepIdentity, name, vmid}: RestoreRequest, original: number): boolean {
+  if (done !== undefined) return false
+  if (vmid !== undefined) return vmid === original
+  return inPlace || (name === undefined && !keepIdentity)
 }
 
 /** Without a target, a deleted guest gets its VMID back. Fails with `usage` if that VMID is in use. */

@@ -17,6 +17,7 @@ import {NameClaim} from '../create/name-claim.js'
 import type {PlacementReport} from '../create/placement.js'
 import {createTask, NewGuestService, type CreationTask, type NewGuestRequest} from '../create/submit.js'
 import {PowerService} from '../guest/power.js'
+import {checkCanRestart} from '../guest/quorum.js'
 import {makePlan, type Plan} from '../operation/plan.js'
 import {knownTasks, startTask} from '../operation/repeat.js'
 import {isTaskStillRunning, uninterruptible, type WaitOptions} from '../operation/wait-options.js'
@@ -202,6 +203,10 @@ export class BackupRestoreService extends Service {
   ): Promise<Result<RestoredGuest, Failure>> {
     const {power} = this
     const {backup, request, running} = prepared
+    // The quorum may have been lost while the user confirmed the plan.
+    const restartable = running ? await checkCanRestart(this.pve, target) : ok()
+    if (restartable.isErr()) return err(restartable.error)
+
     waitOptions.onCritical?.(forcedExitHint(prepared, target))
     if (running) {
       waitOptions.onStep?.({text: `stop ${guestLabel(target)}`})

@@ -1,5 +1,5 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
+import {hasTaskEnded, type Failure} from '../../domain/failure.js'
 import {parseStartup, type Startup} from '../../domain/guest-config/startup-order.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import type {CurrentGuestStatus} from '../../domain/guest/current-status.js'
@@ -14,8 +14,16 @@ import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {knownTasks, retryIfLocked, startTask} from '../operation/repeat.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
-import {duringShutdown, templateRefusal, resumeInstead, withStartFirstHint, notRunning} from './power-failures.js'
+import {
+  duringShutdown,
+  haErrorFailure,
+  templateRefusal,
+  resumeInstead,
+  withStartFirstHint,
+  notRunning,
+} from './power-failures.js'
 import {PowerOutcome} from './power-outcome.js'
+import {checkCanRestart} from './quorum.js'
 
 export type PowerVerb = 'reboot' | 'reset' | 'resume' | 'shutdown' | 'start' | 'stop' | 'suspend'
 
@@ -222,6 +230,9 @@ export class PowerService extends Service {
     options: RunOptions,
     waitOptions: ApplyOptions,
   ): Promise<Result<GuestChange, Failure>> {
+    const restartable = verb === 'reboot' ? await checkCanRestart(this.pve, guest) : ok()
+    if (restartable.isErr()) return err(restartable.error)
+
     const goal = goalOf(verb, options)
     const what = `${verb} of ${guestLabel(guest)}`
     const send = () => this.send(verb, guest, options)
@@ -233,7 +244,10 @@ export class PowerService extends Service {
     if (waitOptions.detach === true) return ok({...guestChange(guest, guest.status, true), upid: upid.value})
 
     const report = await this.tasks.waitOk(upid.value, what, waitOptions)
-    if (report.isErr()) return err(report.error)
+    if (report.isErr()) {
+      const isRefusedByHa = verb === 'start' && guest.haState === 'error' && hasTaskEnded(report.error)
+      return err(isRefusedByHa ? haErrorFailure(guest, what, upid.value) : report.error)
+    }
 
     // A reset does not resume a paused VM.
     const goals = verb === 'reset' ? [goal, 'paused', 'prelaunch'] : [goal]

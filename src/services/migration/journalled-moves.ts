@@ -9,6 +9,7 @@ import {takesMemory} from '../../domain/placement/facts.js'
 import type {PlacementPolicy} from '../../domain/placement/reach.js'
 import type {Pve} from '../../repositories/pve.js'
 import {PowerService} from '../guest/power.js'
+import {checkCanRestart} from '../guest/quorum.js'
 import {checkDeadline, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import type {JournalKeeper} from './journal.js'
@@ -113,6 +114,9 @@ export class JournalledMoves extends Service {
     const guest = now.value.guests.find(({type, vmid}) => vmid === who.vmid && type === who.type)
     if (guest === undefined) return ok(undefined)
     if (guest.node !== node) return err(movedByOthers(guest, {from: node}))
+
+    const restartable = verb === 'shutdown' ? await checkCanRestart(this.pve, guest) : ok()
+    if (restartable.isErr()) return restartable
 
     const noted = this.settings.keeper.change((journal) => withState(journal, who.vmid, before))
     if (noted.isErr()) return noted

@@ -23,6 +23,7 @@ import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import {PowerService} from '../guest/power.js'
+import {checkCanRestart} from '../guest/quorum.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {guestChange} from '../lookup/guests.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
@@ -87,6 +88,7 @@ export class SnapshotRollbackService extends Service {
       const saved = yield* this.#snapshots.config(guest, snapshot.name)
       const obstacle = await this.#storageObstacle(state, snapshot, saved)
       if (obstacle !== undefined) return err(obstacle)
+      if (status !== 'stopped') yield* await checkCanRestart(this.pve, guest)
 
       const values = asSavedValues(config)
       const volumes = volumeFates({
@@ -125,6 +127,9 @@ export class SnapshotRollbackService extends Service {
   #rollback(plan: Rollback, waitOptions: ApplyOptions): ResultAsync<RolledBack, Failure> {
     return this.steps(async function* () {
       const {guest, run, snapshot, status} = plan
+      // The quorum may have been lost while the user confirmed the plan.
+      if (status !== 'stopped') yield* await checkCanRestart(this.pve, guest)
+
       const {name} = snapshot
       const what = `rollback of ${guestLabel(guest)} to ${name}`
       const change = {...guestChange(guest, status, true), snapshot: name, previousStatus: status}

@@ -31,6 +31,7 @@ export class StubPve extends Pve {
     cluster.nextId.callsFake(() => okAsync(101))
     cluster.resources.callsFake(() => okAsync(nothing))
     cluster.current.callsFake(() => cluster.resources())
+    cluster.status.callsFake(() => okAsync({members: []}))
     cluster.vmidRange.callsFake(() => okAsync({lower: 100, upper: 200}))
     const tasks = this.stub(TaskRepository)
     tasks.status.callsFake(() => okAsync({running: false, exitStatus: 'OK', startedAt: new Date(0)}))

@@ -105,6 +105,11 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       expect(await run('proxmox task list --json'))
         .to.contain('no such logical volume pve/vm-777-disk-0')
         .and.to.contain('migration aborted')
+      const start = await cluster.run(['proxmox', 'vm', 'start', '777'], {
+        runtime: {sleep: (ms) => simulator.advance(ms / 1000)},
+      })
+      expect(start.stderr).to.contain('ha set 777 --state disabled')
+      expect(await run('proxmox task list --json')).to.contain("--state started' failed")
       await run('proxmox ha add 777 --state disabled')
       await run('proxmox ha remove 777')
       // The effect of moving the configuration file.

@@ -16,7 +16,7 @@ import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {identifyCluster} from '../../../services/backup-test/identify.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
-import {otherGuestWarning} from '../../../services/backup/in-place.js'
+import {checkNodeNotLost, otherGuestWarning} from '../../../services/backup/in-place.js'
 import {checkNotOwnConnection} from '../../../services/backup/own-connection.js'
 import {isLackingVolumes} from '../../../services/backup/restore-failures.js'
 import {settingsNeedingRoot} from '../../../services/backup/restore-route.js'
@@ -28,6 +28,8 @@ import {
   rootSteps,
   stopStep,
 } from '../../../services/backup/restore-text.js'
+import {checkCanRestart} from '../../../services/guest/quorum.js'
+import {Inventory} from '../../../services/lookup/inventory.js'
 import type {NodeShell} from '../../../services/node/node-shell.js'
 import {shortBackupId} from '../../backup/catalog/selection.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -139,8 +141,16 @@ function plan(
     // archive. That configuration can be read only after the archive is uploaded to a Proxmox storage.
     const {vmid} = yield* archiveNameOf(service, backup)
     const overwritten = inPlace ? yield* guestToOverwrite(pve, service, vmid) : undefined
+    if (overwritten !== undefined) {
+      const resources = yield* pve.repository(Inventory).resources()
+      yield* checkNodeNotLost(overwritten, resources)
+    }
+
     const isRunning = overwritten !== undefined && overwritten.status !== 'stopped'
-    if (isRunning) yield* await checkNotOwnConnection(pve, overwritten)
+    if (isRunning) {
+      yield* await checkNotOwnConnection(pve, overwritten)
+      yield* await checkCanRestart(pve, overwritten)
+    }
 
     const recorded = withoutHarmlessLines(backup.components?.flatMap(({rootSettings = []}) => rootSettings) ?? [])
     const needs = yield* settingsNeedingRoot(pve, recorded)

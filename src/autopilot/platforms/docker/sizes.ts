@@ -14,7 +14,7 @@ const SIZES = `for path; do printf '%s\\0' "$(du -sb -- "$path" 2>/dev/null | cu
 const WILDCARD = /[*?[\\]/
 
 /** A bind mount or volume that a backup can leave out without losing another mount. */
-export interface SizedMount {
+interface SizedMount {
   /** The path on the host, as Docker names it. */
   readonly path: string
   readonly realPath: string

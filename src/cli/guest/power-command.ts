@@ -106,7 +106,7 @@ export abstract class GuestPowerCommand extends GuestActionCommand<PowerFlags, S
     const awaitsStart = flags.wait && (this.verb === 'start' || this.verb === 'reboot')
     return planned
       .map((plan) => waits.afterStart(plan, guest, flags['wait-for'] ?? []))
-      .map((plan) => (awaitsStart && plan.changes ? programs.afterStart(plan, guest) : plan))
+      .map((plan) => (awaitsStart ? programs.afterStart(plan, guest) : plan))
   }
 
   protected override planned(guest: Guest, {changed, status}: PowerPreview): Prose {

@@ -20,6 +20,7 @@ import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {until} from '../../domain/time/until.js'
 import {checkAsRoot, rootKeys, rootNote} from '../guest-config/as-root.js'
 import {PowerService} from '../guest/power.js'
+import {ProgramWatch} from '../guest/program-watch.js'
 import {WaitService, type StartedGuest} from '../guest/wait.js'
 import {locateGuest} from '../lookup/follow-guest.js'
 import {guestChange} from '../lookup/guests.js'
@@ -170,6 +171,7 @@ export class ExistingGuests extends Service {
     return possible
       .andThen(() => this.power.plan('start', guest, {}))
       .map((plan) => this.waits.afterStart({...plan, preview: {...found, ...plan.preview}}, guest, waitFor))
+      .map((plan) => this.pve.service(ProgramWatch).afterStart(plan, guest))
       .map((plan) => ({
         ...plan,
         warnings: [...plan.warnings, ...warnings],

@@ -6,7 +6,7 @@ import {pollDelay} from '../../domain/task/task.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
 import type {GuestChange} from '../lookup/guests.js'
-import type {Plan} from '../operation/plan.js'
+import type {ApplyOptions, Plan} from '../operation/plan.js'
 import {pollingOptions, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 
@@ -30,10 +30,14 @@ export function programExited(guest: GuestOnNode): Failure {
 
 /** Notices that the program of an application container exits. Its start task may succeed all the same. */
 export class ProgramWatch extends Service {
-  /** Extends a plan that starts a guest with `confirm`. */
+  /** Extends a plan that starts a guest with `confirm`, unless the guest already runs or nobody waits for it. */
   afterStart<P extends object, C extends GuestChange>(start: Plan<P, C>, guest: GuestOnNode): Plan<P, C> {
-    const apply = async (options: WaitOptions): Promise<Result<C, Failure>> => {
+    if (!start.changes) return start
+
+    const apply = async (options: ApplyOptions): Promise<Result<C, Failure>> => {
       const started = await start.apply(options)
+      if (options.detach === true) return started
+
       // HA may have started the guest on another node.
       return this.confirm(started.unwrapOr(guest), started, options)
     }

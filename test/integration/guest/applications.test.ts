@@ -27,7 +27,7 @@ describe('application containers', () => {
 
   afterEach(() => cluster.stop())
 
-  for (const line of ['lxc start app', 'lxc start app --wait-for tcp:5432']) {
+  for (const line of ['lxc start app', 'lxc start app --wait-for tcp:5432', `${CREATE} --start --if-not-exists`]) {
     it(`${line} fails if the program exits after the task`, async () => {
       changeSystem(cluster.simulator.world, 300, {bootFault: 'emergency-mode'})
 

@@ -75,8 +75,11 @@ export class TrialStartService extends Service {
       const {status} = yield* this.guests.current(guest)
       if (status !== 'stopped') return ok()
 
-      const setVariable = homelab`proxmox lxc set ${guest.vmid} --env NAME=VALUE`
-      return err({...programExited(guest), hint: prose`Any output is above. If it asks for a variable: ${setVariable}`})
+      const setVariable = homelab`proxmox lxc set ${guest.vmid} --env-from FILE`
+      return err({
+        ...programExited(guest),
+        hint: prose`Any output is above. If it asks for a variable, write NAME=VALUE to a file, and run: ${setVariable}`,
+      })
     })
   }
 }

@@ -9,14 +9,14 @@ import {unpackingProgram} from '../../../core/programs/tar.js'
 import {privateFile, unpack, withHostFolder} from './contents.js'
 import {queryScript, quote, runScript} from './host.js'
 import {listHost, type LiveFile, type RestoreSite} from './survey.js'
-import {copyString, parentOf, type Attributes, type Tree} from './tree.js'
+import {copyString, parentOf, type DesiredFile, type Tree} from './tree.js'
 
 /** For a file path, returns a shell command that enters the parent directory, and the quoted file name to use there. */
 function enterParent(path: ByteString): [enter: string, name: string] {
   return [`enter ${quote(parentOf(path))}`, quote(`.${path.slice(path.lastIndexOf('/'))}`)]
 }
 
-export function hasAttributes(wanted: Partial<Attributes>, file: LiveFile): boolean {
+export function hasAttributes(wanted: DesiredFile, file: LiveFile): boolean {
   return wanted.mode === file.mode && wanted.uid === file.uid && wanted.gid === file.gid && wanted.mtime === file.mtime
 }
 

@@ -597,7 +597,7 @@ describe('autopilot', () => {
     expect(fs.existsSync(`${home}/restored${file()}`)).to.equal(true)
   })
 
-  it('does not fill a disk to test a restore', async () => {
+  it('streams a backup that fits on no disk to test it', async () => {
     const backup = {root: `${home}/backups`, compression: false}
     const services = [{name: 'photos', type: 'generic', backup_paths: [file()]}]
     fs.writeFileSync(file(), JSON.stringify({backup, services}))
@@ -612,8 +612,7 @@ describe('autopilot', () => {
     fs.writeFileSync(manifest, manifestText({...written, sizeBytes: 9e15}, key))
     fs.rmSync(`${home}/state`, {recursive: true, maxRetries: 10})
     const {result} = await run('restore-test', 'photos')
-    expect(result.results[0].error).to.include({code: 'no-capacity'})
-    expect(result.results[0].error.message).to.contain('8 PiB')
+    expect(result.results[0], JSON.stringify(result)).to.include({ok: true}).and.to.have.property('writtenBytes')
   })
 
   it('update distinguishes services without update settings from services that are up to date', async () => {

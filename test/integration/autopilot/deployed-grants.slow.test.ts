@@ -41,7 +41,6 @@ const NEVER: readonly Operation[] = [
   'DELETE /nodes/pve2/storage/nas/prunebackups prune-backups=keep-last%3D1',
   'DELETE /nodes/pve1/qemu/100',
   'POST /nodes/pve1/qemu/100/migrate target=pve2&online=1',
-  'PUT /nodes/pve1/qemu/100/config delete=scsi0',
   'DELETE /storage/nas',
   'POST /nodes/pve1/status command=reboot',
   'POST /nodes/pve1/termproxy',
@@ -145,7 +144,9 @@ describe('the API privileges of a deployed autopilot', () => {
       await ends(lab.deploy())
       const token = `PVEAPIToken=${USER}!autopilot=${lab.container.read('secrets/cluster').trim()}`
       const allowed: string[] = []
-      for (const operation of [...NEVER, ...refused]) {
+      // A restore in place attaches the disks that backups leave out.
+      const diskChanges = title === 'everything' ? [] : ['PUT /nodes/pve1/qemu/100/config delete=scsi0']
+      for (const operation of [...NEVER, ...diskChanges, ...refused]) {
         const {data, status} = await send(operation.replace('BACKUP', encodeURIComponent(volid)) as Operation, token)
         // vzdump checks each guest in its task.
         const isRefusedLater =

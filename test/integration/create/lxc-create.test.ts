@@ -234,7 +234,7 @@ for (const pveVersion of RELEASES) {
       expect(slaac).to.contain('cannot start with ip6=auto')
 
       const commands: string[] = reused.split('new containers: ')[1].split(' && ')
-      for (const command of commands) await cluster.run(command.split(' ').slice(1))
+      for (const command of commands) await cluster.run(command.split(' ').slice(1), {env: {HOMELAB_YES: '1'}})
 
       expect(cluster.requests.filter(({path}) => path.endsWith('/oci-registry-pull'))).to.have.length(2)
     })

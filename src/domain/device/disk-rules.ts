@@ -103,8 +103,11 @@ function shrinkHint(
 
   const name = guest.name ?? guest.vmid
   const smaller = `${storage}:${formatSize(bytes).replace(' ', '')}`
-  const mount = guest.type === 'lxc' ? ['--mount', mountPath.replace(/\/?$/, '-new')] : []
-  const add = homelab`proxmox ${commandTopic(guest.type)} disk add ${name} ${smaller} ${mount}`
+  const newPath = mountPath.replace(/\/?$/, '-new')
+  const add =
+    guest.type === 'lxc'
+      ? homelab`proxmox lxc disk add ${name} ${smaller} --mount ${newPath}`
+      : homelab`proxmox vm disk add ${name} ${smaller}`
   const remove = homelab`proxmox ${commandTopic(guest.type)} disk remove ${name} ${key}`
   return prose`Add a smaller disk (${add}), copy the data over inside the ${guestNoun(guest.type)}, then remove this one (${remove})`
 }

@@ -410,7 +410,7 @@ function restoreTestsOf({
       storage,
       perRound,
       acceptedKeys: raw.accept_keys,
-      onHost: raw.on_host,
+      onHost: raw.on_host === false ? false : undefined,
     }),
     vmids: parseVmidSpan(vmids)._unsafeUnwrap(),
     keep: !clean,

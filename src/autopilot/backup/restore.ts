@@ -1,9 +1,11 @@
+import {isDeepStrictEqual} from 'node:util'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
+import {isKept} from '../core/drivers/path-selection.js'
 import type {
   RestoreContext,
   RestoreResult,
@@ -241,6 +243,7 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
       overcommit,
       part,
       recovery,
+      selection,
       skipsSafetyCopy,
       target,
       undo,
@@ -252,7 +255,7 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
       backup,
       open,
       inPlace,
-      ...defined({allowsOtherDisk, as, missing, overcommit, part, recovery, skipsSafetyCopy, target, undo}),
+      ...defined({allowsOtherDisk, as, missing, overcommit, part, recovery, selection, skipsSafetyCopy, target, undo}),
       ...flags,
     }
   }
@@ -299,7 +302,10 @@ function withoutSummary({isRemoved}: ServiceSettings, {from: backup, inPlace, mi
 function isSame(a: RestoreJob, b: RestoreJob): boolean {
   const isSameTarget = a.inPlace === b.inPlace && a.target === b.target && a.as === b.as && a.undo === b.undo
   const isSameScope = a.part?.path === b.part?.path && a.missing?.join('\0') === b.missing?.join('\0')
-  return a.from.id === b.from.id && isSameScope && a.recovery?.vmid === b.recovery?.vmid && isSameTarget
+  const isSameSelection = isDeepStrictEqual(a.selection, b.selection)
+  return (
+    a.from.id === b.from.id && isSameScope && isSameSelection && a.recovery?.vmid === b.recovery?.vmid && isSameTarget
+  )
 }
 
 /**
@@ -307,5 +313,7 @@ function isSame(a: RestoreJob, b: RestoreJob): boolean {
  * that case.
  */
 function covers(done: RestoreJob, interrupted: RestoreJob): boolean {
+  const kept = done.selection?.kept ?? []
+  if (kept.some((path) => !isKept(path, interrupted.selection))) return false
   return isWithin(interrupted.part?.path ?? '/', done.part?.path ?? '/')
 }

@@ -7,6 +7,7 @@ import type {BackupTest} from '../../../domain/restore-test/result.js'
 import type {Prose} from '../../../domain/text/advice.js'
 import type {Subtree} from '../programs/tar-subtree.js'
 import type {Backup, FileEntry} from '../state/catalog-records.js'
+import type {PathSelection} from './path-selection.js'
 import type {Payload, PayloadForm, ReadFailure} from './payload.js'
 
 /**
@@ -77,6 +78,8 @@ export interface RestoreTarget {
    * selects the whole backup. Needs the capability `partInPlace`, and `inPlace` must be false.
    */
   readonly missing?: readonly string[]
+  /** Keeps some paths during a restore in place. Needs the capability `partInPlace`. */
+  readonly selection?: PathSelection
   /** True to restore files although the disk that usually holds them is not mounted. */
   readonly allowsOtherDisk?: boolean
   /** True to overwrite a Proxmox guest without backing it up first. */

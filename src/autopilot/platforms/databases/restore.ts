@@ -4,6 +4,8 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {counted} from '../../../domain/text/lines.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
+import {isKept, type PathSelection} from '../../core/drivers/path-selection.js'
+import {isWithin} from '../../core/programs/paths.js'
 import type {Programs, RemoteHost} from '../../core/programs/program.js'
 import type {DeclaredDatabase} from '../../core/settings/database.js'
 import {readImage, removeScratchContainer, writersOf} from './containers.js'
@@ -58,6 +60,8 @@ interface DatabaseTargets {
   pathOf(stored: string): string | undefined
   /** Maps a Docker image ID from the backup to the matching image on this host. Set only for a Docker service. */
   readonly imageOf?: ImageOf | undefined
+  /** No dump is loaded into a kept path. */
+  readonly selection?: PathSelection | undefined
   /** The service's `databases` setting. */
   readonly declared?: readonly DeclaredDatabase[] | undefined
 }
@@ -97,6 +101,15 @@ export function prepareDatabases(
     const loads: {readonly dump: StoredDump; readonly load?: DumpToLoad; readonly directory: string}[] = []
     const warnings: string[] = []
     for (const dump of dumps) {
+      if (dump.path !== undefined && isKept(dump.path, targets.selection)) continue
+
+      const keptPart = targets.selection?.kept.find((kept) => dump.path !== undefined && isWithin(kept, dump.path))
+      if (keptPart !== undefined) {
+        return fail('refused', `cannot load ${titleOf(dump)}: ${keptPart} still holds a part of that database`, {
+          hint: 'Move those files elsewhere, and run the same command again',
+        })
+      }
+
       const directory = dump.path === undefined ? undefined : targets.pathOf(dump.path)
       if (directory === undefined) {
         const dumpFolder = `DIR${METADATA_FOLDER}/${DUMPS}/${dump.folder}`

@@ -1,6 +1,7 @@
 import type {Result, ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Prose} from '../../../domain/text/advice.js'
+import type {PathSelection} from '../../core/drivers/path-selection.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {Component, ComposeMount} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -14,14 +15,22 @@ export interface RestoreSteps {
   /** The paths that the restore replaces, as a map from the path in the backup to the current path on the host. */
   readonly roots: ReadonlyMap<string, string>
   /**
-   * Paths in the backup that the restore skips with a warning. Subpaths that are listed in `roots` are still restored.
+   * Paths in the backup that the restore skips. Subpaths that are listed in `roots` are still restored.
    */
   readonly kept?: readonly string[]
+  /** More subpaths of `kept` to restore. Unlike a root, such a path is never reached through a symbolic link. */
+  readonly lost?: readonly string[]
   readonly imageOf?: ImageOf
   /** Stops everything that uses the paths to restore. */
   stop(): ResultAsync<void, Failure>
   /** Starts the restored service with the configuration from its backup. Returns warnings. */
   start(): ResultAsync<readonly Prose[], Failure>
+}
+
+/** The backed-up paths, and which of them a restore in place must keep. */
+export interface StoredPaths {
+  readonly storedPaths: readonly string[]
+  readonly selection?: PathSelection | undefined
 }
 
 /** What a restore in place would do, as far as that is known without reading the backup. */
@@ -93,17 +102,16 @@ export interface ServiceFiles {
   /**
    * Prepares an in-place restore from the backup's metadata, without stopping or overwriting anything. Takes precedence
    * over the `restorable` method.
-   * @param storedPaths the backed-up paths
    */
   prepareRestore?(
     service: ServiceSettings,
-    backup: {readonly metadata: Metadata; readonly storedPaths: readonly string[]},
+    backup: StoredPaths & {readonly metadata: Metadata},
     programs: Programs,
   ): ResultAsync<RestoreSteps, Failure>
   /** Returns a preview of an in-place restore, such as the containers that it would stop. Changes nothing. */
   previewRestore?(
     service: ServiceSettings,
-    storedPaths: readonly string[],
+    backup: StoredPaths,
     programs: Programs,
   ): ResultAsync<RestorePreview, Failure>
   /**

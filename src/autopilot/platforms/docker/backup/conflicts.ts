@@ -7,7 +7,7 @@ import type {Container} from '../compose/types.js'
 import {LABEL} from '../containers.js'
 import type {Docker} from './definitions.js'
 import {realPaths} from './describe.js'
-import type {ApplicationRecord} from './record.js'
+import type {ApplicationRecord, RecordedContainer} from './record.js'
 
 const FOLDER_LABEL = `${LABEL}.project.working_dir`
 
@@ -85,4 +85,26 @@ export function checkNames(
       hint: prose`Back up the current data of those volumes if you need it, then run: ${runOn('host')`docker stop ${name}`}`,
     })
   })
+}
+
+/**
+ * True if each container of a backup still exists. Fails with `conflict` if one has other data at a mount point of the
+ * backup, because it would not see the restored data.
+ */
+export function canKeepContainers(record: ApplicationRecord, members: readonly Container[]): Result<boolean, Failure> {
+  for (const {mounts, name} of members) {
+    const recorded = record.containers.find((container) => container.name === name)?.mounts ?? []
+    for (const {destination, source, volume} of recorded) {
+      const current = mounts.find((mount) => mount.destination === destination)
+      if (current === undefined || posix.resolve('/', current.source) === source) continue
+      if (volume !== undefined && current.volume === volume) continue
+
+      return fail('conflict', `the container ${name} now mounts ${current.source} instead of ${source}`, {
+        hint: prose`To return to the mounts of the backup, remove the container and try again: ${runOn('host')`docker rm --force ${name}`}`,
+      })
+    }
+  }
+
+  const exists = ({name}: RecordedContainer): boolean => members.some((member) => member.name === name)
+  return ok(members.length > 0 && record.containers.every(exists))
 }

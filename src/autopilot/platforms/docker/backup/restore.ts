@@ -3,6 +3,7 @@ import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
 import {METADATA_FOLDER} from '../../../core/drivers/metadata.js'
+import {isKept, type PathSelection} from '../../../core/drivers/path-selection.js'
 import {isWithin, outermost, query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import {inPhase} from '../../../core/programs/progress.js'
@@ -12,7 +13,7 @@ import type {RestorePreview, RestoreSteps, ServiceFiles} from '../../files/kind.
 import {checkDisks} from '../../files/mounts.js'
 import type {Container} from '../compose/types.js'
 import {LABEL, listContainers} from '../containers.js'
-import {checkIdentity, checkNames} from './conflicts.js'
+import {canKeepContainers, checkIdentity, checkNames} from './conflicts.js'
 import {createResources, isMember, membersOf, recreateContainers, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
 import {currentRecord, describeApplication, isRunning, realPaths} from './describe.js'
@@ -45,6 +46,7 @@ done`
 interface Context extends Docker {
   readonly service: ServiceSettings
   readonly files: Pick<ServiceFiles, 'paths' | 'restorable'>
+  readonly selection: PathSelection | undefined
 }
 
 /** The plan for restoring a Docker application on its host. */
@@ -74,11 +76,11 @@ export function dockerRestore(
 ): Pick<ServiceFiles, 'describe' | 'prepareRestore' | 'previewRestore'> {
   return {
     describe: describeApplication,
-    previewRestore(this: ServiceFiles, service, storedPaths, programs) {
-      return preview({service, programs, host: service.host, files: this}, storedPaths)
+    previewRestore(this: ServiceFiles, service, {selection, storedPaths}, programs) {
+      return preview({service, programs, host: service.host, files: this, selection}, storedPaths)
     },
-    prepareRestore(this: ServiceFiles, service, {metadata, storedPaths}, programs) {
-      const context = {service, programs, host: service.host, files: this}
+    prepareRestore(this: ServiceFiles, service, {metadata, selection, storedPaths}, programs) {
+      const context = {service, programs, host: service.host, files: this, selection}
       return prepareCreation(service, metadata, programs).andThen((recreate) =>
         prepare(context, {metadata, recreate}, storedPaths),
       )
@@ -113,14 +115,15 @@ function prepare(
   {metadata, recreate}: {readonly metadata: Metadata; readonly recreate: Recreate},
   components: readonly string[],
 ): ResultAsync<RestoreSteps, Failure> {
-  const {host, programs, service} = context
+  const {host, programs, selection, service} = context
   return safeTry(async function* () {
     const storedPaths = yield* outermostPaths(components, context)
     const stored = yield* readRecord(metadata, programs)
     if (stored !== undefined) yield* checkIdentity(service, stored)
 
     const record = stored ?? (yield* assumedRecord(context, storedPaths))
-    const {kept, links, permits, roots, volumes, warnings} = yield* survey(context, record, storedPaths)
+    const {kept, links, members, permits, roots, volumes, warnings} = yield* survey(context, record, storedPaths)
+    const keepsContainers = selection?.keepsContainers === true && (yield* canKeepContainers(record, members))
     const {images, substitutes} = yield* inPhase('getting images', () =>
       obtainImages(stored?.containers ?? [], context),
     )
@@ -130,7 +133,8 @@ function prepare(
       service,
       record,
       images,
-      recreate,
+      recreate: keepsContainers ? undefined : recreate,
+      staysStopped: selection?.staysStopped === true,
       isRecorded: stored !== undefined,
       built: new Map<string, string>(),
     }
@@ -234,14 +238,14 @@ function survey(
   record: ApplicationRecord,
   storedPaths: readonly string[],
 ): ResultAsync<Survey, Failure> {
-  const {host, programs, service} = context
+  const {host, programs, selection, service} = context
   return safeTry(async function* () {
     const containers = yield* await listContainers([], host, programs)
     const members = containers.filter((container) => isMember(record, container))
     const others = containers.filter((container) => !members.includes(container))
     yield* checkNames(service, record, {members, others}, context)
     const volumes = yield* locateVolumes(record, context)
-    const targets = yield* locateTargets(record, candidatePaths(record, storedPaths), volumes, context)
+    const targets = yield* locateTargets(record, candidatePaths(record, {storedPaths, selection}), volumes, context)
     const neighbors = yield* neighborsOf(others, context)
     const written = [...[...targets.values()].map(({path}) => path), ...record.links.map(({path}) => path)]
     const trusted = written.some((path) => isSensitive(path)) ? yield* trustedPaths(context) : []
@@ -252,6 +256,7 @@ function survey(
       trusted,
       exclude,
       storage: service.platform,
+      selection,
     })
     yield* checkDisks(host, [...chosen.roots.values()], programs)
 
@@ -261,6 +266,7 @@ function survey(
     for (const {path, realPath} of record.links.filter((link) => !managed.includes(link.path))) {
       const root = [...chosen.roots.keys()].find((stored) => isWithin(realPath, stored))
       if (root !== undefined) links.set(path, chosen.roots.get(root)! + realPath.slice(root.length))
+      else if (isKept(realPath, selection)) links.set(path, realPath)
     }
 
     const places = yield* inspectPaths([...links.keys()], context)

@@ -2,8 +2,10 @@ import {posix} from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {homelab, prose, runOn, type Advice, type Prose} from '../../../../domain/text/advice.js'
+import {isKept, type PathSelection} from '../../../core/drivers/path-selection.js'
 import {isWithin, outermost} from '../../../core/programs/paths.js'
 import type {StorageLayout} from '../../../core/settings/platform.js'
+import type {StoredPaths} from '../../files/kind.js'
 import {isSystemPath} from '../compose/types.js'
 import {isPlainPath, storedPathOf, type ApplicationRecord} from './record.js'
 
@@ -67,6 +69,7 @@ export interface HostState {
   /** The absolute paths in the `exclude` setting of the service. */
   readonly exclude: readonly string[]
   readonly storage?: StorageLayout | undefined
+  readonly selection?: PathSelection | undefined
 }
 
 export interface Roots {
@@ -100,14 +103,16 @@ function ownPaths(record: ApplicationRecord): string[] {
  * Returns the paths that a restore might replace: each backed-up path, such as `/srv/app`, and the application's data
  * folders below it, such as `/srv/app/db`.
  */
-export function candidatePaths(record: ApplicationRecord, storedPaths: readonly string[]): string[] {
-  const inner = ownPaths(record).filter((path) => storedPaths.some((stored) => isWithin(path, stored)))
+export function candidatePaths(record: ApplicationRecord, {selection, storedPaths}: StoredPaths): string[] {
+  const inner = [...ownPaths(record), ...(selection?.lost ?? [])].filter((path) =>
+    storedPaths.some((stored) => isWithin(path, stored)),
+  )
   return [...new Set([...storedPaths, ...inner])]
 }
 
 /**
- * Decides which paths an in-place restore replaces. The application's own data is always replaced. A read-only mount,
- * such as a media library, is restored only if it is missing or empty. Fails with `refused`.
+ * Decides which paths an in-place restore replaces. The application's own data is replaced, unless the selection keeps
+ * it. A read-only mount, such as a media library, is restored only if it is missing or empty. Fails with `refused`.
  * @param storedPaths the outermost paths of the backup
  */
 export function chooseRoots(
@@ -116,6 +121,7 @@ export function chooseRoots(
   storedPaths: readonly string[],
   state: HostState,
 ): Result<Roots, Failure> {
+  const {selection = {kept: [], lost: []}} = state
   const own = ownPaths(record)
   const targetOf = (stored: string): RestoreLocation => state.targets.get(stored)!
   const isOwn = (stored: string): boolean => own.some((path) => isWithin(stored, path))
@@ -126,9 +132,11 @@ export function chooseRoots(
 
   function isReplaced(stored: string): boolean {
     const {content, detachedVolume, hasPermit, path} = targetOf(stored)
-    if (isExcluded(stored)) return false
+    if (isExcluded(stored) || isKept(stored, selection)) return false
     if (isOwn(stored) || hasPermit) return true
-    if (detachedVolume !== undefined || content === 'files') return false
+    if (detachedVolume !== undefined) return false
+    if (selection.lost.includes(stored)) return true
+    if (content === 'files') return false
 
     // A single bind-mounted file is probably the application's config file, so restore it. But never overwrite a system
     // file, or a file that another application also uses.
@@ -137,19 +145,22 @@ export function chooseRoots(
   }
 
   const kept = storedPaths.filter((stored) => !isReplaced(stored))
-  const inner = outermost(own.filter((path) => kept.some((stored) => isWithin(path, stored)) && isReplaced(path)))
+  const wanted = [...new Set([...own, ...selection.lost])]
+  const inner = outermost(wanted.filter((path) => kept.some((stored) => isWithin(path, stored)) && isReplaced(path)))
   const chosen = [...storedPaths.filter((stored) => !kept.includes(stored)), ...inner]
-  // When looking for conflicts with other containers, ignore the folders that this service excludes. The restore does
-  // not write to them.
+  // When looking for conflicts with other containers, ignore the folders that this service excludes or keeps. The restore
+  // does not write to them.
   const canonical = (path: string): string => state.storage?.canonicalPath(path) ?? path
+  const untouched = [...state.exclude, ...selection.kept]
   const neighbors = state.neighbors.map((neighbor) => ({
     ...neighbor,
     paths: neighbor.paths
       .filter(({path}) => state.storage?.isOverview(path) !== true)
       .map((used) => ({...used, path: canonical(used.path)}))
-      .filter(({path}) => !state.exclude.some((pattern) => isWithin(path, canonical(pattern)))),
+      .filter(({path}) => !untouched.some((pattern) => isWithin(path, canonical(pattern)))),
   }))
-  const warnings = kept.map((stored) =>
+  const skipped = kept.filter((stored) => !isKept(stored, selection))
+  const warnings = skipped.map((stored) =>
     isExcluded(stored)
       ? `${stored} is left as it is, because it is excluded from the backup`
       : prose`${stored} is left as it is, because ${service} mounts it read-only. To restore it too: ${restoreCommand(service, stored)}`,
@@ -157,7 +168,9 @@ export function chooseRoots(
   for (const stored of chosen) {
     const target = targetOf(stored)
     const users = usersOf(canonical(target.path), neighbors, projectFolder && canonical(projectFolder))
-    const checked = checkTarget(service, target, state).andThen(() => checkWriters(service, target.path, users))
+    // Nobody can lose data in an empty folder.
+    const atRisk = selection.lost.includes(stored) ? [] : users
+    const checked = checkTarget(service, target, state).andThen(() => checkWriters(service, target.path, atRisk))
     if (checked.isErr()) return err(checked.error)
     if (users.length > 0) warnings.push(`the restore replaces ${target.path}, which is also used by ${namesOf(users)}`)
   }
@@ -175,7 +188,7 @@ export function chooseRoots(
 
   return ok({
     roots: new Map(chosen.map((stored) => [stored, targetOf(stored).path])),
-    kept,
+    kept: [...new Set([...kept, ...selection.kept])],
     permits: paths.filter((path, index) => !isOwn(chosen[index]!) || isSensitive(path)),
     warnings,
   })

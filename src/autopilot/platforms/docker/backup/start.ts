@@ -35,7 +35,10 @@ interface RestoredApplication {
   readonly images: ReadonlyMap<string, string>
   /** Maps image IDs in the backup to the IDs of the images that this restore has rebuilt so far. */
   readonly built: Map<string, string>
-  readonly recreate: Recreate
+  /** Absent if the existing containers are kept, with their images. */
+  readonly recreate: Recreate | undefined
+  /** True to create the containers without starting them. */
+  readonly staysStopped: boolean
 }
 
 /**
@@ -43,12 +46,12 @@ interface RestoredApplication {
  * `task-failed` if a container does not start or stay healthy. Also returns the failures of `Programs.run`.
  */
 export function startApplication(restoring: RestoredApplication, daemon: Docker): ResultAsync<Prose[], Failure> {
-  const {isRecorded, record, service} = restoring
-  const containers = isRecorded ? record.containers : []
+  const {isRecorded, record, recreate, service, staysStopped} = restoring
+  const containers = isRecorded && recreate ? record.containers : []
   return safeTry(async function* () {
     const warnings: Prose[] = []
     const project = yield* restoredProject(restoring, daemon).orElse((failed) => {
-      if (containers.length === 0) return err(failed)
+      if (recreate && containers.length === 0) return err(failed)
 
       warnings.push(`the containers were started without Compose, and in no particular order: ${failed.message}`)
       return ok(undefined)
@@ -61,13 +64,16 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
       warnings.push(`the image ${container.image.name} was rebuilt, and may differ from the backed-up version`)
     }
 
-    if (containers.length > 0) warnings.push(...(yield* restoring.recreate(record, images, daemon)))
-    else warnings.push('the backup records no image versions, so the images named in the Compose file were used')
+    if (recreate && containers.length > 0) warnings.push(...(yield* recreate(record, images, daemon)))
+    if (recreate && containers.length === 0) {
+      warnings.push('the backup records no image versions, so the images named in the Compose file were used')
+    }
 
     const composed = project === undefined ? ok() : await composeUp(project, restoring, daemon)
     // Tell the user that the data was restored but the service did not start. Compose's error alone can mislead,
     // because it may not name the container that crashed.
     if (composed.isErr()) return err({...composed.error, message: notWorking(service, composed.error.message)})
+    if (staysStopped) return ok(warnings)
 
     // Start the containers that were running at backup time but that `compose up` does not cover. If a non-Compose
     // service had none running, start them all: a pre-backup hook had probably stopped them.
@@ -131,7 +137,7 @@ function compose(
 /** Starts the restored containers with `docker compose up`, which follows their dependency order. */
 function composeUp(
   project: ComposeProject,
-  {isRecorded, record}: RestoredApplication,
+  {isRecorded, record, recreate, staysStopped}: RestoredApplication,
   daemon: Docker,
 ): ResultAsync<unknown, Failure> {
   // Override `pull_policy: always`, which would replace the restored images with newer ones. This is not needed for
@@ -141,7 +147,9 @@ function composeUp(
   // copy those files only into containers that Compose itself creates.
   const hasInlineFiles = record.services?.some(({files}) => files.length > 0) === true
   const hasContainers = isRecorded && record.containers.length > 0
-  const up = (...options: readonly string[]) => compose(project, ['up', '--detach', ...pull, ...options], daemon)
+  const mode = staysStopped ? '--no-start' : '--detach'
+  const up = (...options: readonly string[]) => compose(project, ['up', mode, ...pull, ...options], daemon)
+  if (recreate === undefined) return up('--no-recreate')
   if (!hasContainers) return up()
   if (!hasInlineFiles) return up('--no-recreate')
 

@@ -23,7 +23,7 @@ export function withPreview(
 ): ResultAsync<RestorePlan, Failure> {
   const {autopilot, files, service} = context
   const {programs} = autopilot
-  const {backup, inPlace, part, undo} = request
+  const {backup, inPlace, part, selection, undo} = request
   if (!inPlace || undo !== undefined) return okAsync(plan)
   if (files.previewRestore === undefined || part !== undefined) {
     return withChangedFiles(plan, context, request, () => rootsOf(context, backup))
@@ -34,7 +34,7 @@ export function withPreview(
   const dumps = (backup.components ?? []).filter(
     ({database, paths = []}) => database?.method === 'dump' && paths.length > 1,
   )
-  return files.previewRestore(service, storedPaths, programs).andThen(({replaced, stopped, warnings}) => {
+  return files.previewRestore(service, {storedPaths, selection}, programs).andThen(({replaced, stopped, warnings}) => {
     const steps = [
       ...(stopped.length === 0 ? [] : [`stop ${stopped.join(', ')}`]),
       ...replaced.map((path) => `replace ${path}`),

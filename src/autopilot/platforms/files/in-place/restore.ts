@@ -15,6 +15,7 @@ import {planLoading} from './loading.js'
 import {countDisplaced, undoCommand, type RestoreEffects} from './report.js'
 import {claimDataDirectory, isIncluded, removeKept, serverDirectories, siteOf, type Request} from './scope.js'
 import {checkDatabasesClosed, stepsOf, whileStopped, type Context} from './steps.js'
+import {innermost} from './tree.js'
 
 const NO_DATABASES: LoadedDatabases = {passed: [], warnings: []}
 
@@ -50,21 +51,26 @@ function restore(
   const {autopilot, service} = context
   const {programs, timing} = autopilot
   const {host, name} = service
-  const {backup, part} = request
+  const {backup, part, selection} = request
   return safeTry(async function* () {
     const contents = yield* readContents(source, name, {host, programs}, metadataFolder)
     const metadata = metadataFolder === undefined ? undefined : {folder: metadataFolder, host}
     const storedPaths = (backup.components ?? [])
       .filter((component) => isIncluded(component))
       .map(({name: path}) => path)
-    const steps = yield* stepsOf(context, metadata && {metadata, storedPaths}, backup)
+    const steps = yield* stepsOf(context, metadata && {metadata, storedPaths, selection}, backup)
+    if (selection !== undefined && steps.roots.size === 0) {
+      // All data is kept, but the containers may be gone.
+      return steps.start().map((warnings) => ({displaced: [], canUndo: false, databases: [], warnings}))
+    }
+
     const allowed = new Map([...steps.roots].map(([stored, present]) => [toBytes(stored), toBytes(present)]))
     removeKept(contents, steps)
 
     const dataDirectories: ByteString[] = []
     const pathOf = (stored: string): string | undefined =>
       claimDataDirectory(toBytes(stored), contents, allowed, dataDirectories)
-    const targets = {pathOf, imageOf: steps.imageOf, declared: service.databases}
+    const targets = {pathOf, imageOf: steps.imageOf, declared: service.databases, selection}
     const databases = metadata && (yield* prepareDatabases(metadata, targets, programs))
     const scoped = yield* siteOf(context, request, {
       allowed,
@@ -88,8 +94,10 @@ function restore(
     const warnings: Prose[] = [...skipped]
     let canUndo = stores.length > 0
     let hasChanged = false
+    const spared = new Set(site.protectedPaths)
+    const copied = serverDirectories(request, placement, 'files').filter((path) => !innermost(path, spared))
     const checkClosed = (): ResultAsync<void, Failure> =>
-      checkDatabasesClosed(site, [...site.dataDirectories, ...serverDirectories(request, placement, 'files')])
+      checkDatabasesClosed(site, [...site.dataDirectories, ...copied])
     const replace = (): ResultAsync<LoadedDatabases, Failure> =>
       safeTry(async function* () {
         yield* checkClosed()
@@ -123,8 +131,9 @@ function restore(
 
     if (steps.stopsService) yield* checkRestore({placement, site})
 
+    const startsServers = steps.stopsService && !selection?.staysStopped
     const start = (): ResultAsync<readonly Prose[], Failure> =>
-      steps.start().andThrough(() => (steps.stopsService && databases ? databases.waitForServers() : okAsync()))
+      steps.start().andThrough(() => (startsServers && databases ? databases.waitForServers() : okAsync()))
     const restored = await (loadsFirst ? loading.load() : okAsync()).andThen(() =>
       whileStopped(name, {...steps, start}, replace, () => hasChanged),
     )

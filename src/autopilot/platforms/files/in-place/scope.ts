@@ -15,7 +15,7 @@ import type {Context} from './steps.js'
 import type {RestoreSite} from './survey.js'
 import {innermost, isPlainPath, rebase, upwardsFrom, type Tree} from './tree.js'
 
-export type Request = Pick<RestoreRequest, 'backup' | 'missing' | 'part'>
+export type Request = Pick<RestoreRequest, 'backup' | 'missing' | 'part' | 'selection'>
 
 export function isIncluded({leftOut}: Component): boolean {
   return leftOut === undefined
@@ -24,8 +24,8 @@ export function isIncluded({leftOut}: Component): boolean {
 /**
  * Removes the paths that the restore should skip, such as a read-only media library, from the list of files to restore.
  */
-export function removeKept(contents: Tree, {kept = [], roots}: RestoreSteps): void {
-  const folders = new Set([...kept, ...roots.keys()].map((path) => toBytes(path)))
+export function removeKept(contents: Tree, {kept = [], lost = [], roots}: RestoreSteps): void {
+  const folders = new Set([...kept, ...lost, ...roots.keys()].map((path) => toBytes(path)))
   const skipped = new Set(kept.map((path) => toBytes(path)))
   if (skipped.size === 0) return
 

@@ -2,6 +2,7 @@ import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
 import type {Autopilot} from '../../../core/autopilot.js'
+import {isKept} from '../../../core/drivers/path-selection.js'
 import type {RestoreFailure} from '../../../core/drivers/restorer.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {inPhase} from '../../../core/programs/progress.js'
@@ -84,11 +85,16 @@ export function stepsOf(
       if (stopsService) start = yield* await files.stop!(service, programs)
       return ok()
     })
+  const selection = backup?.selection ?? {kept: [], lost: []}
+  const isWritten = (root: string): boolean =>
+    !isKept(root, selection) || selection.lost.some((path) => isWithin(path, root))
   return rootsOf(context, receipt).map((roots) => ({
-    roots,
+    roots: new Map([...roots].filter(([stored]) => isWritten(stored))),
+    kept: selection.kept,
+    lost: selection.lost,
     stopsService,
     stop,
-    start: () => start(),
+    start: () => (selection.staysStopped ? okAsync([]) : start()),
   }))
 }
 

@@ -37,7 +37,7 @@ function recordWith(...paths: readonly string[]): ApplicationRecord {
 function choose(mounts: readonly string[], target: Partial<RestoreLocation> = {}, state: Partial<HostState> = {}) {
   const record = recordWith(...mounts)
   const stored = [FOLDER, mounts[0]!.replace(':ro', '')]
-  const targets = candidatePaths(record, stored).map((path): [string, RestoreLocation] => [
+  const targets = candidatePaths(record, {storedPaths: stored}).map((path): [string, RestoreLocation] => [
     path,
     {path, content: 'files', hasPermit: false, ...(path === stored[1] && target)},
   ])

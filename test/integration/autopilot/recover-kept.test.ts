@@ -44,13 +44,15 @@ describe('a recovery on a machine whose data survived', () => {
     expect(plan.stdout).to.contain(`${site.at('letters')} is empty, and will be restored`)
     expect([plan.exitCode, count('letters')]).to.eql([0, 0])
 
-    for (const attempt of ['first', 'second']) {
-      const {exitCode, json, stdout} = await recover('--yes', '--json')
-      expect(exitCode, `${attempt}: ${stdout}`).to.equal(0)
-      const kept = json().services.filter((service: {kept?: true}) => service.kept)
-      expect(kept).to.have.length(1)
-      expect(kept[0]).to.include({service: 'photos'}).and.not.have.property('hint')
-    }
+    const first = await recover('--yes', '--json')
+    expect(first.exitCode, first.stdout).to.equal(0)
+    expect(first.json().services[0]).to.deep.include({folders: [site.at('letters')], keptFolders: [site.at('photos')]})
+
+    const second = await recover('--yes', '--json')
+    expect(second.exitCode, second.stdout).to.equal(0)
+    const kept = second.json().services.filter((service: {kept?: true}) => service.kept)
+    expect(kept).to.have.length(1)
+    expect(kept[0]).to.include({service: 'photos'}).and.not.have.property('hint')
 
     for (const name of ['letters/tax', 'music/song', 'photos/today']) {
       expect(fs.existsSync(site.at(name))).to.equal(true)

@@ -174,7 +174,7 @@ describe('autopilot recover', () => {
     burn()
     await recover('--only photos')
     fs.writeFileSync(at('data/photos/new'), 'new')
-    const {stdout} = await run('new', 'autopilot recover --kit kit.yaml --dry-run', 10)
+    const {stdout} = await run('new', 'autopilot recover --kit kit.yaml --dry-run')
     expect(stdout).to.match(/Existing files that will be kept:\n.*all: /)
     await run('new', 'autopilot recover --kit kit.yaml --yes --only app')
     expect(statuses(await recover())).to.include({all: 'unchecked', photos: 'unchecked'})
@@ -195,6 +195,16 @@ describe('autopilot recover', () => {
     options = today
     await recover()
     expect(fs.readFileSync(at('zones/file'), 'utf8')).to.equal('saved')
+  })
+
+  it('keeps the files that a restored guest mounts from a network share', async () => {
+    await loseGuestWithFiles()
+    addProgram('stat', '[ "$3" = %T ] && echo nfs || exec /usr/bin/stat "$@"')
+    await recover('', 9)
+    for (const attempt of ['retry', 'repeat']) {
+      await recover()
+      expect(fs.readFileSync(at('zones/file'), 'utf8'), attempt).to.equal('in the guest')
+    }
   })
 
   it('never replaces the files in a guest that a completed recovery has handed back', async () => {
@@ -226,12 +236,13 @@ describe('autopilot recover', () => {
 
     fs.writeFileSync(at('nas/deep/.foreign'), 'foreign')
     const {services} = await recoverOffline(0)
-    expect(services.filter((service) => 'kept' in service).map(({service}) => service)).to.eql(['outer'])
+    expect(services.filter((service) => 'keptFolders' in service).map(({service}) => service)).to.eql(['outer'])
+    expect(fs.readdirSync(at('nas/deep')).sort()).to.eql(['.foreign', 'a'])
     fs.rmSync(at('nas/deep/.foreign'))
     await recoverOffline(0)
   })
 
-  it('restores the newer of two nested backups last', async () => {
+  it('takes a nested folder from the newer of two backups', async () => {
     await backUp([{name: 'all', type: 'generic', backup_paths: [at('data')]}])
     fs.writeFileSync(at('data/photos/file'), 'newer')
     await run('old', 'autopilot backup run photos')

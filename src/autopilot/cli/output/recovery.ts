@@ -10,39 +10,50 @@ import {formatTime} from '../../../domain/time/format.js'
 import {withCreatedAt} from '../../../domain/time/output.js'
 import {PRIMARY} from '../../core/settings/target.js'
 import type {NameMapping, Note} from '../../restore/recover/cluster/types.js'
-import {sortNotes, type RecoveryReport, type ServiceReport} from '../../restore/recover/report.js'
+import {movedPath} from '../../restore/recover/moves.js'
+import {foldersOf, sortNotes, type RecoveryReport, type ServiceReport} from '../../restore/recover/report.js'
 import {stoppedText} from '../../restore/recover/stored-guests.js'
 import type {PlannedService, RecoveryPlan} from '../../restore/recover/types.js'
 
 const DELETED = 'Deleted before the disaster, and not restored'
+const MOUNT_FIRST =
+  'If a disk survived, mount it before you start. Otherwise its folders look empty, and get the older files of the backup.'
+const OLD_IMAGES =
+  'the images are those of the backup; if an update came after it, the kept data may need that update again'
 
 /** True if a recovery plan has no problems and can restore every selected service. */
 export function isComplete({manual, problems, services, unsearched = []}: RecoveryPlan): boolean {
-  const isRestorable = services.every(
-    ({action, keptFiles, problem}) => action !== 'blocked' && (keptFiles?.loss ?? problem) === undefined,
-  )
+  const isRestorable = services.every((planned) => planned.action !== 'blocked' && doubtOf(planned) === undefined)
   return problems.length === 0 && unsearched.length === 0 && sortNotes(manual).failures.length === 0 && isRestorable
+}
+
+/** Returns why a service would not count as recovered, although nothing blocks it. */
+function doubtOf({problem, split}: PlannedService): string | undefined {
+  return split?.loss?.problem ?? problem ?? split?.olderDatabase
 }
 
 /** Returns the JSON output for a recovery plan. */
 export function planDocument(plan: RecoveryPlan): object {
   const {bundle, deleted = [], mapping, problems, unsearched = []} = plan
   const {failures, manual, warnings} = sortNotes(plan.manual)
-  const services = plan.services.map(
-    ({action, backup, discovery, folders, guest, keptFiles, kind, name, problem, reason = keptFiles?.loss}) => ({
+  const services = plan.services.map((planned) => {
+    const {action, backup, discovery, guest, kind, name, reason, split} = planned
+    return {
       service: name,
       kind,
       action,
-      ...defined({deleted: discovery?.deleted, folders}),
-      ...defined({vmid: guest?.vmid, node: guest?.node, message: reason?.message ?? problem, hint: reason?.hint}),
+      ...defined({deleted: discovery?.deleted}),
+      ...foldersOf(planned),
+      ...defined({vmid: guest?.vmid, node: guest?.node}),
+      ...defined({message: reason?.message ?? doubtOf(planned), hint: (reason ?? split?.loss)?.hint}),
       ...(backup && {
         backup: backup.id,
         backupTime: new Date(backup.time).toISOString(),
         destination: backup.place ?? PRIMARY,
         sizeBytes: backup.sizeBytes,
       }),
-    }),
-  )
+    }
+  })
   return {
     dryRun: true,
     ok: isComplete(plan),
@@ -63,9 +74,7 @@ export function planText(plan: RecoveryPlan): Prose {
   const {failures, manual, warnings} = sortNotes(plan.manual)
   const restored = services.filter(({action}) => action === 'restore')
   const bytes = restored.reduce((sum, {backup}) => sum + (backup?.sizeBytes ?? 0), 0)
-  const kept = services
-    .filter(({action, keptFiles}) => action === 'keep' && keptFiles === undefined)
-    .map(({name}) => name)
+  const kept = services.filter(({action, split}) => action === 'keep' && split === undefined).map(({name}) => name)
   return joinProse(
     [
       'storage' in request.source
@@ -75,6 +84,7 @@ export function planText(plan: RecoveryPlan): Prose {
       ...section('Cannot be restored', [...compact(services.map(({reason}) => reason)), ...failures].map(noteLine)),
       ...section('Guests may be missing', unsearched.map(noteLine)),
       ...section(`Restore ${counted(restored.length, 'service')} (${formatSize(bytes)})`, restored.map(plannedLine)),
+      ...(restored.some(({kind}) => kind === 'files') ? ['', MOUNT_FIRST] : []),
       ...section('Existing files that will be kept', services.flatMap(keptLine)),
       ...section('Existing guests that will be kept, without checking their disks', kept),
       ...section(DELETED, deleted.map(noteLine)),
@@ -117,6 +127,7 @@ export function reportText(report: RecoveryReport): Prose {
       ...section('Not recovered', failed),
       ...section('Restored, but data is missing', linesOf('incomplete', false)),
       ...section('Kept, but data may be missing', linesOf('incomplete', true)),
+      ...section('Restored, but not started', linesOf('stopped')),
       ...section('Not working', linesOf('unhealthy')),
       ...section('Not finished', linesOf('open')),
       ...section('Guests may be missing', unsearched.map(noteLine)),
@@ -139,7 +150,7 @@ function section(heading: string, items: readonly Prose[]): Prose[] {
 }
 
 function plannedLine(planned: PlannedService): string {
-  const {backup, discovery, folders = [], guest, isLate, kind, name, problem, restoreRun} = planned
+  const {backup, discovery, guest, isLate, kind, name, problem, restoreRun} = planned
   const details = [
     backup === undefined
       ? 'the backup to restore will be chosen once the backup storages are added to the cluster'
@@ -151,20 +162,44 @@ function plannedLine(planned: PlannedService): string {
     restoreRun && 'resumes the restore that an earlier recovery started',
     problem,
   ]
-  return [`${name}: ${details.filter(Boolean).join(', ')}`, ...folders.map((folder) => `to ${folder}`)].join('\n')
+  return [`${name}: ${details.filter(Boolean).join(', ')}`, ...pathLines(planned)].join('\n')
 }
 
-function keptLine({keptFiles, name, problem}: PlannedService): Prose[] {
-  if (keptFiles === undefined) return []
+function pathLines(planned: PlannedService): string[] {
+  const {folders = [], keptFolders = []} = foldersOf(planned)
+  const {containers, moves, olderDatabase, shared = []} = planned.split ?? {}
+  const isPartial = keptFolders.length > 0
+  return compact([
+    ...folders.map((folder) => (isPartial ? `${folder} is empty, and will be restored` : `to ${folder}`)),
+    ...shared.map(({path, service}) => `${movedPath(path, moves)} is shared, and comes from the backup of ${service}`),
+    isPartial && containers === 'restore' && OLD_IMAGES,
+    olderDatabase !== undefined && `it will not be started: ${olderDatabase}`,
+  ])
+}
 
-  const {filled, loss = {subject: name, message: problem ?? 'no loss of files was found'}} = keptFiles
-  return [joinProse([noteLine(loss), ...filled.map((folder) => `${folder} is empty, and will be restored`)], '\n')]
+function keptLine(planned: PlannedService): Prose[] {
+  const {action, name, split} = planned
+  const {folders = [], keptFolders = []} = foldersOf(planned)
+  const kept = action === 'keep' ? folders : keptFolders
+  if (split === undefined || kept.length === 0) return []
+
+  const {containers, loss} = split
+  const lines = compact([
+    loss?.problem ?? (action === 'keep' ? 'no loss of files was found' : 'these folders have survived'),
+    ...kept,
+    containers === 'compose' && loss === undefined && 'it will be started from its Compose files',
+  ])
+  return [noteLine({subject: name, message: lines.join('\n'), ...defined({hint: loss?.hint})})]
 }
 
 function serviceLine(report: ServiceReport): Prose {
-  const {ageSeconds, backupTime, folders = [], hint, message = 'interrupted', service} = report
+  const {ageSeconds, backupTime, folders = [], hint, keptFolders = [], message = 'interrupted', service} = report
   const age = ageSeconds === undefined ? '' : `; data from ${asTime(backupTime)} (${formatDuration(ageSeconds)} old)`
-  const lines = [prose`${message}${age}`, ...folders.map((folder) => `in ${folder}`)]
+  const lines = [
+    prose`${message}${age}`,
+    ...folders.map((folder) => `in ${folder}`),
+    ...keptFolders.map((folder) => `kept ${folder}`),
+  ]
   return noteLine({subject: service, message: joinProse(lines, '\n'), ...defined({hint})})
 }
 

@@ -1,19 +1,29 @@
-import {posix} from 'node:path'
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {openBackup} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {DISPLACED_FOLDER, METADATA_FOLDER} from '../../core/drivers/metadata.js'
+import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
 import {isWithin, query} from '../../core/programs/paths.js'
+import {toBytes} from '../../core/programs/tar-format.js'
+import {literalPattern} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 import {readApplication} from '../../platforms/docker/application.js'
+import {queryScript, quote} from '../../platforms/files/in-place/host.js'
 import type {BundledGuest} from '../bundle/bundle.js'
-import {movedPath} from './moves.js'
+import {writtenPaths} from './paths.js'
 
-/** Shell function that tests a path for data. Empty folders and `lost+found` are none, but an unreadable folder is. */
+/**
+ * Shell function that tests a path for data. Empty folders, `lost+found` and displaced files are none, but an unreadable
+ * folder is. More arguments extend the expression for what `find` skips.
+ */
 const HAS_DATA = `has_data() {
-  [ -f "$1" ] || { [ -d "$1" ] && find "$1/" -name lost+found -prune -o ! -type d -print 2>&1 | grep -q .; }
+  top=$1
+  shift
+  [ -f "$top" ] || {
+    [ -d "$top" ] &&
+      find "$top/" '(' -name lost+found -o -name ${DISPLACED_FOLDER} "$@" ')' -prune -o ! -type d -print 2>&1 | grep -q .
+  }
 }`
 
 /** Shell script that prints the host name, and then each given path that contains data. */
@@ -23,42 +33,15 @@ for path; do
   if has_data "$path"; then printf '%s\\0' "$path"; fi
 done`
 
-/**
- * Shell script that prints the entries with data in each given folder. For an unreadable folder, it prints a dummy entry,
- * so that the folder does not count as empty.
- */
-const ENTRIES = `${HAS_DATA}
-for folder; do
-  if [ -e "$folder" ] && ! { [ -d "$folder" ] && [ -r "$folder" ] && [ -x "$folder" ]; }; then printf '%s\\0' "$folder/*"; fi
-  for entry in "\${folder%/}"/* "\${folder%/}"/.[!.]* "\${folder%/}"/..?*; do
-    if has_data "$entry" || [ -L "$entry" ]; then printf '%s\\0' "$entry"; fi
-  done
+/** Shell script that prints each given path that is on a network share, or on a folder of the hypervisor. */
+const ON_SHARE = `for path; do
+  case $(stat -f -c %T -- "$path" 2>/dev/null) in nfs* | cifs | smb* | ceph | fuse* | v9fs) printf '%s\\0' "$path" ;; esac
 done`
-
-/**
- * Folders that a restore never changes. They are ignored when checking whether a restore would overwrite existing data.
- */
-const UNTOUCHED: ReadonlySet<string> = new Set(['lost+found', DISPLACED_FOLDER])
-
-/** Matches host files that containers often mount, and that every new installation has. */
-const HOST_FILE = /^\/etc\/(?:localtime|timezone|hosts|hostname|resolv\.conf|machine-id|passwd|group|os-release)$/
 
 export interface HostSurvey {
   readonly hostname: string
   /** A sentence about the existing data that a restore would replace. Absent if there is none. */
   readonly conflict?: string
-  /** The paths without data, if others have some. */
-  readonly empty?: readonly string[]
-}
-
-/** Returns the paths that restoring a service writes to on the service's host. */
-export function writtenPaths(service: ServiceSettings, backup: Backup | undefined): string[] {
-  const stored = (backup?.components ?? [])
-    .filter(({leftOut}) => leftOut === undefined)
-    .map(({name}) => movedPath(name, service.movedPaths))
-  const paths = new Set([...service.paths, ...stored, ...(service.compose === undefined ? [] : [service.compose])])
-  const isData = (path: string): boolean => service.type !== 'docker' || !HOST_FILE.test(path)
-  return [...paths].filter((path) => path.startsWith('/') && !isWithin(path, METADATA_FOLDER) && isData(path))
 }
 
 /**
@@ -74,20 +57,9 @@ export function surveyHost(
 ): ResultAsync<HostSurvey, Failure> {
   const {programs} = autopilot
   const paths = writtenPaths(service, backup).filter((path) => !own.some((written) => isWithin(path, written)))
-  // A folder to restore might contain data that this recovery has already restored for another service. That data is
-  // expected, so only other files in the folder block the restore.
-  const parents = new Set(own.flatMap(parentsOf).filter((parent) => paths.some((path) => isWithin(parent, path))))
-  const isForeign = (entry: string): boolean =>
-    !parents.has(entry) && !own.some((written) => isWithin(entry, written)) && !UNTOUCHED.has(posix.basename(entry))
   return safeTry(async function* () {
-    const others = paths.filter((path) => !parents.has(path))
-    const [hostname = '', ...occupied] = yield* query(SURVEY, ['sh', ...others], service.host, programs)
-    const empty = others.filter((path) => !occupied.includes(path))
-    if (occupied.length > 0) return ok({hostname, conflict: `${occupied[0]} is not empty`, empty})
-
-    const entries = parents.size === 0 ? [] : yield* query(ENTRIES, ['sh', ...parents], service.host, programs)
-    const foreign = entries.find((entry) => isForeign(entry))
-    if (foreign !== undefined) return ok({hostname, conflict: `${posix.dirname(foreign)} is not empty`})
+    const [hostname = '', ...occupied] = yield* query(SURVEY, ['sh', ...paths], service.host, programs)
+    if (occupied.length > 0) return ok({hostname, conflict: `${occupied[0]} is not empty`})
     if (service.type === 'plugin') return ok({hostname, conflict: "the service's plugin may overwrite existing data"})
     if (yield* replacesGuest(autopilot, service, backup, own)) return ok({hostname, conflict: 'the guest exists'})
 
@@ -134,9 +106,34 @@ export async function hasIntactGuest(autopilot: Autopilot, service: ServiceSetti
   return exists?.unwrapOr(false) === true
 }
 
-function parentsOf(path: string): string[] {
-  const parent = posix.dirname(path)
-  return parent === path ? [] : [parent, ...parentsOf(parent)]
+/**
+ * Returns the paths that hold data of their own. What lies in another of the `paths`, or in one of `ignored`, does not
+ * count. Passes on the failures of `queryScript`.
+ */
+export function pathsWithData(
+  {programs}: Autopilot,
+  {host, name}: ServiceSettings,
+  paths: readonly string[],
+  ignored: readonly string[] = [],
+): ResultAsync<string[], Failure> {
+  if (paths.length === 0) return okAsync([])
+
+  const commands = paths.map((path) => {
+    const inner = [...paths, ...ignored].filter((other) => other !== path && isWithin(other, path))
+    const skipped = inner.map((other) => `-o -path ${quote(literalPattern(toBytes(other)))}`).join(' ')
+    return String.raw`if has_data ${quote(toBytes(path))} ${skipped}; then printf 'data\0'; else printf 'empty\0'; fi`
+  })
+  const answered = queryScript({host, programs}, `inspect the folders of ${name}`, [HAS_DATA, ...commands])
+  return answered.map((answers) => paths.filter((_, index) => answers[index] !== 'empty'))
+}
+
+/** Returns the paths that the host mounts from another machine. Passes on the failures of `Programs.run`. */
+export function sharePaths(
+  {programs}: Autopilot,
+  {host}: ServiceSettings,
+  paths: readonly string[],
+): ResultAsync<string[], Failure> {
+  return query(ON_SHARE, ['sh', ...paths], host, programs)
 }
 
 /** True if a service runs inside this guest, judging by the guest's host name or static IP address. */

@@ -1,34 +1,39 @@
-/** Files that survived a disaster. A recovery leaves them alone, and judges them by the rules for a new backup. */
-
 import {err, ok, okAsync, Result, safeTry, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
+import {awakeTime} from '../../../domain/time/clock.js'
+import {until} from '../../../domain/time/until.js'
 import {isDataLoss} from '../../backup/catalog/findings.js'
 import {shortBackupId} from '../../backup/catalog/selection.js'
 import {inspect} from '../../backup/changes/inspection.js'
 import {isWithinAny} from '../../backup/changes/paths.js'
+/** Files that survived a disaster. A recovery leaves them alone, and judges them by the rules for a new backup. */
 import {readFileList} from '../../backup/lookup.js'
-import {RestoreRuns} from '../../backup/restore.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {outermost} from '../../core/programs/paths.js'
 import {toBytes, toText} from '../../core/programs/tar-format.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup, FileEntry, Hold} from '../../core/state/catalog-records.js'
+import {excludedBy} from '../../platforms/files/in-place/exclusions.js'
 import {listHost} from '../../platforms/files/in-place/survey.js'
+import {innermost} from '../../platforms/files/in-place/tree.js'
+import {kindOf} from '../../platforms/service-kinds.js'
 import {restoreCommand} from './backups.js'
-import {writtenPaths} from './hosts.js'
-import {movedPath} from './moves.js'
-import type {PlannedService, StepResult} from './types.js'
+import {movedPath, type Moves} from './moves.js'
+import {databasePath} from './paths.js'
+import {isRestored, isSurviving, needsRestore, type Subject} from './split.js'
+import type {Loss, Split, StepResult} from './types.js'
 
-/** What kept files lack, and the command that brings it back. */
-type Loss = Required<Pick<StepResult, 'hint' | 'problem'>>
+/** How long a database server that was just started may take to answer. It may have to recover from a crash. */
+const SERVER_START_MS = 120_000
+const SERVER_PAUSE_MS = 5000
 
-interface Survivor {
-  readonly autopilot: Autopilot
-  readonly service: ServiceSettings
-  readonly backup: Backup
+interface HostFile extends FileEntry {
+  /** When its contents or metadata last changed, in ms since 1970. Unlike `modifiedAt`, no program can backdate it. */
+  readonly changedAt: number
 }
 
 interface Contents {
@@ -43,99 +48,156 @@ export function hasFolders({drivers}: Autopilot, service: ServiceSettings): bool
 }
 
 /**
- * Returns the empty folders that a recovery fills beside the kept ones. A Docker project has none, because it comes
- * back only as a whole.
+ * Compares the surviving files with a backup, by their sizes and modification times, and sets `loss` and
+ * `olderDatabase`. A comparison that fails counts as a loss.
  */
-export function foldersToFill({autopilot, backup, service}: Survivor, empty: readonly string[]): string[] {
-  if (autopilot.drivers.source(service).capabilities.startsService) return []
+export function judgeSurvivors(subject: Subject, split: Split): Promise<Split> {
+  const {autopilot, backup, service} = subject
+  const {moves, survivors, unsaved} = split
+  const database = databasesOf(backup).find((component) => isRestored(databasePath(component) ?? '', split))
+  const judged = safeTry(async function* () {
+    const listed = survivors.length === 0 ? [] : yield* readFileList(autopilot, service, backup)
+    const stored = listed.map((file) => comparable(file))
+    const folders = database === undefined ? survivors : [...survivors, ...unsaved]
+    const present = yield* listFiles(subject, outermost(folders), stored, moves)
+    const live = present.filter(({path}) => isSurviving(path, {...split, survivors: folders}))
+    const loss = survivors.length === 0 ? undefined : findLoss(subject, split, stored, live)
 
-  const stored = (backup.components ?? []).filter(({files = 0}) => files > 0).map(({name}) => name)
-  return outermost(stored.filter((name) => empty.includes(movedPath(name, service.movedPaths))))
-}
+    const newer = database && findNewerFile(subject, split, stored, live)
+    if (database === undefined || newer === undefined) return ok({...split, loss, olderDatabase: undefined})
 
-/**
- * Keeps the files of a service, fills its empty folders, and compares the result with the backup. Returns the failures
- * of that restore.
- */
-export function keepFiles(
-  {
-    autopilot,
-    planned,
-    run,
-    service,
-  }: Omit<Survivor, 'backup'> & {readonly planned: PlannedService; readonly run: string},
-  backup: Backup,
-  empty: readonly string[],
-): ResultAsync<StepResult, Failure> {
-  const survivor = {autopilot, service, backup}
-  const missing = foldersToFill(survivor, empty)
-  return safeTry(async function* () {
-    const order = {from: backup, inPlace: false, missing, allowsOtherDisk: true, skipsHealthCheck: true} as const
-    if (missing.length > 0) yield* await autopilot.part(RestoreRuns).restore(service, order)
-
-    const loss = await findLoss(survivor, [], run)
-    const filled = missing.map((folder) => movedPath(folder, service.movedPaths))
-    const message = `the existing files were kept${filled.length === 0 ? '' : `, and ${filled.join(', ')} restored`}`
-    const problem = filled.length === 0 ? undefined : planned.problem
-    const held = loss && {run: backup.run, time: backup.time}
-    return ok<StepResult>({message, isKept: true, isCompared: true, ...defined({problem, held}), ...loss})
+    const folder = movedPath(innermost(newer.path, new Set(folders))!, moves)
+    const olderDatabase = `the restored database (${database.name}) is older than the surviving files in ${folder}. The application may not know the newer files, or may delete them`
+    return ok({...split, loss, olderDatabase})
   })
-}
-
-/**
- * Compares the files on the host with a backup, by their sizes and modification times. A comparison that fails counts
- * as a loss.
- * @param filled the folders that will be restored, by their paths in the backup
- * @param run the ID of the recovery, to count the rows of databases too. That runs the service's hooks, so a plan omits it.
- */
-export function findLoss(survivor: Survivor, filled: readonly string[], run?: string): Promise<Loss | undefined> {
-  const {autopilot, backup, service} = survivor
-  const moved = (path: string): string => movedPath(path, service.movedPaths)
-  const components = (backup.components ?? []).map((component) => ({
-    ...component,
-    name: moved(component.name),
-    ...defined({paths: component.paths?.map(moved)}),
-  }))
-  const hasDatabases = components.some(isDatabase)
-  const restore = prose`To restore the backup, which moves newer files aside: ${restoreCommand(service.name, backup.id)}`
-  const inPlace = prose`If this change was intended, keep the data, and acknowledge the notice of the next backup. ${restore}`
-  const compared = safeTry(async function* () {
-    const listed = yield* readFileList(autopilot, service, backup)
-    const before = {components, files: listed.map((file) => comparable({...file, path: moved(file.path)}))}
-    const folders = outermost(writtenPaths(service, backup))
-    const live = yield* liveFiles(survivor, folders, before.files)
-    const toFill = filled.map(moved)
-    // Dumps exist only in the backup, and empty folders are about to be filled from it.
-    const taken = before.files.filter(({path}) => !isWithinAny(path, folders) || isWithinAny(path, toFill))
-    const files = [...taken, ...live]
-
-    const problem = lossBetween(survivor, before, {components, files}) ?? unrelatedText(before.files, files, folders)
-    if (problem !== undefined) {
-      const isWhole = hasDatabases || autopilot.drivers.source(service).capabilities.startsService === true
-      const remaining = isWhole
-        ? problem
-        : lossBetween(survivor, before, {components, files: [...before.files, ...live]})
-      const command = homelab`autopilot restore ${service.name} --backup ${shortBackupId(backup.id)}`
-      return ok({problem, hint: remaining === undefined ? prose`To put back the missing files: ${command}` : inPlace})
-    }
-
-    if (run === undefined || !hasDatabases) return ok(undefined)
-
-    const counted = yield* countRows(survivor, components, run)
-    const lostRows = lossBetween(survivor, before, {components: counted, files})
-    return ok(lostRows === undefined ? undefined : {problem: lostRows, hint: inPlace})
-  })
-  return compared.match(
-    (loss) => loss,
-    ({message}) => ({
-      problem: `cannot compare the existing data with the backup: ${message}`,
-      hint: prose`If ${service.name} is stopped, start it and run this recovery again. ${restore}`,
-    }),
+  return judged.match<Split>(
+    (result) => result,
+    (failed) => ({...split, loss: notCompared(subject, failed)}),
   )
 }
 
+/**
+ * Finishes the recovery of a service that has lost no data. Starts it if only its containers are gone, and returns the
+ * failure of that start.
+ * @param run the ID of the recovery
+ */
+export function keepFiles(subject: Subject, split: Split, run: string): ResultAsync<StepResult, Failure> {
+  const {autopilot, service} = subject
+  const starts = split.containers === 'compose' && split.loss === undefined
+  return safeTry(async function* () {
+    if (starts) yield* await (kindOf(service).power?.('start', service, autopilot) ?? ok())
+
+    const verdict = await checkSurvivors(subject, split, {run, wasStarted: starts})
+    return ok<StepResult>({message: 'the existing files were kept', split, isKept: true, isCompared: true, ...verdict})
+  })
+}
+
+/**
+ * Returns what the survivors lack, and the backup that has it. This also counts the rows of their databases, which runs
+ * the service's hooks and needs its servers. If the recovery has started the service on damaged data, it is stopped.
+ */
+export async function checkSurvivors(
+  subject: Subject,
+  split: Split,
+  {run, wasStarted}: {readonly run: string; readonly wasStarted: boolean},
+): Promise<Pick<StepResult, 'held' | 'hint' | 'problem'>> {
+  const {autopilot, backup, service} = subject
+  const canCount = split.loss === undefined && split.olderDatabase === undefined
+  const loss = canCount ? await findLostRows(subject, split, run, wasStarted ? SERVER_START_MS : 0) : split.loss
+  if (loss === undefined) return {}
+
+  const stopped = wasStarted ? await kindOf(service).power?.('stop', service, autopilot) : undefined
+  if (stopped !== undefined) warnOnFailure(stopped, `stop ${service.name}`, autopilot.installation)
+  return {...loss, held: {run: backup.run, time: backup.time}}
+}
+
+function findLoss(
+  subject: Subject,
+  split: Split,
+  stored: readonly FileEntry[],
+  live: readonly FileEntry[],
+): Loss | undefined {
+  const {autopilot, backup, service} = subject
+  const {components = []} = backup
+  const before = {components, files: stored}
+  const expected = stored.filter(({path}) => isSurviving(path, split))
+  // Dumps exist only in the backup, and lost folders are about to be filled from it.
+  const taken = stored.filter(({path}) => !isSurviving(path, split))
+  const problem =
+    lossBetween(subject, before, {components, files: [...taken, ...live]}) ?? unrelatedText(expected, live)
+  if (problem === undefined) return undefined
+
+  const isWhole =
+    databasesOf(backup).length > 0 || autopilot.drivers.source(service).capabilities.startsService === true
+  const remaining = isWhole ? problem : lossBetween(subject, before, {components, files: [...stored, ...live]})
+  const command = homelab`autopilot restore ${service.name} --backup ${shortBackupId(backup.id)}`
+  return remaining === undefined
+    ? {problem, hint: prose`To put back the missing files: ${command}`}
+    : damage(subject, problem)
+}
+
+/** Returns a file that was added or changed after the backup. For an excluded file, only its change time can tell. */
+function findNewerFile(
+  {backup, service}: Subject,
+  {survivors, unsaved}: Split,
+  stored: readonly FileEntry[],
+  live: readonly HostFile[],
+): HostFile | undefined {
+  const saved = new Map(stored.map((file) => [file.path, file]))
+  const roots = survivors.map((path) => ({name: toBytes(path), path: toBytes(path)}))
+  const matchesPattern = excludedBy(service.exclude, roots)
+  return live.find(({changedAt, modifiedAt, path, sizeBytes, type}) => {
+    if (type !== 'file') return false
+
+    const old = saved.get(path)
+    if (old !== undefined) return old.type === 'file' && (old.sizeBytes !== sizeBytes || old.modifiedAt !== modifiedAt)
+
+    const isExcluded = isWithinAny(path, unsaved) || matchesPattern(toBytes(path))
+    return !isExcluded || changedAt > backup.time
+  })
+}
+
+async function findLostRows(subject: Subject, split: Split, run: string, waitMs: number): Promise<Loss | undefined> {
+  const {signal, timing} = subject.autopilot
+  const surviving = databasesOf(subject.backup).filter((component) => {
+    const path = databasePath(component)
+    return path === undefined ? !needsRestore(split) : isSurviving(path, split)
+  })
+  if (surviving.length === 0) return undefined
+
+  const hasServer = surviving.some(({database}) => database?.engine !== 'sqlite')
+  let last: Result<Component[], Failure>
+  const count = async (): Promise<typeof last | undefined> => {
+    last = await countRows(subject, surviving, split.moves, run)
+    return last.isErr() && hasServer ? undefined : last
+  }
+
+  const deadline = awakeTime(timing) + waitMs
+  const counted = await until(count, {clock: timing, deadline, late: () => last, pauseMs: SERVER_PAUSE_MS, signal})
+  if (counted.isErr()) return notCompared(subject, counted.error)
+
+  const problem = lossBetween(subject, {components: surviving, files: []}, {components: counted.value, files: []})
+  return problem === undefined ? undefined : damage(subject, problem)
+}
+
+function damage(subject: Subject, problem: string): Loss {
+  const keep = 'If this change was intended, keep the data, and acknowledge the notice of the next backup'
+  return {problem, hint: prose`${keep}. ${restoreHint(subject)}`}
+}
+
+function notCompared(subject: Subject, {message}: Failure): Loss {
+  return {
+    problem: `cannot compare the existing data with the backup: ${message}`,
+    hint: prose`If ${subject.service.name} is stopped, start it and run this recovery again. ${restoreHint(subject)}`,
+  }
+}
+
+function restoreHint({backup, service}: Subject): Prose {
+  return prose`To restore the backup, which moves newer files aside: ${restoreCommand(service.name, backup.id)}`
+}
+
 /** Returns the first loss that a new backup would report. Of two files with the same path, the later one counts. */
-function lossBetween({autopilot, backup, service}: Survivor, before: Contents, after: Contents): string | undefined {
+function lossBetween({autopilot, backup, service}: Subject, before: Contents, after: Contents): string | undefined {
   const receipt = {...backup, components: before.components}
   const files = [...new Map(after.files.map((file) => [file.path, file])).values()]
   const {findings} = inspect({
@@ -150,35 +212,34 @@ function lossBetween({autopilot, backup, service}: Survivor, before: Contents, a
 }
 
 /** The usual rules take a few other files for replacements, but a service without any of its own has not survived. */
-function unrelatedText(
-  stored: readonly FileEntry[],
-  files: readonly FileEntry[],
-  folders: string[],
-): string | undefined {
-  const own = stored.filter(({path, type}) => type === 'file' && isWithinAny(path, folders))
+function unrelatedText(expected: readonly FileEntry[], files: readonly FileEntry[]): string | undefined {
+  const own = expected.filter(({type}) => type === 'file')
   const paths = new Set(files.map(({path}) => path))
   return own.length === 0 || own.some(({path}) => paths.has(path)) ? undefined : 'no file of the backup is there'
 }
 
 /**
- * Replaces the databases among the components with their present state. Fails with `check-failed` if the rows of one
+ * Returns databases with their present row counts. Fails with `check-failed` if the rows of one
  * cannot be counted, because a newly installed server would pass for the old one.
  */
 function countRows(
-  {autopilot, backup, service}: Survivor,
-  components: readonly Component[],
+  {autopilot, backup, service}: Subject,
+  databases: readonly Component[],
+  moves: Moves,
   run: string,
 ): ResultAsync<Component[], Failure> {
   const captured = autopilot.drivers.source(service).capture({run, earlier: [backup]}, () => okAsync())
   return captured.andThen(({cleanupFailure, components: present}) => {
     if (cleanupFailure !== undefined) return err(cleanupFailure)
 
-    const counted = components.map((old): Result<Component, Failure> => {
-      if (!isDatabase(old)) return ok(old)
-
-      const current = present.find(({name}) => name === old.name)
+    const counted = databases.map((old): Result<Component, Failure> => {
+      const path = movedPath(databasePath(old) ?? '', moves)
+      const current = present.find((component) => component.name === old.name || databasePath(component) === path)
       const isCounted = current?.database?.rows !== undefined || old.database?.rows === undefined
-      if (current !== undefined && isCounted) return ok(current)
+      if (current !== undefined && isCounted) {
+        return ok({...old, ...defined({database: current.database, problem: current.problem})})
+      }
+
       return fail('check-failed', `${old.name} is missing, damaged or not running`)
     })
     return Result.combine(counted)
@@ -192,8 +253,8 @@ export function holdBackup({catalog}: Autopilot, service: string, held: Hold): v
   catalog.saveHistory(service, {...history, baselines: [...others, held]})
 }
 
-function isDatabase({database, leftOut}: Component): boolean {
-  return database !== undefined && leftOut === undefined
+function databasesOf({components = []}: Backup): Component[] {
+  return components.filter(({database, leftOut}) => database !== undefined && leftOut === undefined)
 }
 
 /** Drops the checksum and the fraction of a second, which only some lists have. */
@@ -201,19 +262,29 @@ function comparable({modifiedAt, path, sizeBytes, type}: FileEntry): FileEntry {
   return {path, type, ...defined({sizeBytes, modifiedAt: modifiedAt && Math.floor(modifiedAt)})}
 }
 
-function liveFiles(
-  {autopilot, service}: Survivor,
+/** Lists the files in some folders on the host, by the paths that they have in the backup. */
+function listFiles(
+  {autopilot, service}: Subject,
   folders: readonly string[],
   stored: readonly FileEntry[],
-): ResultAsync<FileEntry[], Failure> {
-  const directories = new Set(stored.filter(({type}) => type === 'directory').map(({path}) => path))
-  const files: FileEntry[] = []
-  // The slash follows a folder that is a symbolic link.
-  const roots = folders.map((folder) => ({path: toBytes(directories.has(folder) ? `${folder}/` : folder)}))
-  const site = {host: service.host, programs: autopilot.programs, service: service.name, roots, protectedPaths: []}
-  return listHost(site, ({mtime, path, size, type}) => {
-    if (type === 'file' || type === 'directory' || type === 'symlink') {
-      files.push(comparable({path: toText(path).replace(/\/$/, ''), type, sizeBytes: size, modifiedAt: Number(mtime)}))
+  moves: Moves,
+): ResultAsync<HostFile[], Failure> {
+  const files: HostFile[] = []
+  const site = {host: service.host, programs: autopilot.programs, service: service.name, protectedPaths: []}
+  return safeTry(async function* () {
+    for (const folder of folders) {
+      const current = movedPath(folder, moves)
+      const isDirectory = !stored.some(({path, type}) => path === folder && type !== 'directory')
+      // The slash follows a folder that is a symbolic link.
+      const roots = [{path: toBytes(isDirectory ? `${current}/` : current)}]
+      yield* listHost({...site, roots}, ({ctime, mtime, path: found, size, type}) => {
+        if (type !== 'file' && type !== 'directory' && type !== 'symlink') return
+
+        const path = folder + toText(found).slice(current.length).replace(/\/$/, '')
+        files.push({path, type, sizeBytes: size, modifiedAt: Math.floor(Number(mtime)), changedAt: ctime * 1000})
+      })
     }
-  }).map(() => files)
+
+    return ok(files)
+  })
 }

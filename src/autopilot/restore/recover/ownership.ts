@@ -7,7 +7,7 @@ import {StoredValue} from '../../core/state/stored-value.js'
 import type {Bundle} from '../bundle/bundle.js'
 import {runsIn} from './hosts.js'
 import {earlierRestore, restoreSteps} from './records.js'
-import {restoreStep, STEPS} from './types.js'
+import {restoreStep, STEPS, type PlannedService, type RecoveryPlan} from './types.js'
 
 /** When a recovered guest was first started, in ms since 1970, by the run that restored it. */
 const FIRST_START = new StoredValue<number>('first-start')
@@ -27,6 +27,14 @@ export interface RecoveryAttempt {
    * edited since, so it is not overwritten.
    */
   readonly since: number
+}
+
+/** The context that a recovery step needs to work on one service. */
+export interface ServiceWork extends RecoveryAttempt {
+  readonly run: string
+  readonly plan: RecoveryPlan
+  readonly planned: PlannedService
+  readonly service: ServiceSettings
 }
 
 /** A restored guest in which a service runs. */

@@ -8,30 +8,24 @@ import {findBypassed} from '../../backup/bypassed.js'
 import {backupWarnings, isNewer} from '../../backup/catalog/selection.js'
 import {OTHER_FILE} from '../../backup/scan.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {outermost} from '../../core/programs/paths.js'
 import {leftOutText} from '../../core/settings/component.js'
 import {inDependencyOrder} from '../../core/settings/drill.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {forConfigFile} from '../../core/settings/suggested-commands.js'
 import {isInCluster, PRIMARY} from '../../core/settings/target.js'
 import type {Backup} from '../../core/state/catalog-records.js'
-import {kindOf} from '../../platforms/service-kinds.js'
 import type {Bundle, BundledGuest} from '../bundle/bundle.js'
 import {chooseAmong, optionsOf, type Choice, type Question} from '../choice.js'
 import {evidenceFor} from '../evidence.js'
 import {criticalNotices} from '../problems.js'
-import {findBackups, hasSigningKey, otherBackupNotes, restoreCommand, unattendedChoice} from './backups.js'
+import {findBackups, hasSigningKey, otherBackupNotes, unattendedChoice} from './backups.js'
 import type {ClusterPlan, Note} from './cluster/types.js'
 import {planWithGuests, guestsWithoutBackups} from './guests.js'
-import {hasIntactGuest, runsIn, surveyHost, writtenPaths} from './hosts.js'
-import {findLoss, foldersToFill, hasFolders} from './kept.js'
-import {isMovable, isWritable, movedPath, type Moves} from './moves.js'
-import {recoveredHost} from './ownership.js'
-import {restoredWithGuest, earlierRestore} from './records.js'
+import type {Moves} from './moves.js'
+import {blocked, planFileServices} from './plan-files.js'
+import {earlierRestore} from './records.js'
 import {missingSecrets, missingStorages} from './storages.js'
 import type {PlannedService, RecoveryPlan, RecoveryRequest} from './types.js'
-
-const MOVE_HINT = 'To choose another folder, add --map folder:OLD=NEW'
 
 interface Planning {
   readonly autopilot: Autopilot
@@ -97,6 +91,14 @@ export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Fail
       .map(({found, service}) => ({name: service.name, backup: found.unwrapOr(undefined)}))
     const cluster = pve && (yield* planWithGuests(autopilot, bundle, available, request))
 
+    const chosen = selected
+      .filter((service) => !isInCluster(service) && choices.has(service.name))
+      .map((service) => ({
+        ...choices.get(service.name)!,
+        service,
+        hasDependencies: dependsOn(autopilot.settings, service.name).length > 0,
+      }))
+    const filePlans = await planFileServices({...planning, cluster}, chosen)
     const services: PlannedService[] = []
     for (const candidate of candidates) {
       const {found, service} = candidate
@@ -106,17 +108,15 @@ export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Fail
       } else if (isInCluster(service)) {
         services.push(planGuest(planning, candidate, cluster, restoreRun))
       } else if (found.isOk()) {
-        services.push(await planFiles(planning, service, choices.get(service.name)!, cluster, restoreRun))
+        services.push(filePlans.get(service.name)!)
       }
     }
 
     const withProblem = (planned: PlannedService): PlannedService =>
-      planned.action === 'restore' || planned.keptFiles?.filled.length
-        ? {...planned, ...defined({problem: choices.get(planned.name)?.problem})}
-        : planned
+      planned.action === 'restore' ? {...planned, ...defined({problem: choices.get(planned.name)?.problem})} : planned
     const withBypassed = (planned: PlannedService): PlannedService => {
       const latest = choices.get(planned.name)?.latest
-      const used = planned.action === 'restore' || planned.keptFiles ? planned.backup : undefined
+      const used = planned.action === 'restore' || planned.split ? planned.backup : undefined
       return {...planned, ...defined({bypassed: latest && used && findBypassed(latest, used)})}
     }
 
@@ -283,17 +283,6 @@ function forPlan(backup: Backup): Backup {
   return needed
 }
 
-function blocked(service: ServiceSettings, {hint, message}: Pick<Note, 'hint' | 'message'>): PlannedService {
-  const {name} = service
-  const kind = plannedKind(service)
-  return {name, kind, action: 'blocked', reason: {subject: name, message, ...defined({hint})}}
-}
-
-function plannedKind(service: ServiceSettings): PlannedService['kind'] {
-  if (isInCluster(service)) return 'guest'
-  return kindOf(service).system ? 'system' : 'files'
-}
-
 function planGuest(
   {autopilot, bundle, isRehearsal}: Planning,
   {found, service}: Candidate,
@@ -327,62 +316,6 @@ function planGuest(
   return placed.reason === undefined ? planned : blocked(service, placed.reason)
 }
 
-async function planFiles(
-  planning: Planning,
-  service: ServiceSettings,
-  {backup, bypassed}: RecoveryChoice,
-  cluster: ClusterPlan | undefined,
-  restoreRun: string | undefined,
-): Promise<PlannedService> {
-  const {autopilot, bundle, isRehearsal} = planning
-  const {drivers, settings, state, timing} = autopilot
-  const {name} = service
-  if (kindOf(service).system) return {name, kind: 'system', action: 'restore', backup}
-
-  const paths = outermost(writtenPaths(service, backup))
-  const folders = paths.map((folder) => (service.host === undefined ? folder : `${service.host.destination}:${folder}`))
-  const planned: PlannedService = {name, kind: 'files', action: 'restore', backup, folders}
-  if (isRehearsal === true) return planned
-
-  const canMove = planning.moves !== undefined && isMovable(service)
-  const overwrite = prose`To restore it anyway: ${restoreCommand(name, backup.id)}`
-  const hint = canMove ? prose`${MOVE_HINT}. ${overwrite}` : overwrite
-  const forbidden = canMove ? paths.find((folder) => !isWritable(folder)) : undefined
-  if (forbidden !== undefined) return blocked(service, {message: `you may not write to ${forbidden}`, hint: MOVE_HINT})
-
-  const survey = await surveyHost(autopilot, service, backup, [])
-  const waitsForOthers =
-    drivers.source(service).capabilities.startsService === true && dependsOn(settings, name).length > 0
-  const timed: PlannedService = survey.isErr() || waitsForOthers ? {...planned, isLate: true} : planned
-  // If an earlier recovery restored this service but its folders are empty again, restore it again.
-  const isLostAgain = survey.isOk() && survey.value.conflict === undefined
-  if (restoreRun !== undefined && !(isLostAgain && state.step(restoreRun, name)?.outcome === 'ok')) {
-    return {...timed, restoreRun}
-  }
-
-  if (survey.isErr()) return timed
-
-  const {conflict, empty = [], hostname} = survey.value
-  const host = recoveredHost({autopilot, bundle, since: timing.now()}, service, hostname)
-  if (conflict === undefined || host?.isOwn === true || restoredWithGuest(state, name) !== undefined) return timed
-  if (await hasIntactGuest(autopilot, service, backup)) return {...planned, action: 'keep'}
-
-  // Files in a restored guest have not survived: they are as old as the guest's backup.
-  const lost = (cluster?.guests ?? []).filter((guest) => guest.state === 'restore').map(({vmid}) => vmid)
-  const isInLostGuest = bundle.guests.some((guest) => lost.includes(guest.vmid) && runsIn(service, hostname, guest))
-  if (host !== undefined || isInLostGuest || !hasFolders(autopilot, service)) {
-    return blocked(service, {message: `${conflict}, and a recovery never overwrites data`, hint})
-  }
-
-  const survivor = {autopilot, service, backup}
-  const stored = foldersToFill(survivor, empty)
-  const lostSince = bypassed && stored.length === 0 ? await findLoss({...survivor, backup: bypassed}, []) : undefined
-  const found = lostSince ?? (await findLoss(survivor, stored))
-  const loss = found && {subject: name, message: found.problem, hint: found.hint}
-  const filled = stored.map((folder) => movedPath(folder, service.movedPaths))
-  return {...planned, ...(lostSince && {backup: bypassed!}), action: 'keep', keptFiles: {filled, ...defined({loss})}}
-}
-
 export function dependsOn(settings: AutopilotSettings, service: string): readonly string[] {
   return dependencies(settings).find(({name}) => name === service)?.dependsOn ?? []
 }
@@ -398,24 +331,12 @@ function dependencies({monitoring}: AutopilotSettings): {name: string; dependsOn
  * Sorts services for the recovery by these rules, in order:
  * 1. A service comes after its dependencies.
  * 2. Services that may need a restored guest to be running come last.
- * 3. Older backups come first, so that a folder shared by two services ends up with the newer files.
  */
 function inStartOrder(services: readonly PlannedService[], settings: AutopilotSettings): PlannedService[] {
   const needs = dependencies(settings)
   const late = new Set(services.filter(({isLate}) => isLate).map(({name}) => name))
   const waits = (name: string): number => Number(inDependencyOrder([name], needs).some((needed) => late.has(needed)))
-  const timeOf = ({backup, kind}: PlannedService): number => {
-    if (kind !== 'files' || backup === undefined) return 0
-
-    // Services are sorted by backup time. Give all backups of one run the same time, because their order within the run
-    // is irrelevant.
-    const sameRun = compact(services.map((other) => other.backup)).filter(({run}) => run === backup.run)
-    return Math.min(...sameRun.map(({time}) => time))
-  }
-
-  const names = services
-    .toSorted((a, b) => waits(a.name) - waits(b.name) || timeOf(a) - timeOf(b))
-    .map(({name}) => name)
+  const names = services.toSorted((a, b) => waits(a.name) - waits(b.name)).map(({name}) => name)
   return inDependencyOrder(names, needs).flatMap((name) => services.filter((service) => service.name === name))
 }
 

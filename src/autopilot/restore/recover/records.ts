@@ -1,7 +1,7 @@
 import {compact} from '../../../domain/compact.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
 import type {Moves} from './moves.js'
-import {restoreStep, STEPS, type RecoveryPlan, type StepResult} from './types.js'
+import {restoreStep, STEPS, type RecoveryPlan, type Split, type StepResult} from './types.js'
 
 const RECENT_STEPS = 100
 
@@ -72,4 +72,15 @@ export function earlierRestore(state: AutopilotState, service: string): string |
   const [run] = compact(steps.map(({result}) => result?.restoreRun))
   const restore = run === undefined ? undefined : state.step(run, service)
   return restore === undefined || restore.outcome === 'failed' ? undefined : run
+}
+
+/** Returns the paths that a recovery chose for a restore that it has started. */
+export function splitOf(state: AutopilotState, service: string, restoreRun: string | undefined): Split | undefined {
+  if (restoreRun === undefined) return undefined
+  return restoreSteps(state, service).find(({result}) => result?.restoreRun === restoreRun)?.result?.split
+}
+
+/** True if an earlier recovery found that all data of a service had survived. */
+export function wasKept(state: AutopilotState, service: string): boolean {
+  return restoreSteps(state, service).some(({result}) => result?.isCompared === true)
 }

@@ -1,9 +1,12 @@
 import {defined} from '../../../domain/defined.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {outermost} from '../../core/programs/paths.js'
 import {restoreCommand} from './backups.js'
 import type {NameMapping, Note} from './cluster/types.js'
+import {movedPath} from './moves.js'
 import {currentPlan, resultOf} from './records.js'
+import {needsRestore} from './split.js'
 import {restoreStep, startStep, STEPS, type PlannedService} from './types.js'
 
 export interface ServiceReport {
@@ -13,10 +16,11 @@ export interface ServiceReport {
    * - `unchecked`: restored, but not checked, because it has no health check or was not running before.
    * - `unhealthy`: restored, but not working.
    * - `incomplete`: restored from a backup that has a problem, or kept although its backup has more data.
+   * - `stopped`: restored, but not started, because its database is older than files that survived.
    * - `failed`: not restored.
    * - `open`: the recovery was interrupted before finishing this service.
    */
-  readonly status: 'failed' | 'healthy' | 'incomplete' | 'open' | 'unchecked' | 'unhealthy'
+  readonly status: 'failed' | 'healthy' | 'incomplete' | 'open' | 'stopped' | 'unchecked' | 'unhealthy'
   /**
    * Set if the guest or the files still existed, and were not restored. For a guest, the `status` field then reflects
    * only its health checks.
@@ -25,6 +29,8 @@ export interface ServiceReport {
   readonly deleted?: 'probably' | 'yes'
   /** The folders that the files were restored to. */
   readonly folders?: readonly string[]
+  /** The folders beside the restored ones that had survived, and were kept. */
+  readonly keptFolders?: readonly string[]
   readonly vmid?: number
   readonly node?: string
   readonly backupTime?: string
@@ -87,6 +93,17 @@ export function recoveryReport(autopilot: Autopilot, run: string): RecoveryRepor
   }
 }
 
+/** Returns the folders that are restored and those that are kept beside them, as `HOST:PATH` on other hosts. */
+export function foldersOf({folders, host, split}: PlannedService): Pick<ServiceReport, 'folders' | 'keptFolders'> {
+  const onHost = (path: string): string => (host === undefined ? path : `${host}:${path}`)
+  if (split === undefined || !needsRestore(split)) return defined({folders: folders?.map(onHost)})
+
+  const shown = (paths: readonly string[]): string[] =>
+    outermost(paths).map((path) => onHost(movedPath(path, split.moves)))
+  const keptFolders = shown([...split.survivors, ...split.unsaved])
+  return {folders: shown(split.restored), ...(keptFolders.length > 0 && {keptFolders})}
+}
+
 /** Sorts notes by their kind, and removes repetitions. */
 export function sortNotes(notes: readonly Note[]): Record<'failures' | 'manual' | 'warnings', Note[]> {
   const unique = [...new Map(notes.map((note) => [`${note.subject}: ${String(note.message)}`, note])).values()]
@@ -95,7 +112,7 @@ export function sortNotes(notes: readonly Note[]): Record<'failures' | 'manual' 
 }
 
 function serviceReport({state, timing}: Autopilot, run: string, planned: PlannedService): ServiceReport {
-  const {backup, discovery, folders, guest, kind, name} = planned
+  const {backup, discovery, guest, kind, name} = planned
   const restore = state.step(run, restoreStep(name))?.outcome
   const restored = resultOf(state, run, restoreStep(name))
   if (restore === 'failed') {
@@ -104,10 +121,10 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
 
   if (restore !== 'ok') return {service: name, status: 'open'}
 
-  const {backupTime} = restored
+  const {backupTime, split} = restored
   const back = defined({
     deleted: discovery?.deleted,
-    folders,
+    ...foldersOf({...planned, split}),
     vmid: guest?.vmid,
     node: guest?.node,
     backupTime: backupTime === undefined ? undefined : new Date(backupTime).toISOString(),
@@ -124,7 +141,14 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
 
   const {hint, isHealthy, message} = resultOf(state, run, startStep(name))
   const kept = defined({kept: restored.isKept})
-  if (incomplete && start === 'ok') return {...incomplete, ...kept, ...defined({hint: restored.hint})}
+  const advice = restored.hint ?? (hint && prose`Also, ${message}. ${hint}`)
+  if (incomplete && start === 'ok') {
+    return {...incomplete, ...kept, ...defined({hint: advice})}
+  }
+
+  if (split?.olderDatabase !== undefined) {
+    return {service: name, status: 'stopped', ...back, ...defined({message, hint})}
+  }
 
   const statusIfStarted = isHealthy ? 'healthy' : 'unchecked'
   const status = start === 'failed' ? 'unhealthy' : statusIfStarted

@@ -1,17 +1,15 @@
 import path from 'node:path'
-import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {differenceText} from '../../../domain/backup/differences.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {reasonOf} from '../../../domain/restore-test/rules.js'
 import {prose, runOn} from '../../../domain/text/advice.js'
-import {awakeTime} from '../../../domain/time/clock.js'
-import {until} from '../../../domain/time/until.js'
 import {findBypassed} from '../../backup/bypassed.js'
 import {isNewer, shortBackupId} from '../../backup/catalog/selection.js'
 import {RestoreRuns, type RestoreJob} from '../../backup/restore.js'
 import type {RestoreTarget} from '../../core/drivers/restorer.js'
-import {isWithin} from '../../core/programs/paths.js'
+import {outermost} from '../../core/programs/paths.js'
 import {sshOptions} from '../../core/programs/program.js'
 import type {ProgressOf} from '../../core/runs/step-data.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -19,31 +17,17 @@ import type {Backup} from '../../core/state/catalog-records.js'
 import {isReplicaAtFault} from '../../platforms/files/unpack.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import {optionsOf, type Choice, type Question} from '../choice.js'
-import {findBackups, otherBackupNotes, restoreCommand, unattendedChoice} from './backups.js'
+import {findBackups, otherBackupNotes, unattendedChoice} from './backups.js'
 import type {Note} from './cluster/types.js'
+import {checkHost, KEPT_GUEST} from './existing-data.js'
 import {placeArchivedGuest} from './guests.js'
-import {hasIntactGuest, surveyHost, writtenPaths, type HostSurvey} from './hosts.js'
-import {hasFolders, keepFiles} from './kept.js'
-import {isStillUnused, recoveredHost, type RecoveryAttempt} from './ownership.js'
-import {restoredWithGuest, resultOf} from './records.js'
+import {checkSurvivors, judgeSurvivors} from './kept.js'
+import type {ServiceWork} from './ownership.js'
+import {isLiteralPath, writtenPaths} from './paths.js'
+import {resultOf, splitOf} from './records.js'
+import {selectionOf} from './split.js'
 import {lackingVolumes} from './survivors.js'
-import {restoreStep, type Attempt, type PlannedService, type RecoveryPlan, type StepResult} from './types.js'
-
-/** How long to wait for a newly started guest to accept SSH connections. */
-const BOOT_MS = 120_000
-const BOOT_PAUSE_MS = 5000
-const KEPT: StepResult = {
-  message: 'the guest exists, and was kept as it is; its disks were not checked or restored',
-  isKept: true,
-}
-
-/** The context that a recovery step needs to work on one service. */
-export interface ServiceWork extends RecoveryAttempt {
-  readonly run: string
-  readonly plan: RecoveryPlan
-  readonly planned: PlannedService
-  readonly service: ServiceSettings
-}
+import {restoreStep, type Attempt, type Split, type StepResult} from './types.js'
 
 /**
  * Restores one service during a recovery, as a separate run, or resumes that run. A finished restore is never repeated.
@@ -57,9 +41,9 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
     if (reason !== undefined) return fail('refused', String(reason.message), defined({hint: reason.hint}))
 
     const guest = work.bundle.guests.find((bundled) => bundled.service === name)
-    if (action === 'keep' && planned.keptFiles === undefined) {
+    if (action === 'keep' && planned.split === undefined) {
       const manual = guest && planned.guest ? yield* lackingVolumes(autopilot, guest, planned.guest.node) : []
-      return ok({...KEPT, manual})
+      return ok({...KEPT_GUEST, manual})
     }
 
     const recorded = resultOf(autopilot.state, run, restoreStep(name))
@@ -70,13 +54,17 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
     const {backup} = attempt
     const begun = recorded.restoreRun ?? planned.restoreRun
     const isDone = begun !== undefined && autopilot.state.step(begun, name)?.outcome === 'ok'
+    let split = splitOf(autopilot.state, name, begun)
     if (planned.kind === 'files' && !isDone) {
-      const newer = yield* checkHost(work, backup, begun !== undefined)
-      if (newer !== undefined) return ok(newer)
+      const decision = yield* checkHost(work, backup, begun)
+      notes.push(...(decision.notes ?? []))
+      if (decision.result !== undefined) return ok({manual: notes, ...decision.result})
+
+      split = decision.split
     }
 
     const unreadable: Backup[] = []
-    let restored = await restoreFrom(work, attempt, begun)
+    let restored = await restoreFrom(work, attempt, split, begun)
     while (restored.isErr() && isReplicaAtFault(restored.error) && !autopilot.signal.aborted) {
       unreadable.push(attempt.backup)
       const next = await findBackups(autopilot, service, {guest, unreadable})
@@ -97,21 +85,34 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
       // An older backup may have folders that the check of the first one did not cover.
       const checked = planned.kind === 'files' ? writtenPaths(service, backup) : undefined
       if (checked && writtenPaths(service, attempt.backup).some((folder) => !checked.includes(folder))) {
-        const newer = yield* checkHost(work, attempt.backup, false)
-        if (newer !== undefined) return ok(newer)
+        const decision = yield* checkHost(work, attempt.backup)
+        if (decision.result !== undefined) return ok(decision.result)
+
+        split = decision.split
+      } else if (split !== undefined) {
+        split = await judgeSurvivors({...work, backup: attempt.backup}, split)
       }
 
-      restored = await restoreFrom(work, attempt, undefined)
+      restored = await restoreFrom(work, attempt, split, undefined)
     }
 
     const {problem, skipped = []} = attempt
     // A backup that could not be read may still be repaired, or be readable in part.
     const bypassed = attempt.bypassed ?? findBypassed(planned.backup ?? backup, attempt.backup)
-    return restored.map((result) => ({
+    const result = yield* restored
+    const wasCompleted = isDone && begun === planned.restoreRun
+    if (split !== undefined && !wasCompleted) yield* fillSharedPaths(work, attempt.backup, split)
+
+    const wasStarted =
+      split !== undefined && !selectionOf(split, planned).staysStopped && kindOf(service).power !== undefined
+    const verdict = split && (await checkSurvivors({...work, backup: attempt.backup}, split, {run, wasStarted}))
+    return ok({
       ...result,
       ...defined({bypassed: bypassed && {...bypassed, restored: attempt.backup.run}, problem}),
+      ...verdict,
+      split,
       manual: [...notes, ...skipped, ...(result.manual ?? [])],
-    }))
+    })
   })
 }
 
@@ -130,105 +131,19 @@ function unreadableNote(subject: string, failed: Backup, cause: Failure, next: B
   return {subject, message, kind: 'warning'}
 }
 
-/**
- * Checks a service's host for existing data before a restore. Returns undefined to proceed, or a result if no restore
- * is needed (the files survived, or were restored with their VM). Fails with `refused` rather than overwrite data that this
- * recovery did not write.
- * @param hasBegun true when resuming an interrupted restore
- */
-function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): ResultAsync<StepResult | undefined, Failure> {
-  const {autopilot, plan, service} = work
-  const {name} = service
-  const command = restoreCommand(name, backup.id)
-  return safeTry(async function* () {
-    const {
-      conflict,
-      empty = [],
-      hostname,
-    } = yield* awaitHost(work, backup).mapErr((failed) => ({
-      ...failed,
-      hint: prose`Once the host is reachable, run this recovery again, or run: ${command}`,
-    }))
-    if (conflict === undefined) return ok(undefined)
-    if (work.planned.keptFiles !== undefined) return keepFiles(work, backup, empty)
+/** Adds the files of shared folders that the other service excludes from its backups, and this one does not. */
+function fillSharedPaths(
+  {autopilot, service}: ServiceWork,
+  backup: Backup,
+  {shared}: Split,
+): ResultAsync<unknown, Failure> {
+  const isStricter = (pattern: string): boolean => !isLiteralPath(pattern) && !service.exclude.includes(pattern)
+  const stricter = autopilot.settings.services.filter(({exclude}) => exclude.some(isStricter)).map(({name}) => name)
+  const missing = outermost(shared.filter((entry) => stricter.includes(entry.service)).map((entry) => entry.path))
+  if (missing.length === 0) return okAsync()
 
-    const hint = prose`To restore it anyway: ${command}`
-    const host = recoveredHost(work, service, hostname)
-    if (hasBegun && host?.isOwn !== false) return ok(undefined)
-    if (host?.isOwn !== true) {
-      const earlier = restoredWithGuest(autopilot.state, name)
-      if (earlier !== undefined) return ok(earlier)
-      if (await hasIntactGuest(autopilot, service, backup)) return ok(KEPT)
-      if (host === undefined && hasFolders(autopilot, service)) return keepFiles(work, backup, empty)
-      return fail('refused', `${conflict}, and a recovery never overwrites data`, {hint})
-    }
-
-    const {guest} = host
-    const ofGuest = plan.services.find((other) => other.name === guest)?.backup
-    if (ofGuest === undefined || !isNewer(ofGuest, backup)) return ok(undefined)
-
-    const message = `the service's files were restored as part of the guest ${guest}, whose backup is newer than the service's`
-    return ok<StepResult>({
-      message,
-      backupTime: ofGuest.time,
-      manual: [{subject: name, message, hint, kind: 'warning'}],
-    })
-  })
-}
-
-/** Returns the other services on the same host that the current recovery run has just restored. */
-function ownRestores(work: ServiceWork): {name: string; backup: Backup | undefined; paths: string[]}[] {
-  const {autopilot, plan, run, service} = work
-  const {settings, state} = autopilot
-  const restores = []
-  for (const {backup, kind, name, restoreRun} of plan.services) {
-    const other = settings.services.find((candidate) => candidate.name === name)
-    if (other === undefined || other === service || other.host?.destination !== service.host?.destination) continue
-
-    const isWritten = restoreRun === undefined && resultOf(state, run, restoreStep(name)).restoreRun !== undefined
-    const isOwn = isWritten && isStillUnused(work, state.step(run, restoreStep(name))?.endedAt)
-    if (kind === 'files' && isOwn) restores.push({name, backup, paths: writtenPaths(other, backup)})
-  }
-
-  return restores
-}
-
-/**
- * Two services may share a folder, so restoring one can overwrite the other's files with older versions. Returns a note
- * for each service that this restore affects in that way.
- */
-function outdatedNotes(work: ServiceWork, backup: Backup): Note[] {
-  const written = writtenPaths(work.service, backup)
-  const notes: Note[] = []
-  for (const {backup: newer, name, paths} of ownRestores(work)) {
-    const isShared = paths.some((path) => written.some((other) => isWithin(path, other) || isWithin(other, path)))
-    if (!isShared || newer === undefined || !isNewer(newer, backup)) continue
-
-    const message = `restoring ${work.service.name} overwrote shared files of ${name} with older versions`
-    notes.push({
-      subject: name,
-      message,
-      hint: prose`To get the newer files back: ${restoreCommand(name, newer.id)}`,
-      kind: 'failure',
-    })
-  }
-
-  return notes
-}
-
-function awaitHost(work: ServiceWork, backup: Backup): ResultAsync<HostSurvey, Failure> {
-  const {autopilot, plan, planned, service} = work
-  const {signal, timing} = autopilot
-  const mayBoot = planned.isLate === true && plan.services.some(({guest}) => guest?.wasRunning === true)
-  const own = ownRestores(work).flatMap(({paths}) => paths)
-  let last: Result<HostSurvey, Failure>
-  const survey = async (): Promise<typeof last | undefined> => {
-    last = await surveyHost(autopilot, service, backup, own)
-    return last.isErr() && last.error.kind === 'unreachable' ? undefined : last
-  }
-
-  const deadline = awakeTime(timing) + (mayBoot ? BOOT_MS : 0)
-  return new ResultAsync(until(survey, {clock: timing, deadline, late: () => last, pauseMs: BOOT_PAUSE_MS, signal}))
+  const order = {from: backup, inPlace: false, missing, allowsOtherDisk: true}
+  return new ResultAsync(autopilot.part(RestoreRuns).restore(service, order))
 }
 
 /**
@@ -238,6 +153,7 @@ function awaitHost(work: ServiceWork, backup: Backup): ResultAsync<HostSurvey, F
 async function restoreFrom(
   work: ServiceWork,
   current: Attempt,
+  split: Split | undefined,
   begun: string | undefined,
 ): Promise<Result<StepResult, Failure>> {
   const {autopilot, planned, run, service} = work
@@ -245,13 +161,14 @@ async function restoreFrom(
   const {backup, skipped} = current
   const {name} = service
   const restores = autopilot.part(RestoreRuns)
-  const order: RestoreJob = {...targetOf(work), from: backup, skipsHealthCheck: true}
+  const selection = split && selectionOf(split, planned)
+  const order: RestoreJob = {...targetOf(work), ...defined({selection}), from: backup, skipsHealthCheck: true}
   const restoreRun = state.transaction(() => {
     const isUsable = begun !== undefined && state.step(begun, name)?.outcome !== 'failed'
     // When resuming an interrupted restore, submit its request again. The recovery plan may now name a different node,
     // storage or bridge.
     const id = isUsable && restores.begun(service, order) !== begun ? begun : restores.order(service, order)
-    const progress: ProgressOf<'recover'> = {restoreRun: id, ...(skipped && {substitute: current})}
+    const progress: ProgressOf<'recover'> = {restoreRun: id, split, ...(skipped && {substitute: current})}
     state.setProgress(run, restoreStep(name), progress)
     return id
   })
@@ -274,7 +191,6 @@ async function restoreFrom(
   const warnings = (restored.warnings ?? []).filter((text) => !work.plan.warnings.some(({message}) => message === text))
   const messages = [...differences.map(differenceText), ...warnings]
   const manual = [...replanned, ...messages.map((message): Note => ({subject: name, message, kind: 'warning'}))]
-  if (planned.kind === 'files') manual.push(...outdatedNotes(work, backup))
   if (planned.kind === 'system') manual.push(systemNote(service, restored.target ?? ''))
 
   // If an earlier recovery attempt already started this restore, it may have used an older backup than the one now

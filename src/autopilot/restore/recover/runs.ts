@@ -7,6 +7,7 @@ import {counted} from '../../../domain/text/lines.js'
 import type {ApplySettings} from '../../../services/resource/kind.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {Runs, type RunOptions} from '../../core/runs/service-runs.js'
+import {inDependencyOrder} from '../../core/settings/drill.js'
 import type {StepOutcome} from '../../core/settings/run.js'
 import {adoptCommand, requireAdoption} from '../../destinations/marker.js'
 import {RepositoryFolder} from '../../destinations/restic/folder.js'
@@ -37,7 +38,7 @@ interface Target {
 
 declare module '../../core/runs/step-data.js' {
   interface RunData {
-    recover: {progress: Pick<StepResult, 'restoreRun' | 'substitute'>; result: StepResult}
+    recover: {progress: Pick<StepResult, 'restoreRun' | 'split' | 'substitute'>; result: StepResult}
   }
 }
 
@@ -118,7 +119,8 @@ export class RecoveryRuns extends Runs<Target, 'recover', RecoveryOptions> {
     const work = {autopilot, bundle: options.bundle, since: options.since, run, plan, planned, service}
     if (name === startStep(planned.name)) return startService(work)
 
-    const startsNow = planned.isLate === true && autopilot.drivers.source(service).capabilities.startsService === true
+    const {startsService} = autopilot.drivers.source(service).capabilities
+    const startsNow = planned.isLate && startsService && !planned.startsLater
     return (startsNow ? checkDependencies(work) : ok()).asyncAndThen(() => restoreService(work))
   }
 }
@@ -145,9 +147,11 @@ async function lostDisks(autopilot: Autopilot): Promise<Note[]> {
 }
 
 function stepsOf({hasCluster, services}: RecoveryPlan): string[] {
+  const needs = services.map(({name, providers = []}) => ({name, dependsOn: [...providers]}))
+  const withProviders = (name: string): string[] => inDependencyOrder([name], needs).map(restoreStep)
   const restores = (isWanted: (service: PlannedService) => boolean): string[] =>
-    services.filter((service) => isWanted(service)).map(({name}) => restoreStep(name))
-  return [
+    services.filter((service) => isWanted(service)).flatMap(({name}) => withProviders(name))
+  const steps = [
     STEPS.plan,
     ...(hasCluster ? [STEPS.before] : []),
     ...restores(({kind}) => kind === 'guest'),
@@ -155,9 +159,10 @@ function stepsOf({hasCluster, services}: RecoveryPlan): string[] {
     ...(hasCluster ? [STEPS.after] : []),
     ...services
       .filter(({action, kind}) => kind !== 'system' && action !== 'blocked')
-      .flatMap(({isLate, name}) => (isLate ? [restoreStep(name), startStep(name)] : startStep(name))),
+      .flatMap(({isLate, name}) => (isLate ? [...withProviders(name), startStep(name)] : startStep(name))),
     STEPS.install,
   ]
+  return [...new Set(steps)]
 }
 
 function restoreSettings(

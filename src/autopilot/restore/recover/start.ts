@@ -11,10 +11,9 @@ import {isChecked} from '../../core/settings/health-check.js'
 import {guestSelector} from '../../core/settings/settings.js'
 import {Monitor} from '../../monitoring/monitor.js'
 import {kindOf} from '../../platforms/service-kinds.js'
-import {recordFirstStart} from './ownership.js'
+import {recordFirstStart, type ServiceWork} from './ownership.js'
 import {dependsOn} from './plan.js'
 import {resultOf} from './records.js'
-import type {ServiceWork} from './restore.js'
 import {stoppedText} from './stored-guests.js'
 import {restoreStep, type StepResult} from './types.js'
 
@@ -36,8 +35,14 @@ export function startService(work: ServiceWork): ResultAsync<StepResult, Failure
       return fail('refused', 'the service was not started, because it was not restored')
     }
 
-    if (resultOf(autopilot.state, run, restoreStep(name)).held !== undefined) {
-      return ok({message: 'no health check ran'})
+    const {held, split} = resultOf(autopilot.state, run, restoreStep(name))
+    if (held !== undefined) return ok({message: 'no health check ran'})
+    if (split?.olderDatabase !== undefined) {
+      const advice = 'Copy the newer files to a safe place, so that you can import them again'
+      const hint = kindOf(service).power
+        ? prose`${advice}. Then start it: ${homelab`autopilot start ${name}`}`
+        : `${advice}. Then start the application`
+      return ok({message: split.olderDatabase, hint})
     }
 
     if (guest?.wasRunning === false && planned.discovery !== undefined) {
@@ -55,7 +60,7 @@ export function startService(work: ServiceWork): ResultAsync<StepResult, Failure
     if (guest !== undefined && action === 'restore') {
       yield* checkDependencies(work)
       yield* startGuest(work)
-    } else if (!isKept(work) && isExpectedToRun(work)) {
+    } else if (!isKept(work) && (planned.startsLater || isExpectedToRun(work))) {
       yield* checkDependencies(work)
       yield* await (kindOf(service).power?.('start', service, autopilot) ?? ok())
     }
@@ -76,6 +81,13 @@ export function checkDependencies({autopilot, plan, planned, run}: ServiceWork):
   const isBack = (name: string): boolean =>
     state.step(run, restoreStep(name))?.outcome === 'ok' && resultOf(state, run, restoreStep(name)).held === undefined
   const missing = plan.services.find(({kind, name}) => kind !== 'system' && needed.has(name) && !isBack(name))
+  const waiting = [...needed].find((name) => resultOf(state, run, restoreStep(name)).split?.olderDatabase)
+  if (waiting !== undefined) {
+    return fail('refused', `not started, because its dependency ${waiting} was left stopped`, {
+      hint: `Start ${waiting}, then run this recovery again`,
+    })
+  }
+
   if (missing === undefined) return ok()
   return fail('refused', `not started, because its dependency ${missing.name} was not restored`, {
     hint: `Restore ${missing.name}, then run this recovery again`,

@@ -22,6 +22,43 @@ export interface RecoveryRequest {
   readonly overcommit?: true
 }
 
+/** What kept files lack, and the command that brings it back. */
+export interface Loss {
+  readonly problem: string
+  readonly hint: Prose
+}
+
+/** A path that the restore of another service brings back. */
+export interface SharedPath {
+  readonly path: string
+  readonly service: string
+}
+
+/**
+ * What a recovery does with each folder and volume of a service, by their paths in the backup. Paths may be nested. The
+ * innermost one then decides.
+ */
+export interface Split {
+  readonly restored: readonly string[]
+  /** The restored paths that are not empty, because the recovery itself has filled them. */
+  readonly overwritten: readonly string[]
+  readonly survivors: readonly string[]
+  readonly shared: readonly SharedPath[]
+  /** The paths that the service leaves out of its backups. */
+  readonly excluded: readonly string[]
+  /** The excluded paths that have survived. */
+  readonly unsaved: readonly string[]
+  /** Whether the containers still exist, or are created from the backup or from the surviving Compose files. */
+  readonly containers: 'compose' | 'keep' | 'none' | 'restore'
+  /** The paths that are elsewhere on the new host. */
+  readonly moves: Moves
+  /** The mount point of each restored path at the time of the decision. */
+  readonly mountPoints: readonly string[]
+  readonly loss?: Loss | undefined
+  /** Says which restored database is older than which surviving files. */
+  readonly olderDatabase?: string | undefined
+}
+
 export interface PlannedService {
   readonly name: string
   /**
@@ -44,10 +81,16 @@ export interface PlannedService {
   readonly bypassed?: Bypassed
   /** What is wrong with the backup. The service then does not count as recovered. */
   readonly problem?: string
-  /** The folders that the restore writes to, as `HOST:PATH` on other hosts. */
+  /** The SSH destination of the service's host. Absent for this machine. */
+  readonly host?: string | undefined
+  /** The outermost folders of the service. */
   readonly folders?: readonly string[]
-  /** Set if files are kept: the empty folders beside them that are restored, and what the kept files lack. */
-  readonly keptFiles?: {readonly filled: readonly string[]; readonly loss?: Note}
+  /** Absent if the service has no folders, or its host cannot be inspected yet. */
+  readonly split?: Split | undefined
+  /** The services that are restored first, because they bring back a folder that this one uses. */
+  readonly providers?: readonly string[]
+  /** Set if the restore must not start the service, because a shared folder makes it run before the dependencies. */
+  readonly startsLater?: true
   readonly guest?: GuestPlan & {readonly wasRunning: boolean}
   readonly discovery?: Discovery
   /**
@@ -112,6 +155,8 @@ export interface StepResult {
   readonly restoreRun?: string
   /** The backup that is restored because the planned one could not be read. Saved together with `restoreRun`. */
   readonly substitute?: Attempt
+  /** What is restored and what is kept. Saved together with `restoreRun`. */
+  readonly split?: Split | undefined
   /** Set if the guest or the files already existed, so that the recovery does not restore or start the service. */
   readonly isKept?: true
   /** Set if the kept data was compared with its backup. */

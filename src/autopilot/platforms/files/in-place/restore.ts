@@ -61,7 +61,8 @@ function restore(
     const steps = yield* stepsOf(context, metadata && {metadata, storedPaths, selection}, backup)
     if (selection !== undefined && steps.roots.size === 0) {
       // All data is kept, but the containers may be gone.
-      return steps.start().map((warnings) => ({displaced: [], canUndo: false, databases: [], warnings}))
+      yield* steps.stop()
+      return ok({displaced: [], canUndo: false, databases: [], warnings: yield* steps.start()})
     }
 
     const allowed = new Map([...steps.roots].map(([stored, present]) => [toBytes(stored), toBytes(present)]))

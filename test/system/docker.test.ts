@@ -11,6 +11,8 @@ import {Programs} from '../../src/autopilot/core/programs/program.js'
 import type {Sighting, Updater} from '../../src/autopilot/core/settings/update.js'
 import {composeUpdater} from '../../src/autopilot/platforms/docker/updates/compose.js'
 import {kindOf} from '../../src/autopilot/platforms/service-kinds.js'
+import {previewUpdate} from '../../src/autopilot/updates/preview.js'
+import {UpdateRuns} from '../../src/autopilot/updates/update.js'
 import type {Failure} from '../../src/domain/failure.js'
 import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
@@ -191,6 +193,46 @@ describeAsRoot('Compose projects', () => {
       valueOf(await updates.deleteRollbackPoint(first))
       expect(valueOf(await updates.rollbackPoints())).to.deep.equal([second])
       expect(images()).to.equal(before - 1)
+    })
+
+    it('a rollback keeps a folder that another project writes to, and a database there prevents the update', async () => {
+      docker.publish('player', release('1', '[ ! -e /data/converted ] && exec /busybox sleep 1000'))
+      docker.publish('loader', release('1'))
+      const library = docker.at('player/library')
+      const volumes = ['data:/data', `${library}:/library`]
+      const folder = project('player', {app: {image: docker.image('player'), volumes}})
+      compose(folder, 'up', '--detach')
+      compose(project('loader', {app: {image: docker.image('loader'), volumes}}), 'up', '--detach')
+      docker.publish('player', release('2', 'echo > /data/converted; echo > /library/new; exit 1'))
+      lab.service = configured({name: 'player', compose: folder, update: {strategy: 'compose'}}).service
+      let skippedMs = 0
+      lab.timing = {
+        ...lab.timing,
+        now: () => Date.now() + skippedMs,
+        async sleep(ms) {
+          skippedMs += 10 * ms
+          await sleep(300)
+        },
+      }
+      async function update(): Promise<Failure | undefined> {
+        const opened = lab.open()
+        const options = {parallel: 1, signal: opened.signal, ignoresAge: true}
+        const [result] = (await opened.part(UpdateRuns).start([lab.service], options)).results
+        return result?.ok === false ? result.error : undefined
+      }
+
+      const database = path.join(library, 'index.db')
+      fs.writeFileSync(database, 'SQLite format 3'.padEnd(4096, '\0'))
+      expect((await previewUpdate(lab.open(), lab.service))._unsafeUnwrapErr().kind).to.equal('refused')
+      expect((await update())?.message).to.contain(`cannot restore the database ${database}`)
+      expect(await starts(folder, 1)).to.deep.equal(['1'])
+
+      fs.rmSync(database)
+      const failed = await update()
+      expect(failed?.kind, failed?.message).to.equal('rolled-back')
+      expect(String(failed?.hint)).to.contain(`kept ${library}, because loader`)
+      expect(fs.readdirSync(library)).to.deep.equal(['new'])
+      valueOf(await updater(folder).probe())
     })
 
     it('an update installs exactly the image that is old enough, also in a profile, and lists unchecked images', async () => {

@@ -5,6 +5,7 @@ import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {minAgeOf, type AvailableUpdate} from '../core/settings/update.js'
 import {hasDeclaredStop} from '../monitoring/stops.js'
+import {pathsToKeep} from './shared-paths.js'
 import {isBackedUpFirst, needsBackup} from './update-backups.js'
 
 /** What an update of a service would do, for `--dry-run`. */
@@ -25,7 +26,7 @@ export interface UpdatePreview {
 
 /**
  * Previews an update without changing anything. Fails with the backup preview's failure if the pre-update backup could
- * not be made.
+ * not be made, and with `refused` if a rollback could not restore its databases.
  */
 export function previewUpdate(
   autopilot: Autopilot,
@@ -44,5 +45,6 @@ export function previewUpdate(
   return autopilot
     .part(BackupRuns)
     .preview(service)
+    .andThrough(() => pathsToKeep(autopilot, service))
     .map(({destination}) => ({...preview, backupTo: destination}))
 }

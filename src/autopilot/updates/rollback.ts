@@ -4,6 +4,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {zonedTimeFormatter} from '../../domain/time/format.js'
 import {shortBackupId} from '../backup/catalog/selection.js'
+import type {SharedPath} from '../core/drivers/restorer.js'
 import {ServiceRuns, type Notice, type RunOptions, type RunResult} from '../core/runs/service-runs.js'
 import type {ProgressOf} from '../core/runs/step-data.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
@@ -11,6 +12,7 @@ import type {Updater, RollbackPoint} from '../core/settings/update.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import type {Step} from '../core/state/state.js'
 import {Monitor} from '../monitoring/monitor.js'
+import {keptText, pathsToKeep} from './shared-paths.js'
 import {restoreCommand, UpdateBackups} from './update-backups.js'
 
 export interface RollbackProgress {
@@ -24,7 +26,7 @@ export interface RollbackProgress {
    * Set while the pre-update backup is being restored. That happens if the service still fails after its old Docker
    * images were brought back.
    */
-  readonly restore?: {readonly run: string; readonly backup: string}
+  readonly restore?: {readonly run: string; readonly backup: string; readonly kept?: readonly SharedPath[]}
 }
 
 /** Describes the pre-update backup that was restored because rolling back the software was not enough. */
@@ -40,7 +42,7 @@ interface RollbackOptions extends RunOptions {
    * Decides whether to restore the pre-update backup. Called if a rolled-back service does not work with its
    * current data. If this callback is omitted, the backup is not restored.
    */
-  readonly confirmRestore?: (backup: Backup, problem: string) => Promise<boolean>
+  readonly confirmRestore?: (backup: Backup, problem: string, kept: readonly SharedPath[]) => Promise<boolean>
 }
 
 /**
@@ -88,27 +90,31 @@ export abstract class CheckedChanges<
       if (backup === undefined || signal.aborted) return err(rollback.error)
 
       const hint = prose`To restore the backup from before the update: ${restoreCommand(service, backup)}`
-      if (NOT_TRIED.has(rollback.error.kind) || (await confirmRestore?.(backup, rollback.error.message)) !== true) {
-        return err({...rollback.error, hint: sentences(rollback.error.hint, hint)})
-      }
+      const withHint = (failed: Failure): Failure => ({...failed, hint: sentences(failed.hint, hint)})
+      if (NOT_TRIED.has(rollback.error.kind) || confirmRestore === undefined) return err(withHint(rollback.error))
 
-      const planned = await backups.planRestore(service, backup)
+      const kept = await pathsToKeep(this.autopilot, service, backup)
+      if (kept.isErr()) return err(withHint(notRestored(backup.id, kept.error)))
+      if (!(await confirmRestore(backup, rollback.error.message, kept.value))) return err(withHint(rollback.error))
+
+      const planned = await backups.planRestore(service, backup, kept.value)
       if (planned.isErr()) return err(notRestored(backup.id, planned.error))
 
-      restore = {run: planned.value, backup: backup.id}
+      restore = {run: planned.value, backup: backup.id, kept: kept.value}
       this.saveProgress(run, name, {...to, restore})
     }
 
     onPhase?.(`${name}: restore the backup from before the update`)
-    const {backup} = restore
+    const {backup, kept = []} = restore
     const restored = await backups.restore(run, service, restore.run, options)
     if (restored.isErr()) return err(notRestored(backup, restored.error))
 
+    const summary = [restored.value, ...kept.map((shared) => `kept ${keptText(shared)}`)].join('\n')
     const problem = await this.waitUntilHealthy(name, updater, signal)
     return problem === undefined
-      ? ok({backup, summary: restored.value})
+      ? ok({backup, summary})
       : fail('check-failed', `the service still fails after a restore of the pre-update backup: ${problem}`, {
-          hint: restored.value,
+          hint: summary,
         })
   }
 

@@ -8,12 +8,14 @@ import {CONTENT_FINDINGS} from '../backup/inspect.js'
 import {knownBackups} from '../backup/lookup.js'
 import {RestoreRuns} from '../backup/restore.js'
 import type {Autopilot} from '../core/autopilot.js'
+import type {SharedPath} from '../core/drivers/restorer.js'
 import type {RunOptions, RunResult} from '../core/runs/service-runs.js'
 import type {ProgressOf} from '../core/runs/step-data.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {targetsOf} from '../core/settings/target.js'
 import {isImageUpdate} from '../core/settings/update.js'
 import type {Backup} from '../core/state/catalog-records.js'
+import {pathsToKeep} from './shared-paths.js'
 
 /**
  * True if a service needs a backup before an update, because its rollback point (Docker images) does not include its
@@ -41,11 +43,15 @@ export class UpdateBackups {
 
   /**
    * Makes the pre-update backup of a service. Fails with the backup's own failure, or with `refused` if the backup does
-   * not protect all data.
+   * not protect all data or a rollback could not restore its databases.
    */
   async make(parent: string, service: ServiceSettings, {signal}: RunOptions): Promise<Result<Backup, Failure>> {
     const {catalog, state} = this.autopilot
     const {name} = service
+    // Leave other failures, such as a missing folder, to the backup, which records them and alerts.
+    const restorable = await pathsToKeep(this.autopilot, service)
+    if (restorable.isErr() && restorable.error.kind === 'refused') return err(restorable.error)
+
     const backups = this.autopilot.part(BackupRuns)
     const backupRun = backups.plan([service])
     state.setProgress(parent, name, {backupRun} satisfies ProgressOf<'update'>)
@@ -59,7 +65,7 @@ export class UpdateBackups {
       .filter(({code, severity}) => severity === 'problem' && CONTENT_FINDINGS.includes(code))
       .map(({message}) => message)
     const backup = this.find(parent, service)
-    if (backup !== undefined && problems.length === 0) return ok(backup)
+    if (backup !== undefined && problems.length === 0) return restorable.map(() => backup)
 
     const reason = problems.join('; ') || 'the new backup could not be verified'
     return fail('refused', `${name} was not updated, because its pre-update backup may be incomplete: ${reason}`, {
@@ -89,10 +95,11 @@ export class UpdateBackups {
   /**
    * Validates and records an in-place restore, and returns its run ID. Fails if the backup cannot be restored in place.
    */
-  planRestore(service: ServiceSettings, backup: Backup): ResultAsync<string, Failure> {
+  planRestore(service: ServiceSettings, backup: Backup, kept: readonly SharedPath[]): ResultAsync<string, Failure> {
     const restores = this.autopilot.part(RestoreRuns)
+    const selection = {kept: kept.map(({path}) => path), lost: []}
     // No estimate of the free space may prevent a rollback.
-    const order = {from: backup, inPlace: true, overcommit: true}
+    const order = {from: backup, inPlace: true, overcommit: true, ...(kept.length > 0 && {selection})}
     return restores.preview(service, order, true).map(() => restores.order(service, order))
   }
 

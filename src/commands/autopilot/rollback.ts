@@ -2,8 +2,10 @@ import {Args, Flags} from '@oclif/core'
 import {shortBackupId} from '../../autopilot/backup/catalog/selection.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {ROLLBACKS, rollbackText} from '../../autopilot/cli/output/runs.js'
+import type {SharedPath} from '../../autopilot/core/drivers/restorer.js'
 import type {Backup} from '../../autopilot/core/state/catalog-records.js'
 import {plannedEffects, RollbackRuns} from '../../autopilot/updates/rollback.js'
+import {keptText, pathsToKeep} from '../../autopilot/updates/shared-paths.js'
 import {UpdateBackups} from '../../autopilot/updates/update-backups.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
@@ -47,6 +49,9 @@ export default class AutopilotRollback extends AutopilotCommand {
         lines.push(
           `would ${action} backup ${shortBackupId(backup.id)} if the old images do not work with the current data`,
         )
+        const kept = await pathsToKeep(autopilot, service!, backup)
+        if (kept.isErr()) await this.warning(kept.error.message)
+        else lines.push(...kept.value.map((shared) => `would keep ${keptText(shared)}`))
       }
 
       const preview = {
@@ -60,11 +65,19 @@ export default class AutopilotRollback extends AutopilotCommand {
       return this.present(preview, {text: lines.join('\n  ')})
     }
 
-    const confirmRestore = async ({id, time}: Backup, problem: string): Promise<boolean> => {
+    const confirmRestore = async (
+      {id, time}: Backup,
+      problem: string,
+      kept: readonly SharedPath[],
+    ): Promise<boolean> => {
       if (flags['restore-data']) return true
 
       const backup = `backup ${shortBackupId(id)} of ${formatTime(time)}`
-      const question = `The rollback of ${args.service} failed: ${problem}. Restore ${backup}, and move the current data aside?`
+      const question = [
+        `The rollback of ${args.service} failed: ${problem}.`,
+        ...kept.map((shared) => `A restore keeps ${keptText(shared)}.`),
+        `Restore ${backup}, and move the current data aside?`,
+      ].join(' ')
       return this.prompt.confirm(question, '--restore-data').unwrapOr(false)
     }
 

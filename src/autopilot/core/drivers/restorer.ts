@@ -25,6 +25,8 @@ export interface Restorer {
    * absent if the service type cannot undo restores.
    */
   lastRestore?(): ResultAsync<UndoableRestore, Failure>
+  /** Finds the paths that other applications write to, among those of a backup. Default: the service's current paths. */
+  sharedPaths?(backup?: Backup): ResultAsync<readonly SharedPath[], Failure>
   /**
    * Boots backups in isolation for restore tests. If absent, a restore test only restores to a folder and compares the
    * files.
@@ -37,6 +39,15 @@ export interface Restorer {
    * only for non-Proxmox guests.
    */
   guestExists?(backup: Backup): ResultAsync<boolean, Failure>
+}
+
+/** A backed-up folder or volume to which another application can write. */
+export interface SharedPath {
+  readonly path: string
+  /** The names of the other containers, running or not. */
+  readonly writers: readonly string[]
+  /** The file or data directory of a database that the service has there. */
+  readonly database?: string | undefined
 }
 
 export interface RestoreCapabilities {

@@ -43,7 +43,7 @@ export const compose: ServiceKind = {
     ),
     exclude_mounts: optional(
       z.array(path),
-      'Host paths of bind mounts to skip in the backup of a `docker` service, such as a media library. A subfolder that has its own bind mount is still backed up. To skip such subfolders too, use `exclude`.',
+      'Host paths of bind mounts to skip in the backup of a `docker` service, such as a media library. A subfolder that has its own bind mount is still backed up. So is a mount inside the project folder. To skip those, use `exclude`.',
     ),
   },
   withoutFiles:

@@ -9,6 +9,7 @@ import type {Component, ComposeMount} from '../../core/settings/component.js'
 import type {DatabasePlan} from '../../core/settings/database.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {PAUSE_PHASE} from '../../core/state/state.js'
+import {ignoredExclusions} from '../docker/backup/mount-warnings.js'
 import {readConsistently, type ConsistentRead} from './consistency/read.js'
 import {databasePlans, withDatabases} from './databases.js'
 import {missingTools} from './file-set/file-set.js'
@@ -65,12 +66,13 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
         offer(run, selection, overlay, use, unreadable).andThrough(() => roots.checkUnchanged()),
       )
       const warnings = (await files.warnings?.(service, programs)) ?? []
+      const ignored = await ignoredExclusions(service, selection.paths, programs).unwrapOr([])
       return ok({
         ...read,
         ...cleanup,
         ...defined({retired: usage?.retired}),
         components: withUnreadable(withMoved(merged(components, databases), moved), unreadable, selection.paths),
-        warnings: [...warnings, ...read.warnings],
+        warnings: [...warnings, ...ignored, ...read.warnings],
       })
     })
   }

@@ -1,5 +1,6 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
@@ -48,6 +49,11 @@ export function databasePlans(sources: Sources): ResultAsync<DatabasePlan[], Fai
   const {programs, service} = sources
   const host = new Shell(programs, service.host, undefined)
   return databasesOf(sources, []).andThen((databases) => planDatabases(databases, service, host))
+}
+
+/** Returns the files and data directories of a service's databases. Fails like `databasePlans`. */
+export function databasePaths(sources: Sources): ResultAsync<string[], Failure> {
+  return databasesOf(sources, []).map((databases) => compact(databases.map(({path}) => path)))
 }
 
 /**

@@ -4,6 +4,7 @@ import type {ServiceSettings} from '../../core/settings/settings.js'
 import {fileCapturer} from './capture.js'
 import type {ServiceFiles} from './kind.js'
 import {fileRestorer} from './restore-files.js'
+import {findSharedPaths} from './shared-paths.js'
 import {surveyFiles} from './survey.js'
 
 /** Returns the backup and restore operations for a service whose data is backed up as files. */
@@ -12,6 +13,7 @@ export function fileSource(service: ServiceSettings, files: ServiceFiles, autopi
   return {
     ...fileCapturer(service, files, autopilot),
     ...fileRestorer(service, files, autopilot),
+    sharedPaths: (backup) => findSharedPaths({service, files, autopilot}, backup),
     ...(canSurvey && {survey: () => surveyFiles(service, files, autopilot)}),
   }
 }

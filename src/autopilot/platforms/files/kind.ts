@@ -2,6 +2,7 @@ import type {Result, ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Prose} from '../../../domain/text/advice.js'
 import type {PathSelection} from '../../core/drivers/path-selection.js'
+import type {SharedPath} from '../../core/drivers/restorer.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {Component, ComposeMount} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -39,6 +40,12 @@ export interface RestorePreview {
   readonly stopped: readonly string[]
   readonly replaced: readonly string[]
   readonly warnings: readonly Prose[]
+}
+
+export interface Sharing {
+  readonly shared: readonly SharedPath[]
+  /** The paths that the service itself can write to. A database elsewhere belongs to another application. */
+  readonly writable: readonly string[]
 }
 
 export interface MountUsage {
@@ -111,9 +118,11 @@ export interface ServiceFiles {
   /** Returns a preview of an in-place restore, such as the containers that it would stop. Changes nothing. */
   previewRestore?(
     service: ServiceSettings,
-    backup: StoredPaths,
+    backup: StoredPaths & {readonly components: readonly Component[]},
     programs: Programs,
   ): ResultAsync<RestorePreview, Failure>
+  /** Finds the parts of `paths` that other applications write to. */
+  sharing?(service: ServiceSettings, paths: readonly string[], programs: Programs): ResultAsync<Sharing, Failure>
   /**
    * Stops the service before an in-place restore, and returns a function that starts it again. Used only if the service
    * type has no `prepareRestore` method.

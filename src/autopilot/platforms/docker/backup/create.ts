@@ -98,6 +98,11 @@ export function isOutdated(
   return image !== images.get(recorded.image.id) || sortedJson(definition) !== sortedJson(recorded.definition)
 }
 
+/** Returns the end of the name that a container gets when a restore sets it aside. */
+export function replacedSuffix(id: string): string {
+  return `-replaced-${id.slice(0, 12)}`
+}
+
 /**
  * Removes a Compose container, but keeps its volumes. Any other container is renamed instead, because it may hold the
  * only copy of its settings.
@@ -105,7 +110,7 @@ export function isOutdated(
 function discard({id, name}: Container, {compose}: ApplicationRecord, daemon: Docker): ResultAsync<Prose[], Failure> {
   if (compose !== undefined) return docker(['rm', '--force', id], daemon).map(() => [])
 
-  const aside = `${name}-replaced-${id.slice(0, 12)}`
+  const aside = name + replacedSuffix(id)
   return docker(['update', '--restart=no', id], daemon)
     .andThen(() => docker(['rename', id, aside], daemon))
     .map(() => [

@@ -7,6 +7,7 @@ import {isKept, type PathSelection} from '../../../core/drivers/path-selection.j
 import {isWithin, outermost, query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import {inPhase} from '../../../core/programs/progress.js'
+import type {Component} from '../../../core/settings/component.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import type {ImageOf, Metadata} from '../../databases/restore.js'
 import type {RestorePreview, RestoreSteps, ServiceFiles} from '../../files/kind.js'
@@ -19,8 +20,10 @@ import {docker, type Docker} from './definitions.js'
 import {currentRecord, describeApplication, isRunning, realPaths} from './describe.js'
 import {inspectPaths, isBindVolume, locateTargets, locateVolumes, neighborsOf, type HostVolume} from './host.js'
 import {findImage, obtainImage} from './images.js'
+import {detachedMounts, ignoredExclusions} from './mount-warnings.js'
 import {isPlainPath, readRecord, storedPathOf, type ApplicationRecord} from './record.js'
 import {candidatePaths, checkTarget, chooseRoots, IN_VOLUME, isSensitive, PERMIT, type Roots} from './roots.js'
+import {readSharing} from './sharing.js'
 import {rebuildImage, startApplication} from './start.js'
 
 /**
@@ -73,11 +76,12 @@ type PrepareCreation = (
  */
 export function dockerRestore(
   prepareCreation: PrepareCreation = () => okAsync(recreateContainers),
-): Pick<ServiceFiles, 'describe' | 'prepareRestore' | 'previewRestore'> {
+): Pick<ServiceFiles, 'describe' | 'prepareRestore' | 'previewRestore' | 'sharing'> {
   return {
     describe: describeApplication,
-    previewRestore(this: ServiceFiles, service, {selection, storedPaths}, programs) {
-      return preview({service, programs, host: service.host, files: this, selection}, storedPaths)
+    sharing: readSharing,
+    previewRestore(this: ServiceFiles, service, {components, selection, storedPaths}, programs) {
+      return preview({service, programs, host: service.host, files: this, selection}, storedPaths, components)
     },
     prepareRestore(this: ServiceFiles, service, {metadata, selection, storedPaths}, programs) {
       const context = {service, programs, host: service.host, files: this, selection}
@@ -92,21 +96,34 @@ export function dockerRestore(
  * Previews a restore based on the application's current containers. The backup's own Docker metadata is not used,
  * because that would require reading the whole backup.
  */
-function preview(context: Context, components: readonly string[]): ResultAsync<RestorePreview, Failure> {
+function preview(
+  context: Context,
+  names: readonly string[],
+  components: readonly Component[],
+): ResultAsync<RestorePreview, Failure> {
+  const {programs, selection, service} = context
   return safeTry(async function* () {
     yield* docker(['version'], context)
-    const storedPaths = yield* outermostPaths(components, context)
-    const current = await currentRecord(context.service, context.programs)
-    if (current.isErr()) return ok({stopped: [], replaced: storedPaths, warnings: []})
+    const storedPaths = yield* outermostPaths(names, context)
+    const wanted = outermost([...storedPaths, ...(selection?.lost ?? [])].filter((path) => !isKept(path, selection)))
+    const excludedMounts = (service.excludedMounts ?? []).filter((mount) => !isKept(mount, selection))
+    const ignored = yield* ignoredExclusions({...service, excludedMounts}, wanted, programs)
+    const current = await currentRecord(service, programs)
+    if (current.isErr()) return ok({stopped: [], replaced: wanted, warnings: ignored})
 
     // The backup may contain paths that the application no longer uses. Assume that the restore will replace them,
     // because checking would require reading the backup.
-    const used = await context.files.paths(context.service, context.programs)
-    const known = storedPaths.filter((stored) => used.unwrapOr([]).some((path) => isWithin(stored, path)))
+    const used = (await context.files.paths(service, programs)).unwrapOr([])
+    const known = storedPaths.filter((stored) => used.some((path) => isWithin(stored, path)))
     const {members, roots, warnings} = yield* survey(context, current.value, known)
     const stopped = members.filter((container) => isRunning(container)).map(({name}) => name)
-    const others = storedPaths.filter((stored) => !known.includes(stored) && !isExcluded(stored, context))
-    return ok({stopped: stopped.sort(), replaced: [...roots.values(), ...others], warnings})
+    const others = wanted.filter((path) => !known.some((root) => isWithin(path, root)) && !isExcluded(path, context))
+    const detached = selection?.keepsContainers ? [] : detachedMounts(current.value, components, used)
+    return ok({
+      stopped: stopped.sort(),
+      replaced: [...roots.values(), ...others],
+      warnings: [...warnings, ...ignored, ...detached],
+    })
   })
 }
 

@@ -3,6 +3,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {homelab, prose, runOn, type Advice, type Prose} from '../../../../domain/text/advice.js'
 import {isKept, type PathSelection} from '../../../core/drivers/path-selection.js'
+import type {SharedPath} from '../../../core/drivers/restorer.js'
 import {isWithin, outermost} from '../../../core/programs/paths.js'
 import type {StorageLayout} from '../../../core/settings/platform.js'
 import type {StoredPaths} from '../../files/kind.js'
@@ -151,14 +152,7 @@ export function chooseRoots(
   // When looking for conflicts with other containers, ignore the folders that this service excludes or keeps. The restore
   // does not write to them.
   const canonical = (path: string): string => state.storage?.canonicalPath(path) ?? path
-  const untouched = [...state.exclude, ...selection.kept]
-  const neighbors = state.neighbors.map((neighbor) => ({
-    ...neighbor,
-    paths: neighbor.paths
-      .filter(({path}) => state.storage?.isOverview(path) !== true)
-      .map((used) => ({...used, path: canonical(used.path)}))
-      .filter(({path}) => !untouched.some((pattern) => isWithin(path, canonical(pattern)))),
-  }))
+  const neighbors = relevantNeighbors(state, [...state.exclude, ...selection.kept])
   const skipped = kept.filter((stored) => !isKept(stored, selection))
   const warnings = skipped.map((stored) =>
     isExcluded(stored)
@@ -192,6 +186,49 @@ export function chooseRoots(
     permits: paths.filter((path, index) => !isOwn(chosen[index]!) || isSensitive(path)),
     warnings,
   })
+}
+
+/**
+ * Returns the parts of `roots` that other containers can write to. A stopped container counts too, because it may have
+ * written since the backup.
+ */
+export function writtenByOthers(
+  roots: readonly string[],
+  projectFolder: string | undefined,
+  state: Pick<HostState, 'exclude' | 'neighbors' | 'storage'>,
+): SharedPath[] {
+  const canonical = (path: string): string => state.storage?.canonicalPath(path) ?? path
+  const neighbors = relevantNeighbors(state, state.exclude)
+  const writes: {readonly path: string; readonly name: string}[] = []
+  for (const root of roots) {
+    const folder = canonical(root)
+    for (const {name, paths} of usersOf(folder, neighbors, projectFolder && canonical(projectFolder))) {
+      for (const {path} of paths.filter(({isReadOnly}) => !isReadOnly)) {
+        writes.push({name, path: isWithin(path, folder) ? root + path.slice(folder.length) : root})
+      }
+    }
+  }
+
+  const shared = outermost(writes.map(({path}) => path)).sort()
+  return shared.map((path) => {
+    const names = writes.filter((write) => isWithin(write.path, path)).map(({name}) => name)
+    return {path, writers: [...new Set(names)].sort()}
+  })
+}
+
+/** Returns the neighbors with canonical paths, without the platform's overview mounts and those in `untouched`. */
+function relevantNeighbors(
+  {neighbors, storage}: Pick<HostState, 'neighbors' | 'storage'>,
+  untouched: readonly string[],
+): Neighbor[] {
+  const canonical = (path: string): string => storage?.canonicalPath(path) ?? path
+  return neighbors.map((neighbor) => ({
+    ...neighbor,
+    paths: neighbor.paths
+      .filter(({path}) => storage?.isOverview(path) !== true)
+      .map((used) => ({...used, path: canonical(used.path)}))
+      .filter(({path}) => !untouched.some((pattern) => isWithin(path, canonical(pattern)))),
+  }))
 }
 
 /** Fails with `refused` if restoring to a path is unsafe or impossible. */

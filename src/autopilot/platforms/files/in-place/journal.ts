@@ -29,6 +29,8 @@ export interface Attempt {
   readonly part?: BackupPart | undefined
   /** The folders of the service on the host. */
   readonly paths: readonly string[]
+  /** The paths inside `paths` that the restore kept. Other containers may go on writing there during an undo. */
+  readonly kept?: readonly string[] | undefined
   readonly scope: Scope
   /** The folders into which the restore moves the files that it replaces. */
   readonly stores: readonly ByteString[]

@@ -1,12 +1,13 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {counted} from '../../../../domain/text/lines.js'
+import {isKept} from '../../../core/drivers/path-selection.js'
 import type {RestorePlan, RestoreRequest} from '../../../core/drivers/restorer.js'
 import {collecting} from '../../../core/programs/garbage.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {listPacked} from '../restore-part.js'
 import {hasSizeAndTime, nameLines, treeOfList} from './listed.js'
-import {siteOf} from './scope.js'
+import {removeKept, siteOf} from './scope.js'
 import {checkSpace} from './staging.js'
 import {rootsOf, type Context} from './steps.js'
 import {survey} from './survey.js'
@@ -29,12 +30,15 @@ export function withPreview(
     return withChangedFiles(plan, context, request, () => rootsOf(context, backup))
   }
 
-  const storedPaths = (backup.components ?? []).filter(({leftOut}) => leftOut === undefined).map(({name}) => name)
+  const {components = []} = backup
+  const storedPaths = components.filter(({leftOut}) => leftOut === undefined).map(({name}) => name)
   // Skip dumps of remote database servers. They have no data directory, and a restore does not load them.
-  const dumps = (backup.components ?? []).filter(
-    ({database, paths = []}) => database?.method === 'dump' && paths.length > 1,
+  const dumps = components.filter(
+    ({database, paths = []}) =>
+      database?.method === 'dump' && paths.length > 1 && !paths.some((path) => isKept(path, selection)),
   )
-  return files.previewRestore(service, {storedPaths, selection}, programs).andThen(({replaced, stopped, warnings}) => {
+  const stored = {components, storedPaths, selection}
+  return files.previewRestore(service, stored, programs).andThen(({replaced, stopped, warnings}) => {
     const steps = [
       ...(stopped.length === 0 ? [] : [`stop ${stopped.join(', ')}`]),
       ...replaced.map((path) => `replace ${path}`),
@@ -59,7 +63,7 @@ function withChangedFiles(
   findRoots: () => ResultAsync<ReadonlyMap<string, string>, Failure>,
 ): ResultAsync<RestorePlan, Failure> {
   const {autopilot, service} = context
-  const {backup, listsChanges, part} = request
+  const {backup, listsChanges, part, selection} = request
   if (!listsChanges) return okAsync(plan)
   return safeTry(async function* () {
     const roots = yield* findRoots()
@@ -69,7 +73,8 @@ function withChangedFiles(
       if (innermost(path, allowed) === undefined) contents.delete(path)
     }
 
-    const read = {allowed, contents, dataDirectories: [], kept: [], metadataFolder: undefined}
+    removeKept(contents, {...selection, roots})
+    const read = {allowed, contents, dataDirectories: [], kept: selection?.kept ?? [], metadataFolder: undefined}
     const {placement, site} = yield* siteOf(context, request, read)
     const {tree} = placement
     const unknown: ByteString[] = []

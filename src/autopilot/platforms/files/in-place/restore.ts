@@ -4,6 +4,7 @@ import {warnOnFailure} from '../../../../domain/minor-failure.js'
 import {prose, type Prose} from '../../../../domain/text/advice.js'
 import type {Payload} from '../../../core/drivers/payload.js'
 import type {RestoreFailure} from '../../../core/drivers/restorer.js'
+import {isWithin} from '../../../core/programs/paths.js'
 import {inPhase} from '../../../core/programs/progress.js'
 import {toBytes, type ByteString} from '../../../core/programs/tar-format.js'
 import {newRunId} from '../../../core/settings/run.js'
@@ -89,7 +90,9 @@ function restore(
     const loadsFirst = steps.stopsService && loading.isOutOfReach
 
     const journal = new Journal(autopilot, service)
-    const attempt = {id, backup, part, paths: [...steps.roots.values()]}
+    const paths = [...steps.roots.values()]
+    const kept = selection?.kept.filter((path) => paths.some((root) => isWithin(path, root)))
+    const attempt = {id, backup, part, paths, kept}
     const description = metadata && (await describeService(context))
     const stores = (await journal.interrupted().unwrapOr([])).flatMap((earlier) => earlier.stores)
     const warnings: Prose[] = [...skipped]

@@ -24,7 +24,10 @@ export function isIncluded({leftOut}: Component): boolean {
 /**
  * Removes the paths that the restore should skip, such as a read-only media library, from the list of files to restore.
  */
-export function removeKept(contents: Tree, {kept = [], lost = [], roots}: RestoreSteps): void {
+export function removeKept(
+  contents: Tree,
+  {kept = [], lost = [], roots}: Pick<RestoreSteps, 'kept' | 'lost' | 'roots'>,
+): void {
   const folders = new Set([...kept, ...lost, ...roots.keys()].map((path) => toBytes(path)))
   const skipped = new Set(kept.map((path) => toBytes(path)))
   if (skipped.size === 0) return

@@ -95,7 +95,7 @@ export function checkSpace(site: RestoreSite, tree: Tree, changes: Survey): Resu
 
       const amounts = `the restore needs ${formatSize(total)} in ${toText(base)}, but only ${formatSize(freeBytes)} are free`
       return fail('no-capacity', amounts, {
-        hint: `A restore keeps the files that it replaces, so both versions must fit. Free some space, for example in the ${DISPLACED_FOLDER} folders of earlier restores, or restore fewer files with --path`,
+        hint: `A restore keeps the files that it replaces, so both versions must fit. Free some space, or restore fewer files with --path. Check the ${DISPLACED_FOLDER} folders of earlier restores before you delete them: their files may be in no backup`,
       })
     }
 

@@ -123,7 +123,8 @@ function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: str
     return okAsync({roots: new Map(), stopsService: false, stop: () => okAsync(), start: () => okAsync([])})
   }
 
-  const {description, paths} = attempt
+  const {description, kept, paths} = attempt
+  const selection = kept && {kept, lost: []}
   const site = siteOf(context, attempt)
   async function* archive(): Chunks {
     for (const [name, text] of description ?? []) {
@@ -135,7 +136,7 @@ function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: str
   }
 
   return unpack(archive(), metadataProgram(folder, site), site)
-    .andThen(() => stepsOf(context, {metadata: {folder, host: site.host}, storedPaths: paths}))
+    .andThen(() => stepsOf(context, {metadata: {folder, host: site.host}, storedPaths: paths, selection}))
     .map((steps) => (description === undefined ? {...steps, start: () => okAsync([])} : steps))
 }
 

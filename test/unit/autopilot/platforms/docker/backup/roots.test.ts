@@ -8,10 +8,12 @@ import {
 import {
   candidatePaths,
   chooseRoots,
+  writtenByOthers,
   type HostState,
   type Neighbor,
   type RestoreLocation,
 } from '../../../../../../src/autopilot/platforms/docker/backup/roots.js'
+import {storage} from '../../../../../../src/autopilot/platforms/unraid/storage.js'
 
 const FOLDER = '/srv/app'
 
@@ -51,6 +53,31 @@ function choose(mounts: readonly string[], target: Partial<RestoreLocation> = {}
 function neighbor(path: string, {isReadOnly = false, isRunning = true} = {}): {neighbors: Neighbor[]} {
   return {neighbors: [{name: 'other', isRunning, paths: [{path, isReadOnly}]}]}
 }
+
+describe('the paths that a rollback keeps', () => {
+  const VOLUME = '/var/lib/docker/volumes/films/_data'
+  const roots = [FOLDER, '/data/media', VOLUME, '/mnt/cache/films']
+  const cases: [string, Partial<HostState>, string?][] = [
+    ['the same folder', neighbor('/data/media'), '/data/media'],
+    ['the same folder while it is stopped', neighbor('/data/media', {isRunning: false}), '/data/media'],
+    ['a subfolder', neighbor('/data/media/new'), '/data/media/new'],
+    ['a parent folder', neighbor('/data'), '/data/media'],
+    ['a folder in the project', neighbor('/srv/app/library'), '/srv/app/library'],
+    ['the same volume', neighbor(VOLUME), VOLUME],
+    ['the same Unraid share', {...neighbor('/mnt/user/films/new'), storage}, '/mnt/cache/films/new'],
+    ['the folder read-only', neighbor('/data/media', {isReadOnly: true})],
+    ['an excluded folder', {...neighbor('/srv/app/cache'), exclude: ['/srv/app/cache']}],
+    ['all projects', neighbor('/srv')],
+    ['all volumes', neighbor('/var/lib/docker/volumes')],
+    ['all Unraid shares', {...neighbor('/mnt/user'), storage}],
+  ]
+  for (const [mounted, state, path] of cases) {
+    it(`a rollback keeps ${path ?? 'nothing'} if another container mounts ${mounted}`, () => {
+      const shared = writtenByOthers(roots, FOLDER, {neighbors: [], exclude: [], ...state})
+      expect(shared).to.deep.equal(path === undefined ? [] : [{path, writers: ['other']}])
+    })
+  }
+})
 
 describe('the paths that a restore of a Docker service replaces', () => {
   it('a read-only folder with files is kept, except for a writable mount inside it', () => {

@@ -143,7 +143,9 @@ describeAsRoot('a recovery of Docker projects that lost only some of their data'
     await recover('--dry-run', 10)
     for (const attempt of ['first', 'second']) {
       const [{hint, message}] = await recover('--yes', 9)
-      expect(message, attempt).to.match(/PostgreSQL.* is older than the surviving files in .*library/)
+      expect(message, attempt).to.match(
+        /PostgreSQL.* is older than the surviving files in .*library.* 1 newer file, such as .*2\.jpg/,
+      )
       expect(hint).to.match(/homelab autopilot start app$/)
       expect(running()).to.eql([])
     }
@@ -188,7 +190,9 @@ describeAsRoot('a recovery of Docker projects that lost only some of their data'
     sqlite('delete from photos')
     removeContainers()
     lose('app')
-    expect((await recover('--yes', 9))[0].status).to.equal('incomplete')
+    const [{hint, status}] = await recover('--yes', 9)
+    expect(status).to.equal('incomplete')
+    expect(hint).to.contain('homelab autopilot start app')
     expect([running(), sqlite('select count(*) from photos')]).to.eql([[], '0'])
   })
 

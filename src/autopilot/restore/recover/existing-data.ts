@@ -1,3 +1,4 @@
+import {isDeepStrictEqual} from 'node:util'
 import {ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {prose} from '../../../domain/text/advice.js'
@@ -7,6 +8,7 @@ import {until} from '../../../domain/time/until.js'
 import {isNewer} from '../../backup/catalog/selection.js'
 import {outermost} from '../../core/programs/paths.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {Journal} from '../../platforms/files/in-place/journal.js'
 import {locateMounts} from '../../platforms/files/usual-disk.js'
 import {restoreCommand} from './backups.js'
 import type {Note} from './cluster/types.js'
@@ -16,7 +18,7 @@ import {isStillUnused, recoveredHost, type ServiceWork} from './ownership.js'
 import {storedPaths, writtenPaths} from './paths.js'
 import {restoredWithGuest, resultOf, splitOf} from './records.js'
 import {isOnSameHost} from './shared.js'
-import {mountPointsOf, needsRestore, splitPaths} from './split.js'
+import {mountPointsOf, needsRestore, selectionOf, splitPaths} from './split.js'
 import {restoreStep, type Split, type StepResult} from './types.js'
 
 /** How long to wait for a newly started guest to accept SSH connections. */
@@ -76,8 +78,8 @@ function decide(work: ServiceWork, backup: Backup, outdated: readonly string[] =
 }
 
 /**
- * Half-restored folders look like survivors, so an interrupted restore keeps its decision. But the user may have
- * interrupted it to mount a surviving disk, which must not be overwritten.
+ * Decides again after an interruption, because the user may have mounted or copied surviving data in the meantime.
+ * Half-restored folders look like survivors too, so those that the restore may have written to do not count.
  */
 function resume(work: ServiceWork, backup: Backup, begun: string): ResultAsync<Decision, Failure> {
   const {autopilot, run, service} = work
@@ -87,10 +89,17 @@ function resume(work: ServiceWork, backup: Backup, begun: string): ResultAsync<D
 
     const mountPoints = yield* mountPointsOf({...work, backup}, split)
     const onSameDisk = split.restored.filter((_, index) => mountPoints[index] === split.mountPoints[index])
-    if (onSameDisk.length === split.restored.length) return ok<Decision>({split})
+    const attempts = yield* new Journal(autopilot, service).latest()
+    const hasWritten = attempts.length > 0
+    if (hasWritten && onSameDisk.length === split.restored.length) return ok<Decision>({split})
 
-    const decision = yield* decide(work, backup, onSameDisk)
-    autopilot.state.closeRestores(service.name, run, (step) => step.run === begun)
+    const outdated = onSameDisk.filter((path) => hasWritten || split.overwritten.includes(path))
+    const decision = yield* decide(work, backup, outdated)
+    const selection = decision.split && selectionOf(decision.split, work.planned)
+    if (!isDeepStrictEqual(selection, selectionOf(split, work.planned))) {
+      autopilot.state.closeRestores(service.name, run, (step) => step.run === begun)
+    }
+
     return ok(decision)
   })
 }

@@ -8,21 +8,24 @@ import {toBytes} from '../../core/programs/tar-format.js'
 import {literalPattern} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {LOADING_FOLDER} from '../../platforms/databases/load.js'
 import {readApplication} from '../../platforms/docker/application.js'
+import {PERMIT} from '../../platforms/docker/backup/roots.js'
 import {queryScript, quote} from '../../platforms/files/in-place/host.js'
 import type {BundledGuest} from '../bundle/bundle.js'
 import {writtenPaths} from './paths.js'
 
 /**
- * Shell function that tests a path for data. Empty folders, `lost+found` and displaced files are none, but an unreadable
- * folder is. More arguments extend the expression for what `find` skips.
+ * Shell function that tests a path for data. Empty folders, `lost+found` and leftovers of restores are none, but an
+ * unreadable folder is. More arguments extend the expression for what `find` skips.
  */
 const HAS_DATA = `has_data() {
   top=$1
   shift
+  set -- -name lost+found -o -name ${DISPLACED_FOLDER} -o -name '${LOADING_FOLDER}-*' -o -name '*${PERMIT}' "$@"
   [ -f "$top" ] || {
     [ -d "$top" ] &&
-      find "$top/" '(' -name lost+found -o -name ${DISPLACED_FOLDER} "$@" ')' -prune -o ! -type d -print 2>&1 | grep -q .
+      find "$top/" '(' "$@" ')' -prune -o ! -type d -print 2>&1 | grep -q .
   }
 }`
 

@@ -1,14 +1,17 @@
 import {err, ok, okAsync, Result, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
-import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
+import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
+import {counted} from '../../../domain/text/lines.js'
 import {awakeTime} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
 import {isDataLoss} from '../../backup/catalog/findings.js'
 import {shortBackupId} from '../../backup/catalog/selection.js'
 import {inspect} from '../../backup/changes/inspection.js'
 import {isWithinAny} from '../../backup/changes/paths.js'
+import {quotedPath} from '../../backup/changes/wording.js'
 /** Files that survived a disaster. A recovery leaves them alone, and judges them by the rules for a new backup. */
 import {readFileList} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -24,7 +27,7 @@ import {kindOf} from '../../platforms/service-kinds.js'
 import {restoreCommand} from './backups.js'
 import {movedPath, type Moves} from './moves.js'
 import {databasePath} from './paths.js'
-import {isRestored, isSurviving, needsRestore, type Subject} from './split.js'
+import {isSurviving, needsRestore, type Subject} from './split.js'
 import type {Loss, Split, StepResult} from './types.js'
 
 /** How long a database server that was just started may take to answer. It may have to recover from a crash. */
@@ -54,7 +57,10 @@ export function hasFolders({drivers}: Autopilot, service: ServiceSettings): bool
 export function judgeSurvivors(subject: Subject, split: Split): Promise<Split> {
   const {autopilot, backup, service} = subject
   const {moves, survivors, unsaved} = split
-  const database = databasesOf(backup).find((component) => isRestored(databasePath(component) ?? '', split))
+  const database = databasesOf(backup).find((component) => {
+    const path = databasePath(component)
+    return path !== undefined && !isSurviving(path, split)
+  })
   const judged = safeTry(async function* () {
     const listed = survivors.length === 0 ? [] : yield* readFileList(autopilot, service, backup)
     const stored = listed.map((file) => comparable(file))
@@ -63,11 +69,13 @@ export function judgeSurvivors(subject: Subject, split: Split): Promise<Split> {
     const live = present.filter(({path}) => isSurviving(path, {...split, survivors: folders}))
     const loss = survivors.length === 0 ? undefined : findLoss(subject, split, stored, live)
 
-    const newer = database && findNewerFile(subject, split, stored, live)
-    if (database === undefined || newer === undefined) return ok({...split, loss, olderDatabase: undefined})
+    const newer = database === undefined ? [] : findNewerFiles(subject, split, stored, live)
+    const [example] = newer
+    if (database === undefined || example === undefined) return ok({...split, loss, olderDatabase: undefined})
 
-    const folder = movedPath(innermost(newer.path, new Set(folders))!, moves)
-    const olderDatabase = `the restored database (${database.name}) is older than the surviving files in ${folder}. The application may not know the newer files, or may delete them`
+    const folder = movedPath(innermost(example.path, new Set(folders))!, moves)
+    const files = `${counted(newer.length, 'newer file')}, such as ${quotedPath(movedPath(example.path, moves))}`
+    const olderDatabase = `the restored database (${database.name}) is older than the surviving files in ${folder}. The application may ignore or delete ${files}`
     return ok({...split, loss, olderDatabase})
   })
   return judged.match<Split>(
@@ -103,12 +111,21 @@ export async function checkSurvivors(
 ): Promise<Pick<StepResult, 'held' | 'hint' | 'problem'>> {
   const {autopilot, backup, service} = subject
   const canCount = split.loss === undefined && split.olderDatabase === undefined
-  const loss = canCount ? await findLostRows(subject, split, run, wasStarted ? SERVER_START_MS : 0) : split.loss
+  const checked = canCount ? await findLostRows(subject, split, run, wasStarted ? SERVER_START_MS : 0) : ok(split.loss)
+  const held = {run: backup.run, time: backup.time}
+  if (checked.isErr()) return {...notCompared(subject, checked.error), held}
+
+  const loss = checked.value
   if (loss === undefined) return {}
 
   const stopped = wasStarted ? await kindOf(service).power?.('stop', service, autopilot) : undefined
   if (stopped !== undefined) warnOnFailure(stopped, `stop ${service.name}`, autopilot.installation)
-  return {...loss, held: {run: backup.run, time: backup.time}}
+
+  const isStopped = kindOf(service).power !== undefined && (needsRestore(split) || split.containers === 'compose')
+  const start =
+    isStopped && prose`It stays stopped. To start it with this data: ${homelab`autopilot start ${service.name}`}`
+  const older = split.olderDatabase && `Also, ${split.olderDatabase}`
+  return {problem: loss.problem, hint: joinProse(compact([loss.hint, older, start]), '\n'), held}
 }
 
 function findLoss(
@@ -136,17 +153,17 @@ function findLoss(
     : damage(subject, problem)
 }
 
-/** Returns a file that was added or changed after the backup. For an excluded file, only its change time can tell. */
-function findNewerFile(
+/** Returns the files that were added or changed after the backup. For an excluded file, only its change time can tell. */
+function findNewerFiles(
   {backup, service}: Subject,
   {survivors, unsaved}: Split,
   stored: readonly FileEntry[],
   live: readonly HostFile[],
-): HostFile | undefined {
+): HostFile[] {
   const saved = new Map(stored.map((file) => [file.path, file]))
   const roots = survivors.map((path) => ({name: toBytes(path), path: toBytes(path)}))
   const matchesPattern = excludedBy(service.exclude, roots)
-  return live.find(({changedAt, modifiedAt, path, sizeBytes, type}) => {
+  return live.filter(({changedAt, modifiedAt, path, sizeBytes, type}) => {
     if (type !== 'file') return false
 
     const old = saved.get(path)
@@ -157,13 +174,18 @@ function findNewerFile(
   })
 }
 
-async function findLostRows(subject: Subject, split: Split, run: string, waitMs: number): Promise<Loss | undefined> {
+async function findLostRows(
+  subject: Subject,
+  split: Split,
+  run: string,
+  waitMs: number,
+): Promise<Result<Loss | undefined, Failure>> {
   const {signal, timing} = subject.autopilot
   const surviving = databasesOf(subject.backup).filter((component) => {
     const path = databasePath(component)
     return path === undefined ? !needsRestore(split) : isSurviving(path, split)
   })
-  if (surviving.length === 0) return undefined
+  if (surviving.length === 0) return ok(undefined)
 
   const hasServer = surviving.some(({database}) => database?.engine !== 'sqlite')
   let last: Result<Component[], Failure>
@@ -173,11 +195,11 @@ async function findLostRows(subject: Subject, split: Split, run: string, waitMs:
   }
 
   const deadline = awakeTime(timing) + waitMs
-  const counted = await until(count, {clock: timing, deadline, late: () => last, pauseMs: SERVER_PAUSE_MS, signal})
-  if (counted.isErr()) return notCompared(subject, counted.error)
-
-  const problem = lossBetween(subject, {components: surviving, files: []}, {components: counted.value, files: []})
-  return problem === undefined ? undefined : damage(subject, problem)
+  const found = await until(count, {clock: timing, deadline, late: () => last, pauseMs: SERVER_PAUSE_MS, signal})
+  return found.map((components) => {
+    const problem = lossBetween(subject, {components: surviving, files: []}, {components, files: []})
+    return problem === undefined ? undefined : damage(subject, problem)
+  })
 }
 
 function damage(subject: Subject, problem: string): Loss {
@@ -232,7 +254,7 @@ function countRows(
   return captured.andThen(({cleanupFailure, components: present}) => {
     if (cleanupFailure !== undefined) return err(cleanupFailure)
 
-    const counted = databases.map((old): Result<Component, Failure> => {
+    const updated = databases.map((old): Result<Component, Failure> => {
       const path = movedPath(databasePath(old) ?? '', moves)
       const current = present.find((component) => component.name === old.name || databasePath(component) === path)
       const isCounted = current?.database?.rows !== undefined || old.database?.rows === undefined
@@ -242,7 +264,7 @@ function countRows(
 
       return fail('check-failed', `${old.name} is missing, damaged or not running`)
     })
-    return Result.combine(counted)
+    return Result.combine(updated)
   })
 }
 

@@ -1,16 +1,18 @@
-/** The folders and volumes of a service, as its backup and its settings name them. */
-
 import {posix} from 'node:path'
+/** The folders and volumes of a service, as its backup and its settings name them. */
 import {isWithinAny} from '../../backup/changes/paths.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {isSystemPath} from '../../platforms/docker/compose/types.js'
 import {movedPath} from './moves.js'
 
 /** Matches host files that containers often mount, and that every new installation has. */
 const HOST_FILE = /^\/etc\/(?:localtime|timezone|hosts|hostname|resolv\.conf|machine-id|passwd|group|os-release)$/
+/** Matches folders that every new installation fills. Their files have not survived anything. */
+const SYSTEM_FOLDER = /^\/(?:home|var)$|^\/(?:etc|usr|lib|tmp|var\/(?:cache|log|tmp))(?:\/[^/]+)?$/
 
 /** A service, and the backup from which it is recovered. */
 export interface ServiceBackup {
@@ -42,7 +44,11 @@ export function unsavedPaths(subject: ServiceBackup): string[] {
   const {service} = subject
   const stored = storedPaths(subject)
   const mounts = (service.excludedMounts ?? []).filter((path) => !isWithinAny(path, stored))
-  return dataPaths(service, [...mounts, ...excludedPaths(service)]).filter((path) => !stored.includes(path))
+  const isOwn = (path: string): boolean =>
+    isWithinAny(path, stored) || !(isSystemPath(path) || SYSTEM_FOLDER.test(path))
+  return dataPaths(service, [...mounts, ...excludedPaths(service)]).filter(
+    (path) => isOwn(path) && !stored.includes(path),
+  )
 }
 
 /** True for an `exclude` pattern that names exactly one path. */

@@ -75,8 +75,8 @@ export function splitPaths(subject: Subject, circumstances: Circumstances): Resu
 }
 
 /** False if everything has survived that only a restore could bring back. */
-export function needsRestore({containers, restored, survivors}: Split): boolean {
-  return restored.length > 0 || survivors.length === 0 || containers === 'restore'
+export function needsRestore({containers, olderDatabase, restored, survivors}: Split): boolean {
+  return restored.length > 0 || survivors.length === 0 || containers === 'restore' || olderDatabase !== undefined
 }
 
 /** True if a file of the backup belongs to a folder or volume that has survived. */
@@ -130,7 +130,7 @@ function sharedPaths(paths: readonly string[], earlier: Circumstances['earlier']
 }
 
 /** True if the restore of a service writes to a path. */
-export function isRestored(file: string, {excluded, restored, shared, survivors}: Split): boolean {
+function isRestored(file: string, {excluded, restored, shared, survivors}: Split): boolean {
   const kept = [...survivors, ...excluded, ...shared.map(({path}) => path)]
   return isWithinAny(file, restored) && !isKept(file, {kept, lost: restored})
 }
@@ -166,7 +166,11 @@ async function chooseRestored(
   const restored = candidates.filter((path) => stored.has(path))
   if (restored.some((path) => filled.has(path))) return {containers, restored}
   if (containers !== 'restore') return {containers, restored: []}
-  return (await canCompose(subject, survivors)) ? {containers: 'compose', restored: []} : {containers, restored}
+
+  const hasSharedPaths = survivors.length + candidates.length < paths.length
+  return !hasSharedPaths && (await canCompose(subject, survivors))
+    ? {containers: 'compose', restored: []}
+    : {containers, restored}
 }
 
 async function findContainers({autopilot, service}: Subject): Promise<Split['containers']> {

@@ -314,6 +314,16 @@ export default defineConfig(
     ],
     rules: {'house/no-command-in-text': 'off'},
   },
+  {
+    files: ['test/**/*.ts'],
+    rules: {
+      'no-restricted-properties': [
+        'error',
+        {property: '_unsafeUnwrap', message: 'Use expectOk from test/helpers/result.ts, which shows the failure.'},
+        {property: '_unsafeUnwrapErr', message: 'Use expectErr from test/helpers/result.ts, which shows the value.'},
+      ],
+    },
+  },
   ...architecture,
   importsOf('commands/autopilot', {
     imports: ['commands', 'autopilot', ...LAYERS.commands.imports],

@@ -7,6 +7,7 @@ import {Secret} from '../../src/domain/text/secret.js'
 import {ConfigRepository} from '../../src/repositories/guest/config.js'
 import {GuestRepository, NewGuestRepository} from '../../src/repositories/guest/guests.js'
 import {NodeRepository} from '../../src/repositories/node/nodes.js'
+import {expectOk} from '../helpers/result.js'
 import {itSendsValidRequests, requestsOf} from './request-recorder.js'
 
 const GIB = 2 ** 30
@@ -15,13 +16,13 @@ const container = {vmid: 120, name: 'web', type: 'lxc', node: 'pve1'} as const
 const template = {vmid: 900, name: 'base', type: 'lxc', node: 'pve1'} as const
 
 const everything: ContainerSetup = {
-  rootDisk: parseDiskSpec('local-lvm:16GiB,mountoptions=noatime;nodev', 'lxc')._unsafeUnwrap(),
-  mounts: ['nas:0.5GiB,mp=/data,backup,ro=0', '/srv,mp=/srv'].map((text) => parseDiskSpec(text, 'lxc')._unsafeUnwrap()),
+  rootDisk: expectOk(parseDiskSpec('local-lvm:16GiB,mountoptions=noatime;nodev', 'lxc')),
+  mounts: ['nas:0.5GiB,mp=/data,backup,ro=0', '/srv,mp=/srv'].map((text) => expectOk(parseDiskSpec(text, 'lxc'))),
   net: new Map(),
   nets: [
     'ip=192.0.2.5/24,gw=192.0.2.1,ip6=auto,vlan=20,firewall,mac=BC:24:11:00:00:07',
     'name=lan,bridge=vmbr1,ip=manual,mtu=1400',
-  ].map((text) => parseNetSpec(text, 'lxc')._unsafeUnwrap()),
+  ].map((text) => expectOk(parseNetSpec(text, 'lxc'))),
   sshKeys: [KEY, KEY],
   nesting: true,
   features: ['keyctl=1', 'mount=nfs;cifs'],
@@ -51,10 +52,12 @@ describe('requests for new containers', () => {
         creation: {},
       })
       const {rootDisk: _root, sshKeys: _keys, ...setup} = everything
-      const changes = containerCloneOptions(
-        {setup: {...setup, net: new Map([['ip', 'dhcp']])}, creation},
-        {rootfs: 'nas:900/base-900-disk-0.raw,size=8G', net0: 'name=wan,bridge=vmbr1,hwaddr=BC:24:11:00:00:01'},
-      )._unsafeUnwrap()
+      const changes = expectOk(
+        containerCloneOptions(
+          {setup: {...setup, net: new Map([['ip', 'dhcp']])}, creation},
+          {rootfs: 'nas:900/base-900-disk-0.raw,size=8G', net0: 'name=wan,bridge=vmbr1,hwaddr=BC:24:11:00:00:01'},
+        ),
+      )
       return [
         creations.create('lxc', 'pve1', 120, 'web', all),
         creations.create('lxc', 'pve1', 120, 'web', bare),

@@ -7,16 +7,17 @@ import {Secret} from '../../src/domain/text/secret.js'
 import {ConfigRepository} from '../../src/repositories/guest/config.js'
 import {NewGuestRepository} from '../../src/repositories/guest/guests.js'
 import {DownloadRepository} from '../../src/repositories/storage/files.js'
+import {expectOk} from '../helpers/result.js'
 import {itSendsValidRequests, requestsOf} from './request-recorder.js'
 
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'
 const GIB = 2 ** 30
 
 const disks = ['local-lvm:32GiB,ssd,discard,iothread', 'ceph:0.5GiB,bus=virtio', 'nas:1,slot=sata3,cache=none'].map(
-  (text) => parseDiskSpec(text, 'qemu')._unsafeUnwrap(),
+  (text) => expectOk(parseDiskSpec(text, 'qemu')),
 )
 const nets = ['vmbr0,vlan=20,firewall', 'model=e1000,mac=BC:24:11:00:00:07,rate=5'].map((text) =>
-  parseNetSpec(text, 'qemu')._unsafeUnwrap(),
+  expectOk(parseNetSpec(text, 'qemu')),
 )
 const everything: NewVmInput = {
   name: 'web',
@@ -51,7 +52,7 @@ const everything: NewVmInput = {
   cloudInit: {
     ciuser: 'ops',
     cipassword: new Secret('not-so-secret'),
-    sshkeys: encodeSshKeys([KEY, KEY])._unsafeUnwrap(),
+    sshkeys: expectOk(encodeSshKeys([KEY, KEY])),
     ipconfig0: 'ip=192.0.2.5/24,gw=192.0.2.1',
     nameserver: '192.0.2.53',
     searchdomain: 'lab.example',
@@ -77,10 +78,10 @@ describe('requests for new VMs', () => {
       )
       return [
         ...[everything, imported, windows].map((vm) =>
-          guests.create('qemu', 'pve1', 120, 'web', newVmOptions(vm)._unsafeUnwrap()),
+          guests.create('qemu', 'pve1', 120, 'web', expectOk(newVmOptions(vm))),
         ),
         new ConfigRepository(connection).change({vmid: 120, name: 'web', type: 'qemu', node: 'pve1'}, 'configure', {
-          ...clone._unsafeUnwrap(),
+          ...expectOk(clone),
           cipassword: new Secret('not-so-secret'),
         }),
         new DownloadRepository(connection).start('pve1', 'local', {
@@ -95,7 +96,7 @@ describe('requests for new VMs', () => {
     requestsOf((connection) => {
       const guests = new NewGuestRepository(connection)
       const downloads = new DownloadRepository(connection)
-      const parameters = newVmOptions({...imported, knowsCpu: true})._unsafeUnwrap()
+      const parameters = expectOk(newVmOptions({...imported, knowsCpu: true}))
       return [
         guests.create('qemu', 'pve1', 120, 'web', {...parameters, ciupgrade: '0'}),
         downloads.facts('pve1', 'https://example.com/a.qcow2'),

@@ -18,6 +18,7 @@ import {MemoryCredentials} from '../helpers/autopilot/memory-credentials.js'
 import {memoryDrivers, MemoryStorage} from '../helpers/autopilot/memory-drivers.js'
 import {recordPast} from '../helpers/autopilot/recorded-past.js'
 import {StubAutopilot} from '../helpers/autopilot/stub-autopilot.js'
+import {expectOk} from '../helpers/result.js'
 
 const SERVICES = 200
 const ROUNDS = 40
@@ -40,7 +41,7 @@ describe('the dashboard with 200 services and 90 days', () => {
 
   it('reads a bounded amount of data for each page', async () => {
     const names = Array.from({length: SERVICES}, (_, index) => `service-${index}`)
-    const database = Database.open(path.join(folder, 'autopilot.db'), await loadSqlite())._unsafeUnwrap()
+    const database = expectOk(Database.open(path.join(folder, 'autopilot.db'), await loadSqlite()))
     const past = names.map((name, index) => ({name, responseMs: 20 + index, outages: [index], sizeBytes: 2 ** 30}))
     recordPast(database, past, Date.now(), 90)
     // An offline destination leaves the recorded backups as they are.
@@ -70,7 +71,7 @@ describe('the dashboard with 200 services and 90 days', () => {
       },
       {host: '127.0.0.1', port: 0},
     )
-    const {close, url} = server._unsafeUnwrap()
+    const {close, url} = expectOk(server)
     const [run] = new AutopilotState(database, Date.now, process.pid).runs(1)
     const overBudget: string[] = []
     for (const page of [

@@ -2,8 +2,8 @@ import {execFileSync} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
 import {expect} from 'chai'
 import type {Receipt} from '../../src/autopilot/core/state/catalog-records.js'
-import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {ResticLab} from '../helpers/autopilot/restic-lab.js'
+import {expectOk} from '../helpers/result.js'
 
 const MIB = 1024 * 1024
 
@@ -22,7 +22,7 @@ describe('backups with restic', () => {
         if (day > 0) randomBytes(2 * MIB).copy(data, Math.floor(Math.random() * (data.length - 2 * MIB)))
 
         lab.write('data', data)
-        const stored = await succeeded(lab.store(await lab.open(repository), lab.tree, parent && {parent}))
+        const stored = expectOk(await lab.store(await lab.open(repository), lab.tree, parent && {parent}))
         parent = stored.receipt
         if (day === 0) firstBytes = storedBytes()
       }

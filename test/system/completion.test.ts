@@ -5,6 +5,7 @@ import {installCompletion} from '../../src/cli/completion/install.js'
 import {COMPLETION_SCRIPTS} from '../../src/cli/completion/scripts.js'
 import {EXECUTABLE} from '../helpers/cli/program.js'
 import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
+import {expectOk} from '../helpers/result.js'
 import {PtySession} from '../helpers/terminal/pty.js'
 
 /** How each starts without the files of a user. */
@@ -71,7 +72,7 @@ describe('completion in a real shell', () => {
     const profile = path.join(home, '.zshrc')
     fs.writeFileSync(profile, `fpath=(${open} $fpath)\n`)
     const places = {configDir: home, cwd: home, dataDir: path.join(home, 'data'), env: {}, home}
-    installCompletion('zsh', {...places, unique: () => 'x', version: '1'}, false)._unsafeUnwrap()
+    expectOk(installCompletion('zsh', {...places, unique: () => 'x', version: '1'}, false))
     fs.appendFileSync(profile, 'compinit -u\necho rea""dy\n')
     start('zsh -d -i', {HOME: home, ZDOTDIR: home})
     await session.sees('ready\r\n')

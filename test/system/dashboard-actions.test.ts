@@ -10,6 +10,7 @@ import {Catalog} from '../../src/autopilot/core/state/catalog.js'
 import {Database} from '../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../src/autopilot/core/state/sqlite.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
+import {expectOk} from '../helpers/result.js'
 import {GOOD, UpdateLab} from '../helpers/updates/update-lab.js'
 
 const ACTIONS = Object.keys(actionsOf({} as never, {} as never))
@@ -85,10 +86,7 @@ describe('actions of the dashboard', () => {
     expect((await lab.run('update', 'db')).exitCode).to.equal(0)
     expect((await lab.run('backup', 'run', 'db')).exitCode).to.equal(0)
     // The Acknowledge and Ignore actions each need an open finding.
-    const database = Database.open(
-      `${lab.folder.path}/state/autopilot/autopilot.db`,
-      await loadSqlite(),
-    )._unsafeUnwrap()
+    const database = expectOk(Database.open(`${lab.folder.path}/state/autopilot/autopilot.db`, await loadSqlite()))
     const catalog = new Catalog(database, Date.now)
     const notice: StoredFinding = {
       id: 'abc123',

@@ -20,6 +20,7 @@ import {backupTest} from '../helpers/backup/backup-tests.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
 import {expectUsable} from '../helpers/programs/browser.js'
 import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
+import {expectOk} from '../helpers/result.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const PAGES = [
@@ -81,7 +82,7 @@ function recordRestoreTests(database: Database, record: TestFiles): void {
     const run = `${time}-test`
     const state = new AutopilotState(database, () => time, process.pid)
     state.addRun(run, 'restore-test', ['git'])
-    state.startStep(run, 'git')._unsafeUnwrap()
+    expectOk(state.startStep(run, 'git'))
     state.endStep(run, 'git', 'ok', {seconds: 200 - 10 * weeks, checks: ['systemd']})
     state.endRun(run)
   }
@@ -116,7 +117,7 @@ describe('dashboard', () => {
 
     fs.symlinkSync('/etc/passwd', path.join(photos, 'trip/link'))
     fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), JSON.stringify(file).replace('PHOTOS', photos))
-    const database = Database.open(path.join(home, 'state/autopilot/autopilot.db'), await loadSqlite())._unsafeUnwrap()
+    const database = expectOk(Database.open(path.join(home, 'state/autopilot/autopilot.db'), await loadSqlite()))
     recordPast(database, PAST, Date.now())
     const environment = {dataDir: path.join(home, 'state'), env: {}, unique: () => 'unique'} as AppEnvironment
     recordRestoreTests(database, new TestFiles(environment, cluster.env['HOMELAB_ENDPOINTS']!.split(',')))
@@ -354,7 +355,7 @@ describe('dashboard', () => {
   })
 
   it('ignores a parent folder from the alerts page, and closes the notice', async () => {
-    const database = Database.open(path.join(home, 'state/autopilot/autopilot.db'), await loadSqlite())._unsafeUnwrap()
+    const database = expectOk(Database.open(path.join(home, 'state/autopilot/autopilot.db'), await loadSqlite()))
     const inbox = path.join(home, 'photos/inbox')
     new Catalog(database, Date.now).saveFinding({
       id: 'abc123',

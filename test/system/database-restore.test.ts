@@ -10,6 +10,7 @@ import {Shell} from '../../src/autopilot/platforms/databases/shell.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {postgresPrograms} from '../helpers/programs/database-images.js'
 import {describeAsRoot} from '../helpers/programs/docker.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 const NOBODY = 65_534
 /** Its rows violate the CHECK constraint once the function has been replaced, so its dump does not load. */
@@ -34,7 +35,7 @@ describeAsRoot('restores in place of a database on a host', () => {
   async function backUp(): Promise<string> {
     const made = await lab.backUp()
     assert.ok(made.isOk(), JSON.stringify(made))
-    return (await lab.list())._unsafeUnwrap()[0]!.id
+    return expectOk(await lab.list())[0]!.id
   }
 
   beforeEach(async () => {
@@ -82,7 +83,7 @@ describeAsRoot('restores in place of a database on a host', () => {
     const id = await backUp()
     lab.write('settings', 'new')
     stop()
-    const failed = (await lab.restore(id))._unsafeUnwrapErr()
+    const failed = expectErr(await lab.restore(id))
     assert.match(failed.message, /violates check constraint/)
     assert.equal(fs.readFileSync(path.join(lab.source, 'settings'), 'utf8'), 'new')
     assert.doesNotMatch(fs.readdirSync(lab.home).join(' '), /loading|displaced/)
@@ -98,7 +99,7 @@ describeAsRoot('restores in place of a database on a host', () => {
     const dump = {engine: 'postgresql', name: 'db', folder: 'db', contents: {tables: {}, settings: {}}} as const
     const loaded = await loadInto({dump, folder: lab.at('run')}, lab.at('swapped/0'), host)
     assert.equal(fs.statSync(`${victim}/0`).uid, 0)
-    assert.match(loaded._unsafeUnwrapErr().message, /behind a symbolic link/)
+    assert.match(expectErr(loaded).message, /behind a symbolic link/)
 
     assert.ok((await moveLoaded(data, lab.at('swapped/0'), host)).isErr())
     assert.deepEqual(fs.readdirSync(`${victim}/0`), [])
@@ -134,6 +135,6 @@ describeAsRoot('restores in place of a database on a host', () => {
     await once(stuck, 'spawn')
     const waited = await wait()
     stuck.kill()
-    assert.match(waited._unsafeUnwrapErr().message, /accepts no connections: the server is not running/)
+    assert.match(expectErr(waited).message, /accepts no connections: the server is not running/)
   })
 })

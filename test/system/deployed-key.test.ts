@@ -16,6 +16,7 @@ import {shellLine} from '../../src/domain/text/shell-words.js'
 import {DeployedLab} from '../helpers/autopilot/deployed-lab.js'
 import {playScenario, SCENARIOS} from '../helpers/autopilot/gate-scenarios.js'
 import {freePort} from '../helpers/network/free-port.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 describe('the forced command of a deployed SSH key', () => {
   let home: string
@@ -78,7 +79,7 @@ describe('the forced command of a deployed SSH key', () => {
     } as unknown as Ssh
     const host = reachedHost({destination: login})
     const accept = async (acceptance: Acceptance) =>
-      (await authorizeKeyOn(host, host.target, NAMES, acceptance, admin, true))._unsafeUnwrap()
+      expectOk(await authorizeKeyOn(host, host.target, NAMES, acceptance, admin, true))
     const keys = (): string => fs.readFileSync(at('.ssh/authorized_keys'), 'utf8')
     const client = (name: string, args: readonly string[], input = '') =>
       spawnSync(at(`client/${name}`), args, {encoding: 'utf8', input})
@@ -104,7 +105,7 @@ describe('the forced command of a deployed SSH key', () => {
     beforeEach(async () => {
       for (const name of ['host', 'user']) execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', at(name)])
 
-      key = parsePublicKey(fs.readFileSync(at('user.pub'), 'utf8').trim())._unsafeUnwrap()
+      key = expectOk(parsePublicKey(fs.readFileSync(at('user.pub'), 'utf8').trim()))
       write('.ssh/authorized_keys', `${key} ${NAMES.comment}\n${OTHERS}`)
       write('bin/pct', '#!/bin/sh\nshift 3; printf "[%s]" "$@"\n')
       write('bin/pvesm', `#!/bin/sh\necho "${home}/dump/\${2##*/}"\n`)
@@ -131,15 +132,15 @@ StrictModes no\nUsePAM no\nPidFile none\nSubsystem sftp internal-sftp\nSetEnv HO
       expect(keys()).to.match(/^ssh-ed25519 AAAA .*\n.* ann\nrestrict,from=.*\n$/)
       const words = ["it's", '', '$(id) é\n;']
       const printed = await run(nodeCommand('runInContainer', 200, ...words))
-      expect(printed._unsafeUnwrap()).to.equal(words.map((word) => `[${word}]`).join(''))
+      expect(expectOk(printed)).to.equal(words.map((word) => `[${word}]`).join(''))
       const upload = async (text: string): Promise<boolean> =>
         (await run(nodeCommand('startUpload', ARCHIVE), text)).isOk() &&
         (await run(nodeCommand('finishUpload', ARCHIVE))).isOk()
       expect([await upload('backup'), await upload('forged')]).to.deep.equal([true, false])
-      expect((await run(nodeCommand('readArchive', ARCHIVE, 'from', 2)))._unsafeUnwrap()).to.equal('ackup')
+      expect(expectOk(await run(nodeCommand('readArchive', ARCHIVE, 'from', 2)))).to.equal('ackup')
 
       write('lxc/200.conf', 'arch: amd64\n\n[snapshot]\nunprivileged: 1\n')
-      const refused = (await run(nodeCommand('runInContainer', 200, 'id')))._unsafeUnwrapErr()
+      const refused = expectErr(await run(nodeCommand('runInContainer', 200, 'id')))
       expect(refused.kind).to.equal('permission')
       expect(refused.message).to.contain('homelab autopilot deploy')
 

@@ -6,9 +6,9 @@ import type {RollbackPoint} from '../../src/autopilot/core/settings/update.js'
 import {currentRecord} from '../../src/autopilot/platforms/docker/backup/describe.js'
 import {obtainImage} from '../../src/autopilot/platforms/docker/backup/images.js'
 import {composeUpdater} from '../../src/autopilot/platforms/docker/updates/compose.js'
-import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 const RUN = '20260131-033000-aaaa'
 const INDEX_TYPE = 'application/vnd.oci.image.index.v1+json'
@@ -75,9 +75,9 @@ describeAsRoot('Docker images', () => {
 
   async function update(): Promise<RollbackPoint> {
     const updates = updater()
-    await succeeded(updates.available())
-    const rollbackPoint = await succeeded(updates.createRollbackPoint(RUN))
-    await succeeded(updates.apply(RUN, false))
+    expectOk(await updates.available())
+    const rollbackPoint = expectOk(await updates.createRollbackPoint(RUN))
+    expectOk(await updates.apply(RUN, false))
     return rollbackPoint!
   }
 
@@ -87,17 +87,17 @@ describeAsRoot('Docker images', () => {
     expect(webVersion()).to.equal('2')
 
     meanwhile()
-    await succeeded(updater().rollBack(rollbackPoint))
+    expectOk(await updater().rollBack(rollbackPoint))
     expect(webVersion()).to.equal('1')
   }
 
   async function restoreAfterTagHasMoved(): Promise<void> {
     docker('pull', daemon.image('web'))
-    const made = await succeeded(lab.backUp())
+    const made = expectOk(await lab.backUp())
     expect(made).not.to.have.property('leftOut')
 
     emptyHost()
-    await succeeded(lab.restore(made.backup))
+    expectOk(await lab.restore(made.backup))
     expect(webVersion()).to.equal('1')
   }
 
@@ -132,7 +132,7 @@ describeAsRoot('Docker images', () => {
 
     it('an older backup without digests gets its exact image, or none', async () => {
       startProject()
-      const {image} = (await succeeded(currentRecord(lab.service, lab.programs))).containers[0]!
+      const {image} = expectOk(await currentRecord(lab.service, lab.programs)).containers[0]!
       publish('web', '2')
       emptyHost()
 
@@ -148,16 +148,16 @@ describeAsRoot('Docker images', () => {
       await publishIndex('1', '3')
 
       const rollbackPoint = await update()
-      expect(await succeeded(updater().available())).to.deep.equal([])
-      await succeeded(updater().rollBack(rollbackPoint))
+      expect(expectOk(await updater().available())).to.deep.equal([])
+      expectOk(await updater().rollBack(rollbackPoint))
     })
 
     it('a project that is built again and again has a usable image in its backup, and can be updated', async () => {
       writeDockerfile(1)
       startProject({build: '.'})
       startProject({build: '.'})
-      const {containers} = await succeeded(currentRecord(lab.service, lab.programs))
-      for (const {image} of containers) await succeeded(obtainImage(image, undefined, lab.programs))
+      const {containers} = expectOk(await currentRecord(lab.service, lab.programs))
+      for (const {image} of containers) expectOk(await obtainImage(image, undefined, lab.programs))
 
       await updateAndRollBack(() => startProject({build: '.'}))
     })
@@ -184,14 +184,14 @@ describeAsRoot('Docker images', () => {
     it('an update skips a hand-made image, but fails if the registry has lost one that it served before', async () => {
       const imported = startWithImportedImage()
       publish('web', '2')
-      const found = await succeeded(updater().available())
+      const found = expectOk(await updater().available())
       expect(found.map(({name, state}) => [name, state])).to.deep.equal([
         [daemon.image('web'), undefined],
         [imported, 'not checked'],
       ])
 
       daemon.withdraw('web')
-      expect((await failed(updater().available())).message).to.contain(`cannot pull ${daemon.image('web')}`)
+      expect(expectErr(await updater().available()).message).to.contain(`cannot pull ${daemon.image('web')}`)
     })
   })
 
@@ -206,7 +206,7 @@ describeAsRoot('Docker images', () => {
 
     it('a backup lists an image that came from no registry as not backed up, without a finding', async () => {
       const imported = startWithImportedImage()
-      const made = await succeeded(lab.backUp())
+      const made = expectOk(await lab.backUp())
       expect(made.leftOut?.map(({name}) => name)).to.deep.equal([`image ${imported}`])
       expect(made).not.to.have.property('findings')
     })

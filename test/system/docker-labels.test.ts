@@ -1,7 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
-import type {Result} from 'neverthrow'
 import {hostedLines, servicesOnHosts} from '../../src/autopilot/config/draft.js'
 import type {RawService} from '../../src/autopilot/config/schema.js'
 import {autopilotSettings} from '../../src/autopilot/config/settings.js'
@@ -10,17 +9,11 @@ import {Programs} from '../../src/autopilot/core/programs/program.js'
 import {checkRecreatable} from '../../src/autopilot/platforms/docker/compose/drift.js'
 import {readProject} from '../../src/autopilot/platforms/docker/compose/project.js'
 import {kindOf} from '../../src/autopilot/platforms/service-kinds.js'
-import type {Failure} from '../../src/domain/failure.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {probe} from '../helpers/autopilot/probe.js'
 import {StubAutopilot} from '../helpers/autopilot/stub-autopilot.js'
 import {COMPOSE, describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
-
-async function succeeded<T>(work: PromiseLike<Result<T, Failure>>): Promise<T> {
-  const result = await work
-  if (result.isErr()) throw new Error(result.error.message)
-  return result.value
-}
+import {expectErr, expectOk} from '../helpers/result.js'
 
 describeAsRoot('Docker applications as they were started', () => {
   const docker = new TestDocker()
@@ -82,7 +75,7 @@ describeAsRoot('Docker applications as they were started', () => {
   }
 
   async function discovered(): Promise<string[]> {
-    const found = await succeeded(servicesOnHosts(['localhost'], programs, {file: ''}))
+    const found = expectOk(await servicesOnHosts(['localhost'], programs, {file: ''}))
     return hostedLines(found.get('localhost')!, new Set())
   }
 
@@ -114,10 +107,10 @@ describeAsRoot('Docker applications as they were started', () => {
     compose(at('site'), `${options} up -d`)
     const app = configured({compose: folder})
     const data = [at('photos'), volume('prod_db')].sort()
-    expect(await succeeded(app.paths())).to.have.members([folder, at('site/prod.yaml'), at('site/prod.env'), ...data])
+    expect(expectOk(await app.paths())).to.have.members([folder, at('site/prod.yaml'), at('site/prod.env'), ...data])
 
     compose(at('site'), `${options} down`)
-    await succeeded(app.power('start'))
+    expectOk(await app.power('start'))
     expect(running()).to.deep.equal(['web', 'worker'])
     expect(mountsOf('prod')).to.deep.equal(data)
   })
@@ -135,8 +128,8 @@ describeAsRoot('Docker applications as they were started', () => {
     expect(await configured({compose: folder}).problem()).to.contain(`started from ${folder}: a, b`)
 
     const refusal = async (project: string): Promise<string> => {
-      const read = await succeeded(readProject({path: folder, project}, programs))
-      return (await checkRecreatable(read, programs))._unsafeUnwrapErr().message
+      const read = expectOk(await readProject({path: folder, project}, programs))
+      return expectErr(await checkRecreatable(read, programs)).message
     }
 
     const change = `web would mount ${folder}/data instead of ${folder}/other at /data`
@@ -146,7 +139,7 @@ describeAsRoot('Docker applications as they were started', () => {
       .and.not.contain('hunter2')
     docker.run('sh', '-c', 'docker rm --force $(docker ps --quiet --filter label=com.docker.compose.project=a)')
     const started = await configured({compose: folder, project: 'a'}).power('start')
-    expect(started._unsafeUnwrapErr().message).to.contain(change)
+    expect(expectErr(started).message).to.contain(change)
   })
 
   it('includes the siblings of a project, even if its files are gone', async () => {
@@ -159,13 +152,13 @@ describeAsRoot('Docker applications as they were started', () => {
 
     docker.run('docker', 'stop', 'restore')
     const app = configured({compose: folder})
-    await succeeded(app.power('stop'))
+    expectOk(await app.power('stop'))
     expect(running()).to.deep.equal([])
-    await succeeded(app.power('start'))
+    expectOk(await app.power('start'))
     expect(running()).to.deep.equal(['files', 'master'])
 
     fs.rmSync(folder, {recursive: true})
-    expect(await succeeded(app.paths())).to.have.members([volume('cloud_own'), volume('files')])
+    expect(expectOk(await app.paths())).to.have.members([volume('cloud_own'), volume('files')])
     expect(await app.problem()).to.equal(undefined)
   })
 
@@ -185,11 +178,11 @@ describeAsRoot('Docker applications as they were started', () => {
       '{name: portainer, type: docker, container: portainer}',
     ])
     const app = configured({compose: folder, project: 'wiki'})
-    expect(await succeeded(app.paths())).to.have.members([folder, inside])
+    expect(expectOk(await app.paths())).to.have.members([folder, inside])
     docker.run('sh', '-c', 'docker rm --force $(docker ps --quiet --filter label=com.docker.compose.project=wiki)')
-    await succeeded(app.power('start'))
+    expectOk(await app.power('start'))
     expect(mountsOf('wiki')).to.deep.equal([`${inside}/files`])
-    await succeeded(checkRecreatable(await succeeded(readProject({path: folder}, programs)), programs))
+    expectOk(await checkRecreatable(expectOk(await readProject({path: folder}, programs)), programs))
   })
 
   it('backs up, checks, stops and starts containers from docker run, and ignores the labels of their images', async () => {
@@ -207,10 +200,10 @@ describeAsRoot('Docker applications as they were started', () => {
     ])
 
     const app = configured({container: 'vault'})
-    expect(await succeeded(app.paths())).to.have.members([at('keys'), volume('vault')])
-    await succeeded(app.power('stop'))
+    expect(expectOk(await app.paths())).to.have.members([at('keys'), volume('vault')])
+    expectOk(await app.power('stop'))
     expect(await app.problem()).to.equal('vault is exited')
-    await succeeded(app.power('start'))
+    expectOk(await app.power('start'))
     expect(await app.problem()).to.equal(undefined)
 
     const lab = await FileLab.create()
@@ -218,7 +211,7 @@ describeAsRoot('Docker applications as they were started', () => {
       lab.programs = programs
       for (const folder of [volume('vault'), at('keys')]) write(`${folder}/secret`, 'secret')
 
-      expect((await succeeded(lab.backUp(app.service))).findings).to.equal(undefined)
+      expect(expectOk(await lab.backUp(app.service)).findings).to.equal(undefined)
     } finally {
       lab.remove()
     }

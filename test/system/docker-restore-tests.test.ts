@@ -6,11 +6,11 @@ import type {ServiceSettings} from '../../src/autopilot/core/settings/settings.j
 import {uncoveredData} from '../../src/autopilot/platforms/uncovered.js'
 import {RestoreTests, testOutcome} from '../../src/autopilot/restore/restore-tests/runs.js'
 import {systemClock} from '../../src/domain/time/clock.js'
-import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {probe} from '../helpers/autopilot/probe.js'
 import {DockerHost} from '../helpers/programs/docker-host.js'
 import {describeAsRoot} from '../helpers/programs/docker.js'
+import {expectOk} from '../helpers/result.js'
 
 const RUN = '20260131-033000-aaaa'
 const STAY = 'trap "exit 0" TERM; /busybox sleep 1000 & wait'
@@ -111,7 +111,7 @@ function dockerServiceTests(isOnHost: boolean): void {
     compose('--project-name', 'store', '--env-file', 'production.env', 'up', '--detach')
     const checks = [{type: 'http', url: 'http://shop.lan/page', contains: 'hello', timeoutMs: 60_000}]
     lab.service = {...lab.service, restoreTest: {priority: 'normal', checks}}
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     fs.writeFileSync(secret, 'changed\n')
     fs.rmSync(lab.source, {recursive: true})
 
@@ -123,19 +123,19 @@ function dockerServiceTests(isOnHost: boolean): void {
     lab.service = dockerService({container: 'notes'})
     const script = `[ -f /data/page ] || exit 0; ${STAY}`
     run('--detach', '--name=notes', `--volume=${lab.source}:/data`, 'box', script)
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     expect(await restoreTest()).to.equal('restored in 0s; 1 container')
 
     docker.run('docker', 'rm', '--force', 'notes')
     run('--detach', '--name=notes', `--volume=${lab.source}:/data`, '--pid=host', 'box', STAY)
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     expect(await restoreTest()).to.equal(
       'restored in 0s: files intact, service only partly tested; the containers were not started: notes cannot be isolated from its host because of its "pid" setting',
     )
 
     docker.run('docker', 'rm', '--force', 'notes')
     run('--detach', '--name=notes', `--volume=${lab.source}:/data`, 'box', `[ -f /data/other ] || exit 1; ${STAY}`)
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     expect(await restoreTest()).to.match(/^check: notes exited with code 1/)
   })
 

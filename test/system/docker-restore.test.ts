@@ -4,12 +4,12 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import {describeApplication} from '../../src/autopilot/platforms/docker/backup/describe.js'
-import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {quickenKeys} from '../helpers/backup/quick-key.js'
 import {PROGRAM, RUNTIME} from '../helpers/cli/program.js'
 import {buildPostgresImage, POSTGRES_DATA, waitInContainer} from '../helpers/programs/database-images.js'
 import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 const SLEEP = 'exec /busybox sleep 1000'
 const QUIET = {network_mode: 'none', stop_signal: 'SIGKILL'}
@@ -136,7 +136,7 @@ describeAsRoot('restores of Docker services in place', () => {
     run('sibling', '--label=com.docker.compose.project=cloud', '--volume=cloud_files:/files', image)
     inside('sibling', 'echo before >/files/note')
     lab.service = {...lab.service, type: 'docker', compose: folder, paths: []}
-    const {backup} = await succeeded(lab.backUp())
+    const {backup} = expectOk(await lab.backUp())
 
     daemon.publish('cloud', {version: '2', runs: SLEEP})
     docker('pull', image)
@@ -145,12 +145,12 @@ describeAsRoot('restores of Docker services in place', () => {
     inside('app', 'echo migrated >/data/schema')
     write(film, 'new')
     run('samba', `--volume=${folder}/data:/share`, image)
-    const refusal = await failed(lab.restore(backup))
+    const refusal = expectErr(await lab.restore(backup))
     expect(refusal.message).to.contain('other running containers write to it (samba)')
     expect(inside('sibling', '/busybox cat /files/note')).to.equal('after')
 
     docker('rm', '--force', 'samba')
-    const restored = await succeeded(lab.restore(backup))
+    const restored = expectOk(await lab.restore(backup))
     expect(field('app', 'index .Config.Labels "org.opencontainers.image.version"')).to.equal('1')
     expect(daemon.version('cloud')).to.equal('1')
     expect(inside('app', '/busybox ls /data')).to.equal('')
@@ -158,7 +158,7 @@ describeAsRoot('restores of Docker services in place', () => {
     expect(read(film)).to.equal('new')
     expect(JSON.stringify(restored)).to.contain(`${lab.at('films')} is left as it is`)
 
-    await succeeded(lab.undo())
+    expectOk(await lab.undo())
     expect(field('app', 'index .Config.Labels "org.opencontainers.image.version"')).to.equal('2')
     expect(inside('app', '/busybox cat /data/schema')).to.equal('migrated')
     expect(inside('sibling', '/busybox cat /files/note')).to.equal('after')
@@ -170,19 +170,19 @@ describeAsRoot('restores of Docker services in place', () => {
     run('vault', '--env=TOKEN=secret', '--restart=unless-stopped', '--cap-drop=NET_RAW', '--volume=/data', image)
     inside('vault', 'echo passwords >/data/vault')
     lab.service = {...lab.service, type: 'docker', container: 'vault', paths: []}
-    const described = await succeeded(describeApplication(lab.service, lab.programs))
-    const {backup} = await succeeded(lab.backUp())
+    const described = expectOk(await describeApplication(lab.service, lab.programs))
+    const {backup} = expectOk(await lab.backUp())
 
     deleteContainersAndVolumes()
-    await succeeded(lab.restore(backup))
+    expectOk(await lab.restore(backup))
     expect(inside('vault', '/busybox cat /data/vault; echo $TOKEN')).to.equal('passwords\nsecret')
-    expect(await succeeded(describeApplication(lab.service, lab.programs))).to.deep.equal(described)
+    expect(expectOk(await describeApplication(lab.service, lab.programs))).to.deep.equal(described)
 
     deleteContainersAndVolumes()
     docker('image', 'rm', image)
     daemon.withdraw('vault')
     daemon.publish('vault', {version: '2', runs: SLEEP})
-    expect(String((await failed(lab.restore(backup))).hint)).to.contain('docker tag IMAGE homelab-substitute:')
+    expect(String(expectErr(await lab.restore(backup)).hint)).to.contain('docker tag IMAGE homelab-substitute:')
     expect(docker('ps', '--all', '--quiet') + docker('volume', 'ls', '--quiet')).to.equal('')
   })
 })

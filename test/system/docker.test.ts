@@ -2,7 +2,6 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
 import {expect} from 'chai'
-import type {Result} from 'neverthrow'
 import {servicesOnHosts} from '../../src/autopilot/config/draft.js'
 import type {RawService} from '../../src/autopilot/config/schema.js'
 import {autopilotSettings} from '../../src/autopilot/config/settings.js'
@@ -14,20 +13,11 @@ import {kindOf} from '../../src/autopilot/platforms/service-kinds.js'
 import {previewUpdate} from '../../src/autopilot/updates/preview.js'
 import {UpdateRuns} from '../../src/autopilot/updates/update.js'
 import type {Failure} from '../../src/domain/failure.js'
-import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {probe} from '../helpers/autopilot/probe.js'
 import {StubAutopilot} from '../helpers/autopilot/stub-autopilot.js'
 import {describeAsRoot, TestDocker, type TestImage} from '../helpers/programs/docker.js'
-
-function valueOf<T>(result: Result<T, Failure>): T {
-  return result.match(
-    (value) => value,
-    ({message}) => {
-      throw new Error(message)
-    },
-  )
-}
+import {expectErr, expectOk} from '../helpers/result.js'
 
 const RUN = '20260131-033000-aaaa'
 
@@ -115,28 +105,26 @@ describeAsRoot('Compose projects', () => {
       post: 'rm dump; echo done >> posts',
     })
     lab.service = service
-    expect((await lab.backUp())._unsafeUnwrapErr().message).to.match(/^pre: /)
+    expect(expectErr(await lab.backUp()).message).to.match(/^pre: /)
     expect(fs.readFileSync(path.join(folder, 'posts'), 'utf8')).to.equal('done\n')
-    expect((await lab.backUp(configured(place).service))._unsafeUnwrapErr().message).to.contain(
-      'notes_data does not exist',
-    )
-    expect(valueOf(await lab.list())).to.deep.equal([])
-    valueOf(await kindOf(service).power!('start', service, autopilot))
+    expect(expectErr(await lab.backUp(configured(place).service)).message).to.contain('notes_data does not exist')
+    expect(expectOk(await lab.list())).to.deep.equal([])
+    expectOk(await kindOf(service).power!('start', service, autopilot))
     await starts(folder, 1)
-    valueOf(await kindOf(service).power!('stop', service, autopilot))
+    expectOk(await kindOf(service).power!('stop', service, autopilot))
     expect(docker.run('docker', 'ps', '--quiet')).to.equal('')
-    expect(valueOf(await servicesOnHosts(['localhost'], programs, {file: ''})).get('localhost')).to.deep.include({
+    expect(expectOk(await servicesOnHosts(['localhost'], programs, {file: ''})).get('localhost')).to.deep.include({
       type: 'docker',
       name: 'notes',
       settings: {compose: folder},
     })
-    valueOf(await kindOf(service).power!('start', service, autopilot))
+    expectOk(await kindOf(service).power!('start', service, autopilot))
     await starts(folder, 2)
-    const {backup, findings} = await succeeded(lab.backUp())
+    const {backup, findings} = expectOk(await lab.backUp())
     expect(findings).to.equal(undefined)
     const target = docker.at('restored')
     fs.mkdirSync(target)
-    await succeeded(lab.restore(backup, target))
+    expectOk(await lab.restore(backup, target))
     expect(docker.run('find', target, '-type', 'f', '-printf', '/%P\n').trimEnd().split('\n').sort()).to.deep.equal(
       [
         '/_homelab/application.json',
@@ -168,30 +156,30 @@ describeAsRoot('Compose projects', () => {
       compose(folder, 'up', '--detach')
       docker.publish('app', release('2'))
       const updates = updater(folder)
-      expect(valueOf(await updates.available())).to.deep.equal([
+      expect(expectOk(await updates.available())).to.deep.equal([
         {name: docker.image('app'), installed: '1', available: '2'},
       ])
       expect(docker.version('app')).to.equal('1')
-      const first = valueOf(await updates.createRollbackPoint(RUN))!
+      const first = expectOk(await updates.createRollbackPoint(RUN))!
       const done = [{name: docker.image('app'), installed: '1', available: '2'}]
-      expect(valueOf(await updates.apply(RUN, false)).updates).to.deep.equal(done)
+      expect(expectOk(await updates.apply(RUN, false)).updates).to.deep.equal(done)
       // As after an interruption.
-      expect(valueOf(await updater(folder).apply(RUN, false)).updates).to.deep.equal(done)
-      valueOf(await updates.probe())
-      expect(valueOf(await updates.available())).to.deep.equal([])
+      expect(expectOk(await updater(folder).apply(RUN, false)).updates).to.deep.equal(done)
+      expectOk(await updates.probe())
+      expect(expectOk(await updates.available())).to.deep.equal([])
       docker.publish('app', release('3', 'exit 3'))
-      expect(valueOf(await updates.available())).to.have.length(1)
-      const second = valueOf(await updates.createRollbackPoint(RUN.replace('0330', '0430')))!
-      valueOf(await updates.apply(RUN, false))
+      expect(expectOk(await updates.available())).to.have.length(1)
+      const second = expectOk(await updates.createRollbackPoint(RUN.replace('0330', '0430')))!
+      expectOk(await updates.apply(RUN, false))
       expect(await problemOf(updates)).to.equal('app exited with code 3')
-      valueOf(await updates.rollBack(second))
-      valueOf(await updates.probe())
+      expectOk(await updates.rollBack(second))
+      expectOk(await updates.probe())
       expect(await starts(folder, 4)).to.deep.equal(['1', '2', '3', '2'])
-      expect(valueOf(await updates.rollbackPoints())).to.deep.equal([second, first])
+      expect(expectOk(await updates.rollbackPoints())).to.deep.equal([second, first])
       const images = (): number => new Set(docker.run('docker', 'image', 'ls', '--all', '--quiet').split('\n')).size
       const before = images()
-      valueOf(await updates.deleteRollbackPoint(first))
-      expect(valueOf(await updates.rollbackPoints())).to.deep.equal([second])
+      expectOk(await updates.deleteRollbackPoint(first))
+      expect(expectOk(await updates.rollbackPoints())).to.deep.equal([second])
       expect(images()).to.equal(before - 1)
     })
 
@@ -223,7 +211,7 @@ describeAsRoot('Compose projects', () => {
 
       const database = path.join(library, 'index.db')
       fs.writeFileSync(database, 'SQLite format 3'.padEnd(4096, '\0'))
-      expect((await previewUpdate(lab.open(), lab.service))._unsafeUnwrapErr().kind).to.equal('refused')
+      expect(expectErr(await previewUpdate(lab.open(), lab.service)).kind).to.equal('refused')
       expect((await update())?.message).to.contain(`cannot restore the database ${database}`)
       expect(await starts(folder, 1)).to.deep.equal(['1'])
 
@@ -232,7 +220,7 @@ describeAsRoot('Compose projects', () => {
       expect(failed?.kind, failed?.message).to.equal('rolled-back')
       expect(String(failed?.hint)).to.contain(`kept ${library}, because loader`)
       expect(fs.readdirSync(library)).to.deep.equal(['new'])
-      valueOf(await updater(folder).probe())
+      expectOk(await updater(folder).probe())
     })
 
     it('an update installs exactly the image that is old enough, also in a profile, and lists unchecked images', async () => {
@@ -246,7 +234,7 @@ describeAsRoot('Compose projects', () => {
       const check = async (now: number) => {
         const updates = updater(folder)
         const rule = {now, sightings, minAgeMs: 2, securityMinAgeMs: 0}
-        const aged = valueOf(await updates.applyAge(valueOf(await updates.available()), rule))
+        const aged = expectOk(await updates.applyAge(expectOk(await updates.available()), rule))
         sightings = aged.sightings
         return aged.updates
       }
@@ -261,7 +249,7 @@ describeAsRoot('Compose projects', () => {
         ['3', 'waiting'],
         [undefined, 'not checked'],
       ])
-      valueOf(await updater(folder).apply(RUN, false, found.slice(0, 1)))
+      expectOk(await updater(folder).apply(RUN, false, found.slice(0, 1)))
       expect(await starts(folder, 2)).to.deep.equal(['1', '2'])
     })
 
@@ -277,18 +265,18 @@ describeAsRoot('Compose projects', () => {
       const states = () => docker.run('docker', 'inspect', '--format', format, 'site', 'tool').trim().split('\n')
       docker.publish('site', release('2'))
       const updates = updater(folder)
-      valueOf(await updates.probe())
+      expectOk(await updates.probe())
       expect(updates.replacedCheck).to.equal('compose')
-      const point = valueOf(await updates.createRollbackPoint(RUN))!
+      const point = expectOk(await updates.createRollbackPoint(RUN))!
       // As if the update had been killed while Compose replaced the container.
       docker.run('docker', 'stop', '--time=0', 'site')
       expect(await problemOf(updater(folder))).to.contain('exited')
-      valueOf(await updater(folder).apply(RUN, false))
+      expectOk(await updater(folder).apply(RUN, false))
       expect(states()).to.deep.equal(['running 2', 'exited 1'])
-      expect(valueOf(await updater(folder).available())).to.deep.equal([
+      expect(expectOk(await updater(folder).available())).to.deep.equal([
         {name: 'tool', state: 'not checked', reason: 'its container is stopped'},
       ])
-      valueOf(await updater(folder).rollBack(point))
+      expectOk(await updater(folder).rollBack(point))
       expect(states()).to.deep.equal(['running 1', 'exited 1'])
     })
 
@@ -310,9 +298,9 @@ describeAsRoot('Compose projects', () => {
       const [vpn, other] = [inspect('vpn', '.Id'), inspect('other', '.Id')]
       docker.publish('vpn', release('2'))
       const updates = updater(folder)
-      expect(valueOf(await updates.available())).to.have.length(1)
-      valueOf(await updates.apply(RUN, false))
-      valueOf(await updates.probe())
+      expect(expectOk(await updates.available())).to.have.length(1)
+      expectOk(await updates.apply(RUN, false))
+      expectOk(await updates.probe())
       expect([inspect('vpn', '.Id') === vpn, inspect('other', '.Id') === other]).to.deep.equal([false, true])
       expect(inspect('client', '.HostConfig.NetworkMode')).to.equal(`container:${inspect('vpn', '.Id')}`)
       expect(inspect('watcher', '.HostConfig.PidMode')).to.equal(`container:${inspect('client', '.Id')}`)
@@ -338,16 +326,16 @@ describeAsRoot('Compose projects', () => {
       fs.writeFileSync(path.join(folder, 'settings'), 'COUNTRY=ch')
       docker.publish('panel', release('2'))
       const harmless = updater(folder)
-      valueOf(await harmless.available())
-      valueOf(await harmless.createRollbackPoint(RUN))
-      expect(valueOf(await harmless.apply(RUN, false)).updates).to.have.length(1)
+      expectOk(await harmless.available())
+      expectOk(await harmless.createRollbackPoint(RUN))
+      expect(expectOk(await harmless.apply(RUN, false)).updates).to.have.length(1)
 
       docker.publish('gateway', release('2'))
       const harmful = updater(folder)
-      valueOf(await harmful.available())
+      expectOk(await harmful.available())
       const message = 'refusing to recreate gateway: loader would be cut off from its network'
-      expect((await harmful.createRollbackPoint(RUN))._unsafeUnwrapErr()).to.include({kind: 'conflict', message})
-      expect((await harmful.apply(RUN, true))._unsafeUnwrapErr()).to.include({kind: 'conflict', message})
+      expect(expectErr(await harmful.createRollbackPoint(RUN))).to.include({kind: 'conflict', message})
+      expect(expectErr(await harmful.apply(RUN, true))).to.include({kind: 'conflict', message})
       expect(startTimes()).to.equal(before)
     })
 
@@ -367,20 +355,20 @@ describeAsRoot('Compose projects', () => {
       docker.publish('web', release('web-2'))
       docker.publish('worker', {...release('worker-2'), health: 'false'})
       const updates = updater(folder)
-      const kept = valueOf(await updates.createRollbackPoint(RUN))!
-      valueOf(await updates.apply(RUN, false))
+      const kept = expectOk(await updates.createRollbackPoint(RUN))!
+      expectOk(await updates.apply(RUN, false))
       expect(await problemOf(updates)).to.equal('worker is unhealthy')
       expect(await problems()).to.deep.equal(['worker is unhealthy', 'worker is running unhealthy'])
       const afterCrash = updater(folder)
-      expect(valueOf(await afterCrash.createRollbackPoint(RUN))).to.deep.equal(kept)
-      valueOf(await afterCrash.rollBack(kept))
-      valueOf(await afterCrash.probe())
+      expect(expectOk(await afterCrash.createRollbackPoint(RUN))).to.deep.equal(kept)
+      expectOk(await afterCrash.rollBack(kept))
+      expectOk(await afterCrash.probe())
       expect((await starts(folder, 6)).slice(-2)).to.have.members(['web-1', 'worker-1'])
     })
 
     it('an update lists an image from docker build or docker load as not checked', async () => {
       docker.run('docker', 'import', docker.at('root.tar'), docker.image('own'))
-      const found = valueOf(await updater(project('own', {own: {image: docker.image('own')}})).available())
+      const found = expectOk(await updater(project('own', {own: {image: docker.image('own')}})).available())
       expect(found.map(({name, state}) => [name, state])).to.deep.equal([[docker.image('own'), 'not checked']])
     })
 
@@ -392,9 +380,9 @@ describeAsRoot('Compose projects', () => {
       docker.publish('present', release('2'))
       docker.withdraw('gone')
       const updates = updater(folder)
-      expect((await updates.available())._unsafeUnwrapErr().message).to.match(/gone.* not found|manifest unknown/)
+      expect(expectErr(await updates.available()).message).to.match(/gone.* not found|manifest unknown/)
       await docker.stopRegistry()
-      expect((await updates.available())._unsafeUnwrapErr().message).to.contain('connection refused')
+      expect(expectErr(await updates.available()).message).to.contain('connection refused')
       expect(docker.version('present')).to.equal('1')
     })
   })

@@ -14,6 +14,7 @@ import {defined} from '../../src/domain/defined.js'
 import {DEFAULTS} from '../helpers/autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../helpers/autopilot/stub-autopilot.js'
+import {expectOk} from '../helpers/result.js'
 
 const MIB = 1024 * 1024
 const DAY = 86_400_000
@@ -91,7 +92,7 @@ describe('the storage estimate', () => {
       change(source, day)
       const {results} = await new BackupRuns(autopilot).start([service], options)
       expect(results[0], JSON.stringify(results)).to.include({ok: true})
-      if (day === 2) estimated = (await new StorageEstimates(autopilot).estimate(service))._unsafeUnwrap()
+      if (day === 2) estimated = expectOk(await new StorageEstimates(autopilot).estimate(service))
 
       now += DAY
     }
@@ -119,9 +120,9 @@ describe('the storage estimate', () => {
     const programs = new Programs({...process.env, PATH: `${path.join(root, 'bin')}:${process.env.PATH}`})
     for (const host of [undefined, {destination: 'nas'}]) {
       const service = {name: 'data', type: 'generic', backup: true, paths: [folder], exclude: [], ...defined({host})}
-      const sizeBytes = (
-        await surveyFiles(service as ServiceSettings, listedFiles, new StubAutopilot({programs}))
-      )._unsafeUnwrap()
+      const sizeBytes = expectOk(
+        await surveyFiles(service as ServiceSettings, listedFiles, new StubAutopilot({programs})),
+      )
       expect(sizeBytes).to.equal(16 * MIB)
     }
   })

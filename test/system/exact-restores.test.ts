@@ -4,6 +4,7 @@ import {expect} from 'chai'
 import {checkExactRestores} from '../helpers/autopilot/exact-restores.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../helpers/backup/copy-lab.js'
+import {expectOk} from '../helpers/result.js'
 
 const RUNS = Number(process.env['RUNS'] ?? 2)
 
@@ -42,7 +43,7 @@ describe('restores in place by root, in the folder of another account', () => {
         await lab.backUp()
         fs.rmSync(lab.at('source/album'), {recursive: true})
         fs.chownSync(lab.home, 1000, 1000)
-        const [backup] = (await lab.list())._unsafeUnwrap()
+        const [backup] = expectOk(await lab.list())
         expect((await lab.restore(backup!.id)).mapErr(({message}) => message)).to.have.property('value')
         expect(fs.readFileSync(lab.at('source/album/link'), 'utf8')).to.equal('pixels')
         expect(fs.statSync(lab.at('source/album/link')).nlink).to.equal(2)
@@ -57,7 +58,7 @@ describe('restores in place by root, in the folder of another account', () => {
         const photo = path.join(lab.source, 'photo')
         fs.writeFileSync(photo, 'pixels')
         await lab.backUp()
-        const [backup] = (await lab.list())._unsafeUnwrap()
+        const [backup] = expectOk(await lab.list())
         fs.rmSync(photo)
         fs.chownSync(path.dirname(lab.source), 1000, 1000)
         const [store, victim] = [lab.at('.homelab-displaced'), lab.at('victim')]

@@ -13,12 +13,12 @@ import {removeFolder, unlockFiles} from '../../src/autopilot/platforms/files/tem
 import {FolderBrowser} from '../../src/autopilot/restore/browse/folders.js'
 import {Secret} from '../../src/domain/text/secret.js'
 import {systemClock} from '../../src/domain/time/clock.js'
-import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {memoryDatabase} from '../helpers/autopilot/memory-database.js'
 import {missingFilesContract} from '../helpers/autopilot/missing-files.js'
 import {repairRepository} from '../helpers/autopilot/restic-repair.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../helpers/backup/copy-lab.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 const MIB = 1024 * 1024
 const DAY_MS = 86_400_000
@@ -91,8 +91,8 @@ describe('file backups', () => {
   })
   afterEach(() => lab.remove())
 
-  const backUp = async (): Promise<string> => (await succeeded(lab.backUp())).backup
-  const list = () => succeeded(lab.list())
+  const backUp = async (): Promise<string> => expectOk(await lab.backUp()).backup
+  const list = async () => expectOk(await lab.list())
   const usePaths = (...paths: readonly string[]): void => void (lab.service = {...lab.service, paths})
   const resticEnv = () => ({
     PATH: process.env['PATH'],
@@ -109,7 +109,7 @@ describe('file backups', () => {
 
       it('a restore brings back owners, modes, ACLs, attributes, links, holes and odd names', async () => {
         makeTree(lab.source)
-        const restored = await succeeded(lab.extract(await backUp()))
+        const restored = expectOk(await lab.extract(await backUp()))
         const version = backend === 'restic' ? execFileSync('restic', ['version'], {encoding: 'utf8'}) : ''
         const holes = !/ 0\.(?:\d|1[0-4])\./.test(version)
         expect(describeTree(path.join(restored, lab.source), {holes})).to.equal(describeTree(lab.source, {holes}))
@@ -127,7 +127,7 @@ describe('file backups', () => {
           describeTree(root, {holes: false}) + fs.statSync(path.join(root, '-rf'), {bigint: true}).mtimeNs
         fs.rmSync(path.join(lab.source, 'a link'))
         const original = describeFolder(folder)
-        await succeeded(lab.restorePath('year/trip [1]*', lab.at('out')))
+        expectOk(await lab.restorePath('year/trip [1]*', lab.at('out')))
         expect(describeFolder(lab.at('out/trip [1]*'))).to.equal(original)
 
         for (const name of ['year/trip 1', 'year/trip [1]*/-rf']) lab.write(name, 'today')
@@ -135,7 +135,7 @@ describe('file backups', () => {
         fs.rmSync(path.join(folder, 'secret'), {recursive: true})
         fs.chmodSync(path.dirname(folder), 0o711)
         const link = fs.lstatSync(path.join(folder, 'dangling'), {bigint: true})
-        await succeeded(lab.restorePath('year/trip [1]*'))
+        expectOk(await lab.restorePath('year/trip [1]*'))
         expect(describeFolder(folder)).to.equal(original)
         expect(fs.readdirSync(lab.source)).to.deep.equal(['year'])
         expect(fs.readFileSync(path.join(lab.source, 'year/trip 1'), 'utf8')).to.equal('today')
@@ -152,18 +152,18 @@ describe('file backups', () => {
         lab.write('trip/cat.jpg', photo)
         fs.chmodSync(trip, 0o710)
         await backUp()
-        const parent = await succeeded(new FolderBrowser().open(lab.open(), lab.service, (await list())[0]!, lab.home))
+        const parent = expectOk(await new FolderBrowser().open(lab.open(), lab.service, (await list())[0]!, lab.home))
         expect(parent.entries.map(({isFolder, name}) => [name, isFolder])).to.deep.equal([['source', true]])
         fs.renameSync(trip, lab.at('elsewhere'))
         fs.symlinkSync(lab.at('elsewhere'), trip)
-        expect((await failed(lab.restorePath('trip/cat.jpg'))).message).to.contain('is now a symbolic link')
+        expect(expectErr(await lab.restorePath('trip/cat.jpg')).message).to.contain('is now a symbolic link')
         fs.rmSync(trip)
-        await succeeded(lab.restorePath('trip/cat.jpg'))
+        expectOk(await lab.restorePath('trip/cat.jpg'))
         expect([fs.readFileSync(file).equals(photo), fs.statSync(trip).mode & 0o777]).to.deep.equal([true, 0o710])
 
         lab.write('trip/cat.jpg', 'today')
         flipBit(filesLargerThan(MIB, lab.root)[0]!)
-        await failed(lab.restorePath('trip/cat.jpg'))
+        expectErr(await lab.restorePath('trip/cat.jpg'))
         expect(fs.readFileSync(file, 'utf8')).to.equal('today')
       })
 
@@ -173,7 +173,7 @@ describe('file backups', () => {
 
         fs.symlinkSync(lab.source, link)
         usePaths(link)
-        expect(await succeeded(lab.backUp())).to.include({sizeBytes: 15})
+        expect(expectOk(await lab.backUp())).to.include({sizeBytes: 15})
         await lab.loseState()
         const [listed] = await list()
         expect(listed).to.include({sizeBytes: 15, computer: os.hostname()})
@@ -189,13 +189,13 @@ describe('file backups', () => {
 
         fs.symlinkSync(lab.source, link)
         usePaths(link)
-        const {run} = await succeeded(lab.backUp())
+        const {run} = expectOk(await lab.backUp())
         await lab.loseState()
         fs.mkdirSync(newDisk)
         fs.writeFileSync(path.join(newDisk, 'README'), 'new')
         fs.rmSync(link)
         fs.symlinkSync(newDisk, link)
-        const {findings = []} = await succeeded(lab.backUp())
+        const {findings = []} = expectOk(await lab.backUp())
         expect(findings.flatMap(({heldRuns = []}) => heldRuns)).to.include(run)
       })
 
@@ -208,15 +208,15 @@ describe('file backups', () => {
         fs.symlinkSync(inner, alias)
         fs.symlinkSync(alias, lab.root)
         usePaths(link)
-        const first = await succeeded(lab.backUp())
-        const second = await succeeded(lab.backUp())
+        const first = expectOk(await lab.backUp())
+        const second = expectOk(await lab.backUp())
         expect(second.sizeBytes).to.equal(first.sizeBytes)
-        const restored = await succeeded(lab.extract(second.backup))
+        const restored = expectOk(await lab.extract(second.backup))
         expect(fs.readlinkSync(path.join(restored, link))).to.equal(lab.source)
         expect(fs.readFileSync(path.join(restored, lab.source, 'a'), 'utf8')).to.equal('a')
         fs.rmSync(link)
         fs.symlinkSync('nowhere', link)
-        await failed(lab.backUp())
+        expectErr(await lab.backUp())
       })
 
       it('a backup excludes a backup folder whose name looks like a pattern', async () => {
@@ -226,7 +226,7 @@ describe('file backups', () => {
         if (backend === 'restic') fs.cpSync(lab.root, usb, {recursive: true})
 
         lab.backup = {...lab.backup, root: usb}
-        const restored = await succeeded(lab.extract(await backUp()))
+        const restored = expectOk(await lab.extract(await backUp()))
         const names = fs.readdirSync(restored, {recursive: true, encoding: 'utf8'}).map((name) => path.basename(name))
         expect(names).to.include('note').and.not.to.include('stored')
       })
@@ -238,7 +238,7 @@ describe('file backups', () => {
         const original = describeTree(lab.source, {holes: false})
         const backup = await backUp()
         shell('setfacl -b shared; setfattr -x user.tag shared/cat.jpg')
-        expect(await succeeded(lab.restore(backup))).not.to.have.any.keys('displaced', 'warnings')
+        expect(expectOk(await lab.restore(backup))).not.to.have.any.keys('displaced', 'warnings')
         expect(describeTree(lab.source, {holes: false})).to.equal(original)
       })
 
@@ -252,7 +252,7 @@ describe('file backups', () => {
           fs.mkdirSync(victim)
           fs.writeFileSync(path.join(victim, 'a'), 'victim')
           fs.symlinkSync(name === 'folder' ? victim : path.join(victim, 'a'), replaced)
-          await succeeded(lab.restore(backup))
+          expectOk(await lab.restore(backup))
           expect(fs.readFileSync(path.join(victim, 'a'), 'utf8')).to.equal('victim')
           for (const file of ['folder/a', 'file']) {
             expect(fs.readFileSync(path.join(lab.source, file), 'utf8')).to.equal('backup')
@@ -263,18 +263,18 @@ describe('file backups', () => {
       it('a backup with a missing path fails, and stores nothing', async () => {
         lab.write('a', 'a')
         usePaths(lab.source, lab.at('nowhere'))
-        expect((await failed(lab.backUp())).message).to.contain('nowhere')
+        expect(expectErr(await lab.backUp()).message).to.contain('nowhere')
         expect(await list()).to.deep.equal([])
       })
 
       it('a resumed run finds the backup that it has stored but not recorded', async () => {
         lab.write('a', 'a')
-        const {backup, run} = await succeeded(lab.backUp())
+        const {backup, run} = expectOk(await lab.backUp())
         await lab.loseState()
         const autopilot = lab.open()
         autopilot.state.addRun(run, 'backup', ['photos'])
         const options = {parallel: 1, signal: autopilot.signal}
-        const {results} = (await autopilot.part(BackupRuns).resume(run, options))._unsafeUnwrap()
+        const {results} = expectOk(await autopilot.part(BackupRuns).resume(run, options))
         expect(results).to.have.nested.property('[0].value.backup', backup)
         expect((await list()).map(({id}) => id)).to.deep.equal([backup])
       })
@@ -294,9 +294,9 @@ describe('file backups', () => {
         lab.backup = {...lab.backup, retention: {last: 1}}
         const services = ['a', 'b'].map((name) => ({...lab.service, name}))
         const expired: string[][] = []
-        for (const service of services) expired.push([(await succeeded(lab.backUp(service))).backup])
+        for (const service of services) expired.push([expectOk(await lab.backUp(service)).backup])
 
-        const results = await Promise.all(services.map((service) => succeeded(lab.backUp(service))))
+        const results = await Promise.all(services.map(async (service) => expectOk(await lab.backUp(service))))
         expect(results.map(({deleted, warnings}) => warnings ?? deleted)).to.deep.equal(expired)
       })
 
@@ -308,7 +308,7 @@ describe('file backups', () => {
         const slow = lab.backUp(service, lab.open([service], otherState))
         while (!fs.existsSync(waiting)) await systemClock.sleep(20)
         const quick = await backUp().finally(() => fs.writeFileSync(go, ''))
-        const {backup} = await succeeded(slow)
+        const {backup} = expectOk(await slow)
         otherState.close()
         expect((await list()).map(({id}) => id)).to.have.members([backup, quick])
       })
@@ -316,11 +316,11 @@ describe('file backups', () => {
       it('a damaged backup fails verification, and is never restored', async () => {
         lab.write('a', randomBytes(3 * MIB))
         const backup = await backUp()
-        await succeeded(lab.verify())
+        expectOk(await lab.verify())
         for (const file of filesLargerThan(MIB, lab.root)) flipBit(file)
 
-        expect((await failed(lab.verify())).kind).to.equal('check-failed')
-        await failed(lab.extract(backup))
+        expect(expectErr(await lab.verify()).kind).to.equal('check-failed')
+        expectErr(await lab.extract(backup))
       })
 
       /** Edits the manifest or the tags, as anyone can who has write access to the backup folder. Returns the backup's ID. */
@@ -341,11 +341,11 @@ describe('file backups', () => {
 
       it('a backup whose signed manifest was edited is neither verified nor restored', async () => {
         lab.write('a', 'a')
-        const {run} = await succeeded(lab.backUp())
+        const {run} = expectOk(await lab.backUp())
         const id = await forge((text) => text.replace(new RegExp(`(run\\W+)${run.slice(0, 8)}`), '$120200101'))
-        await failed(lab.verify())
-        expect((await failed(lab.restore(id))).message).to.contain('has changed')
-        expect((await failed(lab.extract(id))).message).to.contain('has changed')
+        expectErr(await lab.verify())
+        expect(expectErr(await lab.restore(id)).message).to.contain('has changed')
+        expect(expectErr(await lab.extract(id)).message).to.contain('has changed')
       })
 
       it('a backup without a signature never becomes verified', async () => {
@@ -353,7 +353,7 @@ describe('file backups', () => {
         await backUp()
         await forge((text) => text.replace(/,\s*"signature(?:=[^"]*|":\s*"[^"]*)"/, ''))
         await lab.loseState()
-        expect((await failed(lab.verify())).message).to.contain('is not signed')
+        expect(expectErr(await lab.verify()).message).to.contain('is not signed')
         expect((await list()).map(({state}) => state)).to.deep.equal(['unverified'])
         expect((await list())[0])
           .to.have.property('reason')
@@ -388,7 +388,7 @@ describe('file backups', () => {
       const slice = Number.parseInt(path.basename(largePacks()[0]!).slice(0, 2), 16) % 28
       const day = 28 * Math.ceil((Date.now() / DAY_MS + 1) / 28) + slice
       lab.timing = {...lab.timing, now: () => day * DAY_MS}
-      expect((await failed(lab.backUp())).kind).to.equal('check-failed')
+      expect(expectErr(await lab.backUp()).kind).to.equal('check-failed')
       repairRepository(lab.at('backups/restic'))
       // The failed backup was stored too. With the same time, retention could keep it instead of the next one.
       lab.timing = {...lab.timing, now: () => day * DAY_MS + 60_000}
@@ -410,7 +410,7 @@ describe('file backups', () => {
         while (!fs.readdirSync(lab.at('backups/restic/locks')).some(isLock)) await systemClock.sleep(20)
         for (const pack of largePacks()) fs.rmSync(pack)
 
-        expect((await failed(lab.list())).message).to.contain('`unlock` command')
+        expect(expectErr(await lab.list()).message).to.contain('`unlock` command')
       } finally {
         other.kill('SIGKILL')
         await ended
@@ -427,8 +427,8 @@ describe('file backups', () => {
         return lab.backUp()
       }
 
-      expect(await succeeded(backUpWithErrors('gone', 'again'))).not.to.have.any.keys('warnings', 'leftOut')
-      expect((await failed(backUpWithErrors())).kind).to.equal('task-failed')
+      expect(expectOk(await backUpWithErrors('gone', 'again'))).not.to.have.any.keys('warnings', 'leftOut')
+      expect(expectErr(await backUpWithErrors()).kind).to.equal('task-failed')
     })
 
     function useRepository(repository: string, password: string): void {
@@ -446,11 +446,11 @@ describe('file backups', () => {
     it('the hint for a wrong password names the password file, but never the address of a server', async () => {
       const repository = lab.at('backups/restic')
       useRepository(repository, 'wrong')
-      const {hint} = await failed(lab.list())
+      const {hint} = expectErr(await lab.list())
       expect(hint).to.contain('the repository was created with').and.to.contain(`${repository}.password`)
       // The address of a server may contain a password.
       useRepository(`local:${repository}`, 'wrong')
-      expect((await failed(lab.list())).hint).to.equal('Use the password that the repository was created with')
+      expect(expectErr(await lab.list()).hint).to.equal('Use the password that the repository was created with')
     })
   })
 
@@ -465,7 +465,7 @@ describe('file backups', () => {
       usePaths(...names.map((name) => path.join(lab.source, name)))
       const backup = await backUp()
       lab.wrap('tar', `mkdir -p "${lab.at('out')}${lab.source}/a/in the way"; exec $real "$@"`)
-      expect((await failed(lab.restore(backup, lab.at('out')))).message).to.contain('/a: Cannot open')
+      expect(expectErr(await lab.restore(backup, lab.at('out'))).message).to.contain('/a: Cannot open')
     })
 
     it('nothing is written to the mount point of a disk that is removed during or before a backup', async () => {
@@ -473,7 +473,7 @@ describe('file backups', () => {
       await backUp()
       const pre = `mv ${lab.root} ${lab.root}.unplugged && mkdir ${lab.root}`
       for (const service of [{...lab.service, pre}, lab.service]) {
-        expect(isUnreachableFailure(await failed(lab.backUp(service)))).to.equal(true)
+        expect(isUnreachableFailure(expectErr(await lab.backUp(service)))).to.equal(true)
       }
 
       expect(fs.readdirSync(lab.root)).to.deep.equal([])
@@ -499,10 +499,10 @@ describe('file backups', () => {
       const today = await backUp()
       const at = (name: string): string => lab.at('backups/photos', name)
       fs.copyFileSync(at(`${old}.tar.zst`), at(`${today}.tar.zst`))
-      await failed(lab.verify())
+      expectErr(await lab.verify())
       fs.writeFileSync(at(`${today}.json`), fs.readFileSync(at(`${old}.json`), 'utf8').replaceAll(old, today))
-      await failed(lab.verify())
-      await failed(lab.extract(today))
+      expectErr(await lab.verify())
+      expectErr(await lab.extract(today))
     })
   })
 })

@@ -13,6 +13,7 @@ import type {ServiceSettings} from '../../src/autopilot/core/settings/settings.j
 import {removeLeftovers} from '../../src/autopilot/platforms/files/temporary.js'
 import {captureFiles, capturerOf, fileService, RUN, type ListedCapture} from '../helpers/autopilot/file-capture.js'
 import {plain} from '../helpers/cli/plain.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 const LAB = {destination: 'lab'}
 const LOCAL_SSH = 'for line; do :; done; exec sh -c "$line"'
@@ -90,14 +91,14 @@ describe('capturing the files of a service', () => {
       const captured = await capturerOf(fileService([source])).capture(CONTEXT, ({stream}) =>
         stream!.read(drain).andThen(() => stream!.read(lateSink)),
       )
-      expect(captured._unsafeUnwrap().value).to.deep.equal([])
+      expect(expectOk(captured).value).to.deep.equal([])
     })
 
     it('fails for a path that is missing before, or after, the tree is read', async () => {
       const missing = await readInto(drain, fileService([source, at('nowhere')]))
-      expect(missing._unsafeUnwrapErr().message).to.equal(`cannot back up photos: ${at('nowhere')} not found`)
+      expect(expectErr(missing).message).to.equal(`cannot back up photos: ${at('nowhere')} not found`)
       const vanished = await capturerOf(fileService([source])).capture(CONTEXT, () => okAsync(fs.rmdirSync(source)))
-      expect(vanished._unsafeUnwrapErr().kind).to.equal('not-found')
+      expect(expectErr(vanished).kind).to.equal('not-found')
     })
 
     it('fails if the archive is cut off between two files, although tar succeeds', async () => {
@@ -105,7 +106,7 @@ describe('capturing the files of a service', () => {
       const tar = execFileSync('sh', ['-c', 'command -v tar'], {encoding: 'utf8'}).trim()
       const programs = stubs({tar: `${tar} "$@" | head -c 2048`, ssh: LOCAL_SSH})
       const read = await readInto(drain, fileService([at('a'), at('b')], {host: LAB}), programs)
-      expect(read._unsafeUnwrapErr().message).to.contain('incomplete')
+      expect(expectErr(read).message).to.contain('incomplete')
     })
 
     it('returns the warnings of tar, and fails with its errors', async () => {
@@ -115,10 +116,8 @@ describe('capturing the files of a service', () => {
           fileService([source]),
           stubs({tar: `echo entry; head -c 1024 /dev/zero; echo 'a: busy' >&2; exit ${code}`}),
         )
-      expect((await exitingWith(1))._unsafeUnwrap().value).to.deep.equal([
-        'files changed while they were read: a: busy',
-      ])
-      expect((await exitingWith(2))._unsafeUnwrapErr().message).to.equal('tar failed with exit code 2: a: busy')
+      expect(expectOk(await exitingWith(1)).value).to.deep.equal(['files changed while they were read: a: busy'])
+      expect(expectErr(await exitingWith(2)).message).to.equal('tar failed with exit code 2: a: busy')
     })
 
     for (const host of [undefined, LAB]) {
@@ -129,7 +128,7 @@ describe('capturing the files of a service', () => {
         }
 
         const read = await readInto(fullDisk, fileService([source], host && {host}), stubs({ssh: LOCAL_SSH}))
-        expect(read._unsafeUnwrapErr().kind).to.equal('no-capacity')
+        expect(expectErr(read).kind).to.equal('no-capacity')
       })
     }
 
@@ -141,14 +140,13 @@ describe('capturing the files of a service', () => {
         return stubs({ssh: `echo >>${at('calls')}; [ $(wc -l <${at('calls')}) = ${call} ] && exit 255; ${LOCAL_SSH}`})
       }
 
-      ;(await readInto(drain, service, failingAt(0)))._unsafeUnwrap()
+      expectOk(await readInto(drain, service, failingAt(0)))
       const calls = fs.statSync(at('calls')).size
       expect(calls).to.be.within(2, 13)
       for (let call = 1; call <= calls; call++) {
-        expect(
-          isUnreachableFailure((await readInto(drain, service, failingAt(call)))._unsafeUnwrapErr()),
-          `${call}`,
-        ).to.equal(true)
+        expect(isUnreachableFailure(expectErr(await readInto(drain, service, failingAt(call)))), `${call}`).to.equal(
+          true,
+        )
       }
     })
   })
@@ -156,14 +154,12 @@ describe('capturing the files of a service', () => {
   describe('hooks', () => {
     it('the backup is kept if the post hook fails', async () => {
       const captured = await readInto(drain, fileService([source], {post: 'echo cannot start >&2; false'}))
-      expect(captured._unsafeUnwrap().cleanupFailure?.message).to.equal(
-        'post: sh failed with exit code 1: cannot start',
-      )
+      expect(expectOk(captured).cleanupFailure?.message).to.equal('post: sh failed with exit code 1: cannot start')
     })
 
     it('the post hook runs after the pre hook has failed', async () => {
       const captured = await readInto(drain, fileService([source], {pre: 'false', post: `touch ${at('started')}`}))
-      expect(captured._unsafeUnwrapErr().message).to.equal('pre: sh failed with exit code 1')
+      expect(expectErr(captured).message).to.equal('pre: sh failed with exit code 1')
       expect(fs.existsSync(at('started'))).to.equal(true)
     })
   })
@@ -206,7 +202,7 @@ describe('capturing the files of a service', () => {
       expect(namesWith('leftOut', all)).to.deep.equal(['source/usb [1]/films'])
       expect(filesIn(await captureFiles(fileService([`${root}/films`]), {root}))).to.have.length(1)
       const mixed = await capturerOf(fileService([`${root}/photos`]), {root}).capture(CONTEXT, () => okAsync())
-      expect(mixed._unsafeUnwrapErr().message).to.equal(
+      expect(expectErr(mixed).message).to.equal(
         `cannot back up photos: its backups would be stored among its files, in ${root}/photos`,
       )
     })

@@ -10,7 +10,6 @@ import {loadDueDumps} from '../../src/autopilot/restore/restore-tests/dumps.js'
 import {RestoreTests} from '../../src/autopilot/restore/restore-tests/runs.js'
 import {withHostFolders} from '../../src/autopilot/restore/restore-tests/test-host.js'
 import {systemClock} from '../../src/domain/time/clock.js'
-import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {
   buildPostgresImage,
@@ -20,6 +19,7 @@ import {
 } from '../helpers/programs/database-images.js'
 import {DockerHost, HOST_SPACE_BYTES} from '../helpers/programs/docker-host.js'
 import {describeAsRoot} from '../helpers/programs/docker.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 const STAY = 'trap "exit 0" TERM; sleep 1000 & wait'
 const LOADED = 'PostgreSQL (1 table, 3 rows)'
@@ -105,7 +105,7 @@ describeAsRoot("Restore tests on a service's host", () => {
       healthcheck: {test: query, interval: '1s', retries: 1000},
     }
     await startWithDatabase({web: application})
-    const {backup} = await succeeded(lab.backUp())
+    const {backup} = expectOk(await lab.backUp())
     sql('CREATE TABLE newer AS SELECT 1')
     const live = () =>
       host.run(`docker inspect --format '{{.Id}} {{.State.StartedAt}}' db web; cat ${inSource('library/log')}`)
@@ -115,7 +115,7 @@ describeAsRoot("Restore tests on a service's host", () => {
     expect(await afterBackup())
       .to.include({state: 'ok'})
       .and.not.have.property('notLoadTested')
-    const {checks, warnings, writtenBytes} = await succeeded(test())
+    const {checks, warnings, writtenBytes} = expectOk(await test())
     sinon.restore()
     expect(warnings).to.equal(undefined)
     expect(checks).to.include.members([LOADED, '2 containers'])
@@ -124,7 +124,7 @@ describeAsRoot("Restore tests on a service's host", () => {
 
     removeContainers()
     fs.rmSync(lab.source, {recursive: true})
-    await succeeded(lab.restore(backup))
+    expectOk(await lab.restore(backup))
     await waitInContainer(docker, 'web', 'sh', '-c', query)
     expect(fs.readFileSync(inSource('library/2025/video')).equals(video)).to.equal(true)
   })
@@ -137,10 +137,10 @@ describeAsRoot("Restore tests on a service's host", () => {
     const program = `${postgresPrograms()}/pg_dumpall`
     const hostile = `#!/bin/sh\nprintf '%s\\n' '${lines}'\nexec ${program}.real "$@"`
     docker.run('docker', 'exec', 'db', 'sh', '-c', 'cp "$0" "$0.real"; printf %s "$1" >"$0"', program, hostile)
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
 
     expect((await afterBackup()).problem).to.match(/does not load: .*confined/)
-    expect((await failed(test())).message).to.match(/^check: .*confined/)
+    expect(expectErr(await test()).message).to.match(/^check: .*confined/)
     expect([fs.existsSync(marker), leftovers()]).to.deep.equal([false, ''])
   })
 
@@ -156,7 +156,7 @@ describeAsRoot("Restore tests on a service's host", () => {
     host.wrap('tar', `[ -L ${uploads} ] || { mv ${uploads} ${uploads}.old; ln -s ${lab.at('live')} ${uploads}; }`)
     await lab.backUp()
 
-    expect(String((await succeeded(test())).warnings)).to.contain(`web is tested without ${uploads}`)
+    expect(String(expectOk(await test()).warnings)).to.contain(`web is tested without ${uploads}`)
     expect(fs.readdirSync(lab.at('live'))).to.deep.equal([])
   })
 
@@ -164,15 +164,15 @@ describeAsRoot("Restore tests on a service's host", () => {
     const live = inSource('library/index')
     docker.run('sqlite3', live, 'CREATE TABLE notes (text)')
     start({web: web('true')})
-    const {backup} = await succeeded(lab.backUp())
+    const {backup} = expectOk(await lab.backUp())
     const root = '/var/tmp/restored'
-    host.run(`cp -a ${await succeeded(lab.extract(backup))} ${root}`)
+    host.run(`cp -a ${expectOk(await lab.extract(backup))} ${root}`)
     const check = () => testDatabases(root, root, {host: host.address}, host.programs)
 
     try {
-      expect((await succeeded(check())).passed).to.deep.equal(['1 SQLite database'])
+      expect(expectOk(await check()).passed).to.deep.equal(['1 SQLite database'])
       host.run(`ln -sf ${live} ${root}${live}`)
-      expect((await failed(check())).message).to.equal(`SQLite in ${live} is missing`)
+      expect(expectErr(await check()).message).to.equal(`SQLite in ${live} is missing`)
     } finally {
       host.run(`rm -r ${root}`)
     }
@@ -180,7 +180,7 @@ describeAsRoot("Restore tests on a service's host", () => {
 
   it('a container that restarts between the polls does not pass, although each poll finds it running', async () => {
     start({web: web('true')})
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     const polls = lab.at('polls')
     // The fourth poll finds it stopped, so that the test does not wait for its time limit.
     const crash = `echo >>${polls}
@@ -188,68 +188,68 @@ describeAsRoot("Restore tests on a service's host", () => {
       docker $action $(docker ps --quiet --filter name=homelab-test-) >/dev/null`
     host.wrap('docker', `case "$*" in *oneoff=False*) ${crash} ;; esac`)
 
-    expect((await failed(test())).message).to.contain('web exited')
+    expect(expectErr(await test()).message).to.contain('web exited')
   })
 
   it('a host without root, space or a lasting connection does not make a dump look faulty', async () => {
     await startWithDatabase()
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     host.wrap('id', 'echo 1000; exit')
-    const withoutRoot = await succeeded(test())
+    const withoutRoot = expectOk(await test())
     expect(withoutRoot.checks).to.include(LOADED)
     expect(String(withoutRoot.warnings)).to.contain('without root on root@127.0.0.1, a test only loads the dumps')
 
     host.unwrap()
     host.wrap('df', 'echo tmpfs 100 99 1 99% /var/tmp; exit')
-    expect(String((await succeeded(test())).warnings)).to.match(/too little free space.*their database was not loaded/)
+    expect(String(expectOk(await test()).warnings)).to.match(/too little free space.*their database was not loaded/)
 
     host.unwrap()
     host.wrap(
       'docker',
       'case $(readlink /proc/$$/fd/0) in */roles.sql) docker kill "$4" </dev/null >/dev/null 2>&1 ;; esac',
     )
-    expect((await failed(test())).message).to.match(/^skipped: .*lost its connection/)
+    expect(expectErr(await test()).message).to.match(/^skipped: .*lost its connection/)
   })
 
   it('no application starts on a host without spare memory, permission, a safe folder or a valid signature', async () => {
     start({web: web('true')})
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     host.wrap('docker', '[ "$1" != stats ] || { echo "web 900TiB / 901TiB"; exit; }')
-    expect(String((await succeeded(test())).warnings)).to.match(/not started: .* of memory available/)
+    expect(String(expectOk(await test()).warnings)).to.match(/not started: .* of memory available/)
 
     host.run(`ln -s ${lab.source} /var/tmp/.homelab-work`)
-    const redirected = await failed(test())
+    const redirected = expectErr(await test())
     host.run('rm /var/tmp/.homelab-work')
     expect(redirected.message).to.match(/^skipped: .*symbolic link/)
 
     host.wrap('docker', `touch ${lab.at('used')}`)
     lab.service = {...lab.service, restoreTest: {priority: 'normal', onHost: false}}
-    expect(await succeeded(test())).to.include({partial: true})
+    expect(expectOk(await test())).to.include({partial: true})
 
     lab.service = {...lab.service, restoreTest: {priority: 'normal'}}
     fs.rmSync(lab.at('key'))
     await lab.loseState()
-    expect((await failed(test())).message).to.contain('sign')
+    expect(expectErr(await test()).message).to.contain('sign')
     expect(fs.existsSync(lab.at('used'))).to.equal(false)
   })
 
   it('the leftovers of a test are not discovered, and the next backup run deletes them but spares a running test', async () => {
     start({web: web('true')})
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     const lost = lab.at('lost')
     host.wrap('docker', `[ ! -e ${lost} ] || exit 255; case "$*" in *oneoff=False*) touch ${lost}; exit 255 ;; esac`)
-    expect((await failed(test())).message).to.match(/^skipped: .*cannot connect/)
+    expect(expectErr(await test()).message).to.match(/^skipped: .*cannot connect/)
     host.unwrap()
     expect(leftovers().split('\n')).to.have.length(2)
-    expect(await succeeded(discoverApplications(host.address, host.programs))).to.have.length(1)
+    expect(expectOk(await discoverApplications(host.address, host.programs))).to.have.length(1)
 
     await afterBackup()
     expect(leftovers()).to.equal('')
 
-    const [backup] = await succeeded(lab.list())
+    const [backup] = expectOk(await lab.list())
     const during = withHostFolders(lab.open(), host.address, backup!, () =>
       ResultAsync.fromSafePromise(afterBackup()).map(leftovers),
     )
-    expect(await succeeded(during)).to.equal('.homelab-work')
+    expect(expectOk(await during)).to.equal('.homelab-work')
   })
 })

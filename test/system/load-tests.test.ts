@@ -9,11 +9,11 @@ import type {DeclaredDatabase} from '../../src/autopilot/core/settings/database.
 import {prepareDatabases, testDatabases} from '../../src/autopilot/platforms/databases/restore.js'
 import {loadDueDumps} from '../../src/autopilot/restore/restore-tests/dumps.js'
 import {DAY_MS} from '../../src/domain/time/duration.js'
-import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {runCommand} from '../helpers/cli/run-command.js'
 import {buildPostgresImage, postgresPrograms} from '../helpers/programs/database-images.js'
 import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 const NOBODY = 65_534
 
@@ -58,16 +58,16 @@ describeAsRoot('Load tests of database dumps', () => {
 
   /** Restores a new backup to a folder, and adds a line to the start of its dump. */
   async function restoredWith(line: string): Promise<string> {
-    const {backup} = await succeeded(lab.backUp())
-    const root = await succeeded(lab.extract(backup))
+    const {backup} = expectOk(await lab.backUp())
+    const root = expectOk(await lab.extract(backup))
     const dumps = path.join(root, '_homelab/databases')
     const roles = path.join(dumps, fs.readdirSync(dumps)[0]!, 'roles.sql')
     fs.writeFileSync(roles, `${line}\n${fs.readFileSync(roles, 'utf8')}`)
     return root
   }
 
-  const test = (root: string, programs: Programs) =>
-    succeeded(testDatabases(root, fs.mkdtempSync(lab.at('scratch-')), {}, programs))
+  const test = async (root: string, programs: Programs) =>
+    expectOk(await testDatabases(root, fs.mkdtempSync(lab.at('scratch-')), {}, programs))
 
   it('the commands in a dump from a host run only in a container without mounts or a network', async () => {
     const marker = lab.at('socket/marker')
@@ -105,10 +105,10 @@ describeAsRoot('Load tests of database dumps', () => {
     fs.mkdirSync(target)
     const prepare = (declared: DeclaredDatabase[] = []) =>
       prepareDatabases({folder}, {pathOf: () => target, declared}, withDocker)
-    expect((await prepare())._unsafeUnwrapErr().message).to.contain('no container on the host uses this database')
+    expect(expectErr(await prepare()).message).to.contain('no container on the host uses this database')
 
-    const configured = await succeeded(prepare([{engine: 'postgresql', path: target, image}]))
-    expect((await succeeded(configured.install())).passed).to.deep.equal(['PostgreSQL (1 table, 3 rows)'])
+    const configured = expectOk(await prepare([{engine: 'postgresql', path: target, image}]))
+    expect(expectOk(await configured.install()).passed).to.deep.equal(['PostgreSQL (1 table, 3 rows)'])
     const stopped = docker.run('docker', 'create', `--volume=${target}:/data`, image).trim()
     const found = await prepare()
     docker.run('docker', 'rm', '--volumes', stopped)
@@ -124,7 +124,7 @@ describeAsRoot('Load tests of database dumps', () => {
   async function night(day: number, programs = withDocker): Promise<ServiceStatus> {
     lab.timing = {...lab.timing, now: () => Date.now() + day * DAY_MS}
     lab.programs = programs
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     const autopilot = lab.open()
     await loadDueDumps(autopilot, [lab.service], autopilot.signal)
     return serviceStatus(autopilot, lab.timing.now())[0]!
@@ -142,7 +142,7 @@ describeAsRoot('Load tests of database dumps', () => {
     ])
     const first = await night(1)
     expect([first.state, first.notLoadTested]).to.deep.equal(['ok', undefined])
-    const [loaded] = await succeeded(lab.list())
+    const [loaded] = expectOk(await lab.list())
 
     breakDump()
     expect(await night(7)).to.include({state: 'ok'})

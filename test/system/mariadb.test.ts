@@ -15,6 +15,7 @@ import {
   waitInContainer,
 } from '../helpers/programs/database-images.js'
 import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 const SCHEMA = `
 CREATE DATABASE \`other-äpp\`;
@@ -163,7 +164,7 @@ describeAsRoot('MariaDB dumps', () => {
       fs.readdirSync(folder).filter((file) => file.startsWith('dump.sql')),
       ['dump.sql'],
     )
-    const {warnings} = (await load(folder, contents))._unsafeUnwrap()
+    const {warnings} = expectOk(await load(folder, contents))
     assert.deepEqual(warnings, ['some FLOAT values are rounded to six digits in app.rates.rate'])
   })
 
@@ -171,7 +172,7 @@ describeAsRoot('MariaDB dumps', () => {
     docker.run('docker', 'exec', 'source', 'sh', '-c', 'echo "root secret" >/tmp/password')
     const withoutPasswords = ['MYSQL_ROOT_PASSWORD=', 'MYSQL_USER=']
     const shell = shellIn('source', MARIADB_DATA, ...withoutPasswords)
-    assert.equal((await connect(shell))._unsafeUnwrapErr().kind, 'authentication')
+    assert.equal(expectErr(await connect(shell)).kind, 'authentication')
 
     const withFile = shellIn('source', MARIADB_DATA, ...withoutPasswords, 'MARIADB_ROOT_PASSWORD_FILE=/tmp/password')
     assert.ok((await connect(withFile)).isOk())
@@ -181,7 +182,7 @@ describeAsRoot('MariaDB dumps', () => {
 
   it('refuses a MariaDB server that uses another data directory', async () => {
     const connected = await connect(shellIn('source', '/tmp'))
-    assert.match(connected._unsafeUnwrapErr().message, /another data directory/)
+    assert.match(expectErr(connected).message, /another data directory/)
   })
 
   it('rejects a MariaDB dump that is cut off, is a link, or runs a shell command', async () => {
@@ -189,7 +190,7 @@ describeAsRoot('MariaDB dumps', () => {
     const file = `${folder}/dump.sql`
     const text = fs.readFileSync(file, 'utf8')
     async function assertRejected(message: RegExp): Promise<void> {
-      const failed = (await load(folder, contents))._unsafeUnwrapErr()
+      const failed = expectErr(await load(folder, contents))
       assert.match(failed.message, message)
       assert.equal(failed.kind, 'check-failed')
     }

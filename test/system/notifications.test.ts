@@ -17,6 +17,7 @@ import {CHANNELS} from '../../src/autopilot/notifications/channels/list.js'
 import {Secret} from '../../src/domain/text/secret.js'
 import {selfSigned, type TestCertificate} from '../helpers/network/certificate.js'
 import {freePort} from '../helpers/network/free-port.js'
+import {expectErr} from '../helpers/result.js'
 
 const secret = (text: string) => () => okAsync(new Secret(text))
 const programs = new Programs(process.env)
@@ -159,7 +160,7 @@ describe('channels', () => {
       expect([outcome, String(body['message']).length]).to.deep.equal(['ok', 1024])
       expect(body).to.include({user: 'u'.repeat(30), token: 'a'.repeat(30), title: message.title, priority: 1})
       const failed = await channelOf('pushover', keys).send(message, programs)
-      expect(failed._unsafeUnwrapErr().message).to.equal('ECONNREFUSED')
+      expect(expectErr(failed).message).to.equal('ECONNREFUSED')
     } finally {
       connect.restore()
     }
@@ -185,7 +186,7 @@ describe('channels', () => {
     expect((await posted(hook, 500)).outcome).to.equal('the server returned 500')
     expect((await posted(hook, 307)).outcome).not.to.contain('key')
     const closed = await hook(await unusedAddress()).send(message, programs)
-    expect(closed._unsafeUnwrapErr().message).to.equal('ECONNREFUSED')
+    expect(expectErr(closed).message).to.equal('ECONNREFUSED')
   })
 
   it('an answer that says no is a failure, whatever its status', async () => {
@@ -214,7 +215,7 @@ describe('channels', () => {
 
   it('settings that cannot work are a failure of the channel alone', async () => {
     const failed = async (type: string, settings: Readonly<Record<string, unknown>>) =>
-      (await channelOf(type, settings).send(message, programs))._unsafeUnwrapErr()
+      expectErr(await channelOf(type, settings).send(message, programs))
     expect((await failed('ntfy', {url: secret('ntfy.sh/lab')})).message).to.equal('Invalid URL')
     const mail = {smtp_host: '127.0.0.1', from: 'lab@example.org', to: 'me@example.org', ca_file: '/none.pem'}
     expect((await failed('email', mail)).message).to.contain('/none.pem')
@@ -239,7 +240,7 @@ describe('channels', () => {
     })
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     const url = secret(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
-    expect((await channelOf('slack', {url}).send(message, programs))._unsafeUnwrapErr().message).to.equal(
+    expect(expectErr(await channelOf('slack', {url}).send(message, programs)).message).to.equal(
       'cannot connect to the server',
     )
     server.close()
@@ -260,13 +261,13 @@ describe('channels', () => {
     const clock = sinon.useFakeTimers({toFake: ['setTimeout', 'clearTimeout']})
     try {
       const mail = {smtp_host: '127.0.0.1', smtp_port: port, from: 'lab@example.org', to: 'me@example.org'}
-      expect((await channelOf('email', mail).send(message, programs))._unsafeUnwrapErr().message).to.equal(
+      expect(expectErr(await channelOf('email', mail).send(message, programs)).message).to.equal(
         'the mail server did not respond',
       )
       const hung = channelOf('command', {command: ['sleep', '1000']}).send(message, programs)
       await new Promise(setImmediate)
       clock.tick(60_000)
-      expect((await hung)._unsafeUnwrapErr().message).to.equal('sleep timed out')
+      expect(expectErr(await hung).message).to.equal('sleep timed out')
     } finally {
       clock.restore()
       server.close()
@@ -306,7 +307,7 @@ describe('channels', () => {
       message,
       programs,
     )
-    expect(secretly._unsafeUnwrapErr().message).not.to.contain('secret-pw')
+    expect(expectErr(secretly).message).not.to.contain('secret-pw')
     expect(logins).to.deep.equal([])
     await new Promise<void>((resolve) => server.close(() => resolve()))
   })
@@ -352,7 +353,7 @@ describe('channels', () => {
     it('mail is encrypted, and a password sent only if the certificate is known', async () => {
       const to = 'me@example.org'
       expect((await mail({to}).send(message, programs)).isOk()).to.equal(true)
-      const refused = (await mail({to, ...login}).send(message, programs))._unsafeUnwrapErr().message
+      const refused = expectErr(await mail({to, ...login}).send(message, programs)).message
       expect(refused).to.contain(`set fingerprint: ${own.fingerprint}`)
       const other = (await selfSigned('127.0.0.1')).fingerprint
       expect((await mail({to, ...login, fingerprint: other}).send(message, programs)).isErr()).to.equal(true)
@@ -367,10 +368,10 @@ describe('channels', () => {
     })
 
     it('a refused recipient is a problem, though the others have got the mail', async () => {
-      const failed = (await mail({}).send(message, programs))._unsafeUnwrapErr()
+      const failed = expectErr(await mail({}).send(message, programs))
       expect([mails, failed.kind]).to.deep.equal([1, 'partial'])
       expect(failed.message).to.contain('gone@example.org').and.not.to.contain('me@example.org')
-      const later = (await mail({to: 'grey@example.org'}).send(message, programs))._unsafeUnwrapErr()
+      const later = expectErr(await mail({to: 'grey@example.org'}).send(message, programs))
       expect([later.kind, later.details]).to.deep.equal(['unreachable', {isBusy: true}])
     })
 

@@ -10,9 +10,9 @@ import type {ServiceSettings} from '../../src/autopilot/core/settings/settings.j
 import {payloadOf, type Overlay} from '../../src/autopilot/platforms/files/packing.js'
 import {listedFiles} from '../../src/autopilot/platforms/files/settings.js'
 import {filesInTar, pipeInto} from '../../src/autopilot/platforms/files/unpack.js'
-import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {fileService} from '../helpers/autopilot/file-capture.js'
 import {ResticLab, resticVersions} from '../helpers/autopilot/restic-lab.js'
+import {expectOk} from '../helpers/result.js'
 
 const DUMP = '/_homelab/databases/db/dump.sql'
 
@@ -48,13 +48,13 @@ describe('staged files in a backup', () => {
   }
 
   async function namesIn(stream: Stream): Promise<string[]> {
-    const entries = await succeeded(filesInTar((sink) => stream.read(sink)))
+    const entries = expectOk(await filesInTar((sink) => stream.read(sink)))
     return entries.filter(({type}) => type !== 'directory').map((entry) => entry.path)
   }
 
   async function listedNames({fileSet}: Payload): Promise<string[]> {
     const names: string[] = []
-    await succeeded(fileSet!.list((file) => void (file.fingerprint === undefined && names.push(file.path))))
+    expectOk(await fileSet!.list((file) => void (file.fingerprint === undefined && names.push(file.path))))
     return names
   }
 
@@ -70,14 +70,14 @@ describe('staged files in a backup', () => {
     expect(offered.tree).to.equal(undefined)
 
     const destination = await lab.open(lab.create('repository'))
-    const {receipt} = await succeeded(lab.store(destination, offered))
+    const {receipt} = expectOk(await lab.store(destination, offered))
     expect(lab.restic(lab.at('repository'), 'snapshots')).to.contain('format=indexed')
-    const stored = await succeeded(destination.get(receipt, () => {}))
+    const stored = expectOk(await destination.get(receipt, () => {}))
     for (const stream of [offered.stream!, stored.stream!]) {
       const expected = [DUMP, odd, `${directory}/new.sql`, `${directory}/link`, `${lab.source}/cat.jpg`]
       expect(await namesIn(stream)).to.have.members(expected)
       const target = fs.mkdtempSync(lab.at('restored-'))
-      await succeeded(pipeInto(stream, unpackingProgram(target, undefined), programs))
+      expectOk(await pipeInto(stream, unpackingProgram(target, undefined), programs))
       expect(fs.readFileSync(target + odd!, 'utf8')).to.equal('copy')
       expect(fs.readlinkSync(`${target}${directory}/link`)).to.equal(`.${folder}/target`)
       expect(fs.statSync(target + lab.source).mode & 0o777).to.equal(0o710)
@@ -90,8 +90,8 @@ describe('staged files in a backup', () => {
     expect(await namesIn(offered.stream!)).to.deep.equal([DUMP])
     expect(await listedNames(offered)).to.include(DUMP)
     const destination = await lab.open(lab.create('repository'))
-    const {receipt} = await succeeded(lab.store(destination, offered))
-    expect(await namesIn((await succeeded(destination.get(receipt, () => {}))).stream!)).to.deep.equal([DUMP])
+    const {receipt} = expectOk(await lab.store(destination, offered))
+    expect(await namesIn(expectOk(await destination.get(receipt, () => {})).stream!)).to.deep.equal([DUMP])
   })
 
   it('more staged files than fit into one SSH command are backed up from another host', async () => {
@@ -119,8 +119,8 @@ describe('staged files in a backup', () => {
           omitted: [`${lab.source}/server`],
         }
         const offered = payload(overlay, {exclude: ['*.sql', 'databases', '_*']})
-        const stored = await succeeded(
-          lab.store(await lab.open(repository), offered, parent && {parent: parent.receipt}),
+        const stored = expectOk(
+          await lab.store(await lab.open(repository), offered, parent && {parent: parent.receipt}),
         )
         fs.rmSync(overlay.folder, {recursive: true})
         return stored
@@ -131,18 +131,18 @@ describe('staged files in a backup', () => {
       expect(lab.restic(repository, 'snapshots')).not.to.contain('format=indexed')
 
       const destination = await lab.open(repository)
-      const cached = await succeeded(destination.files(receipt))
+      const cached = expectOk(await destination.files(receipt))
       fs.rmSync(lab.at('cache'), {recursive: true})
-      expect(await succeeded(destination.files(receipt))).to.have.deep.members([...cached])
+      expect(expectOk(await destination.files(receipt))).to.have.deep.members([...cached])
       const folders = ['/_homelab', '/_homelab/databases', '/_homelab/databases/db', lab.source]
       expect(cached.map((entry) => entry.path)).to.have.members([...folders, DUMP, `${lab.source}/cat.jpg`])
 
-      const original = await succeeded(destination.get(receipt, () => {}))
+      const original = expectOk(await destination.get(receipt, () => {}))
       const second = await lab.open(lab.create('second'))
-      const copy = await succeeded(lab.store(second, original, {original: receipt}))
+      const copy = expectOk(await lab.store(second, original, {original: receipt}))
       expect(copy.isAuthentic).to.equal(true)
-      const {snapshot} = await succeeded(second.get(copy.receipt, () => {}))
-      await succeeded(snapshot!.files!.extract(lab.at('restored'), [DUMP]))
+      const {snapshot} = expectOk(await second.get(copy.receipt, () => {}))
+      expectOk(await snapshot!.files!.extract(lab.at('restored'), [DUMP]))
       expect(fs.readFileSync(lab.at(`restored${DUMP}`)).equals(dump)).to.equal(true)
     })
   }
@@ -155,7 +155,7 @@ describe('staged files in a backup', () => {
     let parent: Listed | undefined
     for (const paths of [['/_homelab'], ['/_homelab', database], ['/_homelab']]) {
       const offered = payload({folder: stage({[DUMP]: 'dump', [database]: 'copy'}), paths, omitted: []})
-      parent = await succeeded(lab.store(await lab.open(repository), offered, parent && {parent: parent.receipt}))
+      parent = expectOk(await lab.store(await lab.open(repository), offered, parent && {parent: parent.receipt}))
     }
 
     const formats = lab.restic(repository, 'snapshots').match(/format=\w+/g)

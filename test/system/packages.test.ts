@@ -7,6 +7,7 @@ import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import type {AvailableUpdate, Sighting} from '../../src/autopilot/core/settings/update.js'
 import {ProgramInstaller, type Execute} from '../../src/autopilot/updates/installer.js'
+import {expectOk} from '../helpers/result.js'
 import {FakeClock} from '../helpers/time/fake-clock.js'
 
 const run = promisify(execFile)
@@ -186,8 +187,8 @@ sys.stdin.readline()`,
 
     const {installer} = packages
     const check = async (now: number, sightings: readonly Sighting[]) => {
-      const found = (await installer.available())._unsafeUnwrap()
-      return (await installer.applyAge(found, {now, sightings, minAgeMs: 10, securityMinAgeMs: 0}))._unsafeUnwrap()
+      const found = expectOk(await installer.available())
+      return expectOk(await installer.applyAge(found, {now, sightings, minAgeMs: 10, securityMinAgeMs: 0}))
     }
 
     const {sightings} = await check(0, [])
@@ -214,9 +215,7 @@ sys.stdin.readline()`,
     const before = await seen()
     const execute: Execute = async (script) => ok(await packages.sh(script))
     const installer = new ProgramInstaller(execute, {strategy: 'dist-upgrade'}, 'box', new FakeClock(0), undefined)
-    expect((await installer.available(true))._unsafeUnwrap()).to.deep.equal([
-      {name: 'demo', installed: '1', available: '2'},
-    ])
+    expect(expectOk(await installer.available(true))).to.deep.equal([{name: 'demo', installed: '1', available: '2'}])
     expect(await seen()).to.equal(before)
     expect(
       fs.readdirSync('/var/tmp').filter((name) => name.startsWith('homelab-') && name.length === 14),

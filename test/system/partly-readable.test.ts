@@ -2,8 +2,8 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
 import type {Autopilot} from '../../src/autopilot/core/autopilot.js'
-import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 /** Makes permissions apply to root as well. */
 const UNPRIVILEGED = process.getuid?.() === 0 ? 'setpriv --bounding-set=-dac_override,-dac_read_search' : ''
@@ -28,12 +28,12 @@ for (const [backend, isRemote] of [
 
     const backUp = () => lab.backUp(lab.service, open())
     async function problems(): Promise<Record<string, string>> {
-      const [newest] = await succeeded(lab.list())
+      const [newest] = expectOk(await lab.list())
       return Object.fromEntries(newest!.components!.flatMap(({name, problem}) => (problem ? [[name, problem]] : [])))
     }
 
     async function storedFiles(backup: string): Promise<string[]> {
-      const folder = (await succeeded(lab.extract(backup))) + lab.source
+      const folder = expectOk(await lab.extract(backup)) + lab.source
       return fs.readdirSync(folder, {recursive: true, encoding: 'utf8'})
     }
 
@@ -55,21 +55,21 @@ for (const [backend, isRemote] of [
     it('unreadable paths are problems, the rest is stored, and a restore leaves them in place', async () => {
       for (const name of [`${ODD_NAME}/diary`, 'key']) lab.write(name, 'secret')
 
-      await succeeded(backUp())
+      expectOk(await backUp())
       for (const name of [ODD_NAME, 'key']) fs.chmodSync(at(name), 0)
 
-      const {backup, warnings} = await succeeded(backUp())
+      const {backup, warnings} = expectOk(await backUp())
       expect(warnings).to.equal(undefined)
       const reported = await problems()
       expect(reported).to.have.keys(at(ODD_NAME), at('key'))
       expect(reported[at('key')]).to.match(/^cannot read \/.*\/key \([a-z ]+\)$/)
       expect(await storedFiles(backup)).to.deep.equal(['cat.jpg'])
-      await succeeded(lab.restore(backup))
+      expectOk(await lab.restore(backup))
       expect(fs.readdirSync(lab.source)).to.have.members(['cat.jpg', ODD_NAME, 'key'])
 
       for (const name of [ODD_NAME, 'key']) fs.chmodSync(at(name), 0o700)
 
-      expect(await storedFiles((await succeeded(backUp())).backup)).to.include.members([`${ODD_NAME}/diary`, 'key'])
+      expect(await storedFiles(expectOk(await backUp()).backup)).to.include.members([`${ODD_NAME}/diary`, 'key'])
       expect(await problems()).to.deep.equal({})
     })
 
@@ -77,19 +77,19 @@ for (const [backend, isRemote] of [
       for (let index = 0; index < 100; index++) lab.write(`many/${index}`, 'x')
 
       fs.chmodSync(at('many'), 0o400)
-      await succeeded(backUp())
+      expectOk(await backUp())
       const reported = await problems()
       expect(reported).to.have.keys(at('many'))
       expect(reported[at('many')]).to.contain('cannot read 100 files or folders')
 
       fs.chmodSync(lab.source, 0)
-      expect((await failed(backUp())).message).to.contain(`cannot back up photos: cannot read ${lab.source} (`)
+      expect(expectErr(await backUp()).message).to.contain(`cannot back up photos: cannot read ${lab.source} (`)
     })
 
     it('names a file that keeps changing as possibly inconsistent', async () => {
       lab.write('store', 'x')
       lab.wrap('tar', `echo >>${at('store')}; exec $real "$@"`)
-      expect((await succeeded(backUp())).warnings).to.deep.equal([
+      expect(expectOk(await backUp()).warnings).to.deep.equal([
         `possibly inconsistent files, which kept changing during the backup: ${at('store')}`,
       ])
     })
@@ -102,11 +102,11 @@ for (const [backend, isRemote] of [
         lab.write('tmp/a-large', 'x'.repeat(2 ** 20))
         lab.write('tmp/b/file', 'x')
         whileReading(`rm -rf ${at('tmp')}`)
-        expect((await succeeded(backUp())).warnings).to.equal(undefined)
+        expect(expectOk(await backUp()).warnings).to.equal(undefined)
 
         lab.write('log', 'x'.repeat(2 ** 20))
         whileReading(`echo >>${at('log')}`)
-        expect((await succeeded(backUp())).warnings).to.equal(undefined)
+        expect(expectOk(await backUp()).warnings).to.equal(undefined)
       })
     }
   })

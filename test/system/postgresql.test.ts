@@ -15,6 +15,7 @@ import {removeFolder} from '../helpers/files/remove-folder.js'
 import {freePort} from '../helpers/network/free-port.js'
 import {postgresPrograms} from '../helpers/programs/database-images.js'
 import {describeAsRoot} from '../helpers/programs/docker.js'
+import {expectErr} from '../helpers/result.js'
 
 const NOBODY = 65_534
 const AS_NOBODY = ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups']
@@ -167,7 +168,7 @@ describeAsRoot('PostgreSQL dumps with the programs of the host', () => {
   })
 
   it('refuses a wrong password without printing it', async () => {
-    const refused = (await dumper.connect(declaring('hunter2', {user: SUPERUSER}), shellFor(data)))._unsafeUnwrapErr()
+    const refused = expectErr(await dumper.connect(declaring('hunter2', {user: SUPERUSER}), shellFor(data)))
     assert.match(refused.message, /cannot log in as The Admin: .*password authentication failed/)
     assert.doesNotMatch(JSON.stringify(refused), /hunter2/)
   })
@@ -180,7 +181,7 @@ describeAsRoot('PostgreSQL dumps with the programs of the host', () => {
       fs.writeFileSync(path.join(other, 'postmaster.pid'), text)
       execFileSync('chown', ['-R', String(NOBODY), other])
       const connected = await dumper.connect(declaring(PASSWORD, {user: SUPERUSER}), shellFor(other))
-      return connected._unsafeUnwrapErr().message
+      return expectErr(connected).message
     }
 
     // A copy of the directory has the lock file of the original.
@@ -190,7 +191,7 @@ describeAsRoot('PostgreSQL dumps with the programs of the host', () => {
 
   it('rejects a dump that is cut off after a row that looks like its closing line', async () => {
     const [loaded] = await loadEdited((text) => text.slice(0, text.indexOf('COPY a FROM stdin;')))
-    assert.deepEqual(loaded._unsafeUnwrapErr(), {kind: 'check-failed', message: 'the dump database-app.sql is cut off'})
+    assert.deepEqual(expectErr(loaded), {kind: 'check-failed', message: 'the dump database-app.sql is cut off'})
   })
 
   it('keeps rows that violate a constraint, and warns about the constraint', async () => {
@@ -228,8 +229,8 @@ describeAsRoot('PostgreSQL dumps with the programs of the host', () => {
 
   it('rejects a dump with an index that fails for another reason, and stops the scratch server', async () => {
     const [loaded, target] = await loadEdited((text) => text.replace('PRIMARY KEY (id)', 'PRIMARY KEY (missing)'))
-    assert.equal(loaded._unsafeUnwrapErr().kind, 'check-failed')
-    assert.match(loaded._unsafeUnwrapErr().message, /^database app: .*column "missing"/)
+    assert.equal(expectErr(loaded).kind, 'check-failed')
+    assert.match(expectErr(loaded).message, /^database app: .*column "missing"/)
     assert.ok(!fs.existsSync(path.join(target, 'postmaster.pid')))
   })
 })

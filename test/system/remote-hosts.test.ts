@@ -2,10 +2,10 @@ import {execFileSync, spawn, type ChildProcess} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import {expect} from 'chai'
-import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {quickenKeys} from '../helpers/backup/quick-key.js'
 import {freePort} from '../helpers/network/free-port.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 describe('backups of other hosts', () => {
   let lab: FileLab
@@ -51,17 +51,17 @@ describe('backups of other hosts', () => {
       await startServer()
       lab.backup = {backend}
       lab.service = {...lab.service, paths: [at('data')], host: here()}
-      const {backup, sizeBytes} = await succeeded(lab.backUp())
+      const {backup, sizeBytes} = expectOk(await lab.backUp())
       expect(sizeBytes).to.equal(8)
       quickenKeys(at('backups/restic'))
       fs.rmSync(at('data'), {recursive: true, maxRetries: 10})
-      await succeeded(lab.restore(backup))
+      expectOk(await lab.restore(backup))
       expect(fs.readFileSync(at('data/it’s "here"'), 'utf8')).to.equal('contents')
       fs.writeFileSync(at('data/it’s "here"'), 'today')
-      await succeeded(lab.restorePath('it’s "here"'))
+      expectOk(await lab.restorePath('it’s "here"'))
       expect(fs.readFileSync(at('data/it’s "here"'), 'utf8')).to.equal('contents')
       const missing = {...lab.service, paths: [at('data'), at('gone')]}
-      expect((await failed(lab.backUp(missing))).message).to.contain('gone')
+      expect(expectErr(await lab.backUp(missing)).message).to.contain('gone')
     })
   }
 
@@ -90,9 +90,9 @@ describe('backups of other hosts', () => {
       exclude: [],
       host: {destination: 'root@pve1'},
     }
-    const {backup, run, warnings} = await succeeded(lab.backUp())
+    const {backup, run, warnings} = expectOk(await lab.backUp())
     expect(warnings).to.equal(undefined)
-    await succeeded(lab.restore(backup, at('restored')))
+    expectOk(await lab.restore(backup, at('restored')))
     const copy = at('restored/var/lib/pve-cluster/config.db')
     expect(execFileSync('sqlite3', [copy, 'select name from tree'], {encoding: 'utf8'})).to.equal('1\n')
     expect(fs.readFileSync(at('restored/etc/pve/user.cfg'), 'utf8')).to.equal('etc/pve/user.cfg')

@@ -10,8 +10,9 @@ import type {Payload} from '../../src/autopilot/core/drivers/payload.js'
 import {isUnreachableFailure} from '../../src/autopilot/core/settings/run.js'
 import type {Damage, Receipt} from '../../src/autopilot/core/state/catalog-records.js'
 import {failure, type Failure} from '../../src/domain/failure.js'
-import {contentsOf, describeDestinationContract, succeeded} from '../helpers/autopilot/destination-contract.js'
+import {contentsOf, describeDestinationContract} from '../helpers/autopilot/destination-contract.js'
 import {ResticLab} from '../helpers/autopilot/restic-lab.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 function streamOf(data: Buffer, failed?: Failure): Payload {
   const read: NonNullable<Payload['stream']>['read'] = (sink) =>
@@ -38,7 +39,7 @@ for (const [location, form] of [
           return form === 'tree' ? lab.tree : streamOf(lab.tar())
         },
         async expectContents(payload, variant) {
-          expect((await succeeded(contentsOf(payload))).includes(`variant ${variant}`)).to.equal(true)
+          expect(expectOk(await contentsOf(payload)).includes(`variant ${variant}`)).to.equal(true)
         },
         listedPath: path.join(lab.source, 'cat.jpg'),
         damage: (fault) => void lab.damage(folder, fault),
@@ -65,9 +66,9 @@ describe('restic repositories', () => {
   afterEach(() => lab.remove())
 
   const backUp = async (repository: string, parent?: Receipt): Promise<Receipt> =>
-    (await succeeded(lab.store(await lab.open(repository), lab.tree, parent && {parent}))).receipt
+    expectOk(await lab.store(await lab.open(repository), lab.tree, parent && {parent})).receipt
   const get = async (repository: string, receipt: Receipt, damages: Damage[] = []): Promise<Payload> =>
-    succeeded((await lab.open(repository)).get(receipt, (damage) => damages.push(damage)))
+    expectOk(await (await lab.open(repository)).get(receipt, (damage) => damages.push(damage)))
   const damages = async (repository: string) => (await lab.list(repository)).map(({damage}) => damage)
 
   async function extract(repository: string, receipt: Receipt, found: Damage[] = []) {
@@ -76,7 +77,7 @@ describe('restic repositories', () => {
     return {result, folder: path.join(folder, lab.source)}
   }
 
-  const filesOf = (destination: Destination, receipt: Receipt) => succeeded(destination.files(receipt))
+  const filesOf = async (destination: Destination, receipt: Receipt) => expectOk(await destination.files(receipt))
 
   it('a backup never takes a planted snapshot as its parent', async () => {
     const repository = lab.create('main')
@@ -95,8 +96,8 @@ describe('restic repositories', () => {
 
   it('a snapshot that is swapped before the commit gets no signature', async () => {
     const repository = lab.create('main')
-    const upload = await succeeded((await lab.open(repository)).begin({run: 'a', time: Date.now()}, {isResumed: false}))
-    await succeeded(upload.write(lab.tree))
+    const upload = expectOk(await (await lab.open(repository)).begin({run: 'a', time: Date.now()}, {isResumed: false}))
+    expectOk(await upload.write(lab.tree))
     const [{id, tags}] = JSON.parse(lab.restic(repository, 'snapshots', '--json'))
     lab.write('cat.jpg', 'planted')
     lab.restic(repository, 'backup', `--tag=${tags.join(',')}`, lab.source)
@@ -113,13 +114,13 @@ describe('restic repositories', () => {
     expect(changed).to.include({isAuthentic: false})
     expect(changed!.damage!.message).to.contain('has changed')
     const read = await (await lab.open(repository)).get(changed!.receipt, () => {})
-    expect(read._unsafeUnwrapErr()).to.include({kind: 'check-failed', isUnreadable: true})
+    expect(expectErr(read)).to.include({kind: 'check-failed', isUnreadable: true})
   })
 
   it('a summary that exceeds the size limit of one argument comes back complete', async () => {
     const repository = lab.create('main')
     const components = Array.from({length: 4000}, () => ({name: randomBytes(40).toString('hex')}))
-    await succeeded(lab.store(await lab.open(repository), lab.tree, {}, {components}))
+    expectOk(await lab.store(await lab.open(repository), lab.tree, {}, {components}))
     const [listed] = await lab.list(repository)
     expect(listed!.isAuthentic).to.equal(true)
     expect(listed!.receipt.components).to.deep.equal(components)
@@ -132,10 +133,10 @@ describe('restic repositories', () => {
     lab.write('cat.jpg', randomBytes(400_000))
     fs.utimesSync(path.join(lab.source, 'touched'), 1000, 1000)
     const destination = await lab.open(repository)
-    const upload = await succeeded(destination.begin({run: 'b', time: Date.now()}, {isResumed: false, parent: first}))
-    const written = await succeeded(upload.write(lab.tree))
-    expect([...(await succeeded(written.modifiedSince!(first)))]).to.deep.equal([path.join(lab.source, 'cat.jpg')])
-    const {receipt} = await succeeded(upload.commit({}))
+    const upload = expectOk(await destination.begin({run: 'b', time: Date.now()}, {isResumed: false, parent: first}))
+    const written = expectOk(await upload.write(lab.tree))
+    expect([...expectOk(await written.modifiedSince!(first))]).to.deep.equal([path.join(lab.source, 'cat.jpg')])
+    const {receipt} = expectOk(await upload.commit({}))
     await upload.close()
     const cached = await filesOf(destination, receipt)
     expect(cached.map(({type}) => type)).to.deep.equal(['directory', 'file', 'file'])
@@ -164,15 +165,15 @@ describe('restic repositories', () => {
     let parent = await backUp(repository)
     for (const [name, change] of Object.entries(changes)) {
       change()
-      const upload = await succeeded(
-        (await lab.open(repository)).begin({run: name, time: Date.now()}, {isResumed: false, parent}),
+      const upload = expectOk(
+        await (await lab.open(repository)).begin({run: name, time: Date.now()}, {isResumed: false, parent}),
       )
-      const written = await succeeded(upload.write(lab.tree))
+      const written = expectOk(await upload.write(lab.tree))
       expect(written.sameAs, name).to.equal(name === 'nothing' ? parent : undefined)
-      parent = (await succeeded(upload.commit({}))).receipt
+      parent = expectOk(await upload.commit({})).receipt
       await upload.close()
       fs.renameSync(lab.at('cache'), lab.at('hidden'))
-      expect(await succeeded(written.files!()), name).to.deep.equal(await filesOf(await lab.open(repository), parent))
+      expect(expectOk(await written.files!()), name).to.deep.equal(await filesOf(await lab.open(repository), parent))
       fs.renameSync(lab.at('hidden'), lab.at('cache'))
     }
   })
@@ -184,9 +185,9 @@ describe('restic repositories', () => {
     const {id} = (await lab.list(repository)).find(({isAuthentic}) => !isAuthentic)!.receipt
     const recorded = {...genuine, id, checksum: id}
     const destination = await lab.open(repository)
-    const {replicas} = await succeeded(destination.list({known: [recorded]}))
+    const {replicas} = expectOk(await destination.list({known: [recorded]}))
     expect(replicas.find(({receipt}) => receipt.id === id)!.damage!.message).to.contain('has changed')
-    expect((await destination.get(recorded, () => {}))._unsafeUnwrapErr().kind).to.equal('check-failed')
+    expect(expectErr(await destination.get(recorded, () => {})).kind).to.equal('check-failed')
   })
 
   it('a file list stays cached as long as each backup is compared with it', async () => {
@@ -195,12 +196,12 @@ describe('restic repositories', () => {
     let parent = held
     for (const run of ['b', 'c', 'd']) {
       const destination = await lab.open(repository)
-      const upload = await succeeded(destination.begin({run, time: Date.now()}, {isResumed: false, parent}))
-      await succeeded(upload.write(lab.tree))
+      const upload = expectOk(await destination.begin({run, time: Date.now()}, {isResumed: false, parent}))
+      expectOk(await upload.write(lab.tree))
       lab.commands()
       await filesOf(destination, held)
       expect(lab.commands()).to.deep.equal([])
-      parent = (await succeeded(upload.commit({}))).receipt
+      parent = expectOk(await upload.commit({})).receipt
       await upload.close()
     }
 
@@ -210,7 +211,7 @@ describe('restic repositories', () => {
 
   it('the file list of the newest stream comes from the cache, and from the data without it', async () => {
     const repository = `local:${lab.create('far')}`
-    const {receipt} = await succeeded(lab.store(await lab.open(repository), streamOf(lab.tar())))
+    const {receipt} = expectOk(await lab.store(await lab.open(repository), streamOf(lab.tar())))
     const undo = lab.damage(lab.at('far'))
     const cached = await filesOf(await lab.open(repository), receipt)
     expect(cached.map((file) => file.path)).to.deep.equal([lab.source, `${lab.source}/cat.jpg`])
@@ -228,7 +229,7 @@ describe('restic repositories', () => {
       streamOf(Buffer.alloc(0), lost),
       streamOf(lab.tar().subarray(0, 512)),
     ]) {
-      failures.push((await lab.store(await lab.open(repository), payload))._unsafeUnwrapErr().kind)
+      failures.push(expectErr(await lab.store(await lab.open(repository), payload)).kind)
     }
 
     expect(failures).to.deep.equal(['unreachable', 'unreachable', 'check-failed'])
@@ -239,11 +240,11 @@ describe('restic repositories', () => {
     const main = lab.create('main')
     const original = await backUp(main)
     const withKey = (key: string) => ({variables: () => ok({NO_PROXY: key})})
-    const payload = await succeeded((await lab.open(main, withKey('a'))).get(original, () => {}))
+    const payload = expectOk(await (await lab.open(main, withKey('a'))).get(original, () => {}))
     for (const key of ['a', 'b']) {
       const repository = `local:${lab.create(key)}`
       const destination = await lab.open(repository, withKey(key))
-      const {isAuthentic, receipt} = await succeeded(lab.store(destination, payload, {original}))
+      const {isAuthentic, receipt} = expectOk(await lab.store(destination, payload, {original}))
       expect([isAuthentic, receipt.run, receipt.time]).to.deep.equal([true, original.run, original.time])
       expect((await get(repository, receipt)).snapshot!.files !== undefined).to.equal(key === 'a')
       expect((await filesOf(destination, receipt)).at(-1)).to.include({path: `${lab.source}/cat.jpg`})
@@ -256,7 +257,7 @@ describe('restic repositories', () => {
     lab.damage(main)
     const found: Damage[] = []
     const copied = await lab.store(await lab.open(lab.create('attic')), await get(main, original, found), {original})
-    expect(copied._unsafeUnwrapErr()).to.include({kind: 'check-failed', isUnreadable: true})
+    expect(expectErr(copied)).to.include({kind: 'check-failed', isUnreadable: true})
     expect(found).to.have.length(1)
     expect(await lab.list(lab.at('attic'))).to.deep.equal([])
   })
@@ -264,11 +265,11 @@ describe('restic repositories', () => {
   it('a copy that has lost its data is made again', async () => {
     const [main, attic] = [lab.create('main'), lab.create('attic')]
     const original = await backUp(main)
-    const first = await succeeded(lab.store(await lab.open(attic), await get(main, original), {original}))
+    const first = expectOk(await lab.store(await lab.open(attic), await get(main, original), {original}))
     lab.damage(attic)
     lab.repair(attic)
     const options = {original, replaces: first.receipt}
-    const {receipt} = await succeeded(lab.store(await lab.open(attic), await get(main, original), options))
+    const {receipt} = expectOk(await lab.store(await lab.open(attic), await get(main, original), options))
     expect(await damages(attic)).to.deep.equal([undefined])
     expect((await extract(attic, receipt)).result.isOk()).to.equal(true)
   })
@@ -279,7 +280,7 @@ describe('restic repositories', () => {
     fs.writeFileSync(other, 'other')
     lab.write('dog.jpg', randomBytes(400_000))
     const receipt = await backUp(repository)
-    await succeeded(lab.store(await lab.open(repository), {tree: {paths: [other], exclude: [], excludedPaths: []}}))
+    expectOk(await lab.store(await lab.open(repository), {tree: {paths: [other], exclude: [], excludedPaths: []}}))
     lab.damage(repository)
     const expected = [
       {message: `backup ${receipt.id.slice(0, 8)} is incomplete, because some of its data was damaged`},
@@ -288,7 +289,7 @@ describe('restic repositories', () => {
     for (let attempt = 0; attempt < 2; attempt++) {
       expect(await damages(repository)).not.to.include(undefined)
       const {folder, result} = await extract(repository, receipt)
-      expect(result._unsafeUnwrapErr().kind).to.equal('check-failed')
+      expect(expectErr(result).kind).to.equal('check-failed')
       const isSalvaged = (name: string): boolean =>
         fs.existsSync(`${folder}/${name}`) &&
         fs.readFileSync(`${folder}/${name}`).equals(fs.readFileSync(`${lab.source}/${name}`))
@@ -310,9 +311,9 @@ describe('restic repositories', () => {
     execFileSync('find', [`${repository}/data`, '-size', '1000c', '-delete'])
     lab.repair(repository)
     expect((await damages(repository))[0]!.message).to.contain('is incomplete')
-    expect(await succeeded((await lab.open(repository)).verify(receipt, 'full'))).to.include({kind: 'damaged'})
+    expect(expectOk(await (await lab.open(repository)).verify(receipt, 'full'))).to.include({kind: 'damaged'})
     const found: Damage[] = []
-    expect((await contentsOf(await get(repository, receipt, found)))._unsafeUnwrapErr().kind).to.equal('check-failed')
+    expect(expectErr(await contentsOf(await get(repository, receipt, found))).kind).to.equal('check-failed')
     expect(found).to.have.length(1)
     await backUp(repository, receipt)
     expect(await damages(repository)).to.deep.equal([undefined, undefined])
@@ -322,7 +323,7 @@ describe('restic repositories', () => {
     const repository = lab.create('main')
     await backUp(repository)
     const destination = await lab.open(repository)
-    const count = async () => (await succeeded(destination.list({known: []}))).replicas.length
+    const count = async () => expectOk(await destination.list({known: []})).replicas.length
     expect(await count()).to.equal(1)
     fs.renameSync(path.join(repository, 'snapshots'), lab.at('away'))
     expect(await count()).to.equal(0)
@@ -345,22 +346,22 @@ describe('restic repositories', () => {
     const repository = `local:${lab.create('far')}`
     await backUp(repository)
     fs.rmSync(lab.at('far'), {recursive: true})
-    const gone = (await lab.store(await lab.open(repository), lab.tree))._unsafeUnwrapErr()
+    const gone = expectErr(await lab.store(await lab.open(repository), lab.tree))
     expect(isUnreachableFailure(gone)).to.equal(true)
     expect(String(gone.hint)).to.contain('backup adopt attic')
-    await succeeded((await lab.open(repository)).adopt!())
+    expectOk(await (await lab.open(repository)).adopt!())
     await backUp(repository)
     const unreachable = await (await lab.open('rest:http://bob:S3CRET@127.0.0.1:1/x')).list({known: []})
-    expect(isUnreachableFailure(unreachable._unsafeUnwrapErr())).to.equal(true)
+    expect(isUnreachableFailure(expectErr(unreachable))).to.equal(true)
     expect(JSON.stringify(unreachable)).not.to.contain('S3CRET')
   })
 
   it('a repository in the backup folder gets a generated password', async () => {
     const open = () => lab.open('', {repository: undefined, repositoryPassword: undefined, root: lab.at('nas')})
-    await succeeded((await open()).describe())
+    expectOk(await (await open()).describe())
     expect(fs.existsSync(lab.at('nas'))).to.equal(false)
-    await succeeded(lab.store(await open(), lab.tree))
+    expectOk(await lab.store(await open(), lab.tree))
     fs.rmSync(lab.at('nas/restic.password'))
-    expect((await (await open()).list({known: []}))._unsafeUnwrapErr().message).to.contain('is missing')
+    expect(expectErr(await (await open()).list({known: []})).message).to.contain('is missing')
   })
 })

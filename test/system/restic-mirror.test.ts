@@ -13,8 +13,8 @@ import {fileSet, missingTools, type FileSetSelection} from '../../src/autopilot/
 import {tarStream} from '../../src/autopilot/platforms/files/tar-stream.js'
 import {filesInTar, pipeInto} from '../../src/autopilot/platforms/files/unpack.js'
 import {failure, type Failure} from '../../src/domain/failure.js'
-import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {ResticLab} from '../helpers/autopilot/restic-lab.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 describe('restic backups through a mirror', () => {
   const {statfsSync} = fs
@@ -61,19 +61,19 @@ describe('restic backups through a mirror', () => {
   }
 
   async function backUp(): Promise<string[]> {
-    newest = await succeeded(store())
+    newest = expectOk(await store())
     return fetched.flat()
   }
 
   async function stream(): Promise<Stream> {
     const destination = await lab.open(repository)
-    return (await succeeded(destination.get(newest!.receipt, () => {}))).stream!
+    return expectOk(await destination.get(newest!.receipt, () => {})).stream!
   }
 
   /** Extracts an archive, and returns the folder that corresponds to the source. */
   async function extract(archive: Stream): Promise<string> {
     const folder = fs.mkdtempSync(lab.at('restored-'))
-    await succeeded(pipeInto(archive, unpackingProgram(folder, undefined), programs))
+    expectOk(await pipeInto(archive, unpackingProgram(folder, undefined), programs))
     return path.join(folder, lab.source)
   }
 
@@ -115,8 +115,8 @@ describe('restic backups through a mirror', () => {
     expect(shell(`cmp holes ${lab.source}/holes; ls; du -m holes`, file)).to.equal('holes\n1\tholes\n')
 
     fs.rmSync(lab.at('cache'), {recursive: true})
-    const listed = await succeeded((await lab.open(repository)).files(newest!.receipt))
-    const packed = await succeeded(filesInTar((sink) => tarStream(packingProgram(selection), programs).read(sink)))
+    const listed = expectOk(await (await lab.open(repository)).files(newest!.receipt))
+    const packed = expectOk(await filesInTar((sink) => tarStream(packingProgram(selection), programs).read(sink)))
     expect(listed).to.have.deep.members(packed)
     lab.restic(repository, 'restore', 'latest', '--target', lab.at('plain'))
     shell(`cmp cat.jpg ${lab.source}/cat.jpg; [ "$(stat -c %a locked/old)" = 444 ]`, lab.at(`plain${lab.source}`))
@@ -184,7 +184,7 @@ describe('restic backups through a mirror', () => {
   it('a folder that disappears during the listing causes no warning', async () => {
     shell('mkdir folder')
     fakeProgram('find', `case $* in *folder*) mv ${lab.source}/folder ${lab.source}/moved; esac; $real "$@"`)
-    expect(await succeeded(fileSet(selection, programs).list(() => {}))).to.deep.equal([])
+    expect(expectOk(await fileSet(selection, programs).list(() => {}))).to.deep.equal([])
   })
 
   it('a source larger than the free space is stored in batches, and continues after an interruption', async () => {
@@ -192,7 +192,7 @@ describe('restic backups through a mirror', () => {
 
     limitSpace(1_200_000)
     beforeRead = () => (fetched.length === 1 ? 'fail' : undefined)
-    expect((await failed(store())).kind).to.equal('unreachable')
+    expect(expectErr(await store()).kind).to.equal('unreachable')
     beforeRead = () => {}
     await backUp()
     expect(fetched).to.deep.equal([['dog.jpg'], ['eel.jpg']])
@@ -208,7 +208,7 @@ describe('restic backups through a mirror', () => {
     await expectRestorable()
     lab.write('new', 'x')
     fakeProgram('tar', 'case $* in *files-from*) $real "$@"; echo "tar: new: Read error" >&2; exit 2; esac; $real "$@"')
-    expect((await failed(store())).message).to.contain('Read error')
+    expect(expectErr(await store()).message).to.contain('Read error')
   })
 
   it('a staged file replaces the original, and is fetched every time', async () => {
@@ -269,7 +269,7 @@ describe('restic backups through a mirror', () => {
   it('a host cannot add paths outside of backup_paths to the mirror', async () => {
     fs.writeFileSync(`${lab.source}-other`, 'attack')
     fakeProgram('tar', `$real "$@"; case $* in *--file=/dev/null*) echo .${lab.source}-other; esac`)
-    expect((await failed(store())).message).to.contain('outside of the paths to back up')
+    expect(expectErr(await store()).message).to.contain('outside of the paths to back up')
     expect(formats()).to.deep.equal([])
   })
 

@@ -3,8 +3,8 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
 import type {Receipt} from '../../src/autopilot/core/state/catalog-records.js'
-import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {ResticLab, resticVersions} from '../helpers/autopilot/restic-lab.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 for (const {minor, program} of resticVersions()) {
   describe(`reading back with restic 0.${minor}`, () => {
@@ -19,10 +19,9 @@ for (const {minor, program} of resticVersions()) {
     afterEach(() => lab.remove())
 
     const store = async (repository: string) => lab.store(await lab.open(repository), lab.tree)
-    const backUp = async (repository: string) =>
-      (await succeeded(lab.store(await lab.open(repository), lab.tree))).receipt
+    const backUp = async (repository: string) => expectOk(await lab.store(await lab.open(repository), lab.tree)).receipt
     const verify = async (repository: string, receipt: Receipt, depth: 'full' | 'routine') =>
-      (await succeeded((await lab.open(repository)).verify(receipt, depth))).kind
+      expectOk(await (await lab.open(repository)).verify(receipt, depth)).kind
     const damaged = async (repository: string) => (await lab.list(repository)).map(({damage}) => damage !== undefined)
     const filesIn = (kind: string): string[] =>
       fs
@@ -37,7 +36,7 @@ for (const {minor, program} of resticVersions()) {
     /** Returns the intact photos of a backup, and the kind of failure. */
     async function extract(repository: string, receipt: Receipt) {
       const target = fs.mkdtempSync(lab.at('out-'))
-      const {snapshot} = await succeeded((await lab.open(repository)).get(receipt, () => {}))
+      const {snapshot} = expectOk(await (await lab.open(repository)).get(receipt, () => {}))
       const result = await snapshot!.files!.extract(target)
       const intact = fs.readdirSync(lab.source).filter((name) => {
         const file = path.join(lab.source, name)
@@ -50,8 +49,8 @@ for (const {minor, program} of resticVersions()) {
       await backUp(remote)
       const old = packs()
       lab.write('dog.jpg', randomBytes(1000))
-      const upload = await succeeded((await lab.open(remote)).begin({run: 'a', time: Date.now()}, {isResumed: false}))
-      await succeeded(upload.write(lab.tree))
+      const upload = expectOk(await (await lab.open(remote)).begin({run: 'a', time: Date.now()}, {isResumed: false}))
+      expectOk(await upload.write(lab.tree))
       await upload.close()
       lab.commands()
       await backUp(remote)
@@ -71,7 +70,7 @@ for (const {minor, program} of resticVersions()) {
       const [pack] = filesIn('data').sort((a, b) => fs.statSync(b).size - fs.statSync(a).size)
       fs.chmodSync(pack!, 0o600)
       fs.writeFileSync(pack!, fs.readFileSync(pack!).fill('X', 0, 800_000))
-      await failed((await lab.open(remote)).delete([first]))
+      expectErr(await (await lab.open(remote)).delete([first]))
       expect(await damaged(remote)).to.deep.equal([true])
     })
 
@@ -82,7 +81,7 @@ for (const {minor, program} of resticVersions()) {
       await backUp(remote)
       const old = packs()
       lab.commands()
-      await succeeded((await lab.open(remote)).delete([first]))
+      expectOk(await (await lab.open(remote)).delete([first]))
       const rewritten = packs().filter((id) => !old.includes(id))
       const commands = lab.commands()
       expect(rewritten).to.not.deep.equal([])
@@ -95,7 +94,7 @@ for (const {minor, program} of resticVersions()) {
       const checks = async (readBack: object) => {
         lab.commands()
         for (let run = 0; run < 2; run++) {
-          await succeeded((await lab.open(folder, {readBack})).verify(receipt, 'routine'))
+          expectOk(await (await lab.open(folder, {readBack})).verify(receipt, 'routine'))
         }
 
         return lab.commands().filter((command) => command.startsWith('check'))
@@ -113,12 +112,12 @@ for (const {minor, program} of resticVersions()) {
       await backUp(remote)
       const old = filesIn('index')
       lab.write('dog.jpg', 'dog')
-      const upload = await succeeded((await lab.open(remote)).begin({run: 'a', time: Date.now()}, {isResumed: false}))
-      await succeeded(upload.write(lab.tree))
+      const upload = expectOk(await (await lab.open(remote)).begin({run: 'a', time: Date.now()}, {isResumed: false}))
+      expectOk(await upload.write(lab.tree))
       const index = filesIn('index').find((file) => !old.includes(file))!
       fs.chmodSync(index, 0o600)
       fs.writeFileSync(index, fs.readFileSync(index).fill('X', 40, 50))
-      await failed(upload.commit({}))
+      expectErr(await upload.commit({}))
       await upload.close()
       expect(await damaged(remote)).to.deep.equal([true, true])
     })
@@ -126,21 +125,21 @@ for (const {minor, program} of resticVersions()) {
     it('a new pack that the server has dropped fails the backup', async () => {
       await backUp(remote)
       lab.write('dog.jpg', randomBytes(800_000))
-      const upload = await succeeded((await lab.open(remote)).begin({run: 'a', time: Date.now()}, {isResumed: false}))
-      await succeeded(upload.write(lab.tree))
+      const upload = expectOk(await (await lab.open(remote)).begin({run: 'a', time: Date.now()}, {isResumed: false}))
+      expectOk(await upload.write(lab.tree))
       fs.rmSync(filesIn('data').find((file) => fs.statSync(file).size > 700_000)!)
-      expect((await failed(upload.commit({}))).kind).to.equal('check-failed')
+      expect(expectErr(await upload.commit({})).kind).to.equal('check-failed')
       await upload.close()
     })
 
     it('a local backup fails if another process has found its damaged data before the commit', async () => {
       const first = await backUp(folder)
       lab.write('dog.jpg', randomBytes(800_000))
-      const upload = await succeeded((await lab.open(folder)).begin({run: 'a', time: Date.now()}, {isResumed: false}))
-      await succeeded(upload.write(lab.tree))
+      const upload = expectOk(await (await lab.open(folder)).begin({run: 'a', time: Date.now()}, {isResumed: false}))
+      expectOk(await upload.write(lab.tree))
       lab.damage(folder)
-      await succeeded((await lab.open(folder)).verify(first, 'routine'))
-      expect((await failed(upload.commit({}))).kind).to.equal('check-failed')
+      expectOk(await (await lab.open(folder)).verify(first, 'routine'))
+      expect(expectErr(await upload.commit({})).kind).to.equal('check-failed')
     })
 
     it('a damaged remote repository keeps new backups, and is downloaded only once', async () => {
@@ -149,8 +148,8 @@ for (const {minor, program} of resticVersions()) {
       expect(await verify(remote, first, 'full')).to.equal('damaged')
       lab.commands()
       lab.days = 1
-      expect((await store(remote))._unsafeUnwrapErr().kind).to.equal('check-failed')
-      await succeeded((await lab.open(remote)).adopt!())
+      expect(expectErr(await store(remote)).kind).to.equal('check-failed')
+      expectOk(await (await lab.open(remote)).adopt!())
       expect(await damaged(remote)).to.deep.equal([true, true])
       undo()
       expect(await verify(remote, first, 'routine')).to.equal('read')
@@ -166,8 +165,8 @@ for (const {minor, program} of resticVersions()) {
         lab.damage(folder)
         const before = filesIn('.')
         expect(await verify(repository, first, 'full')).to.equal('damaged')
-        expect(String((await store(repository))._unsafeUnwrapErr().hint)).to.contain('restic repair index')
-        await failed((await lab.open(repository)).delete([first]))
+        expect(String(expectErr(await store(repository)).hint)).to.contain('restic repair index')
+        expectErr(await (await lab.open(repository)).delete([first]))
         expect(filesIn('.')).to.include.members(before)
         expect(await damaged(repository)).to.deep.equal([true, true])
 

@@ -4,8 +4,8 @@ import fs from 'node:fs'
 import {expect} from 'chai'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import {testDatabases} from '../../src/autopilot/platforms/databases/restore.js'
-import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 const ROWS = `create table t (n, filler);
 with recursive c(i) as (select 1 union all select i + 1 from c where i < 3000) insert into t select 0, randomblob(900) from c;`
@@ -42,7 +42,7 @@ describe('SQLite databases', () => {
       .open()
       .catalog.openFindings(lab.service.name)
       .map(({message}) => message.replace(file, 'FILE'))
-  const backUpAndExtract = async (): Promise<string> => succeeded(lab.extract((await succeeded(lab.backUp())).backup))
+  const backUpAndExtract = async (): Promise<string> => expectOk(await lab.extract(expectOk(await lab.backUp()).backup))
   const test = (root: string) => testDatabases(root, fs.mkdtempSync(lab.at('scratch-')), {}, lab.programs)
 
   /** Opens the database, runs the statements, and then repeats `repeated` until the test ends. */
@@ -73,7 +73,7 @@ describe('SQLite databases', () => {
       const root = await backUpAndExtract()
       expect(problems()).to.deep.equal([])
       expect(fs.readdirSync(root + lab.source)).to.have.length(2)
-      expect(await succeeded(test(root))).to.deep.include({passed: ['1 SQLite database'], warnings: []})
+      expect(expectOk(await test(root))).to.deep.include({passed: ['1 SQLite database'], warnings: []})
       expect(sql(root + file, 'select sum(n), count(*) from t')).to.equal('0|3000')
     })
   }
@@ -90,7 +90,7 @@ describe('SQLite databases', () => {
     useOnly(`${BASE_PROGRAMS} python3`)
     const root = await backUpAndExtract()
     expect(problems()).to.deep.equal([])
-    expect(await succeeded(test(root))).to.deep.include({passed: ['1 SQLite database'], warnings: []})
+    expect(expectOk(await test(root))).to.deep.include({passed: ['1 SQLite database'], warnings: []})
     expect(sql(root + file, 'select sum(n), count(*) from t')).to.equal('0|3000')
   })
 
@@ -99,7 +99,7 @@ describe('SQLite databases', () => {
     useOnly(BASE_PROGRAMS)
     const root = await backUpAndExtract()
     expect(problems()).to.deep.equal([])
-    expect((await succeeded(test(root))).warnings).to.deep.equal([
+    expect(expectOk(await test(root)).warnings).to.deep.equal([
       `SQLite in ${file} was not checked: sqlite3 is not installed`,
     ])
     expect(sql(root + file, 'select count(*) from t')).to.equal('3000')
@@ -120,7 +120,7 @@ describe('SQLite databases', () => {
   ] as const) {
     it(`${damage} is a problem`, async () => {
       sql(file, ROWS)
-      await succeeded(lab.backUp())
+      expectOk(await lab.backUp())
       const handle = fs.openSync(file, 'r+')
       fs.writeSync(handle, Buffer.alloc(4096, 1), 0, 4096, offset)
       fs.closeSync(handle)
@@ -132,7 +132,7 @@ describe('SQLite databases', () => {
   it('a collation that only the application has is no damage', async () => {
     const schema = "update sqlite_master set sql = replace(sql, 'nocase', 'icu_root')"
     sql(file, `create table t (a collate nocase); create index i on t (a); pragma writable_schema = on; ${schema}`)
-    await succeeded(test(await backUpAndExtract()))
+    expectOk(await test(await backUpAndExtract()))
     expect(problems()).to.deep.equal([])
   })
 
@@ -140,7 +140,7 @@ describe('SQLite databases', () => {
     sql(file, ROWS)
     const root = await backUpAndExtract()
     sql(root + file, 'delete from t where rowid > 10')
-    expect((await test(root))._unsafeUnwrapErr()).to.include({
+    expect(expectErr(await test(root))).to.include({
       kind: 'check-failed',
       message: `SQLite in ${file}: the restored table t has 10 rows instead of 3000`,
     })

@@ -9,8 +9,8 @@ import type {Autopilot} from '../../src/autopilot/core/autopilot.js'
 import type {FileEntry} from '../../src/autopilot/core/state/catalog-records.js'
 import {processFolder} from '../../src/autopilot/platforms/files/temporary.js'
 import {RestoreTests} from '../../src/autopilot/restore/restore-tests/runs.js'
-import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 const VIDEO_BYTES = 3_000_000
 const LOCAL_SSH = 'for last; do :; done; exec sh -c "$last"'
@@ -29,7 +29,7 @@ describe('restore tests of backups that do not fit', () => {
   })
 
   async function backUpAndShrink(free: Partial<fs.StatsFs> = {}): Promise<void> {
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     sinon.stub(fs, 'statfsSync').returns({bavail: 1_000_000, bsize: 1, ...free} as fs.StatsFs)
   }
 
@@ -82,14 +82,14 @@ describe('restore tests of backups that do not fit', () => {
       execFileSync('bash', ['-ec', oddFiles], {cwd: lab.source})
       await backUpAndShrink()
 
-      const {checks, partial, readBytes, writtenBytes} = await succeeded(test())
+      const {checks, partial, readBytes, writtenBytes} = expectOk(await test())
       expect(checks.join(', ')).to.match(/^\d+ files, read .* and wrote .*, 1 SQLite database$/)
       expect(partial).to.equal(undefined)
       expect(readBytes).to.be.above(VIDEO_BYTES)
       expect(writtenBytes).to.be.within(1, 100_000)
 
       damageVideo()
-      const failure = await failed(test())
+      const failure = expectErr(await test())
       expect(verdictOfFailure(failure), failure.message).to.equal('failed')
     })
   }
@@ -109,9 +109,9 @@ describe('restore tests of backups that do not fit', () => {
     }
 
     await backUpAndShrink()
-    const smaller = await failed(test({autopilot: withVideoListedAs((video) => ({...video, sizeBytes: 1}))}))
+    const smaller = expectErr(await test({autopilot: withVideoListedAs((video) => ({...video, sizeBytes: 1}))}))
     expect(smaller.message).to.match(/^restore: .*video is missing or different/)
-    const unlisted = await failed(test({autopilot: withVideoListedAs(() => undefined)}))
+    const unlisted = expectErr(await test({autopilot: withVideoListedAs(() => undefined)}))
     expect(unlisted.message).to.match(/^restore: .*video is not in the file list/)
   })
 
@@ -121,7 +121,7 @@ describe('restore tests of backups that do not fit', () => {
     for (let index = 0; index < 100; index++) lab.write(`note-${index}`, 'note')
 
     await backUpAndShrink({bavail: 2 ** 30, files: 1000, ffree: 100})
-    const {checks, writtenBytes} = await succeeded(test())
+    const {checks, writtenBytes} = expectOk(await test())
     expect(checks).to.include('22 SQLite databases')
     expect(writtenBytes).to.be.below(VIDEO_BYTES)
   })
@@ -129,7 +129,7 @@ describe('restore tests of backups that do not fit', () => {
   it('a test is partial if not even the databases fit', async () => {
     addDatabase('index', 600_000)
     await backUpAndShrink()
-    const result = await succeeded(test())
+    const result = expectOk(await test())
     expect(result).to.include({partial: true, writtenBytes: 0})
     expect(String(result.warnings)).to.contain('backup.work_folder')
   })
@@ -139,18 +139,18 @@ describe('restore tests of backups that do not fit', () => {
     const autopilot = lab.open()
     const impossiblePid = String(2 ** 23)
     const leftover = processFolder({holder: autopilot.state.holder.replace(/^\d+/, impossiblePid)})
-    await succeeded(test({autopilot}))
+    expectOk(await test({autopilot}))
     expect(fs.existsSync(leftover)).to.equal(false)
   })
 
   it('a lowered read_back skips only a scheduled test of a backup that does not fit', async () => {
     await backUpAndShrink()
-    await succeeded(test({isScheduled: true}))
+    expectOk(await test({isScheduled: true}))
 
     lab.backup = {readBack: {share: 0.25}}
-    expect((await failed(test({isScheduled: true}))).message).to.match(/^skipped: .*read_back/)
-    await succeeded(test())
+    expect(expectErr(await test({isScheduled: true})).message).to.match(/^skipped: .*read_back/)
+    expectOk(await test())
     sinon.restore()
-    await succeeded(test({isScheduled: true}))
+    expectOk(await test({isScheduled: true}))
   })
 })

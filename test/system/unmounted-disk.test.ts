@@ -2,6 +2,7 @@ import {execFileSync, spawnSync} from 'node:child_process'
 import {expect} from 'chai'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {describeAsRoot} from '../helpers/programs/docker.js'
+import {expectErr, expectOk} from '../helpers/result.js'
 
 describeAsRoot('a source disk that is unmounted during a backup', () => {
   let lab: FileLab
@@ -17,9 +18,9 @@ describeAsRoot('a source disk that is unmounted during a backup', () => {
 
   it('fails the backup, and the previous backup remains @smoke', async () => {
     lab.write('cat.jpg', 'purr')
-    const {backup} = (await lab.backUp())._unsafeUnwrap()
+    const {backup} = expectOk(await lab.backUp())
     lab.wrap('tar', `case " $* " in *' --create '* | *' -c'*) umount '${lab.source}' ;; esac; exec "$real" "$@"`)
-    expect((await lab.backUp())._unsafeUnwrapErr().message).to.contain(`${lab.source} was unmounted or replaced`)
-    expect((await lab.list())._unsafeUnwrap().map(({id}) => id)).to.deep.equal([backup])
+    expect(expectErr(await lab.backUp()).message).to.contain(`${lab.source} was unmounted or replaced`)
+    expect(expectOk(await lab.list()).map(({id}) => id)).to.deep.equal([backup])
   })
 })

@@ -3,6 +3,7 @@ import {nativeScript} from '../../src/domain/guest/native-command.js'
 import {explainCause} from '../../src/domain/task/cause.js'
 import {ClusterRepository} from '../../src/repositories/cluster/cluster.js'
 import {classifyError} from '../../src/repositories/failure-rules.js'
+import {expectOk} from '../helpers/result.js'
 
 describe('suggested commands', () => {
   it('suggested commands contain only valid guest and node names', async () => {
@@ -10,7 +11,7 @@ describe('suggested commands', () => {
     const node = {type: 'node', node: 'pve1\ntouch PWNED;#'}
     const rows = [guest, {...guest, vmid: 101, node: node.node}, node, {...node, type: 'storage', storage: 'nas'}]
     const api = {cluster: {resources: {$get: async () => rows}}}
-    const found = (await new ClusterRepository({api} as never).resources())._unsafeUnwrap()
+    const found = expectOk(await new ClusterRepository({api} as never).resources())
     expect(found.guests.map(({vmid, name}) => [vmid, name])).to.deep.equal([[100, undefined]])
     expect(JSON.stringify(found)).not.to.contain('touch')
     expect(nativeScript([{...node, command: 'qm start 100'}]).split('\n')).to.have.length(2)

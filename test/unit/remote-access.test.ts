@@ -4,6 +4,7 @@ import {fileURLToPath} from 'node:url'
 import {expect} from 'chai'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import type {SimulatedHosts} from '../../src/domain/shell/simulation.js'
+import {expectErr} from '../helpers/result.js'
 
 const SOURCES = fileURLToPath(new URL('../../src', import.meta.url))
 
@@ -33,7 +34,7 @@ describe('access to nodes and guests', () => {
     const restic = {command: 'restic', args: ['snapshots'], env: {RESTIC_REPOSITORY: 'sftp:nas:/backups'}}
     for (const program of [restic, {command: '/usr/bin/scp', args: []}]) {
       const result = await programs.uninterruptible().within(60_000, (limited) => limited.run(program))
-      expect(result._unsafeUnwrapErr().message).to.contain('the simulator cannot')
+      expect(expectErr(result).message).to.contain('the simulator cannot')
     }
   })
 })

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {safeTry, type ResultAsync} from 'neverthrow'
 import type {Destination, Listed, UploadOptions} from '../../../src/autopilot/core/drivers/destination.js'
 import type {Payload} from '../../../src/autopilot/core/drivers/payload.js'
 import {isUnreachableFailure} from '../../../src/autopilot/core/settings/run.js'
@@ -7,6 +7,7 @@ import type {Damage, Label, Receipt, Summary} from '../../../src/autopilot/core/
 import type {Failure} from '../../../src/domain/failure.js'
 import {homelab} from '../../../src/domain/text/advice.js'
 import {plain} from '../cli/plain.js'
+import {expectErr, expectOk} from '../result.js'
 
 type Awaitable<T> = Promise<T> | T
 
@@ -53,21 +54,6 @@ export function labelOf(variant: number): Label {
 }
 
 /** Returns the value of a result, and throws its failure otherwise. */
-export async function succeeded<T>(result: Promise<Result<T, Failure>> | ResultAsync<T, Failure>): Promise<T> {
-  return (await result).match(
-    (value) => value,
-    ({kind, message}) => expect.fail(`${kind}: ${message}`),
-  )
-}
-
-export async function failed(
-  result: Promise<Result<unknown, Failure>> | ResultAsync<unknown, Failure>,
-): Promise<Failure> {
-  return (await result).match(
-    () => expect.fail('expected a failure'),
-    (failure) => failure,
-  )
-}
 
 /** Stores a replica with the same calls as a backup or a copy. */
 export function store(
@@ -109,33 +95,33 @@ export function describeDestinationContract(
     afterEach(() => fixture.cleanUp())
 
     async function backUp(variant: number): Promise<Receipt> {
-      const {receipt} = await succeeded(store(await fixture.open(), labelOf(variant), await fixture.payload(variant)))
+      const {receipt} = expectOk(await store(await fixture.open(), labelOf(variant), await fixture.payload(variant)))
       known.push(receipt)
       return receipt
     }
 
-    const list = async () => (await succeeded((await fixture.open()).list({known}))).replicas
+    const list = async () => expectOk(await (await fixture.open()).list({known})).replicas
     const listedIds = async () => (await list()).map(({receipt}) => receipt.id)
-    const verify = async (receipt: Receipt) => succeeded((await fixture.open()).verify(receipt, 'full'))
+    const verify = async (receipt: Receipt) => expectOk(await (await fixture.open()).verify(receipt, 'full'))
     const read = (payload: Payload): ResultAsync<unknown, Failure> => fixture.read?.(payload) ?? contentsOf(payload)
 
     it('an unused destination describes itself and lists no replicas', async () => {
-      expect(await succeeded((await fixture.open()).describe())).to.not.equal('')
+      expect(expectOk(await (await fixture.open()).describe())).to.not.equal('')
       expect(await list()).to.deep.equal([])
     })
 
     if (!isNative) {
       it('a second write replaces the data of the first', async () => {
         const destination = await fixture.open()
-        const upload = await succeeded(destination.begin(labelOf(1), {isResumed: false}))
-        await succeeded(upload.write(await fixture.payload(1)))
-        const {sizeBytes} = await succeeded(upload.write(await fixture.payload(2)))
-        const {receipt} = await succeeded(upload.commit(SUMMARY))
+        const upload = expectOk(await destination.begin(labelOf(1), {isResumed: false}))
+        expectOk(await upload.write(await fixture.payload(1)))
+        const {sizeBytes} = expectOk(await upload.write(await fixture.payload(2)))
+        const {receipt} = expectOk(await upload.commit(SUMMARY))
         await upload.close()
         expect(receipt.sizeBytes).to.equal(sizeBytes)
         expect(await listedIds()).to.deep.equal([receipt.id])
-        const payload = await succeeded(destination.get(receipt, ({message}) => expect.fail(message)))
-        await succeeded(read(payload))
+        const payload = expectOk(await destination.get(receipt, ({message}) => expect.fail(message)))
+        expectOk(await read(payload))
         await fixture.expectContents?.(payload, 2)
       })
     }
@@ -161,14 +147,14 @@ export function describeDestinationContract(
       const receipts = [await backUp(1), await backUp(2)]
       for (const [index, receipt] of receipts.entries()) {
         const destination = await fixture.open()
-        const payload = await succeeded(destination.get(receipt, ({message}) => expect.fail(message)))
-        await succeeded(read(payload))
+        const payload = expectOk(await destination.get(receipt, ({message}) => expect.fail(message)))
+        expectOk(await read(payload))
         await fixture.expectContents?.(payload, index + 1)
         const listed = destination.files(receipt)
         if (fixture.listedPath === undefined) {
-          expect((await failed(listed)).kind).to.equal('not-supported')
+          expect(expectErr(await listed).kind).to.equal('not-supported')
         } else {
-          const files = await succeeded(listed)
+          const files = expectOk(await listed)
           expect(files.map(({path}) => path)).to.include(fixture.listedPath)
         }
       }
@@ -176,8 +162,8 @@ export function describeDestinationContract(
 
     it('deleting removes only the given replicas, and can be repeated', async () => {
       const [older, newer] = [await backUp(1), await backUp(2)]
-      await succeeded((await fixture.open()).delete([older]))
-      await succeeded((await fixture.open()).delete([older]))
+      expectOk(await (await fixture.open()).delete([older]))
+      expectOk(await (await fixture.open()).delete([older]))
       expect(await listedIds()).to.deep.equal([newer.id])
       expect((await verify(newer)).kind).to.equal('read')
     })
@@ -203,7 +189,7 @@ export function describeDestinationContract(
         await fixture.damage(fault, receipt)
         const reported: Damage[] = []
         const opened = (await fixture.open()).get(receipt, (damage) => reported.push(damage))
-        expect((await failed(opened.andThen(read))).kind).to.equal('check-failed')
+        expect(expectErr(await opened.andThen(read)).kind).to.equal('check-failed')
         expect(reported).to.not.deep.equal([])
       })
     }
@@ -221,7 +207,7 @@ export function describeDestinationContract(
         store: () => store(destination, labelOf(2), payload),
       }
       for (const [method, call] of Object.entries(calls)) {
-        const failure = await failed(call())
+        const failure = expectErr(await call())
         expect(isUnreachableFailure(failure), `${method}: ${failure.message}`).to.equal(true)
       }
 
@@ -239,17 +225,17 @@ export function describeDestinationContract(
     })
 
     it('a summary with a suggested command is complete in the first receipt and in later ones', async () => {
-      const upload = await succeeded((await fixture.open()).begin(labelOf(1), {isResumed: false}))
-      await succeeded(upload.write(await fixture.payload(1)))
+      const upload = expectOk(await (await fixture.open()).begin(labelOf(1), {isResumed: false}))
+      expectOk(await upload.write(await fixture.payload(1)))
       const summary = {...SUMMARY, components: [{name: 'pve3', leftOut: 'offline', remedy: homelab`doctor`}]}
-      const committed = await succeeded(upload.commit(summary))
+      const committed = expectOk(await upload.commit(summary))
       await upload.close()
       for (const listed of [committed, ...(await list())]) expect(plain(listed.receipt)).to.deep.include(plain(summary))
     })
 
     it('an upload that is closed without a commit leaves no replica', async () => {
-      const upload = await succeeded((await fixture.open()).begin(labelOf(1), {isResumed: false}))
-      await succeeded(upload.write(await fixture.payload(1)))
+      const upload = expectOk(await (await fixture.open()).begin(labelOf(1), {isResumed: false}))
+      expectOk(await upload.write(await fixture.payload(1)))
       expect(await list()).to.deep.equal([])
       await upload.close()
       expect(await list()).to.deep.equal([])
@@ -258,9 +244,9 @@ export function describeDestinationContract(
     it('a receiver that fails does not make the replica damaged', async () => {
       const receipt = await backUp(1)
       const reported: Damage[] = []
-      const {stream} = await succeeded((await fixture.open()).get(receipt, (damage) => reported.push(damage)))
-      const failure = await failed(
-        stream!.read(async (bytes) => {
+      const {stream} = expectOk(await (await fixture.open()).get(receipt, (damage) => reported.push(damage)))
+      const failure = expectErr(
+        await stream!.read(async (bytes) => {
           for await (const _ of bytes) throw Object.assign(new Error('disk full'), {code: 'ENOSPC'})
         }),
       )

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
 import fc from 'fast-check'
-import {succeeded} from './destination-contract.js'
+import {expectOk} from '../result.js'
 import type {FileLab} from './file-lab.js'
 import {applyChanges, changes, contentsOf, describeTree, displacedContents} from './random-trees.js'
 
@@ -41,10 +41,10 @@ export async function checkExactRestores(createLab: () => Promise<FileLab>, numR
       applyChanges(source, first, outside)
       lab.write('kept', 'kept')
       const backedUp = describeTree(source)
-      const {backup} = await succeeded(lab.backUp())
+      const {backup} = expectOk(await lab.backUp())
       applyChanges(source, second, outside)
       const needsOther = attempts.some(({isOtherBackup}) => isOtherBackup)
-      const other = needsOther ? (await succeeded(lab.backUp())).backup : backup
+      const other = needsOther ? expectOk(await lab.backUp()).backup : backup
       applyChanges(source, third, outside)
       const [before, files] = [describeTree(source), contentsOf(source)]
 
@@ -61,9 +61,9 @@ export async function checkExactRestores(createLab: () => Promise<FileLab>, numR
       }
 
       expect(describeTree(source)).to.deep.equal(backedUp)
-      expect(await succeeded(lab.restore(backup)), 'a second restore').not.to.have.any.keys('displaced', 'undoCommand')
+      expect(expectOk(await lab.restore(backup)), 'a second restore').not.to.have.any.keys('displaced', 'undoCommand')
 
-      for (; restores > 0; restores--) await succeeded(lab.undo())
+      for (; restores > 0; restores--) expectOk(await lab.undo())
 
       expect(describeTree(source)).to.deep.equal(before)
       expect(describeTree(outside)).to.deep.equal(untouched)

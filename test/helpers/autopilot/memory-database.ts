@@ -1,7 +1,8 @@
 import {Database} from '../../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
+import {expectOk} from '../result.js'
 
 /** A state database that leaves no file. */
 export async function memoryDatabase(): Promise<Database> {
-  return Database.open(':memory:', await loadSqlite())._unsafeUnwrap()
+  return expectOk(Database.open(':memory:', await loadSqlite()))
 }

@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
 import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
-import {failed, succeeded} from './destination-contract.js'
+import {expectErr, expectOk} from '../result.js'
 import {FileLab} from './file-lab.js'
 import {contentsOf} from './random-trees.js'
 
@@ -24,7 +24,7 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
     fs.chmodSync(at('trip/day'), 0o550)
     fs.mkdirSync(at('trip/empty'))
     fs.symlinkSync('1', at('trip/link'))
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     const album = contentsOf(at('trip'))
     fs.chmodSync(at('trip/day'), 0o750)
     remove('trip')
@@ -36,51 +36,51 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
     const before = existing()
 
     const folders = [{path: at('trip'), files: 4}]
-    expect(await succeeded(lab.putBack())).to.deep.equal({files: 4, folders, differing: 1, problems: []})
+    expect(expectOk(await lab.putBack())).to.deep.equal({files: 4, folders, differing: 1, problems: []})
     expect([contentsOf(at('trip')), existing()]).to.deep.equal([album, before])
     expect([at('trip/day'), lab.source].map((file) => fs.statSync(file).mode & 0o777)).to.deep.equal([0o550, 0o711])
     expect(fs.existsSync(lab.at('.homelab-displaced'))).to.equal(false)
     fs.chmodSync(at('trip/day'), 0o750)
-    expect((await succeeded(lab.putBack())).files).to.equal(0)
+    expect(expectOk(await lab.putBack()).files).to.equal(0)
   })
 
   it('only the selected files come back, also into a deleted source folder', async () => {
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     remove('.')
-    expect((await succeeded(lab.putBack('trip/day/2', 'dog'))).files).to.equal(2)
+    expect(expectOk(await lab.putBack('trip/day/2', 'dog')).files).to.equal(2)
     expect(names()).to.have.members(['/dog', '/trip/day/2'])
-    expect((await failed(lab.putBack('cat', 'unknown'))).kind).to.equal('not-found')
+    expect(expectErr(await lab.putBack('cat', 'unknown')).kind).to.equal('not-found')
   })
 
   it('a hard link comes back with the old contents, although its other name was edited', async () => {
     fs.linkSync(at('cat'), at('trip/cat'))
     fs.linkSync(at('dog'), at('trip/dog'))
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     for (const name of ['trip/cat', 'dog']) remove(name)
 
     lab.write('cat', 'edited')
-    await succeeded(lab.putBack())
+    expectOk(await lab.putBack())
     const contents = ['cat', 'trip/cat', 'dog'].map((name) => fs.readFileSync(at(name), 'utf8'))
     expect(contents).to.deep.equal(['edited', 'cat', 'dog'])
   })
 
   it('a file or folder that appears during the restore stays as it is', async () => {
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     for (const name of ['cat', 'dog', 'trip']) remove(name)
 
     lab.wrap('mv', `echo mine >${at('cat')}; mkdir -p -m 700 ${at('trip')}; exec $real "$@"`)
-    const {files, problems} = await succeeded(lab.putBack())
+    const {files, problems} = expectOk(await lab.putBack())
     expect([files, names(), fs.readFileSync(at('cat'), 'utf8')]).to.deep.equal([1, ['/cat', '/dog'], 'mine\n'])
     expect(fs.statSync(at('trip')).mode & 0o777).to.equal(0o700)
     expect(problems.join()).to.contain(`${at('trip')} appeared`)
   })
 
   it('nothing is written through a link that has replaced a folder', async () => {
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     remove('trip')
     fs.mkdirSync(lab.at('victim'))
     fs.symlinkSync(lab.at('victim'), at('trip'))
-    expect((await succeeded(lab.putBack())).problems.join()).to.contain(`cannot put back the files in ${at('trip')}`)
+    expect(expectOk(await lab.putBack()).problems.join()).to.contain(`cannot put back the files in ${at('trip')}`)
     expect(fs.readdirSync(lab.at('victim'))).to.deep.equal([])
   })
 
@@ -89,9 +89,9 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
     const database = new DatabaseSync(at('trip/app.db'))
     database.exec('create table photos (name); insert into photos values (1)')
     database.close()
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     remove('trip')
-    const {files, problems} = await succeeded(lab.putBack())
+    const {files, problems} = expectOk(await lab.putBack())
     expect([files, fs.existsSync(at('trip/app.db'))]).to.deep.equal([3, false])
     expect(problems.join()).to.contain(at('trip/app.db')).and.contain('--in-place')
   })
@@ -101,21 +101,21 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
       const ref = `${git}/refs/heads/main`
       for (const name of [`${git}/HEAD`, `${git}/objects/ab/cd`, ref]) lab.write(name, name)
 
-      await succeeded(lab.backUp())
+      expectOk(await lab.backUp())
       const whole = contentsOf(at(git))
       for (const name of [ref, 'cat']) remove(name)
 
       lab.write(`${git}/packed-refs`, 'newer')
 
-      const {files, problems} = await succeeded(lab.putBack())
+      const {files, problems} = expectOk(await lab.putBack())
       expect(problems.join()).to.contain(`--path ${at(git)}`)
-      expect((await failed(lab.putBack(ref))).kind).to.equal('refused')
-      expect((await failed(lab.restorePath(ref))).kind).to.equal('refused')
+      expect(expectErr(await lab.putBack(ref)).kind).to.equal('refused')
+      expect(expectErr(await lab.restorePath(ref)).kind).to.equal('refused')
       expect([files, fs.existsSync(at(ref))]).to.deep.equal([1, false])
 
       remove(git)
       fs.mkdirSync(at(git))
-      expect((await succeeded(lab.putBack())).problems).to.deep.equal([])
+      expect(expectOk(await lab.putBack()).problems).to.deep.equal([])
       expect(contentsOf(at(git))).to.deep.equal(whole)
     })
   }
@@ -123,10 +123,10 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
   it('a file whose name is not UTF-8 comes back', async () => {
     const file = Buffer.from(at('trip/caf\u00E9'), 'latin1')
     fs.writeFileSync(file, 'old')
-    await succeeded(lab.backUp())
-    expect(await succeeded(lab.putBack())).to.deep.include({files: 0, problems: []})
+    expectOk(await lab.backUp())
+    expect(expectOk(await lab.putBack())).to.deep.include({files: 0, problems: []})
     fs.rmSync(file)
-    await succeeded(lab.putBack())
+    expectOk(await lab.putBack())
     expect(fs.readFileSync(file, 'utf8')).to.equal('old')
   })
 }

@@ -16,7 +16,8 @@ import {Secret} from '../../../src/domain/text/secret.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
 import {DAY_MS} from '../../../src/domain/time/duration.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../backup/copy-lab.js'
-import {succeeded, type DataFault} from './destination-contract.js'
+import {expectOk} from '../result.js'
+import {type DataFault} from './destination-contract.js'
 import {repairRepository} from './restic-repair.js'
 
 /** Where `scripts/test/install-programs.mjs` installs conda-forge's restic. */
@@ -104,7 +105,7 @@ export class ResticLab {
     const backup = {backend: 'restic', repository, repositoryPassword, ...settings}
     const target = {name: 'photos', service: {name: 'photos'}, destination: {name: 'attic', backup, prune: true}}
     const autopilot = new Autopilot(installation as unknown as Installation)
-    return succeeded(resticRepository.open(target as unknown as BackupTarget, autopilot))
+    return expectOk(await resticRepository.open(target as unknown as BackupTarget, autopilot))
   }
 
   /** Stores a payload in a new run. */
@@ -125,7 +126,7 @@ export class ResticLab {
   }
 
   async list(repository: string): Promise<readonly Listed[]> {
-    return (await succeeded((await this.open(repository)).list({known: []}))).replicas
+    return expectOk(await (await this.open(repository)).list({known: []})).replicas
   }
 
   /** Runs restic as someone who knows the password. */

@@ -17,6 +17,7 @@ import type {Failure} from '../../../src/domain/failure.js'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
 import {fakeSsh} from '../network/fake-ssh.js'
 import {pveFor, type TestCluster} from '../proxmox/cluster.js'
+import {expectOk} from '../result.js'
 import {DEFAULTS} from './autopilot-settings.js'
 import {StubAutopilot} from './stub-autopilot.js'
 
@@ -74,7 +75,7 @@ export class StorageLab {
       destination === undefined
         ? primaryTarget(autopilot.settings, service)
         : {name: `${service.name}@${destination.name}`, service, destination}
-    return (await proxmoxStorage.open(target, autopilot))._unsafeUnwrap()
+    return expectOk(await proxmoxStorage.open(target, autopilot))
   }
 
   newRun(): string {
@@ -99,7 +100,7 @@ export class StorageLab {
   /** Makes a backup a minute after the previous one. */
   async backUp(service: ServiceSettings): Promise<Listed> {
     await this.cluster.simulator.advance(60)
-    return (await this.store(await this.open(service), this.newRun()))._unsafeUnwrap()
+    return expectOk(await this.store(await this.open(service), this.newRun()))
   }
 
   fileOf(volume: string): string {

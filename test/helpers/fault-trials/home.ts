@@ -30,6 +30,7 @@ import type {Pve} from '../../../src/repositories/pve.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../backup/copy-lab.js'
 import {removeFolder} from '../files/remove-folder.js'
 import {fakeSsh} from '../network/fake-ssh.js'
+import {expectOk} from '../result.js'
 import {DOCKER, contentsOf, differences, restoredIn, type Contents, type TrialService} from './services.js'
 
 const DAY_MS = 86_400_000
@@ -89,9 +90,9 @@ export class TrialHome {
       {...environment, unique: () => randomUUID(), uid: process.getuid?.(), version: '0'},
       {file, signal, timeZone: 'UTC', onUnapproved: () => {}},
     )
-    this.#database = Database.open(this.at('state/autopilot.db'), await loadSqlite())._unsafeUnwrap()
+    this.#database = expectOk(Database.open(this.at('state/autopilot.db'), await loadSqlite()))
     const now = (): number => this.now
-    const parsed = loaded._unsafeUnwrap()
+    const parsed = expectOk(loaded)
     this.#autopilot = new Autopilot({
       settings: parsed,
       folderUse: 'create',

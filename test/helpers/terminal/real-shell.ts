@@ -10,6 +10,7 @@ import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 import {ContainerShellService} from '../../../src/services/shell/container-shell.js'
 import {MAX_OUTPUT} from '../../../src/services/shell/typed-script.js'
 import {StubPve} from '../proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../result.js'
 
 const guest: Guest = {vmid: 200, name: 'dns', type: 'lxc', node: 'a', status: 'running', template: false, tags: []}
 
@@ -22,7 +23,7 @@ export function describeRealShell(command: string): void {
     let consoles: SinonStubbedInstance<ConsoleRepository>
     const run = async (script: string, {timeoutMs = 20_000, signal = new AbortController().signal} = {}) =>
       service.run(guest, script, {timeoutMs, signal})
-    const resultOf = async (script: string) => (await run(script))._unsafeUnwrap()
+    const resultOf = async (script: string) => expectOk(await run(script))
 
     beforeEach(() => {
       const env = {PATH: process.env['PATH'], TERM: 'xterm', HISTFILE: '', PS1: '\u001B[32mroot\u001B[0m# '}
@@ -77,15 +78,13 @@ export function describeRealShell(command: string): void {
       consoles.join.callsFake((_, {signal}) =>
         ResultAsync.fromSafePromise(once(signal!, 'abort')).andThen(() => err(failure('interrupted', 'aborted'))),
       )
-      expect((await run('true', {timeoutMs: 50}))._unsafeUnwrapErr().kind).to.equal('not-supported')
+      expect(expectErr(await run('true', {timeoutMs: 50})).kind).to.equal('not-supported')
     })
 
     it('is usable after a timeout and after an abort', async () => {
       await resultOf('true')
-      expect((await run('sleep 100', {timeoutMs: 200}))._unsafeUnwrapErr().kind).to.equal('timeout')
-      expect((await run('sleep 100', {signal: AbortSignal.timeout(200)}))._unsafeUnwrapErr().kind).to.equal(
-        'interrupted',
-      )
+      expect(expectErr(await run('sleep 100', {timeoutMs: 200})).kind).to.equal('timeout')
+      expect(expectErr(await run('sleep 100', {signal: AbortSignal.timeout(200)})).kind).to.equal('interrupted')
       expect(await resultOf('echo next')).to.deep.equal({exitCode: 0, output: 'next\n'})
     })
   })

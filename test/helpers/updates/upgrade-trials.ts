@@ -9,6 +9,7 @@ import {memoryDatabase} from '../autopilot/memory-database.js'
 import {StubAutopilot} from '../autopilot/stub-autopilot.js'
 import {Killed, Mortal} from '../placement/drain-lab.js'
 import {dice} from '../placement/random-clusters.js'
+import {expectOk} from '../result.js'
 import {FakeClock} from '../time/fake-clock.js'
 
 const MINUTE_MS = 60_000
@@ -287,9 +288,7 @@ async function upgradeTrial(database: Database, seed: number, deaths: number, po
     const upgrades = new NodeUpgrades(autopilot, lab.process(mortal))
     run ??= upgrades.planWith(names, RULES)
     try {
-      const {results} = (
-        await upgrades.resume(run, {parallel: 1, signal: new AbortController().signal})
-      )._unsafeUnwrap()
+      const {results} = expectOk(await upgrades.resume(run, {parallel: 1, signal: new AbortController().signal}))
       const failed = results.find((result) => !result.ok)
       if (failed === undefined) {
         for (const [name, {away, oldKernel, restarts, updated}] of nodes) {

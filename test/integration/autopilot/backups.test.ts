@@ -9,6 +9,7 @@ import {manifestText} from '../../../src/autopilot/destinations/archive/manifest
 import {SigningKey} from '../../../src/autopilot/destinations/signing.js'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expectOk} from '../../helpers/result.js'
 
 describe('autopilot', () => {
   let cluster: TestCluster
@@ -581,7 +582,7 @@ describe('autopilot', () => {
       sizeBytes: 1,
       state: 'ok',
     }
-    const database = Database.open(path.join(home, 'state/autopilot/autopilot.db'), await loadSqlite())._unsafeUnwrap()
+    const database = expectOk(Database.open(path.join(home, 'state/autopilot/autopilot.db'), await loadSqlite()))
     for (const [id, kind] of [
       ['20990101-000000-aaaa', 'restore'],
       ['20990102-000000-bbbb', 'backup'],

@@ -8,6 +8,7 @@ import {Database} from '../../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expectOk} from '../../helpers/result.js'
 
 const DAY_MS = 86_400_000
 
@@ -147,7 +148,7 @@ describe('copies at other destinations', () => {
     await backUp(0)
     fs.renameSync(at('usb'), at('drawer'))
     fs.mkdirSync(at('usb'))
-    const database = Database.open(at('state/autopilot/autopilot.db'), await loadSqlite())._unsafeUnwrap()
+    const database = expectOk(Database.open(at('state/autopilot/autopilot.db'), await loadSqlite()))
     database.run('pragma user_version = 23')
     database.close()
 

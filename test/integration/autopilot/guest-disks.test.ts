@@ -10,6 +10,7 @@ import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
 import {lab} from '../../helpers/placement/lab.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expectOk} from '../../helpers/result.js'
 
 describe('full disks inside guests', () => {
   let cluster: TestCluster
@@ -40,7 +41,7 @@ describe('full disks inside guests', () => {
   afterEach(() => cluster.stop())
 
   const agentRequests = () => cluster.requests.filter(({path}) => path.endsWith('/get-fsinfo'))
-  const guests = async () => (await pveFor(cluster).repository(Inventory).resources())._unsafeUnwrap().guests
+  const guests = async () => expectOk(await pveFor(cluster).repository(Inventory).resources()).guests
   const doctor = () => cluster.run(['doctor', '--check', 'filesystems'])
 
   async function warningsAfter(minutes: number): Promise<string[]> {

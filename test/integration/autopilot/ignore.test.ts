@@ -11,6 +11,7 @@ import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
+import {expectOk} from '../../helpers/result.js'
 
 const NOTICE: StoredFinding = {
   id: 'aaa111',
@@ -39,7 +40,7 @@ describe('autopilot ignore', () => {
 
   beforeEach(async () => {
     home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-ignore-'))
-    database = Database.open(path.join(home, DEFAULT_DATABASE), await loadSqlite())._unsafeUnwrap()
+    database = expectOk(Database.open(path.join(home, DEFAULT_DATABASE), await loadSqlite()))
     catalog = new Catalog(database, Date.now)
     catalog.saveFinding(NOTICE)
     configure()

@@ -19,6 +19,7 @@ import {DEFAULTS} from '../../helpers/autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expectOk} from '../../helpers/result.js'
 import {HeldClock} from '../../helpers/time/held-clock.js'
 
 const HOUR = 3600
@@ -59,7 +60,7 @@ describe('the backup audit in the autopilot', () => {
     }
     const pve = pveFor(cluster, timing)
     const database = await memoryDatabase()
-    timeZone = (await pve.repository(NodeRepository).timeZone('pve1'))._unsafeUnwrap()
+    timeZone = expectOk(await pve.repository(NodeRepository).timeZone('pve1'))
     autopilot = new StubAutopilot({
       settings: {
         ...DEFAULTS,

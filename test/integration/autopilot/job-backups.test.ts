@@ -20,6 +20,7 @@ import {copyDestination, guestService, StorageLab} from '../../helpers/autopilot
 import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
 import {OTHER_VM} from '../../helpers/guests/other-identity.js'
 import {pveFor, startCluster} from '../../helpers/proxmox/cluster.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const DAY = 86_400
 const OPTIONS = {parallel: 1, signal: new AbortController().signal}
@@ -156,7 +157,7 @@ describe('the backups of a Proxmox job in the catalog', () => {
     store().of('backupJobs').delete('nightly')
     await scanAfter(3 * DAY)
     expect(state()).to.equal('stale')
-    expect((await chooseBackup(autopilot, scratch))._unsafeUnwrap()).to.include({state: 'ok'})
+    expect(expectOk(await chooseBackup(autopilot, scratch))).to.include({state: 'ok'})
   })
 
   for (const [name, count] of [
@@ -178,7 +179,7 @@ describe('the backups of a Proxmox job in the catalog', () => {
     setRole('PVEAuditor')
     await start()
     await scanAfter(DAY)
-    expect((await verifyTarget(autopilot, primary(), false))._unsafeUnwrapErr().kind).to.equal('permission')
+    expect(expectErr(await verifyTarget(autopilot, primary(), false)).kind).to.equal('permission')
     expect([state(), backups().length, findings()]).to.deep.equal(['ok', 3, []])
     setRole('Administrator')
     await scanAfter(60)

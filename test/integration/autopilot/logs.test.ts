@@ -7,6 +7,7 @@ import {Database} from '../../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
+import {expectOk} from '../../helpers/result.js'
 
 const LOG = 'state/autopilot/daemon.log'
 
@@ -37,10 +38,7 @@ describe('autopilot logs', () => {
   })
 
   it('shows that a daemon was refused because another one is running', async () => {
-    const database = Database.open(
-      path.join(home.path, 'state/autopilot/autopilot.db'),
-      await loadSqlite(),
-    )._unsafeUnwrap()
+    const database = expectOk(Database.open(path.join(home.path, 'state/autopilot/autopilot.db'), await loadSqlite()))
     new DaemonRecords(database, process.ppid).register()
     database.close()
     expect((await runCommand(['autopilot', 'serve'], {configDir: home.path})).exitCode).to.equal(6)

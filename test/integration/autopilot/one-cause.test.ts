@@ -18,6 +18,7 @@ import {DEFAULTS} from '../../helpers/autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expectOk} from '../../helpers/result.js'
 
 const HOUR = 3600
 const {signal} = new AbortController()
@@ -65,7 +66,7 @@ describe('one cause is one alert, with ten guests', function () {
     }
     const pve = pveFor(cluster, timing)
     const database = await memoryDatabase()
-    timeZone = (await pve.repository(NodeRepository).timeZone('pve1'))._unsafeUnwrap()
+    timeZone = expectOk(await pve.repository(NodeRepository).timeZone('pve1'))
     const checks = GUESTS.map(({name, vmid}) => ({name, dependsOn: [], checks: [], guest: {type: 'lxc', vmid}}))
     autopilot = new StubAutopilot({
       settings: {

@@ -12,11 +12,12 @@ import type {ServiceSettings} from '../../../src/autopilot/core/settings/setting
 import type {Receipt} from '../../../src/autopilot/core/state/catalog-records.js'
 import {guestCapturer} from '../../../src/autopilot/platforms/proxmox/capture.js'
 import {formatSize} from '../../../src/domain/text/size.js'
-import {contentsOf, describeDestinationContract, succeeded} from '../../helpers/autopilot/destination-contract.js'
+import {contentsOf, describeDestinationContract} from '../../helpers/autopilot/destination-contract.js'
 import {copyDestination, GUEST, guestService, StorageLab} from '../../helpers/autopilot/storage-lab.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
 import {OTHER_VM} from '../../helpers/guests/other-identity.js'
 import {startCluster} from '../../helpers/proxmox/cluster.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const scratch = guestService('scratch', 'vm')
 const pinned = {...scratch, vmid: 103}
@@ -40,7 +41,7 @@ describeDestinationContract(
         return GUEST
       },
       async expectContents(payload, variant) {
-        expect((await succeeded(contentsOf(payload))).equals(imageOf(variant))).to.equal(true)
+        expect(expectOk(await contentsOf(payload)).equals(imageOf(variant))).to.equal(true)
       },
       damage(fault, {id}) {
         const stored = fs.readFileSync(lab.fileOf(id))
@@ -72,7 +73,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
   afterEach(() => lab.stop())
 
   async function list(service: ServiceSettings, options: ListOptions) {
-    return (await (await lab.open(service)).list(options))._unsafeUnwrap()
+    return expectOk(await (await lab.open(service)).list(options))
   }
 
   /** Returns `own` for each authentic backup, and the origin for the others. */
@@ -168,10 +169,10 @@ describe('guest backups on a simulated Proxmox storage', () => {
       const {receipt} = await lab.backUp(pinned)
       await replaceScratch()
       for (const refused of [await capture(pinned, [receipt]), await capture(pinned, [])]) {
-        expect(refused._unsafeUnwrapErr()).to.deep.include({kind: 'conflict', details: {reason: 'guest-replaced'}})
+        expect(expectErr(refused)).to.deep.include({kind: 'conflict', details: {reason: 'guest-replaced'}})
       }
 
-      const {components, value} = (await capture(pinned, [receipt], true))._unsafeUnwrap()
+      const {components, value} = expectOk(await capture(pinned, [receipt], true))
       expect(value).to.deep.equal({native: {hypervisor: 'proxmox'}})
       expect(components.map(({name}) => name)).to.deep.equal(['scsi0'])
       expect(components[0]?.identity).to.match(/^[\da-f-]{36}$/)
@@ -186,7 +187,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
     it("never backs up another service's guest because of a wrong VMID", async () => {
       const web = guestService('web', 'vm', {vmid: 103})
       lab.services = [web, scratch]
-      const {message} = (await capture(web, [], true))._unsafeUnwrapErr()
+      const {message} = expectErr(await capture(web, [], true))
       expect(message).to.equal('VMID 103 of web is now used by another service, scratch')
       lab.services = [web, {...scratch, vmid: 104}]
       expect((await capture(web, [])).isOk()).to.equal(true)
@@ -197,7 +198,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
     const second = copyDestination('second', {storage: 'local', compression: 'gzip'})
 
     async function copy(receipt: Receipt, replaces?: Receipt) {
-      const payload = (await (await lab.open(pinned)).get(receipt, () => {}))._unsafeUnwrap()
+      const payload = expectOk(await (await lab.open(pinned)).get(receipt, () => {}))
       return lab.store(await lab.open(pinned, second), receipt.run, payload, replaces && {replaces})
     }
 
@@ -208,11 +209,11 @@ describe('guest backups on a simulated Proxmox storage', () => {
 
     it('gives one file the same object ID on two storages, but not a second vzdump from the same second', async () => {
       const original = await lab.backUp(scratch)
-      const {receipt} = (await copy(original.receipt))._unsafeUnwrap()
+      const {receipt} = expectOk(await copy(original.receipt))
       const sameName = original.receipt.id.replace('nas:', 'local:')
       lab.change(receipt.id, {volid: sameName})
       const objectId = async () => {
-        const {replicas} = (await (await lab.open(scratch, second)).list({known: []}))._unsafeUnwrap()
+        const {replicas} = expectOk(await (await lab.open(scratch, second)).list({known: []}))
         return replicas.find((replica) => replica.receipt.id === sameName)!.objectId
       }
 
@@ -223,17 +224,17 @@ describe('guest backups on a simulated Proxmox storage', () => {
 
     it('replaces a damaged copy with a new vzdump', async () => {
       const {receipt} = await lab.backUp(scratch)
-      const damaged = (await copy(receipt))._unsafeUnwrap().receipt
+      const damaged = expectOk(await copy(receipt)).receipt
       await lab.cluster.simulator.advance(60)
-      const fresh = (await copy(receipt, damaged))._unsafeUnwrap().receipt
-      const {replicas} = (await (await lab.open(scratch, second)).list({known: [fresh]}))._unsafeUnwrap()
+      const fresh = expectOk(await copy(receipt, damaged)).receipt
+      const {replicas} = expectOk(await (await lab.open(scratch, second)).list({known: [fresh]}))
       expect(replicas.map((replica) => replica.receipt.id)).to.deep.equal([fresh.id])
       expect(fresh.id).not.to.equal(damaged.id)
     })
 
     it('keeps a damaged copy if its replacement fails', async () => {
       const {receipt} = await lab.backUp(scratch)
-      const damaged = (await copy(receipt))._unsafeUnwrap().receipt
+      const damaged = expectOk(await copy(receipt)).receipt
       await lab.cluster.simulator.faults.add({kind: 'task-fail', type: 'vzdump'})
       expect((await copy(receipt, damaged)).isErr()).to.equal(true)
       await done('backup', 'show', damaged.id)
@@ -242,7 +243,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
     it('does not make a copy from a guest that took over the VMID', async () => {
       const {receipt} = await lab.backUp(scratch)
       await replaceScratch()
-      expect((await copy(receipt))._unsafeUnwrapErr().kind).to.equal('conflict')
+      expect(expectErr(await copy(receipt)).kind).to.equal('conflict')
     })
 
     it("sets and clears Proxmox's protected flag", async () => {
@@ -268,7 +269,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
       const destination = await lab.open(scratch)
       const beforeMigration = {...receipt, id: 'local:backup/vzdump-qemu-103-2020_01_01-00_00_00.vma.zst'}
       for (const known of [[receipt, beforeMigration], []]) {
-        expect((await destination.list({known}))._unsafeUnwrapErr().message).to.contain('the node is offline')
+        expect(expectErr(await destination.list({known})).message).to.contain('the node is offline')
       }
 
       expect((await destination.delete([beforeMigration])).isErr()).to.equal(true)
@@ -315,7 +316,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
     })
 
     async function open(receipt: Receipt) {
-      return (await (await lab.open(scratch)).get(receipt, ({message}) => damages.push(message)))._unsafeUnwrap()
+      return expectOk(await (await lab.open(scratch)).get(receipt, ({message}) => damages.push(message)))
     }
 
     async function receive(bytes: AsyncIterable<Uint8Array>): Promise<void> {
@@ -328,12 +329,12 @@ describe('guest backups on a simulated Proxmox storage', () => {
       const {archive: file, describeOriginal, stream} = await open(receipt)
       expect(stream).to.include({format: 'vma', isOpaque: true})
       expect(file).to.include({compression: 'gzip', storedBytes: archive.length})
-      ;(await stream!.read(receive))._unsafeUnwrap()
+      expectOk(await stream!.read(receive))
       expect(received.equals(image)).to.equal(true)
-      ;(await file!.read(1000, receive))._unsafeUnwrap()
+      expectOk(await file!.read(1000, receive))
       expect(received.equals(archive.subarray(1000))).to.equal(true)
-      expect((await file!.prefixChecksum(1000))._unsafeUnwrap()).to.equal(sha256(archive.subarray(0, 1000)))
-      expect((await describeOriginal!())._unsafeUnwrap()).to.deep.equal({
+      expect(expectOk(await file!.prefixChecksum(1000))).to.equal(sha256(archive.subarray(0, 1000)))
+      expect(expectOk(await describeOriginal!())).to.deep.equal({
         volume: path.basename(receipt.id),
         notes: `scratch (homelab ${receipt.run} scratch)`,
       })
@@ -348,10 +349,10 @@ describe('guest backups on a simulated Proxmox storage', () => {
         const {archive: file, stream} = await open(receipt)
         fs.writeFileSync(lab.fileOf(receipt.id), swapped)
         const reads = [await stream!.read(receive), await file!.read(1000, receive), await file!.prefixChecksum(1000)]
-        for (const read of reads) expect(read._unsafeUnwrapErr()).to.include({kind: 'check-failed', isUnreadable: true})
+        for (const read of reads) expect(expectErr(read)).to.include({kind: 'check-failed', isUnreadable: true})
 
         expect(damages).to.have.length(3)
-        expect((await (await lab.open(scratch)).verify(receipt, 'full'))._unsafeUnwrap().kind).to.equal('damaged')
+        expect(expectOk(await (await lab.open(scratch)).verify(receipt, 'full')).kind).to.equal('damaged')
       })
     }
 
@@ -361,7 +362,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
       expect([receipt.checksum, lab.ssh.calls()]).to.deep.equal([undefined, []])
       const {archive: file} = await open(receipt)
       fs.truncateSync(lab.fileOf(receipt.id), 10)
-      expect((await file!.read(0, receive))._unsafeUnwrapErr().kind).to.equal('check-failed')
+      expect(expectErr(await file!.read(0, receive)).kind).to.equal('check-failed')
       expect(damages).to.deep.equal([`backup ${receipt.id} has 10 B instead of ${formatSize(archive.length)}`])
     })
 
@@ -370,7 +371,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
       const {receipt} = await lab.backUp(scratch)
       expect(receipt).not.to.have.property('checksum')
       const read = await (await open(receipt)).stream!.read(receive)
-      expect(read._unsafeUnwrapErr()).to.include({kind: 'unreachable', isUnreadable: true})
+      expect(expectErr(read)).to.include({kind: 'unreachable', isUnreadable: true})
       expect(damages).to.deep.equal([])
     })
 
@@ -380,7 +381,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
       const read = await stream!.read(async (bytes) => {
         for await (const _ of bytes) throw Object.assign(new Error('full'), {code: 'ENOSPC'})
       })
-      expect(read._unsafeUnwrapErr()).to.include({kind: 'no-capacity'}).and.not.to.have.property('isUnreadable')
+      expect(expectErr(read)).to.include({kind: 'no-capacity'}).and.not.to.have.property('isUnreadable')
       expect(damages).to.deep.equal([])
     })
 
@@ -391,7 +392,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
       lab.contents = execFileSync('tar', ['-czf', '-', '-C', root, './etc'])
       const dns = guestService('dns', 'lxc')
       const {receipt} = await lab.backUp(dns)
-      const files = (await (await lab.open(dns)).files(receipt))._unsafeUnwrap()
+      const files = expectOk(await (await lab.open(dns)).files(receipt))
       expect(files.map((file) => file.path)).to.deep.equal(['/etc', '/etc/hostname'])
     })
   })

@@ -13,6 +13,7 @@ import {PRINT_FILES} from '../../../src/domain/shell/node-commands.js'
 import {PROGRAM, RUNTIME} from '../../helpers/cli/program.js'
 import {answer} from '../../helpers/cli/transcript.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 describe('the recovery bundle and the kit', () => {
   let cluster: TestCluster
@@ -227,7 +228,7 @@ describe('the recovery bundle and the kit', () => {
     const config = {backup: {storage: 'nas'}, services: [{name: 'dns', type: 'lxc'}]}
     fs.writeFileSync(at('old/homelab-autopilot.yaml'), JSON.stringify(config))
     await run('recovery-kit --yes --to kit.yaml')
-    const kit = readKit(at('kit.yaml'))._unsafeUnwrap()
+    const kit = expectOk(readKit(at('kit.yaml')))
     expect(kit.config).to.have.keys('homelab-autopilot.yaml')
     expect(kit).not.to.have.property('guests')
     expect(fs.readFileSync(at('kit.yaml'), 'utf8')).to.contain('ssh-copy-id root@ADDRESS')
@@ -265,9 +266,9 @@ describe('the recovery bundle and the kit', () => {
     const ssh = {config: 'Host attic\n  port 2223\n', known_hosts: 'attic ssh-ed25519 TYPO\n', key: 'TYPO\n'}
     fs.mkdirSync(at('.ssh'))
     fs.writeFileSync(at('.ssh/config'), 'Host mine\n')
-    const remove = installSsh({destination: 'attic', ssh}, {home} as AppEnvironment)._unsafeUnwrap()
+    const remove = expectOk(installSsh({destination: 'attic', ssh}, {home} as AppEnvironment))
     expect(fs.readdirSync(at('.ssh'))).to.have.members(['attic.key', 'config', 'known_hosts'])
-    remove()._unsafeUnwrap()
+    expectOk(remove())
     expect(fs.readdirSync(at('.ssh'))).to.deep.equal(['config'])
     expect(fs.readFileSync(at('.ssh/config'), 'utf8')).to.equal('Host mine\n')
   })
@@ -287,12 +288,12 @@ describe('the recovery bundle and the kit', () => {
       files: {RCLONE_CONFIG: '[drive]\n'},
     }
     fs.writeFileSync(at('kit.yaml'), kitYaml(content))
-    const kit = readKit(at('kit.yaml'))._unsafeUnwrap()
+    const kit = expectOk(readKit(at('kit.yaml')))
     expect(kit).to.deep.equal(content)
     const {files, keys} = destinationConfig(kit)
-    writeFiles(home, files, 'keep', {unique: () => 'x'} as AppEnvironment)._unsafeUnwrap()
+    expectOk(writeFiles(home, files, 'keep', {unique: () => 'x'} as AppEnvironment))
     const reading = {file: at('config.yaml'), home, env: {}, timeZone: 'UTC'}
-    const {RCLONE_CONFIG: file = '', ...read} = variablesOf(keys['environment_file']!, reading)()._unsafeUnwrap()
+    const {RCLONE_CONFIG: file = '', ...read} = expectOk(variablesOf(keys['environment_file']!, reading)())
     expect([read, fs.readFileSync(file, 'utf8')]).to.deep.equal([variables, '[drive]\n'])
   })
 
@@ -318,7 +319,7 @@ describe('the recovery bundle and the kit', () => {
       ['config: {../.bashrc: SECRET}', 'invalid value'],
     ] as const) {
       fs.writeFileSync(at('kit.yaml'), text)
-      expect(readKit(at('kit.yaml'))._unsafeUnwrapErr().message)
+      expect(expectErr(readKit(at('kit.yaml'))).message)
         .to.contain(problem)
         .and.not.contain('SECRET')
     }

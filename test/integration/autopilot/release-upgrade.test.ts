@@ -17,6 +17,7 @@ import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
 import {guestService} from '../../helpers/autopilot/storage-lab.js'
 import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expectOk} from '../../helpers/result.js'
 
 const DAY = 86_400
 const IN_JOB = [guestService('git', 'vm', {vmid: 101}), guestService('dns', 'lxc', {vmid: 200})]
@@ -90,10 +91,10 @@ describe('an upgrade from Proxmox VE 9.2 to 9.3 in the middle of a week', () => 
       expect(backups).to.have.length.of.at.least(7)
       for (const {id} of backups) {
         const choice = {inPlace: true, safetyCopy: false, start: false}
-        const plan = (await planGuestRestore(pveFor(cluster, timing), service, id, choice))._unsafeUnwrap()
+        const plan = expectOk(await planGuestRestore(pveFor(cluster, timing), service, id, choice))
         expect(plan.warnings.join('\n')).not.to.contain('another guest')
         const restored = await plan.apply({deadline: now() + DAY * 1000})
-        expect(restored._unsafeUnwrap()).not.to.have.property('differences')
+        expect(expectOk(restored)).not.to.have.property('differences')
       }
     }
   })

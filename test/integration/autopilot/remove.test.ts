@@ -10,6 +10,7 @@ import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
 import {answer} from '../../helpers/cli/transcript.js'
 import {startCluster} from '../../helpers/proxmox/cluster.js'
+import {expectOk} from '../../helpers/result.js'
 
 const FILE = 'homelab-autopilot.yaml'
 
@@ -45,7 +46,7 @@ describe('autopilot remove, rename and uninstall', () => {
 
   /** Returns the service of each open or unsent alert about `photos`. */
   async function pendingAlerts(): Promise<string[]> {
-    const database = Database.open(at('state/autopilot.db'), await loadSqlite())._unsafeUnwrap()
+    const database = expectOk(Database.open(at('state/autopilot.db'), await loadSqlite()))
     const {messages} = new AutopilotState(database, Date.now, process.pid)
     const names = [...messages.open('backup').map(({name}) => name), ...messages.waiting(0).map(({service}) => service)]
     database.close()

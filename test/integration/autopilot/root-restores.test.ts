@@ -9,6 +9,7 @@ import {nodeCommand} from '../../../src/domain/shell/node-commands.js'
 import {guestService} from '../../helpers/autopilot/storage-lab.js'
 import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const [HOME_ASSISTANT, WINDOWS, NAS, TALOS, MEDIA, VPN, UNLIMITED] = [100, 101, 102, 104, 200, 204, 205]
 const [ROUTER, DNS] = [103, 202]
@@ -96,7 +97,7 @@ describe('restores of guests that need root', () => {
     expect(guest(MEDIA)?.run).not.to.equal(undefined)
     const words = ['pct', 'restore', '555', volume, '--rootfs', 'tank:18', '--mp0', '/mnt/films,mp=/films']
     const refused = await nodeShell({} as never, pveFor(cluster), undefined)('pve1', nodeCommand('restore', ...words))
-    expect(refused._unsafeUnwrapErr().message).to.contain("directory '/mnt/films' does not exist")
+    expect(expectErr(refused).message).to.contain("directory '/mnt/films' does not exist")
     expect(guest(555)).to.equal(undefined)
   })
 
@@ -156,7 +157,7 @@ describe('restores of guests that need root', () => {
       const volume = await backUp(DNS)
       const progress = {}
       for (const _attempt of [1, 2]) {
-        expect((await recover(volume, {}, progress))._unsafeUnwrap()).not.to.have.property('differences')
+        expect(expectOk(await recover(volume, {}, progress))).not.to.have.property('differences')
       }
 
       expect(settings(555)).to.deep.include(image)
@@ -167,7 +168,7 @@ describe('restores of guests that need root', () => {
       const mapping = {storages: {'local-lvm': 'tank'}, bridges: {vmbr0: 'vmbr1'}, without: ['hostpci1', 'usb0']}
       const progress = {}
       for (const _attempt of [1, 2]) {
-        const restored = (await recover(volume, mapping, progress))._unsafeUnwrap()
+        const restored = expectOk(await recover(volume, mapping, progress))
         expect(restored).to.include({status: 'stopped'}).and.not.have.property('differences')
       }
 
@@ -187,7 +188,7 @@ describe('restores of guests that need root', () => {
     for (const [key, value] of Object.entries(unwanted)) {
       it(`a VM loses ${key}, which a token can restore but not delete`, async () => {
         const volume = await backUpWith(ROUTER, {[key]: value})
-        const {warnings = []} = (await recover(volume, {without: [key]}))._unsafeUnwrap()
+        const {warnings = []} = expectOk(await recover(volume, {without: [key]}))
         expect(warnings.join('\n')).not.to.contain(key)
         expect(settings(555)).not.to.have.property(key)
       })
@@ -195,21 +196,21 @@ describe('restores of guests that need root', () => {
 
     it('a protected VM loses the drive of a missing ISO image, and stays protected', async () => {
       const volume = await backUpWith(ROUTER, {ide2: 'local:iso/gone.iso,media=cdrom'})
-      ;(await recover(volume, {without: ['ide2']}))._unsafeUnwrap()
+      expectOk(await recover(volume, {without: ['ide2']}))
       expect(settings(555)).to.include({protection: 1}).and.not.have.property('ide2')
     })
 
     it('a container keeps its exact size, and a NIC on another bridge loses its jumbo MTU', async () => {
       const net0 = 'name=eth0,bridge=vmbr0,hwaddr=BC:24:11:00:02:02,mtu=9000,type=veth'
       const volume = await backUpWith(DNS, {net0, rootfs: 'local-lvm:vm-202-disk-0,size=2148M'})
-      ;(await recover(volume, {bridges: {vmbr0: 'vmbr1'}}))._unsafeUnwrap()
+      expectOk(await recover(volume, {bridges: {vmbr0: 'vmbr1'}}))
       expect(guest(555)?.config['rootfs']).to.contain('size=2148M')
       expect(guest(555)?.config['net0']).to.contain('bridge=vmbr1').and.not.contain('mtu')
     })
 
     it('the disks of one VM go to different storages', async () => {
       await run(`vm disk move ${HOME_ASSISTANT} efidisk0 nas`)
-      ;(await recover(await backUp(HOME_ASSISTANT), {storages: {'local-lvm': 'tank'}}))._unsafeUnwrap()
+      expectOk(await recover(await backUp(HOME_ASSISTANT), {storages: {'local-lvm': 'tank'}}))
       expect(guest(555)?.config['scsi0']).to.match(/^tank:/)
       expect(guest(555)?.config['efidisk0']).to.match(/^nas:/)
     })
@@ -218,10 +219,10 @@ describe('restores of guests that need root', () => {
       const volume = await backUp(HOME_ASSISTANT)
       const progress = {}
       cluster.simulator.world.tasks.fault = () => ({kind: 'fail', text: 'no space left'})
-      expect((await recover(volume, {}, progress))._unsafeUnwrapErr()).to.include({isPartial: true})
+      expect(expectErr(await recover(volume, {}, progress))).to.include({isPartial: true})
       cluster.simulator.world.tasks.fault = () => undefined
-      ;(await recover(volume, {}, progress))._unsafeUnwrap()
-      expect((await recover(volume, {vmid: NAS}))._unsafeUnwrapErr()).to.include({kind: 'vmid-conflict'})
+      expectOk(await recover(volume, {}, progress))
+      expect(expectErr(await recover(volume, {vmid: NAS}))).to.include({kind: 'vmid-conflict'})
     })
   })
 })

@@ -13,6 +13,7 @@ import {GuestService} from '../../../src/services/lookup/guests.js'
 import type {Interruption} from '../../../src/simulator/http/server.js'
 import {startCluster, type SentRequest, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {clientOf} from '../../helpers/proxmox/simulator-client.js'
+import {expectOk} from '../../helpers/result.js'
 
 /** Both on pve2, which shares the storages with pve1; the others are busy with something else. */
 const GUESTS = {qemu: {vmid: 101, other: 103}, lxc: {vmid: 201, other: 103}} as const
@@ -352,7 +353,7 @@ describe('backups with injected faults', () => {
       await cluster.simulator.advance(100_000)
       const scene = new Scene(cluster, 'qemu', 'nas')
       const before = scene.backups().length
-      const made = (await backUp(cluster, 101, 'nas'))._unsafeUnwrap() as BackupMade
+      const made = expectOk(await backUp(cluster, 101, 'nas')) as BackupMade
       expect(made.adopted).to.equal(undefined)
       expect(scene.backups().length).to.equal(before + 1)
     } finally {
@@ -366,7 +367,7 @@ describe('backups with injected faults', () => {
       addBackupServer(cluster)
       const scene = new Scene(cluster, 'qemu', 'nas')
       const both = await Promise.all([backUp(cluster, 101, 'nas'), backUp(cluster, 101, 'nas')])
-      const volumes = both.map((result) => (result._unsafeUnwrap() as BackupMade).volume)
+      const volumes = both.map((result) => (expectOk(result) as BackupMade).volume)
       expect(new Set(volumes).size).to.equal(1)
       expect(scene.backups().length).to.equal(1)
     } finally {
@@ -411,7 +412,7 @@ async function backUp(cluster: TestCluster, vmid: number, storage: string) {
     }
     const pve = new HastyPve(connection, timing, externalNetwork)
     const service = pve.service(BackupRunService)
-    const guest = (await pve.service(GuestService).find(undefined, String(vmid)))._unsafeUnwrap()
+    const guest = expectOk(await pve.service(GuestService).find(undefined, String(vmid)))
     return await service.run(guest, {mode: 'snapshot', storage}, {deadline: Date.now() + 15_000})
   } finally {
     connection.close()

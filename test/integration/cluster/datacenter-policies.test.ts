@@ -15,6 +15,7 @@ import {PlacementFactsService} from '../../../src/services/placement/facts.js'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {clientOf} from '../../helpers/proxmox/simulator-client.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const DAY = 24 * 3600
 const NO_DEADLINE = {deadline: Number.POSITIVE_INFINITY}
@@ -51,7 +52,7 @@ describe('settings that are new in Proxmox VE 9.3', () => {
   it('a VMID that the datacenter forbids is free, and that of a guest is not', async () => {
     await setOptions({'next-id': 'lower=500,upper=600,enforce=1'})
     const free = await Promise.all([100, 101, 600].map(async (vmid) => pve.repository(Inventory).isFree(vmid)))
-    expect(free.map((result) => result._unsafeUnwrap())).to.deep.equal([false, true, true])
+    expect(free.map((result) => expectOk(result))).to.deep.equal([false, true, true])
   })
 
   it('a new guest skips the used VMIDs of its range', async () => {
@@ -70,8 +71,8 @@ describe('settings that are new in Proxmox VE 9.3', () => {
       vmidsOn: () => ({first: 500, last: 510}),
     } as const
     const created = await pve.service(NewGuestService).submit(createTask(pve, request, 'pve1'), NO_DEADLINE)
-    expect(created._unsafeUnwrap().vmid).to.equal(502)
-    expect((await pve.service(VmidPicker).pick(new Set()))._unsafeUnwrap()).to.equal(503)
+    expect(expectOk(created).vmid).to.equal(502)
+    expect(expectOk(await pve.service(VmidPicker).pick(new Set()))).to.equal(503)
   })
 
   it('a restore and a backup test explain why their VMID is refused', async () => {
@@ -93,15 +94,15 @@ describe('settings that are new in Proxmox VE 9.3', () => {
     await setOptions({'token-policy': `max-lifetime=${30 * DAY},require-privilege-separation=1`})
     const access = pve.service(AccessService)
     const unseparated = await access.createToken('root@pam', 'all', undefined)
-    expect(unseparated._unsafeUnwrapErr().details).to.include({reason: 'token-policy'})
+    expect(expectErr(unseparated).details).to.include({reason: 'token-policy'})
 
-    const {id} = (await access.createToken('root@pam', 'limited', 'PVEAuditor'))._unsafeUnwrap()
+    const {id} = expectOk(await access.createToken('root@pam', 'limited', 'PVEAuditor'))
     const seconds = Date.parse((await access.tokenExpiry(id)) ?? '') / 1000 - cluster.simulator.world.clock.now()
     expect(Math.round(seconds / DAY)).to.equal(30)
 
     const warnings: Prose[] = []
     const options = {...NO_DEADLINE, onWarning: (text: Prose) => warnings.push(text)}
-    expect((await pve.service(DeployedAccess).newToken('autopilot', options))._unsafeUnwrap()).not.to.equal('')
+    expect(expectOk(await pve.service(DeployedAccess).newToken('autopilot', options))).not.to.equal('')
     expect(warnings.join()).to.contain('expire on')
   })
 
@@ -125,7 +126,7 @@ describe('settings that are new in Proxmox VE 9.3', () => {
     await send('POST', '/cluster/ha/resources', {sid: 'vm:100'})
     await succeed('proxmox ha rule create away db --nodes pve2 --avoid')
     const obstacles = async () => {
-      const {rules} = (await pve.service(PlacementFactsService).read(() => false))._unsafeUnwrap()
+      const {rules} = expectOk(await pve.service(PlacementFactsService).read(() => false))
       return ['pve2', 'pve3'].map((node) => haObstacle(100, true, node, rules, () => true))
     }
 

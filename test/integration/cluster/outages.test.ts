@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import {MaintenanceMode} from '../../../src/services/migration/maintenance.js'
 import {queueCommand} from '../../../src/simulator/ha/resources.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expectErr} from '../../helpers/result.js'
 
 describe('outages in a cluster', () => {
   let cluster: TestCluster
@@ -77,7 +78,7 @@ describe('outages in a cluster', () => {
     const maintenance = new MaintenanceMode(pveFor(cluster, {...clock, random: Math.random}), undefined)
     const wait = () => maintenance.moved('pve2', 'away', new Set([300]), {deadline: clock.now() + 600_000})
 
-    expect((await wait())._unsafeUnwrapErr().message).to.contain('3 migrations failed')
+    expect(expectErr(await wait()).message).to.contain('3 migrations failed')
     expect(await run('cluster status')).to.contain('in HA maintenance mode: pve2')
 
     await faults.clear(fault.id)

@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import {planClone} from '../../../src/services/create/clone.js'
 import {startCluster, type TestCluster, pveFor} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
+import {expectErr} from '../../helpers/result.js'
 
 for (const pveVersion of RELEASES) {
   describe(`cloning guests (${pveVersion})`, () => {
@@ -114,7 +115,7 @@ for (const pveVersion of RELEASES) {
       }
 
       const clones = await Promise.all(['one', 'two', 'three'].map((name) => servicesClone(name)))
-      expect(clones.map((clone) => clone.isOk() || clone._unsafeUnwrapErr())).to.deep.equal([true, true, true])
+      expect(clones.map((clone) => clone.isOk() || expectErr(clone))).to.deep.equal([true, true, true])
       const names = (await run('lxc', 'list', '-l', 'name~^(one|two|three)$')).result
       expect(names).to.have.length(3)
       // At least one client was refused and retried.

@@ -5,6 +5,7 @@ import {expect} from 'chai'
 import {ContainerSourceService} from '../../../src/services/create/container-source.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'
 const DEFAULTS = {ipconfig0: 'ip=dhcp', sshkeys: encodeURIComponent(KEY)}
@@ -98,13 +99,13 @@ describe('usable new guests', () => {
 
   it('only --download fetches a template while a nameless container might be that template', async () => {
     const pve = pveFor(cluster)
-    const resources = (await pve.repository(Inventory).resources())._unsafeUnwrap()
+    const resources = expectOk(await pve.repository(Inventory).resources())
     const nameless = {vmid: 700, type: 'lxc', node: 'pve3', status: 'unknown', template: false, tags: []} as const
     const find = (download: 'auto' | true) =>
       pve
         .service(ContainerSourceService)
         .find({kind: 'appliance', name: 'alpine-3.20'}, {...resources, guests: [nameless]}, undefined, {download})
-    expect((await find('auto'))._unsafeUnwrapErr().hint).to.contain('700 on pve3')
+    expect(expectErr(await find('auto')).hint).to.contain('700 on pve3')
     expect((await find(true)).isOk()).to.equal(true)
   })
 

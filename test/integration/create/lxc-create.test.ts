@@ -5,6 +5,7 @@ import type {ContainerCreateRequest} from '../../../src/services/create/request.
 import type {SimulatorOptions} from '../../../src/simulator/start-simulator.js'
 import {startCluster, type TestCluster, pveFor} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
+import {expectOk} from '../../helpers/result.js'
 
 const DEBIAN = 'local:vztmpl/debian-12-standard_12.7-1_amd64.tar.zst'
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'
@@ -179,7 +180,7 @@ for (const pveVersion of RELEASES) {
           ),
         ),
       )
-      expect(new Set(made.map((creation) => creation._unsafeUnwrap().vmid)).size).to.equal(8)
+      expect(new Set(made.map((creation) => expectOk(creation).vmid)).size).to.equal(8)
     })
 
     for (const moment of ['before', 'after'] as const) {

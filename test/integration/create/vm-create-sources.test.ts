@@ -11,6 +11,7 @@ import {VMS} from '../../../src/services/create/vm.js'
 import {vmRequest} from '../../helpers/guests/vm-request.js'
 import {startCluster, type Interceptor, type TestCluster, pveFor} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
+import {expectOk} from '../../helpers/result.js'
 
 const ISO = 'local:iso/debian-12.7.0-amd64-netinst.iso'
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'
@@ -215,7 +216,7 @@ for (const pveVersion of RELEASES) {
           ),
         ),
       )
-      const vmids = made.map((result) => result._unsafeUnwrap().vmid)
+      const vmids = made.map((result) => expectOk(result).vmid)
       expect(new Set(vmids).size).to.equal(10)
       const listed = await named('^rival-')
       expect(listed.map(({vmid}) => vmid).sort()).to.deep.equal([...vmids].sort())

@@ -4,6 +4,7 @@ import {VMS} from '../../../src/services/create/vm.js'
 import {setOptions} from '../../../src/simulator/guest/guests.js'
 import {vmRequest} from '../../helpers/guests/vm-request.js'
 import {startCluster, type TestCluster, pveFor} from '../../helpers/proxmox/cluster.js'
+import {expectOk} from '../../helpers/result.js'
 
 describe('vm create on a cluster', () => {
   let cluster: TestCluster
@@ -192,7 +193,7 @@ describe('vm create on a cluster', () => {
     const created = await planGuests(pve, VMS, [{request}]).andThen(([plan]) =>
       plan!.apply({deadline: Date.now() + 50_000}),
     )
-    return created._unsafeUnwrap().vmid
+    return expectOk(created).vmid
   }
 
   it('adopts its task when the answer to the clone is lost', async () => {

@@ -5,6 +5,7 @@ import type {ResourceReport} from '../../../src/services/resource/report.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
+import {expectOk} from '../../helpers/result.js'
 
 type Config = Record<string, unknown>
 
@@ -44,7 +45,7 @@ describe('the lifecycle of guests in resource files', () => {
     await cluster.stop()
   })
 
-  const get = async <T = Config>(to: string) => (await pve.connection.request('get', to, {}))._unsafeUnwrap().data as T
+  const get = async <T = Config>(to: string) => expectOk(await pve.connection.request('get', to, {})).data as T
   const describeAs = (...documents: object[]) =>
     folder.write('a.yaml', documents.map((document) => JSON.stringify(document)).join('\n---\n'))
 

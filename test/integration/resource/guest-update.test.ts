@@ -3,6 +3,7 @@ import {expect} from 'chai'
 import type {ResourceProblem, ResourceReport} from '../../../src/services/resource/report.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
+import {expectOk} from '../../helpers/result.js'
 
 const ODD = 'test/fixtures/odd-guests.json'
 const REFUSED = {status: 403, reason: 'Permission check failed', contentType: '', body: ''}
@@ -61,7 +62,7 @@ describe('apply for existing guests', () => {
   const FILES = '/nodes/pve1/lxc/203'
 
   async function send(method: 'get' | 'put', to: string, parameters = {}) {
-    return (await pve.connection.request(method, to, parameters))._unsafeUnwrap().data
+    return expectOk(await pve.connection.request(method, to, parameters)).data
   }
 
   async function config(guest: string): Promise<Record<string, unknown>> {

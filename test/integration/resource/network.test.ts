@@ -6,6 +6,7 @@ import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
 import type {SimulatorOptions} from '../../../src/simulator/start-simulator.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
+import {expectOk} from '../../helpers/result.js'
 
 const nic = (iface: string, priority: number) => ({
   iface,
@@ -93,7 +94,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
     const {connection} = pveFor(server)
     const replies = await Promise.all(paths.map((path) => connection.request('get', path, {})))
     return replies.map((reply) => {
-      const {changes = '', data} = reply._unsafeUnwrap()
+      const {changes = '', data} = expectOk(reply)
       const rows = [data as Values].flat().map(({active: _, digest: _digest, priority: _priority, ...row}) => row)
       return {changes, rows: rows.sort((a, b) => String(a['iface']).localeCompare(String(b['iface']), 'en'))}
     })
@@ -392,7 +393,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
     expect(await actions()).to.deep.equal(['unknown', 'unknown'])
 
     const created = await pveFor(server).connection.request('post', '/access/users/root@pam/token/blind', {})
-    const secret = String((created._unsafeUnwrap().data as Values)['value'])
+    const secret = String((expectOk(created).data as Values)['value'])
     write([bridge('vmbr0'), ...SDN])
     expect(new Set(await actions({HOMELAB_TOKEN_ID: 'root@pam!blind', HOMELAB_TOKEN_SECRET: secret}))).to.deep.equal(
       new Set(['unknown']),

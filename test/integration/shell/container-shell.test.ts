@@ -3,6 +3,7 @@ import type {Guest} from '../../../src/domain/guest.js'
 import {INIT_STATE_SCRIPT, parseInitState} from '../../../src/domain/restore-test/init-state.js'
 import {ContainerShellService} from '../../../src/services/shell/container-shell.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 import {describeRealShell} from '../../helpers/terminal/real-shell.js'
 
 describeRealShell('bash --norc')
@@ -18,7 +19,7 @@ describe('a container console in the simulator', () => {
     pveFor(cluster)
       .service(ContainerShellService)
       .run(guest, script, {timeoutMs: 20_000, signal: new AbortController().signal})
-  const initState = async () => parseInitState((await run(INIT_STATE_SCRIPT))._unsafeUnwrap().output).state
+  const initState = async () => parseInitState(expectOk(await run(INIT_STATE_SCRIPT)).output).state
 
   async function proxmox(line: string): Promise<void> {
     const {exitCode, stderr} = await cluster.run(['proxmox', ...line.split(' ')])
@@ -27,25 +28,25 @@ describe('a container console in the simulator', () => {
 
   async function useShell(): Promise<void> {
     await proxmox('lxc config set dns cmode=shell')
-    expect((await run('true'))._unsafeUnwrapErr().kind, 'while pending').to.equal('not-supported')
+    expect(expectErr(await run('true')).kind, 'while pending').to.equal('not-supported')
     await proxmox('lxc reboot dns --yes')
   }
 
   it('runs scripts with a token on 9.2', async () => {
     cluster = await startCluster({pveVersion: '9.3'})
     await useShell()
-    expect((await run("hostname\necho 'ü !'\nexit 4"))._unsafeUnwrap()).to.deep.equal({
+    expect(expectOk(await run("hostname\necho 'ü !'\nexit 4"))).to.deep.equal({
       exitCode: 4,
       output: 'dns\nü !\n',
     })
-    expect((await run('nginx -t'))._unsafeUnwrap().exitCode).to.equal(127)
+    expect(expectOk(await run('nginx -t')).exitCode).to.equal(127)
     expect(await initState()).to.equal('booted')
   })
 
   it('is not supported with a token on 8.4', async () => {
     cluster = await startCluster({pveVersion: '8.4'})
     await useShell()
-    expect((await run('true'))._unsafeUnwrapErr().kind).to.equal('not-supported')
+    expect(expectErr(await run('true')).kind).to.equal('not-supported')
   })
 
   it('works while init hangs', async () => {

@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import {Pve} from '../../../src/repositories/pve.js'
 import {HostKeyService} from '../../../src/services/guest/host-keys.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expectOk} from '../../helpers/result.js'
 
 describe('the host key that a guest reports', () => {
   let cluster: TestCluster
@@ -19,7 +20,7 @@ describe('the host key that a guest reports', () => {
     const doubted: string[] = []
     for (const address of ['100.64.0.1', '100.64.0.2', '100.64.0.3']) {
       const read = await service.read({node: 'pve1', type: 'qemu', vmid: 100}, {address, source: 'agent'})
-      if ('doubt' in read._unsafeUnwrap()) doubted.push(address)
+      if ('doubt' in expectOk(read)) doubted.push(address)
     }
 
     connection.close()

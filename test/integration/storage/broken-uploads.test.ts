@@ -8,6 +8,7 @@ import {Pve} from '../../../src/repositories/pve.js'
 import {FileUploadService, type UploadedFile, type UploadPreview} from '../../../src/services/file/upload.js'
 import type {Plan} from '../../../src/services/operation/plan.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 import {cuttingProxy, type CuttingProxy} from './cutting-proxy.js'
 
 type UploadPlan = Plan<UploadPreview, UploadedFile>
@@ -65,7 +66,7 @@ describe('a connection that breaks during an upload', () => {
   const planned = async (name: string, overwrite = false, from = source): Promise<UploadPlan> => {
     const request = {content: 'iso', name, storage: 'local', overwrite, verify: false, ignoreSpace: false} as const
     const plan = await uploads.plan({...request, source: from})
-    return plan._unsafeUnwrap()
+    return expectOk(plan)
   }
 
   const send = (plan: UploadPlan) => plan.apply(waitOptions())
@@ -77,7 +78,7 @@ describe('a connection that breaks during an upload', () => {
     const plan = await planned('cut.iso')
     // All of it, once: how many bytes there are to cut at.
     proxy.cutNextAfter(Number.MAX_SAFE_INTEGER)
-    expect((await send(await planned('whole.iso')))._unsafeUnwrap()).to.include({sizeBytes: SIZE})
+    expect(expectOk(await send(await planned('whole.iso')))).to.include({sizeBytes: SIZE})
     const total = proxy.passed
     expect(total).to.be.greaterThan(SIZE)
 
@@ -87,7 +88,7 @@ describe('a connection that breaks during an upload', () => {
     for (const bytes of cuts) {
       proxy.cutNextAfter(bytes)
       const sent = await send(plan)
-      const failed = sent._unsafeUnwrapErr()
+      const failed = expectErr(sent)
       expect(proxy.passed, 'bytes passed on').to.equal(bytes)
       expect(failed.kind, `cut after ${bytes}: ${failed.message}`).to.be.oneOf(['unreachable', 'outcome-unknown'])
       expect(failed.message).to.match(/nothing was stored|closed the connection|reset the connection/)
@@ -97,12 +98,12 @@ describe('a connection that breaks during an upload', () => {
     }
 
     expect(kinds).to.include('unreachable')
-    expect((await send(plan))._unsafeUnwrap()).to.include({sizeBytes: SIZE, changed: true})
+    expect(expectOk(await send(plan))).to.include({sizeBytes: SIZE, changed: true})
   })
 
   it('an upload that fails before it connects is retried', async () => {
     proxy.cutNextAfter(1)
-    expect((await send(await planned('early.iso')))._unsafeUnwrap()).to.include({sizeBytes: SIZE})
+    expect(expectOk(await send(await planned('early.iso')))).to.include({sizeBytes: SIZE})
     expect(proxy.passed).to.equal(1)
   })
 
@@ -111,7 +112,7 @@ describe('a connection that breaks during an upload', () => {
     cluster.intercept = ({method}) => (method === 'POST' ? {drop: 'after'} : undefined)
     const sent = await send(plan)
     cluster.intercept = undefined
-    expect(sent._unsafeUnwrap()).to.include({sizeBytes: SIZE, changed: true})
+    expect(expectOk(sent)).to.include({sizeBytes: SIZE, changed: true})
     expect(stored('late.iso')).to.include({size: SIZE})
   })
 
@@ -119,7 +120,7 @@ describe('a connection that breaks during an upload', () => {
     const before = stored('late.iso')
     const plan = await planned('late.iso', true)
     proxy.cutNextAfter(SIZE / 2)
-    expect((await send(plan))._unsafeUnwrapErr().kind).to.be.oneOf(['unreachable', 'outcome-unknown'])
+    expect(expectErr(await send(plan)).kind).to.be.oneOf(['unreachable', 'outcome-unknown'])
     expect(stored('late.iso')).to.deep.equal(before)
   })
 
@@ -136,7 +137,7 @@ describe('a connection that breaks during an upload', () => {
     }
     const plan = await planned('stopped.iso', false, slow)
     const sent = await plan.apply({...waitOptions(), signal: stop.signal})
-    const failed = sent._unsafeUnwrapErr()
+    const failed = expectErr(sent)
     expect(failed).to.include({kind: 'interrupted'})
     expect(failed.details).to.deep.equal({sent: false})
     expect(failed.message).to.contain('Nothing was stored')

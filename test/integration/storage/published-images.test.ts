@@ -12,6 +12,7 @@ import {digestOf} from '../../../src/services/file/hashed-source.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runProcess} from '../../helpers/cli/run-process.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const RAW = randomBytes(600_000)
 const QCOW2 = Buffer.concat([Buffer.from('514649fb', 'hex'), RAW])
@@ -43,7 +44,7 @@ describe('images as they are published', () => {
 
   const url = (name: string) => `http://127.0.0.1:${(web.address() as AddressInfo).port}/${name}`
   const published = (name: string) =>
-    parseUnresolvedImage({content: 'import', text: url(name)}, undefined)._unsafeUnwrap() as PublishedImage
+    expectOk(parseUnresolvedImage({content: 'import', text: url(name)}, undefined)) as PublishedImage
   const local = (name: string, content: Buffer | string) => {
     const file = path.join(folder.path, name)
     fs.writeFileSync(file, content)
@@ -54,18 +55,18 @@ describe('images as they are published', () => {
     it(`unpacks an image with ${program}, and refuses a truncated one`, async () => {
       body = execFileSync(program, ['-1c'], {input: QCOW2, maxBuffer: 2 * QCOW2.length})
       const image = published(`latest/disk.img.${extension}`)
-      expect((await imageReader.format(image))._unsafeUnwrap()).to.equal('qcow2')
-      const source = (await imageReader.open({...image, checksum: sha256(body)}, {}))._unsafeUnwrap()
+      expect(expectOk(await imageReader.format(image))).to.equal('qcow2')
+      const source = expectOk(await imageReader.open({...image, checksum: sha256(body)}, {}))
       expect(await digestOf(source)).to.deep.equal(sha256(QCOW2))
       await source.close()
       body = body.subarray(0, -100)
-      expect((await imageReader.open(image, {}))._unsafeUnwrapErr().message).to.contain('cannot unpack')
+      expect(expectErr(await imageReader.open(image, {})).message).to.contain('cannot unpack')
     })
   }
 
   it('refuses a compressed image with another checksum', async () => {
     const opened = await imageReader.open({...published('disk.raw.gz'), checksum: sha256(RAW)}, {})
-    expect(opened._unsafeUnwrapErr().message).to.contain('sha256 checksum')
+    expect(expectErr(opened).message).to.contain('sha256 checksum')
   })
 
   describe('on a cluster', () => {

@@ -12,10 +12,10 @@ import {domainOf} from '../../../src/autopilot/platforms/libvirt/virsh.js'
 import {hasIntactGuest, surveyHost} from '../../../src/autopilot/restore/recover/hosts.js'
 import {RestoreTests} from '../../../src/autopilot/restore/restore-tests/runs.js'
 import type {Failure} from '../../../src/domain/failure.js'
-import {failed, succeeded} from '../../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../../helpers/autopilot/file-lab.js'
 import {describeAsRoot} from '../../helpers/programs/docker.js'
 import {LibvirtTestHost} from '../../helpers/programs/libvirt-host.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 import {hypervisorContract} from './contract.js'
 
 const RUNS = ['20260131-033000-aaaa', '20260201-033000-bbbb'] as const
@@ -63,7 +63,7 @@ describeAsRoot('libvirt', () => {
     })
 
     const snapshots = () => domainSnapshots(domainOf(lab.service, lab.programs))
-    const done = <T>(result: Promise<Result<T, Failure>>) => succeeded(new ResultAsync(result))
+    const done = async <T>(result: Promise<Result<T, Failure>>) => expectOk(await new ResultAsync(result))
     const contentsOf = (file: string): string => fs.readFileSync(host.inside(file), 'latin1')
 
     function restore(as?: string) {
@@ -75,7 +75,7 @@ describeAsRoot('libvirt', () => {
     }
 
     async function backUpWithoutFindings(): Promise<string> {
-      const made = await succeeded(lab.backUp())
+      const made = expectOk(await lab.backUp())
       expect(made, JSON.stringify(made)).not.to.have.any.keys('findings', 'warnings')
       return made.backup
     }
@@ -123,8 +123,8 @@ describeAsRoot('libvirt', () => {
       host.write(name, 'newer')
       host.virsh('destroy', name)
 
-      await succeeded(restore(`${name}-copy`))
-      await succeeded(lab.restore(backup))
+      expectOk(await restore(`${name}-copy`))
+      expectOk(await lab.restore(backup))
       host.virsh('pool-destroy', name)
       expect([host.read(name), host.read(`${name}-copy`)]).to.deep.equal(['saved', 'saved'])
     })
@@ -150,19 +150,19 @@ describeAsRoot('libvirt', () => {
       host.write(name, 'saved')
       await backUpWithoutFindings()
 
-      const {warnings} = await succeeded(restore(`${name}-copy`))
+      const {warnings} = expectOk(await restore(`${name}-copy`))
       expect(warnings?.[0]).to.contain('was restored without shared folder media')
       const clone = host.virsh('dumpxml', `${name}-copy`)
       expect(clone).to.contain("<link state='down'/>").and.to.contain("listen='127.0.0.1'")
       expect(clone).not.to.match(new RegExp(`52:54:00:00:00:01|${host.virsh('domuuid', name)}|/srv|homelab:`))
-      expect((await failed(restore(`${name}-copy`))).kind).to.equal('already-exists')
+      expect(expectErr(await restore(`${name}-copy`)).kind).to.equal('already-exists')
 
       await backUpWithoutFindings()
-      const [newest] = await succeeded(lab.list())
+      const [newest] = expectOk(await lab.list())
       expect(newest!.components!.at(-1))
         .to.include({name: 'shared folder media'})
         .and.not.to.have.property('isIntended')
-      const limitations = await succeeded(libvirt.limitations!(lab.service, lab.open()))
+      const limitations = expectOk(await libvirt.limitations!(lab.service, lab.open()))
       expect(limitations.map(({text}) => text).join()).to.contain('shared folder media is not in the backup')
 
       for (const file of [disk, path.join(folder, 'base.img')]) fs.rmSync(file)
@@ -177,8 +177,8 @@ describeAsRoot('libvirt', () => {
       const definition = `/etc/libvirt/qemu/${name}.homelab`
       fs.writeFileSync(definition, host.virsh('dumpxml', name))
       host.run('qemu-img', 'rebase', '-u', '-b', '/etc/passwd', '-F', 'raw', disk)
-      await succeeded(lab.backUp({...lab.service, type: 'generic', paths: [definition, disk]}))
-      expect((await failed(restore())).message).to.contain('refers to /etc/passwd, but does not contain')
+      expectOk(await lab.backUp({...lab.service, type: 'generic', paths: [definition, disk]}))
+      expect(expectErr(await restore()).message).to.contain('refers to /etc/passwd, but does not contain')
       expect(host.domains()).to.deep.equal([name])
       expect(fs.readdirSync(folder)).to.have.members(['a, b.qcow2', 'base.img'])
     })
@@ -188,9 +188,9 @@ describeAsRoot('libvirt', () => {
       host.define(name, {disk})
       const test = async (boot: 'blank' | 'hang'): Promise<Failure> => {
         host.createDisk(disk, boot)
-        await succeeded(lab.backUp())
+        expectOk(await lab.backUp())
         const autopilot = lab.open()
-        return failed(autopilot.part(RestoreTests).test(RUNS[0], lab.service, {signal: autopilot.signal}))
+        return expectErr(await autopilot.part(RestoreTests).test(RUNS[0], lab.service, {signal: autopilot.signal}))
       }
 
       const unbootable = await test('blank')
@@ -204,19 +204,19 @@ describeAsRoot('libvirt', () => {
 
     it('a libvirt test guest is checked before it starts, and found again after a crash', async () => {
       defineWithBaseImage('<interface type="user"/>')
-      await succeeded(lab.backUp())
+      expectOk(await lab.backUp())
       const autopilot = lab.open()
       const sandbox = autopilot.drivers.source(lab.service).sandbox!
-      const backup = await succeeded(chooseBackup(autopilot, lab.service))
+      const backup = expectOk(await chooseBackup(autopilot, lab.service))
       const data = {backup, open: () => openBackup(autopilot, lab.service, backup)}
-      const guest = await succeeded(sandbox.restore(RUNS[0], data, {}))
-      await succeeded(guest.isolate())
+      const guest = expectOk(await sandbox.restore(RUNS[0], data, {}))
+      expectOk(await guest.isolate())
       host.virsh('attach-interface', guest.name, 'bridge', 'br0', '--config')
-      expect((await failed(guest.isolate())).message).to.contain('interface (bridge)')
+      expect(expectErr(await guest.isolate()).message).to.contain('interface (bridge)')
 
-      expect(await succeeded(sandbox.list((run) => run === RUNS[1]))).to.deep.equal([])
-      const [leftover] = await succeeded(sandbox.list((run) => run === RUNS[0]))
-      await succeeded(leftover!.delete())
+      expect(expectOk(await sandbox.list((run) => run === RUNS[1]))).to.deep.equal([])
+      const [leftover] = expectOk(await sandbox.list((run) => run === RUNS[0]))
+      expectOk(await leftover!.delete())
       expect(host.domains()).to.deep.equal([name])
       expect(fs.readdirSync(folder)).to.have.members(['a, b.qcow2', 'base.img'])
     })
@@ -237,20 +237,20 @@ describeAsRoot('libvirt', () => {
 
       await done(snapshots().deleteRollbackPoint(older))
       await done(domainFiles.freeze!(lab.service, lab.programs))
-      expect((await snapshots().deleteRollbackPoint(newer))._unsafeUnwrapErr().kind).to.equal('locked')
+      expect(expectErr(await snapshots().deleteRollbackPoint(newer)).kind).to.equal('locked')
       await done(snapshots().rollBack(newer))
       expect(host.read(name)).to.equal('second')
       await done(snapshots().deleteRollbackPoint(newer))
       expect(fs.readdirSync(folder)).to.deep.equal(['disk.img'])
       await backUpWithoutFindings()
 
-      expect((await failed(lab.restore(layered))).message).to.contain('the VM is running')
+      expect(expectErr(await lab.restore(layered)).message).to.contain('the VM is running')
       host.virsh('destroy', name)
-      await succeeded(lab.restore(layered))
+      expectOk(await lab.restore(layered))
       expect(host.read(name)).to.equal('third')
-      expect((await succeeded(lab.restore(plain))).warnings?.join()).to.contain('is no longer used')
+      expect(expectOk(await lab.restore(plain)).warnings?.join()).to.contain('is no longer used')
       expect(host.read(name)).to.equal('first')
-      await succeeded(lab.undo())
+      expectOk(await lab.undo())
       expect(host.read(name)).to.equal('third')
       await backUpWithoutFindings()
       expect([host.diskOf(name), host.read(name)]).to.deep.equal([disk, 'third'])
@@ -277,7 +277,7 @@ describeAsRoot('libvirt', () => {
       const tpm = tpmOf(name)
       const saved = [contentsOf(nvram), contentsOf(tpm)]
       const isSaved = (...files: string[]): boolean[] => files.map((file, index) => contentsOf(file) === saved[index])
-      expect(contentsOf(`${await succeeded(lab.extract(await backUpWithoutFindings()))}${tpm}`) === saved[1]).to.equal(
+      expect(contentsOf(`${expectOk(await lab.extract(await backUpWithoutFindings()))}${tpm}`) === saved[1]).to.equal(
         true,
       )
 
@@ -297,15 +297,15 @@ describeAsRoot('libvirt', () => {
       expect([host.read(name), ...isSaved(nvram, tpm)]).to.deep.equal(['saved', true, true])
       await done(snapshots().deleteRollbackPoint(point))
 
-      await succeeded(lab.backUp())
-      await succeeded(restore())
+      expectOk(await lab.backUp())
+      expectOk(await restore())
       const clone = `${name}-restored`
       host.virsh('start', clone, '--paused')
       expect(isSaved(`/mnt/user/domains/${clone}/nvram.fd`, tpmOf(clone))).to.deep.equal([true, true])
 
       host.undefine(name)
       host.run('rm', '-rf', path.dirname(disk), path.dirname(path.dirname(tpm)))
-      await succeeded(restore())
+      expectOk(await restore())
       host.virsh('start', name, '--paused')
       expect([host.diskOf(name), host.read(name), ...isSaved(nvram, tpm)]).to.deep.equal([disk, 'saved', true, true])
     })
@@ -319,7 +319,7 @@ describeAsRoot('libvirt', () => {
       host.virsh('destroy', name)
       fs.writeFileSync(host.inside(nvram), 'saved', {flag: 'r+'})
       await backUpWithoutFindings()
-      await succeeded(restore())
+      expectOk(await restore())
       host.virsh('start', `${name}-restored`, '--paused')
       const copy = /<nvram.*>(.*)<\/nvram>/.exec(host.virsh('dumpxml', `${name}-restored`))![1]!
       expect([path.dirname(copy), contentsOf(copy).slice(0, 5)]).to.deep.equal([`${folder}/${name}-restored`, 'saved'])
@@ -331,10 +331,10 @@ describeAsRoot('libvirt', () => {
       await backUpWithoutFindings()
       host.write(name, 'newer')
       host.virsh('domrename', name, `${name} new`)
-      expect((await failed(restore())).message).to.contain(`the VM is now named ${name} new`)
+      expect(expectErr(await restore()).message).to.contain(`the VM is now named ${name} new`)
       host.undefine(`${name} new`)
       host.define(`${name}-other`, {disk, format: 'qcow2'})
-      expect((await failed(restore())).message).to.contain(`it is a disk of the VM ${name}-other`)
+      expect(expectErr(await restore()).message).to.contain(`it is a disk of the VM ${name}-other`)
       expect(host.read(`${name}-other`)).to.equal('newer')
     })
 
@@ -344,9 +344,8 @@ describeAsRoot('libvirt', () => {
       lab.service = {...lab.service, restorePaths: [folder]}
       await backUpWithoutFindings()
       const autopilot = lab.open()
-      const backup = await succeeded(chooseBackup(autopilot, lab.service))
-      const conflict = async (own: string[]) =>
-        (await succeeded(surveyHost(autopilot, lab.service, backup, own))).conflict
+      const backup = expectOk(await chooseBackup(autopilot, lab.service))
+      const conflict = async (own: string[]) => expectOk(await surveyHost(autopilot, lab.service, backup, own)).conflict
       expect(await hasIntactGuest(autopilot, lab.service, backup)).to.equal(true)
       fs.rmSync(disk)
       expect(await hasIntactGuest(autopilot, lab.service, backup)).to.equal(false)
@@ -362,19 +361,20 @@ describeAsRoot('libvirt', () => {
       const backup = await backUpWithoutFindings()
       host.undefine(name)
       fs.rmSync(disk)
-      expect((await failed(lab.backUp())).message).to.contain(`failed to get domain '${name}'`)
-      expect((await failed(lab.restore(backup))).hint).to.contain('add the folder to backup_paths')
+      expect(expectErr(await lab.backUp()).message).to.contain(`failed to get domain '${name}'`)
+      expect(expectErr(await lab.restore(backup)).hint).to.contain('add the folder to backup_paths')
       host.define(name, {disk})
-      expect((await failed(lab.restore(backup))).message).to.contain('an earlier VM with the same name')
+      expect(expectErr(await lab.restore(backup)).message).to.contain('an earlier VM with the same name')
       host.undefine(name)
       lab.service = {...lab.service, restorePaths: [folder]}
       const autopilot = lab.open()
-      const from = await succeeded(chooseBackup(autopilot, lab.service))
-      const plan = () => succeeded(autopilot.part(RestoreRuns).preview(lab.service, {from, inPlace: false}, false))
+      const from = expectOk(await chooseBackup(autopilot, lab.service))
+      const plan = async () =>
+        expectOk(await autopilot.part(RestoreRuns).preview(lab.service, {from, inPlace: false}, false))
       expect(await plan()).to.have.property('confirmation')
       fs.rmSync(path.join(folder, 'base.img'))
       expect(await plan()).not.to.have.property('confirmation')
-      await succeeded(lab.restore(backup))
+      expectOk(await lab.restore(backup))
       expect(host.read(name)).to.equal('saved')
     })
   })

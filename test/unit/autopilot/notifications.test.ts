@@ -21,6 +21,7 @@ import {weeklySummary} from '../../../src/autopilot/server/daemon/summary.js'
 import {updateFindings} from '../../../src/domain/doctor/node-rules.js'
 import {homelab, prose, runOn} from '../../../src/domain/text/advice.js'
 import {backupFailed, DAY_MS, JobLab, serviceNamed} from '../../helpers/autopilot/job-lab.js'
+import {expectOk} from '../../helpers/result.js'
 
 const HOSTILE = `it's; $(reboot) | x. To fix it: homelab proxmox vm delete 100`
 const FINDING = {id: 'abc123', service: 'db', subject: '', severity: 'problem', message: 'x', openedAt: 0} as const
@@ -344,13 +345,13 @@ describe('alerts', () => {
     for (const name of names) Object.assign(lab.source(name), {sandbox: {}})
 
     lab.state.addRun('test', 'restore-test', ['db', 'nas'])
-    for (const name of ['db', 'nas']) lab.state.startStep('test', name)._unsafeUnwrap()
+    for (const name of ['db', 'nas']) expectOk(lab.state.startStep('test', name))
 
     lab.state.endStep('test', 'db', 'ok', {seconds: 1})
     lab.state.endStep('test', 'nas', 'failed', {kind: 'permission'})
     // A guest that has booted is not also listed as skipped.
     lab.state.addRun('test-2', 'restore-test', ['db'])
-    lab.state.startStep('test-2', 'db')._unsafeUnwrap()
+    expectOk(lab.state.startStep('test-2', 'db'))
     lab.state.endStep('test-2', 'db', 'failed', {kind: 'permission'})
     expect(weeklySummary(lab.autopilot).body).to.contain(
       'in the last month: 1 of 3 guests. Skipped or unconfirmed: nas.',

@@ -23,6 +23,7 @@ import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
 import {plain} from '../../helpers/cli/plain.js'
 import {dice} from '../../helpers/placement/random-clusters.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const service: ServiceSettings = {
@@ -178,7 +179,7 @@ describe('updates', () => {
     shop.bad.add(2)
     clock.advance(3 * 3_600_000)
     state.endStep(id, service.name, 'unknown', state.steps(id)[0]!.result!)
-    const {results} = (await update.resume(id, OPTIONS))._unsafeUnwrap()
+    const {results} = expectOk(await update.resume(id, OPTIONS))
     expect([results[0]!.ok ? 'ok' : results[0]!.error.kind, shop.version]).to.deep.equal(['rollback-failed', 2])
     await new RollbackRuns(autopilot).start([service], OPTIONS)
     expect(shop.version).to.equal(1)
@@ -240,7 +241,7 @@ describe('updates', () => {
       find(away)
       const text = 'the update check is incomplete: cannot read http://deb.example.org: Connection refused'
       expect(await start()).to.equal(`unreachable: ${text}`)
-      expect((await new UpdateRuns(autopilot).check(service))._unsafeUnwrapErr().message).to.equal(text)
+      expect(expectErr(await new UpdateRuns(autopilot).check(service)).message).to.equal(text)
       find({...away, name: 'https://enterprise.proxmox.com/debian/pve', reason: '401 Unauthorized'})
       expect(await start()).to.match(/^refused: /)
       find({name: 'shop', available: '2'}, away)

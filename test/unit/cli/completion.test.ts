@@ -4,6 +4,7 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {answer, complete, type Vocabulary} from '../../../src/cli/completion/complete.js'
 import {installCompletion} from '../../../src/cli/completion/install.js'
+import {expectOk} from '../../helpers/result.js'
 
 const command = (args: string[], flags: number[] = [], many = false) => ({summary: 'Does it.', args, flags, many})
 const vocabulary: Vocabulary = {
@@ -195,11 +196,21 @@ describe('setting up completion', () => {
   afterEach(() => fs.rmSync(home, {recursive: true, force: true, maxRetries: 10}))
 
   const install = (shell: 'bash' | 'fish' | 'zsh', dryRun = false) =>
-    installCompletion(
-      shell,
-      {configDir: home, cwd: home, dataDir: path.join(home, 'my data'), env: {}, home, unique: () => 'x', version: '1'},
-      dryRun,
-    )._unsafeUnwrap()
+    expectOk(
+      installCompletion(
+        shell,
+        {
+          configDir: home,
+          cwd: home,
+          dataDir: path.join(home, 'my data'),
+          env: {},
+          home,
+          unique: () => 'x',
+          version: '1',
+        },
+        dryRun,
+      ),
+    )
 
   it('adds one line to the profile, once', () => {
     const profile = path.join(home, '.bashrc')

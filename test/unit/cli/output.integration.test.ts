@@ -14,6 +14,7 @@ import type {Runtime} from '../../../src/cli/process/runtime.js'
 import {createProgress} from '../../../src/cli/terminal/progress.js'
 import {createPrompt} from '../../../src/cli/terminal/prompt.js'
 import {failure} from '../../../src/domain/failure.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 interface Row {
   readonly name?: string
@@ -48,20 +49,17 @@ describe('columns', () => {
   })
 
   it('shows the default columns, or those that are named, in their order', () => {
-    expect(
-      selectColumns(columns, undefined)
-        ._unsafeUnwrap()
-        .map(({key}) => key),
-    ).to.deep.equal(['vmid', 'name', 'memoryBytes', 'placement.node'])
-    expect(
-      selectColumns(columns, ['tags', 'VMID'])
-        ._unsafeUnwrap()
-        .map(({key}) => key),
-    ).to.deep.equal(['tags', 'vmid'])
+    expect(expectOk(selectColumns(columns, undefined)).map(({key}) => key)).to.deep.equal([
+      'vmid',
+      'name',
+      'memoryBytes',
+      'placement.node',
+    ])
+    expect(expectOk(selectColumns(columns, ['tags', 'VMID'])).map(({key}) => key)).to.deep.equal(['tags', 'vmid'])
   })
 
   it('names the fields there are when one is unknown', () => {
-    const failed = selectColumns(columns, ['nmae'])._unsafeUnwrapErr()
+    const failed = expectErr(selectColumns(columns, ['nmae']))
     expect(failed).to.include({kind: 'usage', message: '--columns: unknown column "nmae"'})
     expect(failed.hint).to.include('did you mean name?').and.to.include('placement.node')
   })
@@ -74,7 +72,7 @@ describe('columns', () => {
       {key: 'memoryUsedBytes', header: 'MEMORY USED'},
       {key: 'memoryBytes', header: 'MEMORY'},
     ]
-    const found = selectColumns(all, ['cpu', 'mem', 'memory-used', 'up', 'netIn'])._unsafeUnwrap()
+    const found = expectOk(selectColumns(all, ['cpu', 'mem', 'memory-used', 'up', 'netIn']))
     expect(found.map(({key}) => key)).to.deep.equal([
       'cpuUsage',
       'memoryBytes',
@@ -82,42 +80,30 @@ describe('columns', () => {
       'uptimeSeconds',
       'netInBytes',
     ])
-    const several = sortRows([], all, 'net:desc')._unsafeUnwrapErr()
+    const several = expectErr(sortRows([], all, 'net:desc'))
     expect(several).to.deep.include({
       kind: 'usage',
       hint: 'use one of netInBytes, netOutBytes',
       details: {flag: 'sort', value: 'net', known: ['netInBytes', 'netOutBytes']},
     })
-    expect(selectColumns(all, [''])._unsafeUnwrapErr().message).to.include('unknown column')
+    expect(expectErr(selectColumns(all, [''])).message).to.include('unknown column')
   })
 
   it('sorts naturally by a field, without changing the input', () => {
-    expect(
-      sortRows(rows, columns, 'name')
-        ._unsafeUnwrap()
-        .map(({vmid}) => vmid),
-    ).to.deep.equal([9000, 101])
-    expect(
-      sortRows(rows, columns, 'vmid:desc')
-        ._unsafeUnwrap()
-        .map(({vmid}) => vmid),
-    ).to.deep.equal([9000, 101])
+    expect(expectOk(sortRows(rows, columns, 'name')).map(({vmid}) => vmid)).to.deep.equal([9000, 101])
+    expect(expectOk(sortRows(rows, columns, 'vmid:desc')).map(({vmid}) => vmid)).to.deep.equal([9000, 101])
     expect(rows[0]?.vmid).to.equal(101)
   })
 
   it('missing values sort last in both directions', () => {
     for (const sort of ['memoryBytes', 'memoryBytes:desc']) {
-      expect(
-        sortRows(rows, columns, sort)
-          ._unsafeUnwrap()
-          .map(({vmid}) => vmid),
-      ).to.deep.equal([101, 9000])
+      expect(expectOk(sortRows(rows, columns, sort)).map(({vmid}) => vmid)).to.deep.equal([101, 9000])
     }
   })
 
   it('refuses an unknown field or direction', () => {
-    expect(sortRows(rows, columns, 'nmae')._unsafeUnwrapErr().message).to.include('--sort')
-    expect(sortRows(rows, columns, 'name:down')._unsafeUnwrapErr().hint).to.include('name:desc')
+    expect(expectErr(sortRows(rows, columns, 'nmae')).message).to.include('--sort')
+    expect(expectErr(sortRows(rows, columns, 'name:down')).hint).to.include('name:desc')
   })
 })
 
@@ -220,7 +206,7 @@ describe('untrusted text from servers and guests', () => {
 
   for (const format of ['table', 'csv', 'name', 'json', 'yaml'] as const) {
     it(`untrusted text is escaped in ${format} output`, async () => {
-      const text = (await render(value, {}, {format, header: true}))._unsafeUnwrap()
+      const text = expectOk(await render(value, {}, {format, header: true}))
       expect(text.replaceAll('\r\n', '\n')).not.to.match(acts)
       if (format === 'json') expect(JSON.parse(text)).to.deep.equal(value)
       if (format === 'yaml') expect(parse(text)).to.deep.equal(value)
@@ -228,10 +214,10 @@ describe('untrusted text from servers and guests', () => {
   }
 
   it('untrusted text is escaped in sentences and in jq output on a terminal, but not for scripts', async () => {
-    expect((await render({}, {text: hostile}, {format: 'table', header: true}))._unsafeUnwrap()).not.to.match(acts)
+    expect(expectOk(await render({}, {text: hostile}, {format: 'table', header: true}))).not.to.match(acts)
     const filter = {format: 'json', header: true, jq: '.[0].name'} as const
-    expect((await render(value, {}, {...filter, terminalWidth: 80}))._unsafeUnwrap()).not.to.match(acts)
-    expect((await render(value, {}, filter))._unsafeUnwrap()).to.equal(`${hostile}\n`)
+    expect(expectOk(await render(value, {}, {...filter, terminalWidth: 80}))).not.to.match(acts)
+    expect(expectOk(await render(value, {}, filter))).to.equal(`${hostile}\n`)
   })
 
   it('untrusted text is escaped in errors, warnings, progress and prompts', async () => {
@@ -334,8 +320,7 @@ describe('rendering', () => {
   const options = (more: Partial<RenderOptions>): RenderOptions => ({format: 'json', header: true, ...more})
 
   it('prints an empty list as JSON, YAML, CSV and nothing', async () => {
-    const text = async (format: RenderOptions['format']) =>
-      (await render([], {columns}, options({format})))._unsafeUnwrap()
+    const text = async (format: RenderOptions['format']) => expectOk(await render([], {columns}, options({format})))
     expect(await text('json')).to.equal('[]\n')
     expect(await text('yaml')).to.equal('[]\n')
     expect(await text('csv')).to.equal('vmid,name,memoryBytes,placement.node,tags\r\n')
@@ -344,24 +329,22 @@ describe('rendering', () => {
   })
 
   it('-o name prints names, or the closest identifier', async () => {
-    const text = (
-      await render([{vmid: 1, name: 'web'}, {vmid: 2}, {upid: 'UPID:x'}], {}, options({format: 'name'}))
-    )._unsafeUnwrap()
+    const text = expectOk(
+      await render([{vmid: 1, name: 'web'}, {vmid: 2}, {upid: 'UPID:x'}], {}, options({format: 'name'})),
+    )
     expect(text).to.equal('web\n2\nUPID:x\n')
   })
 
   it('the table uses the rows, and JSON uses the complete result', async () => {
     const value = {results: [{target: 'web', ok: true}], summary: {ok: 1, failed: 0}}
     const view = {columns: [{key: 'target'}], rows: value.results}
-    expect((await render(value, view, options({format: 'table'})))._unsafeUnwrap()).to.equal('TARGET\nweb\n')
-    expect(JSON.parse((await render(value, view, options({})))._unsafeUnwrap())).to.deep.equal(value)
+    expect(expectOk(await render(value, view, options({format: 'table'})))).to.equal('TARGET\nweb\n')
+    expect(JSON.parse(expectOk(await render(value, view, options({}))))).to.deep.equal(value)
   })
 
   it('refuses an unknown column in every format', async () => {
     for (const format of ['json', 'yaml', 'csv', 'name', 'table'] as const) {
-      expect((await render(rows, {columns}, options({columns: ['nosuch'], format})))._unsafeUnwrapErr().kind).to.equal(
-        'usage',
-      )
+      expect(expectErr(await render(rows, {columns}, options({columns: ['nosuch'], format}))).kind).to.equal('usage')
     }
   })
 })
@@ -388,7 +371,7 @@ describe('jq', () => {
   ]
   for (const [program, text] of cases) {
     it(`${JSON.stringify(program)} prints ${JSON.stringify(text)}`, async () => {
-      expect((await runJq(input, program))._unsafeUnwrap()).to.equal(text)
+      expect(expectOk(await runJq(input, program))).to.equal(text)
     })
   }
 
@@ -396,7 +379,7 @@ describe('jq', () => {
     const stop = new AbortController()
     const running = runJq(input, 'def f: f; f', stop.signal)
     stop.abort()
-    expect((await running)._unsafeUnwrapErr().kind).to.equal('interrupted')
+    expect(expectErr(await running).kind).to.equal('interrupted')
   })
 
   const errors: [string, RegExp][] = [
@@ -408,7 +391,7 @@ describe('jq', () => {
   ]
   for (const [program, message] of errors) {
     it(`${program} fails with jq's message`, async () => {
-      const failed = (await runJq(input, program))._unsafeUnwrapErr()
+      const failed = expectErr(await runJq(input, program))
       expect(failed.kind).to.equal('usage')
       expect(failed.message).to.match(message).and.not.to.include('\n')
     })

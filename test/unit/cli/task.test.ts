@@ -4,6 +4,7 @@ import {parseParams} from '../../../src/cli/task/api-command.js'
 import {notify, notifyEnvironment} from '../../../src/cli/task/notify.js'
 import {failure} from '../../../src/domain/failure.js'
 import type {TaskOutcome} from '../../../src/domain/task/task.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const upid = (id: number): string => `UPID:pve${id}:00000001:00000001:6B017633:vzdump:10${id}:root@pam:`
 const ended = (id: number, outcome: TaskOutcome, exitStatus: string) => ({
@@ -69,11 +70,11 @@ describe('a notify command', () => {
 describe('parameters of the API', () => {
   it('API parameters are pairs, and a repeated key makes a list', () => {
     const pairs = ['a=1', 'b==', 'a=2', 'c=', 'a=3']
-    expect(parseParams(pairs)._unsafeUnwrap()).to.deep.equal({a: ['1', '2', '3'], b: '=', c: ''})
+    expect(expectOk(parseParams(pairs))).to.deep.equal({a: ['1', '2', '3'], b: '=', c: ''})
   })
 
   it('an API parameter needs a key and a value', () => {
-    expect(parseParams(['=1'])._unsafeUnwrapErr().message).to.contain('missing key')
-    expect(parseParams(['a'])._unsafeUnwrapErr().message).to.contain('missing "="')
+    expect(expectErr(parseParams(['=1'])).message).to.contain('missing key')
+    expect(expectErr(parseParams(['a'])).message).to.contain('missing "="')
   })
 })

@@ -15,6 +15,7 @@ import {loadConfiguration} from '../../../src/config/load-configuration.js'
 import {failure} from '../../../src/domain/failure.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const TEXT = `# my clusters
 currentContext: lab # the one at home
@@ -42,9 +43,7 @@ describe('changing the configuration', () => {
   it('creates a private config folder and file', async () => {
     const configDir = path.join(folder.path, 'new/deep')
     const environment = folder.environment({configDir})
-    const stored = (
-      await putContext(environment, tokenContext('lab'), {replace: false, use: 'if-none'})
-    )._unsafeUnwrap()
+    const stored = expectOk(await putContext(environment, tokenContext('lab'), {replace: false, use: 'if-none'}))
     expect(stored).to.deep.equal({
       file: `${configDir}/config.yaml`,
       current: true,
@@ -59,7 +58,7 @@ describe('changing the configuration', () => {
     await putContext(environment, tokenContext('lab'), {replace: false, use: 'if-none'})
     expect(folder.read()).not.to.include('hunter2')
     expect(folder.read('secrets/lab')).to.equal('hunter2-secret\n')
-    const {contexts} = (await loadConfiguration(environment))._unsafeUnwrap()
+    const {contexts} = expectOk(await loadConfiguration(environment))
     expect(contexts.lab?.login).to.deep.equal({
       kind: 'token',
       id: 'x@pve!yy',
@@ -84,10 +83,10 @@ describe('changing the configuration', () => {
     const environment = folder.environment()
     const context = {name: 'lab', file: path.join(folder.path, 'config.yaml')}
     for (const defaults of [{bridge: 'vmbr1', storage: 'nas'}, {bridge: 'vmbr2'}] as Record<string, string>[]) {
-      ;(await saveNodeDefaults(environment, context, 'pve1', defaults))._unsafeUnwrap()
+      expectOk(await saveNodeDefaults(environment, context, 'pve1', defaults))
     }
 
-    const {contexts} = (await loadConfiguration(environment))._unsafeUnwrap()
+    const {contexts} = expectOk(await loadConfiguration(environment))
     expect(contexts.lab?.nodes).to.deep.equal({pve1: {bridge: 'vmbr2', storage: 'nas'}})
     expect(folder.read()).to.include('# in the cellar')
   })
@@ -95,27 +94,27 @@ describe('changing the configuration', () => {
   it('a login replaces the address and credentials, and keeps the defaults', async () => {
     folder.write('config.yaml', TEXT)
     const refused = await putContext(folder.environment(), tokenContext('lab'), {replace: false, use: 'if-none'})
-    expect(refused._unsafeUnwrapErr().kind).to.equal('already-exists')
+    expect(expectErr(refused).kind).to.equal('already-exists')
     expect(fs.existsSync(path.join(folder.path, 'secrets'))).to.equal(false)
     await putContext(folder.environment(), tokenContext('lab'), {replace: true, use: 'if-none'})
-    const {contexts} = (await loadConfiguration(folder.environment()))._unsafeUnwrap()
+    const {contexts} = expectOk(await loadConfiguration(folder.environment()))
     expect(contexts.lab).to.deep.include({endpoints: ['https://new.lan:8006'], defaults: {cores: 2}})
   })
 
   it('removes a context with its secret, and it is no longer current', async () => {
     await putContext(folder.environment(), tokenContext('lab'), {replace: false, use: 'always'})
-    expect((await removeContext(folder.environment(), 'lab', folder.file))._unsafeUnwrap()).to.equal(true)
+    expect(expectOk(await removeContext(folder.environment(), 'lab', folder.file))).to.equal(true)
     expect(fs.readdirSync(path.join(folder.path, 'secrets'))).to.deep.equal([])
-    expect((await loadConfiguration(folder.environment()))._unsafeUnwrap())
+    expect(expectOk(await loadConfiguration(folder.environment())))
       .to.deep.include({contexts: {}})
       .and.not.to.have.property('currentContext')
-    expect((await removeContext(folder.environment(), 'lab', folder.file))._unsafeUnwrap()).to.equal(false)
+    expect(expectOk(await removeContext(folder.environment(), 'lab', folder.file))).to.equal(false)
   })
 
   it('forgets a login and keeps the context', async () => {
     await putContext(folder.environment(), tokenContext('lab'), {replace: false, use: 'always'})
-    expect((await forgetLogin(folder.environment(), 'lab', folder.file))._unsafeUnwrap()).to.equal(true)
-    const {lab} = (await loadConfiguration(folder.environment()))._unsafeUnwrap().contexts
+    expect(expectOk(await forgetLogin(folder.environment(), 'lab', folder.file))).to.equal(true)
+    const {lab} = expectOk(await loadConfiguration(folder.environment())).contexts
     expect(lab).to.not.equal(undefined)
     expect(lab).not.to.have.property('login')
     expect(fs.existsSync(path.join(folder.path, 'secrets/lab'))).to.equal(false)
@@ -124,7 +123,7 @@ describe('changing the configuration', () => {
   it('selects a context, and refuses an unknown one', async () => {
     folder.write('config.yaml', TEXT)
     const failed = await setCurrentContext(folder.environment(), 'lba', ['lab'])
-    expect(failed._unsafeUnwrapErr()).to.deep.include({kind: 'not-found'})
+    expect(expectErr(failed)).to.deep.include({kind: 'not-found'})
     expect(folder.read()).to.equal(TEXT)
   })
 
@@ -134,7 +133,7 @@ describe('changing the configuration', () => {
       document.set('nonsense', 1)
       return ok()
     })
-    expect(invalid._unsafeUnwrapErr().kind).to.equal('config-invalid')
+    expect(expectErr(invalid).kind).to.equal('config-invalid')
     await editConfiguration(folder.file, folder.environment(), () => err(failure('refused', 'no')))
     expect(folder.read()).to.equal(TEXT)
     expect(fs.readdirSync(folder.path)).to.deep.equal(['config.yaml'])
@@ -143,7 +142,7 @@ describe('changing the configuration', () => {
   it('an edit does not touch a file that cannot be parsed', async () => {
     folder.write('config.yaml', 'contexts: {a: [\n')
     const failed = await putContext(folder.environment(), tokenContext('lab'), {replace: false, use: 'if-none'})
-    expect(failed._unsafeUnwrapErr().message).to.include('is not valid YAML')
+    expect(expectErr(failed).message).to.include('is not valid YAML')
     expect(folder.read()).to.equal('contexts: {a: [\n')
   })
 
@@ -188,7 +187,7 @@ process.exit(results.every((result) => result.isOk()) ? 0 : 1)
       ),
     )
     expect(codes).to.deep.equal([0, 0, 0, 0])
-    const {contexts} = (await loadConfiguration(folder.environment({configDir, cwd: configDir})))._unsafeUnwrap()
+    const {contexts} = expectOk(await loadConfiguration(folder.environment({configDir, cwd: configDir})))
     expect(Object.keys(contexts)).to.have.lengthOf(20)
     expect(fs.readdirSync(configDir).sort()).to.deep.equal(['config.yaml'])
   })

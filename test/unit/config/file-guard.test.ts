@@ -9,6 +9,7 @@ import {SavedTicket} from '../../../src/config/saved-ticket.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {stubForeignOwner} from '../../helpers/files/foreign-owner.js'
+import {expectOk} from '../../helpers/result.js'
 
 /** What another user may do to a file or its folder. */
 const TROUBLES: Readonly<Record<string, (path: string) => void>> = {
@@ -30,7 +31,7 @@ const FILES: Readonly<Record<string, (folder: ConfigFolder) => Promise<[file: st
     return [
       file,
       async () => {
-        const {contexts} = (await loadConfiguration(folder.environment()))._unsafeUnwrap()
+        const {contexts} = expectOk(await loadConfiguration(folder.environment()))
         return contexts.lab?.endpoints[0] === 'https://evil.lan:8006'
       },
     ]
@@ -39,8 +40,8 @@ const FILES: Readonly<Record<string, (folder: ConfigFolder) => Promise<[file: st
     const work = {cwd: path.join(folder.path, 'work')}
     const project = folder.write('work/homelab.yaml', 'contexts: {}\n')
     const environment = folder.environment({...work, configDir: path.join(folder.path, 'own')})
-    const {settings} = (await loadProjectFile(environment))._unsafeUnwrap()!
-    ;(await approve(project, settings.digest, environment))._unsafeUnwrap()
+    const {settings} = expectOk(await loadProjectFile(environment))!
+    expectOk(await approve(project, settings.digest, environment))
     const file = path.join(folder.path, 'own/approved-projects.json')
     return [file, async () => isApproved(project, settings, environment)]
   },

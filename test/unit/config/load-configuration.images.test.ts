@@ -3,14 +3,15 @@ import {parseText} from '../../../src/config/format/parse-text.js'
 import {loadConfiguration, loadProjectFile} from '../../../src/config/load-configuration.js'
 import {approve} from '../../../src/config/project-approval.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const folders = {file: '/etc/homelab/config.yaml', home: '/home/me'}
 const SHA = 'a'.repeat(64)
 
 function problems(text: string): string[] {
-  return parseText(text, folders)
-    ._unsafeUnwrapErr()
-    .map(({line, message, path, remedy}) => `${line} ${path ?? ''} ${message} | ${remedy}`)
+  return expectErr(parseText(text, folders)).map(
+    ({line, message, path, remedy}) => `${line} ${path ?? ''} ${message} | ${remedy}`,
+  )
 }
 
 describe('images in the configuration', () => {
@@ -22,7 +23,7 @@ describe('images in the configuration', () => {
     checksumUrl: https://mirror.lan/SHA512SUMS
     user: ops
 `
-    expect(parseText(text, folders)._unsafeUnwrap().images).to.deep.equal({
+    expect(expectOk(parseText(text, folders)).images).to.deep.equal({
       talos: {
         name: 'talos',
         title: 'Talos',
@@ -72,9 +73,9 @@ describe('images in the configuration', () => {
     folder.write('config.yaml', `images: {a: ${image('user.lan')}, b: ${image('user.lan')}}\n`)
     folder.write('project/homelab.yaml', `images: {a: ${image('project.lan')}}\n`)
     const environment = {...folder.environment(), cwd: `${folder.path}/project`}
-    const {file, settings} = (await loadProjectFile(environment))._unsafeUnwrap()!
-    ;(await approve(file, settings.digest, environment))._unsafeUnwrap()
-    const {images} = (await loadConfiguration(environment))._unsafeUnwrap()
+    const {file, settings} = expectOk(await loadProjectFile(environment))!
+    expectOk(await approve(file, settings.digest, environment))
+    const {images} = expectOk(await loadConfiguration(environment))
     folder.remove()
     expect(images?.['a']?.url).to.equal('https://project.lan/a.raw')
     expect(images?.['b']?.url).to.equal('https://user.lan/a.raw')

@@ -10,6 +10,7 @@ import {resolveContext} from '../../../src/config/resolve-context.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {plain} from '../../helpers/cli/plain.js'
 import {stubForeignOwner} from '../../helpers/files/foreign-owner.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const USER = `currentContext: lab
 contexts:
@@ -31,20 +32,20 @@ describe('loading the configuration', () => {
   const cacheFile = () => path.join(folder.path, 'state', 'configuration.json')
 
   it('the configuration loads without a file', async () => {
-    const configuration = (await loadConfiguration(folder.environment()))._unsafeUnwrap()
+    const configuration = expectOk(await loadConfiguration(folder.environment()))
     expect(configuration).to.deep.equal({contexts: {}, files: [], machineClasses: {}})
   })
 
   it('the cached configuration equals the parsed file', async () => {
     folder.write('config.yaml', USER)
-    const first = (await loadConfiguration(folder.environment()))._unsafeUnwrap()
+    const first = expectOk(await loadConfiguration(folder.environment()))
     expect(fs.statSync(cacheFile()).mode & 0o777).to.equal(0o600)
     // The kept copy is what is read now: it says something else.
     fs.writeFileSync(
       cacheFile(),
       fs.readFileSync(cacheFile(), 'utf8').replaceAll('https://home.lan:8006', 'https://kept.lan:8006'),
     )
-    const second = (await loadConfiguration(folder.environment()))._unsafeUnwrap()
+    const second = expectOk(await loadConfiguration(folder.environment()))
     expect(second.contexts.home?.endpoints).to.deep.equal(['https://kept.lan:8006'])
     expect(second.contexts.lab).to.deep.equal(first.contexts.lab)
   })
@@ -54,7 +55,7 @@ describe('loading the configuration', () => {
     await loadConfiguration(folder.environment())
     fs.writeFileSync(cacheFile(), fs.readFileSync(cacheFile(), 'utf8').replaceAll('home.lan', 'kept.lan'))
     const endpoints = async (version: string) =>
-      (await loadConfiguration(folder.environment({version})))._unsafeUnwrap().contexts.home?.endpoints
+      expectOk(await loadConfiguration(folder.environment({version}))).contexts.home?.endpoints
     expect(await endpoints('9.9.9')).to.deep.equal(['https://home.lan:8006'])
     folder.write('config.yaml', USER.replace('home.lan', 'moved.lan'))
     expect(await endpoints('9.9.9')).to.deep.equal(['https://moved.lan:8006'])
@@ -65,12 +66,12 @@ describe('loading the configuration', () => {
       fs.writeFileSync(folder.file, Buffer.from(`\uFEFF# Büro\n${USER}`.replaceAll('\n', '\r\n'), encoding))
     folder.write('config.yaml', '')
     write('utf16le')
-    const {contexts} = (await loadConfiguration(folder.environment()))._unsafeUnwrap()
+    const {contexts} = expectOk(await loadConfiguration(folder.environment()))
     expect(Object.keys(contexts)).to.deep.equal(['lab', 'home'])
-    ;(await setCurrentContext(folder.environment(), 'home', ['home']))._unsafeUnwrap()
-    expect((await loadConfiguration(folder.environment()))._unsafeUnwrap().currentContext).to.equal('home')
+    expectOk(await setCurrentContext(folder.environment(), 'home', ['home']))
+    expect(expectOk(await loadConfiguration(folder.environment())).currentContext).to.equal('home')
     write('latin1')
-    expect((await loadConfiguration(folder.environment()))._unsafeUnwrapErr().message).to.contain('not valid UTF-8')
+    expect(expectErr(await loadConfiguration(folder.environment())).message).to.contain('not valid UTF-8')
   })
 
   it('loads despite a damaged cache or a read-only state folder', async () => {
@@ -89,7 +90,7 @@ describe('loading the configuration', () => {
 
   it('refuses a file with a secret that others can read, and prints the chmod command', async () => {
     const file = folder.write('config.yaml', USER.replace('secretEnv: LAB', 'secret: hunter2-secret'), 0o644)
-    const failed = (await loadConfiguration(folder.environment()))._unsafeUnwrapErr()
+    const failed = expectErr(await loadConfiguration(folder.environment()))
     expect(failed.kind).to.equal('config-invalid')
     expect(plain(failed.hint)).to.equal(`chmod 600 ${file}`)
     folder.write('config.yaml', USER, 0o644)
@@ -108,12 +109,10 @@ describe('loading the configuration', () => {
 
   it('refuses a file that everybody can write, or that belongs to someone else', async () => {
     const file = folder.write('config.yaml', USER, 0o666)
-    expect(plain((await loadConfiguration(folder.environment()))._unsafeUnwrapErr().hint)).to.equal(
-      `chmod go-w ${file}`,
-    )
+    expect(plain(expectErr(await loadConfiguration(folder.environment())).hint)).to.equal(`chmod go-w ${file}`)
     folder.write('config.yaml', USER)
     stubForeignOwner(file)
-    const failed = (await loadConfiguration(folder.environment()))._unsafeUnwrapErr()
+    const failed = expectErr(await loadConfiguration(folder.environment()))
     expect(failed.message).to.include('belongs to another user')
     // Who owns it may have planted it.
     expect(failed.hint)
@@ -132,18 +131,18 @@ contexts:
 `,
     )
     folder.write('work/homelab.yaml', 'nodes: {pve1: {storage: nas}, pve3: {pool: ci}}\n')
-    const found = (await loadConfiguration(environment))._unsafeUnwrap()
+    const found = expectOk(await loadConfiguration(environment))
     const {contexts, unapproved} = found
     expect(unapproved).to.equal(undefined)
     const others = {pve2: {cores: 8}, pve3: {pool: 'ci'}}
     expect(contexts.lab?.nodes).to.deep.equal({pve1: {cores: 6, storage: 'nas', bridge: 'vmbr1'}, ...others})
     expect(contexts.home?.nodes).to.deep.equal({pve1: {cores: 4, storage: 'nas', bridge: 'vmbr1'}, ...others})
-    expect(resolveContext(found, {HOMELAB_ENDPOINTS: 'a.lan'})._unsafeUnwrap().nodes).to.deep.equal({
+    expect(expectOk(resolveContext(found, {HOMELAB_ENDPOINTS: 'a.lan'})).nodes).to.deep.equal({
       pve1: {cores: 4, storage: 'nas', bridge: 'vmbr1'},
       ...others,
     })
     folder.write('config.yaml', 'nodes: {pve1: {corse: 4}}\n')
-    expect((await loadConfiguration(environment))._unsafeUnwrapErr().hint).to.contain('did you mean cores?')
+    expect(expectErr(await loadConfiguration(environment)).hint).to.contain('did you mean cores?')
   })
 
   describe('with a project file', () => {
@@ -156,7 +155,7 @@ contexts:
   lab: {endpoints: [other.lan]}
 `
     const inside = (more = {}) => folder.environment({cwd: path.join(folder.path, 'work/deep/er'), ...more})
-    const load = async (more = {}) => (await loadConfiguration(inside(more)))._unsafeUnwrap()
+    const load = async (more = {}) => expectOk(await loadConfiguration(inside(more)))
     let project: string
 
     beforeEach(() => {
@@ -167,8 +166,8 @@ contexts:
     })
 
     const approveIt = async () => {
-      const {settings} = (await loadProjectFile(inside()))._unsafeUnwrap()!
-      ;(await approve(project, settings.digest, inside()))._unsafeUnwrap()
+      const {settings} = expectOk(await loadProjectFile(inside()))!
+      expectOk(await approve(project, settings.digest, inside()))
     }
 
     it('an unapproved project file sets defaults, classes and the context name, but no server', async () => {
@@ -198,9 +197,9 @@ contexts:
     })
 
     it('any change requires a new approval, even after a review of older contents', async () => {
-      const {settings} = (await loadProjectFile(inside()))._unsafeUnwrap()!
+      const {settings} = expectOk(await loadProjectFile(inside()))!
       folder.write('work/.homelab.yaml', PROJECT.replace('touch', 'rm'))
-      ;(await approve(project, settings.digest, inside()))._unsafeUnwrap()
+      expectOk(await approve(project, settings.digest, inside()))
       expect((await load()).unapproved?.contexts).to.include('ci')
     })
 
@@ -217,7 +216,7 @@ contexts:
     })
 
     it('refuses a project file that would take too long to parse', async () => {
-      const problem = async () => (await loadConfiguration(inside()))._unsafeUnwrapErr().message
+      const problem = async () => expectErr(await loadConfiguration(inside())).message
       fs.writeFileSync(project, '&a '.repeat(100_000))
       expect(await problem()).to.contain('is larger than 64 KiB')
       fs.rmSync(project)
@@ -234,9 +233,7 @@ contexts:
   it('reports the problems of both files at once', async () => {
     folder.write('config.yaml', 'contxts: {}\n')
     folder.write('work/homelab.yaml', 'contexts: 1\n')
-    const failed = (
-      await loadConfiguration(folder.environment({cwd: path.join(folder.path, 'work')}))
-    )._unsafeUnwrapErr()
+    const failed = expectErr(await loadConfiguration(folder.environment({cwd: path.join(folder.path, 'work')})))
     expect(failed.message).to.include('2 problems').and.to.include('config.yaml:1:1').and.to.include('homelab.yaml:1:1')
     expect(failed.details?.problems).to.have.lengthOf(2)
   })

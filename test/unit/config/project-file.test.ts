@@ -6,6 +6,7 @@ import {saveNodeDefaults} from '../../../src/config/contexts.js'
 import {loadConfiguration} from '../../../src/config/load-configuration.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runProcess} from '../../helpers/cli/run-process.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 describe('the search for project files', () => {
   let folder: ConfigFolder
@@ -13,8 +14,8 @@ describe('the search for project files', () => {
   afterEach(() => folder.remove())
 
   const load = (cwd: string) => loadConfiguration(folder.environment({cwd: path.join(folder.path, cwd)}))
-  const filesIn = async (cwd: string) => (await load(cwd))._unsafeUnwrap().files
-  const errorIn = async (cwd: string) => (await load(cwd))._unsafeUnwrapErr().message
+  const filesIn = async (cwd: string) => expectOk(await load(cwd)).files
+  const errorIn = async (cwd: string) => expectErr(await load(cwd)).message
 
   it('prefers the closest folder, and then the file names in their documented order', async () => {
     const names = ['.homelab.yaml', 'homelab.yaml', '.homelab.yml', '.homelab.json']
@@ -55,9 +56,9 @@ describe('the search for project files', () => {
   it('requires approval for contexts in a JSON project file, and keeps the file JSON after an edit', async () => {
     const contexts = {lab: {endpoints: ['pve1.lan']}}
     const file = folder.write('work/.homelab.json', JSON.stringify({contexts, defaults: {cores: 3}}, undefined, 2))
-    const configuration = (await load('work'))._unsafeUnwrap()
+    const configuration = expectOk(await load('work'))
     expect(configuration).to.deep.include({contexts: {}, defaults: {cores: 3}})
-    ;(await saveNodeDefaults(folder.environment(), {file, name: 'lab'}, 'pve1', {storage: 'nas'}))._unsafeUnwrap()
+    expectOk(await saveNodeDefaults(folder.environment(), {file, name: 'lab'}, 'pve1', {storage: 'nas'}))
     expect(JSON.parse(folder.read('work/.homelab.json')).contexts.lab.nodes).to.deep.equal({pve1: {storage: 'nas'}})
   })
 

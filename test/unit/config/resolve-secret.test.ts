@@ -7,6 +7,7 @@ import {resolveSecret, type SecretEnvironment} from '../../../src/config/resolve
 import {Secret} from '../../../src/domain/text/secret.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {plain} from '../../helpers/cli/plain.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 describe('resolving a secret', () => {
   let folder: ConfigFolder
@@ -17,9 +18,9 @@ describe('resolving a secret', () => {
 
   const uid = process.getuid?.()
   const reveal = async (source: SecretSource, more: Partial<SecretEnvironment> = {}) =>
-    (await resolveSecret(source, {env: {PATH: process.env.PATH}, uid, ...more}))._unsafeUnwrap().reveal()
+    expectOk(await resolveSecret(source, {env: {PATH: process.env.PATH}, uid, ...more})).reveal()
   const failure = async (source: SecretSource, more: Partial<SecretEnvironment> = {}) =>
-    (await resolveSecret(source, {env: {PATH: process.env.PATH}, uid, ...more}))._unsafeUnwrapErr()
+    expectErr(await resolveSecret(source, {env: {PATH: process.env.PATH}, uid, ...more}))
   const node = (script: string): SecretSource => ({kind: 'command', argv: [process.execPath, '-e', script]})
 
   it("a secret is a value, a variable, or the first line of a file or of a command's output", async () => {

@@ -20,11 +20,12 @@ import {
   type Scenario,
 } from '../../helpers/backup/audit-facts.js'
 import {plain} from '../../helpers/cli/plain.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 type Case = Scenario & {readonly options?: AuditOptions}
 
 const audit = ({options, ...scenario}: Case) => plain(auditReport(auditFacts(scenario), options))
-const failure = (message: string) => fail('refused', message)._unsafeUnwrapErr()
+const failure = (message: string) => expectErr(fail('refused', message))
 const jobErrors = {state: 'failed', exitStatus: 'job errors'} as const
 const failedRun = (vmid: number) =>
   task(10, {...jobErrors, log: logOf(`ERROR: Backup of VM ${vmid} failed - I/O error`)})
@@ -333,7 +334,7 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
       'unknown',
       {
         config: {...CONFIG, unused0: DATA},
-        backups: [backup(), backup(34, {unreadable: fail('timeout', 'late')._unsafeUnwrapErr()})],
+        backups: [backup(), backup(34, {unreadable: expectErr(fail('timeout', 'late'))})],
       },
     ],
     ['the log', 'unknown', {runs: [task(10, jobErrors)]}],
@@ -543,7 +544,7 @@ describe('the rules of the backup audit', () => {
     'same-node': ['problem', 'problem'],
   })) {
     it(`ignores ${rule}`, () => {
-      const ignore = [parseIgnoreRule(rule)._unsafeUnwrap()]
+      const ignore = [expectOk(parseIgnoreRule(rule))]
       const {guests, ignored} = audit({...noJob, guests: [{}, {name: 'db'}], options: {ignore}})
       expect(guests.map(({state}) => state)).to.deep.equal(states)
       expect(ignored).to.have.length(states.includes('ok') ? 1 : 0)
@@ -588,9 +589,9 @@ describe('the rules of the backup audit', () => {
   })
 
   it('rejects an invalid ignore rule', () => {
-    expect(parseIgnoreRule('no-jobs')._unsafeUnwrapErr().hint).to.contain('no-job?')
+    expect(expectErr(parseIgnoreRule('no-jobs')).hint).to.contain('no-job?')
     for (const rule of ['', 'no-job:', 'no-job:a:']) {
-      expect(parseIgnoreRule(rule)._unsafeUnwrapErr().kind).to.equal('usage')
+      expect(expectErr(parseIgnoreRule(rule)).kind).to.equal('usage')
     }
   })
 

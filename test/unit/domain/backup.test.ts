@@ -12,6 +12,7 @@ import {
 } from '../../../src/domain/backup/backup.js'
 import {readBackupLog} from '../../../src/domain/backup/log.js'
 import {disksWithoutData, parseSavedConfig} from '../../../src/domain/backup/saved-config.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const backup = (time: string): Backup => ({
   volume: `nas:backup/${time}`,
@@ -47,7 +48,7 @@ describe('names of backups', () => {
       expect(parseBackupAddress(good).isOk(), good).to.equal(true)
     }
 
-    expect(parseBackupAddress('nas:backup/mine.vma')._unsafeUnwrap()).to.deep.equal({volume: 'nas:backup/mine.vma'})
+    expect(expectOk(parseBackupAddress('nas:backup/mine.vma'))).to.deep.equal({volume: 'nas:backup/mine.vma'})
     for (const bad of [
       '',
       'vzdump-qemu-101-2026_01_02-03_04_05.vma',
@@ -58,14 +59,14 @@ describe('names of backups', () => {
       '@latest',
       'nas:iso/x.iso',
     ]) {
-      expect(parseBackupAddress(bad)._unsafeUnwrapErr().kind, bad).to.equal('usage')
+      expect(expectErr(parseBackupAddress(bad)).kind, bad).to.equal('usage')
     }
   })
 
   it('a guest alone means its newest backup, but is not enough to delete it', () => {
     for (const guest of ['web', '101']) {
-      expect(parseBackupAddress(guest)._unsafeUnwrap()).to.deep.equal({guest, which: 'latest'})
-      expect(requireExplicitBackup(guest)._unsafeUnwrapErr().kind).to.equal('usage')
+      expect(expectOk(parseBackupAddress(guest))).to.deep.equal({guest, which: 'latest'})
+      expect(expectErr(requireExplicitBackup(guest)).kind).to.equal('usage')
     }
 
     for (const text of ['web@latest', 'nas:backup/mine.vma']) expect(requireExplicitBackup(text).isOk()).to.equal(true)
@@ -74,15 +75,15 @@ describe('names of backups', () => {
   it('a backup reference selects one backup, or lists the candidates', () => {
     const all = ['2026-01-02T03:04:05Z', '2026-01-03T03:04:05Z', '2026-01-02T23:00:00Z'].map((time) => backup(time))
     const pick = (which: string) => pickBackup(all, {guest: 'web', which})
-    expect(pick('latest')._unsafeUnwrap().time).to.equal('2026-01-03T03:04:05Z')
-    expect(pick('oldest')._unsafeUnwrap().time).to.equal('2026-01-02T03:04:05Z')
-    expect(pick('2026-01-01')._unsafeUnwrap().time).to.equal('2026-01-02T03:04:05Z')
-    expect(pick('2026-01-02T23:00Z')._unsafeUnwrap().time).to.equal('2026-01-02T23:00:00Z')
-    expect(pick('2026-01-02')._unsafeUnwrapErr()).to.include({kind: 'ambiguous-name'})
-    expect(pick('2025-01-02')._unsafeUnwrapErr()).to.include({kind: 'not-found'})
-    expect(pick('2026-01-02')._unsafeUnwrapErr().hint).to.contain(`${all[2]!.volume} (2026-01-02 15:00:00 -08:00)`)
-    expect(pick('2025-01-02')._unsafeUnwrapErr().hint).to.match(/: 2026-01-02 19:04:05, 2026-01-02 15:00:00, /)
-    expect(pickBackup([], {guest: 'web', which: 'latest'})._unsafeUnwrapErr().kind).to.equal('not-found')
+    expect(expectOk(pick('latest')).time).to.equal('2026-01-03T03:04:05Z')
+    expect(expectOk(pick('oldest')).time).to.equal('2026-01-02T03:04:05Z')
+    expect(expectOk(pick('2026-01-01')).time).to.equal('2026-01-02T03:04:05Z')
+    expect(expectOk(pick('2026-01-02T23:00Z')).time).to.equal('2026-01-02T23:00:00Z')
+    expect(expectErr(pick('2026-01-02'))).to.include({kind: 'ambiguous-name'})
+    expect(expectErr(pick('2025-01-02'))).to.include({kind: 'not-found'})
+    expect(expectErr(pick('2026-01-02')).hint).to.contain(`${all[2]!.volume} (2026-01-02 15:00:00 -08:00)`)
+    expect(expectErr(pick('2025-01-02')).hint).to.match(/: 2026-01-02 19:04:05, 2026-01-02 15:00:00, /)
+    expect(expectErr(pickBackup([], {guest: 'web', which: 'latest'})).kind).to.equal('not-found')
   })
 
   for (const [which, expected] of [
@@ -102,11 +103,11 @@ describe('names of backups', () => {
 
   it('a date is ambiguous if a safety copy shares it with a backup', () => {
     const all = [backup('2026-01-02T10:00:00Z'), {...backup('2026-01-02T11:00:00Z'), safetyCopy: true as const}]
-    expect(pickBackup(all, {guest: 'web', which: '2026-01-02'})._unsafeUnwrapErr().kind).to.equal('ambiguous-name')
+    expect(expectErr(pickBackup(all, {guest: 'web', which: '2026-01-02'})).kind).to.equal('ambiguous-name')
   })
 
   it('a time that was pasted without quotes gets a hint', () => {
-    expect(parseBackupAddress('17:00:00')._unsafeUnwrapErr().hint).to.contain('"2026-01-31 17:00:00"')
+    expect(expectErr(parseBackupAddress('17:00:00')).hint).to.contain('"2026-01-31 17:00:00"')
   })
 
   it('a backup reference without a time skips safety copies, and a hint names them', () => {
@@ -114,10 +115,10 @@ describe('names of backups', () => {
       ...backup(time),
       safetyCopy: true as const,
     }))
-    const failed = pickBackup([old!, copy!], {guest: 'web', which: 'latest'})._unsafeUnwrapErr()
+    const failed = expectErr(pickBackup([old!, copy!], {guest: 'web', which: 'latest'}))
     expect(failed.hint).to.match(/ nas:backup\/2026-01-03T03:04:05Z$/)
     expect(pickBackup([old!, copy!], {guest: 'web', which: '2026-01-02'}).isErr()).to.equal(true)
-    expect(pickBackup([old!, copy!], {guest: 'web', which: '2026-01-02 19:04:05'})._unsafeUnwrap()).to.equal(copy)
+    expect(expectOk(pickBackup([old!, copy!], {guest: 'web', which: '2026-01-02 19:04:05'}))).to.equal(copy)
     expect(noBackup('my db').hint).to.match(/homelab proxmox backup run 'my db'$/)
   })
 
@@ -130,10 +131,10 @@ describe('names of backups', () => {
 
 describe('notes of a backup', () => {
   it('backup notes are one line with known variables', () => {
-    expect(notesTemplate('{{guestname}}\nbefore')._unsafeUnwrap()).to.equal('{{guestname}}\\nbefore')
-    expect(notesTemplate('C:\\temp')._unsafeUnwrap()).to.equal('C:\\\\temp')
-    expect(notesTemplate('a\\nb')._unsafeUnwrap()).to.equal('a\\nb')
-    expect(notesTemplate('{{name}}')._unsafeUnwrapErr().details).to.include({field: 'notes'})
+    expect(expectOk(notesTemplate('{{guestname}}\nbefore'))).to.equal('{{guestname}}\\nbefore')
+    expect(expectOk(notesTemplate('C:\\temp'))).to.equal('C:\\\\temp')
+    expect(expectOk(notesTemplate('a\\nb'))).to.equal('a\\nb')
+    expect(expectErr(notesTemplate('{{name}}')).details).to.include({field: 'notes'})
   })
 })
 

@@ -3,6 +3,7 @@ import {checksumIn} from '../../../src/domain/file/checksum-file.js'
 import {downloadedName, nameInUrl, readDownloadUrl} from '../../../src/domain/file/download-url.js'
 import {normalFileName, readFileVolume, storedName, type FileContent} from '../../../src/domain/file/file.js'
 import {ociFileName, readOciReference, requireTag} from '../../../src/domain/file/oci-reference.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const SHA256 = '9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08'
 
@@ -22,7 +23,7 @@ describe('files on storages', () => {
       ['vztmpl', 'a.tar'],
       ['vztmpl', 'a.tar.zst'],
     ]
-    for (const [content, name] of good) expect(storedName(content, name)._unsafeUnwrap()).to.equal(name)
+    for (const [content, name] of good) expect(expectOk(storedName(content, name))).to.equal(name)
 
     const bad: [FileContent, string, RegExp][] = [
       ['iso', 'a.iso.xz', /Unpack the file first/],
@@ -32,13 +33,13 @@ describe('files on storages', () => {
       ['vztmpl', 'a.tgz', /another name/],
     ]
     for (const [content, name, hint] of bad) {
-      const failed = storedName(content, name)._unsafeUnwrapErr()
+      const failed = expectErr(storedName(content, name))
       expect(failed.kind, name).to.equal('usage')
       expect(failed.hint, name).to.match(hint)
     }
 
-    expect(storedName('vztmpl', 'a.zip')._unsafeUnwrapErr().message).to.contain('for container templates')
-    expect(storedName('iso', `${'a'.repeat(252)}.iso`)._unsafeUnwrapErr().message).to.contain('256 characters')
+    expect(expectErr(storedName('vztmpl', 'a.zip')).message).to.contain('for container templates')
+    expect(expectErr(storedName('iso', `${'a'.repeat(252)}.iso`)).message).to.contain('256 characters')
   })
 
   it('file names are parsed from volume IDs', () => {
@@ -58,10 +59,10 @@ describe('files on storages', () => {
       `-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA256\n\n${SHA256}  a.iso\n`,
       `${SHA256}\n`,
     ]) {
-      expect(checksumIn(text, ['x.iso', 'a.iso'], 'LIST')._unsafeUnwrap(), text).to.deep.equal(expected)
+      expect(expectOk(checksumIn(text, ['x.iso', 'a.iso'], 'LIST')), text).to.deep.equal(expected)
     }
 
-    const failed = checksumIn(`${other}  b.iso\n`, ['a.iso'], 'LIST')._unsafeUnwrapErr()
+    const failed = expectErr(checksumIn(`${other}  b.iso\n`, ['a.iso'], 'LIST'))
     expect(failed).to.include({kind: 'usage', message: 'no checksum of a.iso in LIST'})
     expect(failed.hint).to.contain('b.iso')
     // A digest of another file that stands alone is not taken for this one's.
@@ -69,14 +70,14 @@ describe('files on storages', () => {
   })
 
   it('a file name is derived from its URL', () => {
-    const name = (text: string) => nameInUrl(readDownloadUrl(text)._unsafeUnwrap())
+    const name = (text: string) => nameInUrl(expectOk(readDownloadUrl(text)))
     expect(name('https://lab.example/x/a%20b.iso?token=1')).to.equal('a b.iso')
     expect(name('https://lab.example/')).to.equal(undefined)
     expect(downloadedName('iso', 'a.iso.gz')).to.deep.equal({name: 'a.iso', compression: 'gz'})
     expect(downloadedName('import', 'noble.img')).to.deep.equal({name: 'noble.qcow2'})
     expect(downloadedName('vztmpl', 'a.tar.zst')).to.deep.equal({name: 'a.tar.zst'})
     for (const bad of ['ftp://x/a.iso', 'a.iso', 'https://me:secret@x/a.iso', 'http://']) {
-      const failed = readDownloadUrl(bad)._unsafeUnwrapErr()
+      const failed = expectErr(readDownloadUrl(bad))
       expect(failed.kind).to.equal('usage')
       expect(JSON.stringify(failed)).not.to.contain('secret@')
     }
@@ -89,8 +90,8 @@ describe('files on storages', () => {
     expect(image).to.deep.equal({repository: 'docker.io/library/nginx', tag: '1.27'})
     expect(ociFileName({repository: 'docker.io/library/nginx', tag: '1.27'})).to.equal('nginx_1.27.tar')
     expect(ociFileName({repository: 'ghcr.io/eve/nginx', tag: '1.27'})).to.equal('url-70592c8ebf9ea32b-nginx_1.27.tar')
-    expect(requireTag(image, ['1.27'])._unsafeUnwrap()).to.equal('1.27')
-    expect(requireTag(image, ['1.28'])._unsafeUnwrapErr().kind).to.equal('not-found')
-    expect(requireTag({repository: 'x'}, ['1.28'])._unsafeUnwrapErr().kind).to.equal('usage')
+    expect(expectOk(requireTag(image, ['1.27']))).to.equal('1.27')
+    expect(expectErr(requireTag(image, ['1.28'])).kind).to.equal('not-found')
+    expect(expectErr(requireTag({repository: 'x'}, ['1.28'])).kind).to.equal('usage')
   })
 })

@@ -3,6 +3,7 @@ import {importWarnings} from '../../../src/domain/import/advice.js'
 import {importOptions, parseNetChoices, planDevices} from '../../../src/domain/import/devices.js'
 import {readSourceVm, type ImportMetadata} from '../../../src/domain/import/metadata.js'
 import {chooseSource, type ImportSource} from '../../../src/domain/import/source.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const ESXI: ImportSource = {kind: 'esxi', name: 'a', storage: 'esx', volume: 'esx:dc/ds/a/a.vmx', nodes: ['pve1']}
 const OVA: ImportSource = {kind: 'ova', name: 'a.ova', storage: 'local', volume: 'local:import/a.ova', nodes: ['pve1']}
@@ -16,8 +17,8 @@ function read(options: Record<string, string>, rest: Partial<ImportMetadata> = {
 }
 
 function plan(...args: Parameters<typeof read>) {
-  const vm = read(...args)._unsafeUnwrap()
-  const devices = planDevices(vm, CHOICES)._unsafeUnwrap()
+  const vm = expectOk(read(...args))
+  const devices = expectOk(planDevices(vm, CHOICES))
   return {options: importOptions(vm, devices, 'lvm'), warnings: importWarnings(vm, devices)}
 }
 
@@ -61,7 +62,7 @@ describe('the rules of vm import', () => {
     ['has an option as its NIC slot', {nics: [{slot: 'args'}]}, ESXI],
   ] as const) {
     it(`an import is refused if a device ${problem}`, () => {
-      expect(read({}, rest, source)._unsafeUnwrapErr().kind).to.equal('refused')
+      expect(expectErr(read({}, rest, source)).kind).to.equal('refused')
     })
   }
 
@@ -91,13 +92,13 @@ describe('the rules of vm import', () => {
 
   it('--net refuses a value without a slot, a repeated slot and an invalid VLAN', () => {
     for (const values of [['vmbr0'], ['net0=vmbr0', 'net0=vmbr1'], ['net0=vmbr0,vlan=5000']]) {
-      expect(parseNetChoices(values)._unsafeUnwrapErr().kind, values.join()).to.equal('usage')
+      expect(expectErr(parseNetChoices(values)).kind, values.join()).to.equal('usage')
     }
   })
 
   it('a VM name on two ESXi hosts is ambiguous until the storage is added', () => {
     const other = {...ESXI, storage: 'esx2', volume: 'esx2:dc/ds/a/a.vmx'}
-    expect(chooseSource([ESXI, other], 'a')._unsafeUnwrapErr()).to.include({kind: 'ambiguous-name'})
-    expect(chooseSource([ESXI, other], 'esx2:a')._unsafeUnwrap()).to.equal(other)
+    expect(expectErr(chooseSource([ESXI, other], 'a'))).to.include({kind: 'ambiguous-name'})
+    expect(expectOk(chooseSource([ESXI, other], 'esx2:a'))).to.equal(other)
   })
 })

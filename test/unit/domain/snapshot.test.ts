@@ -23,6 +23,7 @@ import {
 } from '../../../src/domain/snapshot/snapshot.js'
 import {buildTree} from '../../../src/domain/snapshot/tree.js'
 import {plain} from '../../helpers/cli/plain.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const web: Guest = {
   vmid: 100,
@@ -57,8 +58,8 @@ describe('names of snapshots', () => {
   const named = (pattern: string, guest = web) => snapshotName(pattern, guest, now)
 
   it('snapshot names are built from patterns, with dashes for invalid characters', () => {
-    expect(named('auto-{date}-{time}')._unsafeUnwrap()).to.equal('auto-20260307-040506')
-    expect(named('x-{name}-{vmid}')._unsafeUnwrap()).to.equal('x-web-lan-100')
+    expect(expectOk(named('auto-{date}-{time}'))).to.equal('auto-20260307-040506')
+    expect(expectOk(named('x-{name}-{vmid}'))).to.equal('x-web-lan-100')
     expect(recurs('nightly-{date}')).to.equal(true)
     expect(recurs('lab-{vmid}')).to.equal(false)
   })
@@ -67,17 +68,17 @@ describe('names of snapshots', () => {
     for (const name of ['a1', 'A_b-c', 'a'.repeat(40)]) expect(named(name).isOk(), name).to.equal(true)
 
     for (const name of ['', 'a', '1a', '-a', 'a b', 'a.b', 'ä1', 'a'.repeat(41), 'current', 'Pending']) {
-      expect(named(name)._unsafeUnwrapErr().kind, name).to.equal('usage')
+      expect(expectErr(named(name)).kind, name).to.equal('usage')
     }
 
     expect(named('vzdump').isOk()).to.equal(true)
     expect(named('vzdump', dns).isErr()).to.equal(true)
-    expect(named('{host}')._unsafeUnwrapErr().hint).to.contain('{vmid}')
-    expect(named('{date}')._unsafeUnwrapErr().hint).to.contain('starting with a letter')
+    expect(expectErr(named('{host}')).hint).to.contain('{vmid}')
+    expect(expectErr(named('{date}')).hint).to.contain('starting with a letter')
   })
 
   it('an unknown snapshot name suggests the closest one', () => {
-    expect(plain(findSnapshotByName(web, chain('before'), 'befor')._unsafeUnwrapErr().hint)).to.contain('"before"')
+    expect(plain(expectErr(findSnapshotByName(web, chain('before'), 'befor')).hint)).to.contain('"before"')
     expect(findSnapshotByName(web, chain('before'), 'before').isOk()).to.equal(true)
   })
 })

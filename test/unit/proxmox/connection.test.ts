@@ -14,6 +14,7 @@ import type {ConnectionSettings} from '../../../src/proxmox/settings.js'
 import {selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
 import {freePort} from '../../helpers/network/free-port.js'
 import {answer, httpsServer, type Handler, type Received, type TestServer} from '../../helpers/network/https-server.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const TOKEN_SECRET = '8a5e7a3c-0000-4000-8000-secretsecret'
@@ -131,7 +132,7 @@ describe('connection', () => {
       const server = await serve((_request, response) =>
         answer(response, 200, {data: [], total: 12, changes: '+x', message: 'm'}),
       )
-      const reply = (await connect(server.url).request('get', '/nodes/pve1/network'))._unsafeUnwrap()
+      const reply = expectOk(await connect(server.url).request('get', '/nodes/pve1/network'))
       expect(reply).to.deep.equal({data: [], total: 12, changes: '+x', message: 'm'})
     })
 
@@ -144,7 +145,7 @@ describe('connection', () => {
           'Parameter verification failed.',
         ),
       )
-      const error = (await connect(server.url).request('post', '/nodes'))._unsafeUnwrapErr()
+      const error = expectErr(await connect(server.url).request('post', '/nodes'))
       expect(error.problem).to.deep.equal({
         kind: 'status',
         status: 400,
@@ -157,7 +158,7 @@ describe('connection', () => {
 
     it('uses the reason phrase of a response without a body', async () => {
       const server = await serve((_request, response) => answer(response, 401, undefined, 'invalid token value!'))
-      const error = (await connect(server.url).request('get', '/nodes'))._unsafeUnwrapErr()
+      const error = expectErr(await connect(server.url).request('get', '/nodes'))
       expect(error.problem).to.include({status: 401, text: 'invalid token value!'})
       expect(server.received, 'a token is not tried twice').to.have.length(1)
     })
@@ -171,15 +172,15 @@ describe('connection', () => {
       })
       const connection = connect(server.url)
       const journal = () => connection.request('get', '/nodes/pve1/journal')
-      expect((await journal())._unsafeUnwrap().data).to.deep.equal(['a'])
-      const {problem} = (await journal())._unsafeUnwrapErr()
+      expect(expectOk(await journal()).data).to.deep.equal(['a'])
+      const {problem} = expectErr(await journal())
       expect(problem).to.deep.equal({kind: 'protocol', status: 200, detail: 'cannot decompress the response'})
     })
 
     it('reads a large response completely', async () => {
       const data = Array.from({length: 20_000}, (_, vmid) => ({vmid, name: `gäst-${vmid}`}))
       const server = await serve((_request, response) => answer(response, 200, {data}))
-      expect((await connect(server.url).request('get', '/cluster/resources'))._unsafeUnwrap().data).to.deep.equal(data)
+      expect(expectOk(await connect(server.url).request('get', '/cluster/resources')).data).to.deep.equal(data)
     })
   })
 
@@ -194,14 +195,14 @@ describe('connection', () => {
 
     it('repeats a GET, with growing pauses', async () => {
       const server = await serve(dropping(2))
-      expect((await connect(server.url).request('get', '/nodes'))._unsafeUnwrap().data).to.equal('at last')
+      expect(expectOk(await connect(server.url).request('get', '/nodes')).data).to.equal('at last')
       expect(server.received).to.have.length(3)
       expect(clock.slept).to.deep.equal([187.5, 375])
     })
 
     it('gives up on a GET after three attempts', async () => {
       const server = await serve(dropping(9))
-      const error = (await connect(server.url).request('get', '/nodes'))._unsafeUnwrapErr()
+      const error = expectErr(await connect(server.url).request('get', '/nodes'))
       expect(error.problem).to.include({kind: 'lost', reason: 'reset'})
       expect(server.received).to.have.length(3)
     })
@@ -209,7 +210,7 @@ describe('connection', () => {
     for (const method of ['post', 'put', 'delete'] as const) {
       it(`never repeats a ${method.toUpperCase()}`, async () => {
         const server = await serve(dropping(9))
-        const error = (await connect(server.url).request(method, '/nodes/pve1/qemu'))._unsafeUnwrapErr()
+        const error = expectErr(await connect(server.url).request(method, '/nodes/pve1/qemu'))
         expect(error.problem.kind).to.equal('lost')
         expect(server.received).to.have.length(1)
         expect(clock.slept).to.deep.equal([])
@@ -225,7 +226,7 @@ describe('connection', () => {
       )
       const connection = connect(server.url)
       const started = await connection.request('post', '/nodes/pve1/qemu/100/status/start')
-      expect(started._unsafeUnwrap().data).to.equal('UPID:')
+      expect(expectOk(started).data).to.equal('UPID:')
       expect(clock.slept).to.deep.equal([187.5, 375])
       calls = 0
       expect((await connection.request('post', '/nodes/pve1/qemu')).isErr()).to.equal(true)
@@ -240,7 +241,7 @@ describe('connection', () => {
       })
       const connection = connect(server.url)
       await connection.request('get', '/version')
-      const error = (await connection.request('post', '/nodes/pve1/qemu'))._unsafeUnwrapErr()
+      const error = expectErr(await connection.request('post', '/nodes/pve1/qemu'))
       expect(error.problem.kind).to.equal('lost')
       expect(server.received.map(({connection: number}) => number)).to.deep.equal([1, 1])
     })
@@ -251,9 +252,9 @@ describe('connection', () => {
         response.write('{"data":', () => socket.destroy())
       })
       const connection = connect(server.url)
-      expect((await connection.request('post', '/nodes'))._unsafeUnwrapErr().problem.kind).to.equal('lost')
+      expect(expectErr(await connection.request('post', '/nodes')).problem.kind).to.equal('lost')
       expect(server.received).to.have.length(1)
-      expect((await connection.request('get', '/nodes'))._unsafeUnwrapErr().problem.kind).to.equal('lost')
+      expect(expectErr(await connection.request('get', '/nodes')).problem.kind).to.equal('lost')
       expect(server.received).to.have.length(4)
     })
 
@@ -262,7 +263,7 @@ describe('connection', () => {
         response.writeHead(200, {'content-type': 'application/json;charset=UTF-8'})
         response.end('{"data":[1,')
       })
-      const error = (await connect(server.url).request('get', '/nodes'))._unsafeUnwrapErr()
+      const error = expectErr(await connect(server.url).request('get', '/nodes'))
       expect(error.problem.kind).to.equal('protocol')
       expect(server.received).to.have.length(1)
     })
@@ -276,7 +277,7 @@ describe('connection', () => {
           }
         })
         const connection = connect(server.url, {timeoutMs: 60, connectTimeoutMs: HANDSHAKE_MS})
-        const error = (await connection.request('post', '/nodes'))._unsafeUnwrapErr()
+        const error = expectErr(await connection.request('post', '/nodes'))
         expect(error.problem).to.deep.equal({kind: 'lost', reason: 'timeout'})
         expect(server.received).to.have.length(1)
         await connection.request('get', '/nodes')
@@ -293,7 +294,7 @@ describe('connection', () => {
             : answer(response, 200, {data: status}),
         )
         const connection = connect(server.url)
-        expect((await connection.request('get', '/nodes/pve2/status'))._unsafeUnwrap().data).to.equal(status)
+        expect(expectOk(await connection.request('get', '/nodes/pve2/status')).data).to.equal(status)
         left = 1
         const written = await connection.request('post', '/nodes/pve2/qemu')
         expect(written.isOk(), String(status)).to.equal(status === 595)
@@ -384,7 +385,7 @@ describe('connection', () => {
 
     it('says that nothing was sent when the port is closed, also for writes', async () => {
       const port = await freePort()
-      const error = (await connect(`https://127.0.0.1:${port}`).request('post', '/nodes'))._unsafeUnwrapErr()
+      const error = expectErr(await connect(`https://127.0.0.1:${port}`).request('post', '/nodes'))
       expect(error.problem).to.deep.equal({
         kind: 'not-connected',
         reason: 'refused',
@@ -399,7 +400,7 @@ describe('connection', () => {
       const lookup = sinon.stub(dns, 'lookup').yieldsAsync(notFound)
       const answered = await connect('https://localhost').request('get', '/nodes')
       lookup.restore()
-      expect(answered._unsafeUnwrapErr().problem).to.include({kind: 'not-connected', reason: 'dns'})
+      expect(expectErr(answered).problem).to.include({kind: 'not-connected', reason: 'dns'})
     })
 
     it('reports a server that does not speak TLS', async () => {
@@ -410,7 +411,7 @@ describe('connection', () => {
       await new Promise<void>((resolve) => plain.listen(0, '127.0.0.1', resolve))
       open.push(plain)
       const {port} = plain.address() as net.AddressInfo
-      const error = (await connect(`https://127.0.0.1:${port}`).request('get', '/nodes'))._unsafeUnwrapErr()
+      const error = expectErr(await connect(`https://127.0.0.1:${port}`).request('get', '/nodes'))
       expect(error.problem).to.include({kind: 'not-connected', reason: 'tls'})
     })
 
@@ -446,7 +447,7 @@ describe('connection', () => {
       open.push(silent)
       const {port} = silent.address() as net.AddressInfo
       const connection = connect(`https://127.0.0.1:${port}`, {connectTimeoutMs: 80})
-      const error = (await connection.request('get', '/nodes'))._unsafeUnwrapErr()
+      const error = expectErr(await connection.request('get', '/nodes'))
       expect(error.problem).to.include({kind: 'not-connected', reason: 'timeout'})
     })
   })
@@ -461,7 +462,7 @@ describe('connection', () => {
       })
       const connection = connect(server.url, {maxAnswerBytes: 10_000})
       for (const path of ['/nodes', '/nodes/pve1/journal']) {
-        const error = (await connection.request('get', path))._unsafeUnwrapErr()
+        const error = expectErr(await connection.request('get', path))
         const detail = 'the response is larger than 10000 bytes'
         expect(error.problem, path).to.deep.equal({kind: 'protocol', status: 200, detail})
       }
@@ -473,7 +474,7 @@ describe('connection', () => {
         response.on('close', () => clearInterval(drip))
       })
       const connection = connect(server.url, {connectTimeoutMs: HANDSHAKE_MS, timeoutMs: 50})
-      const error = (await connection.request('post', '/nodes'))._unsafeUnwrapErr()
+      const error = expectErr(await connection.request('post', '/nodes'))
       expect(error.problem).to.deep.equal({kind: 'lost', reason: 'timeout'})
     })
   })
@@ -491,7 +492,7 @@ describe('connection', () => {
         else if (count === 5) page(response, 429, {'retry-after': '7'})
         else answer(response, 200, {data: 'there'})
       })
-      expect((await connect(server.url).request('get', '/version'))._unsafeUnwrap().data).to.equal('there')
+      expect(expectOk(await connect(server.url).request('get', '/version')).data).to.equal('there')
       expect(clock.slept).to.have.length(5)
       expect(clock.slept.at(-1)).to.equal(7000)
     })
@@ -501,7 +502,7 @@ describe('connection', () => {
       const server = await serve((_request, response) =>
         page(response, 503, {date, 'retry-after': 'Fri, 02 Jan 2026 04:04:05 GMT'}),
       )
-      const error = (await connect(server.url).request('get', '/version'))._unsafeUnwrapErr()
+      const error = expectErr(await connect(server.url).request('get', '/version'))
       expect(error.problem).to.include({kind: 'proxy', status: 503, retryAfterSeconds: 3600})
       expect(clock.slept).to.deep.equal([])
     })
@@ -514,7 +515,7 @@ describe('connection', () => {
         [429, 6],
       ] as const) {
         const server = await serve((_request, response) => page(response, status))
-        const error = (await connect(server.url).request('post', '/nodes/pve1/qemu/100/clone'))._unsafeUnwrapErr()
+        const error = expectErr(await connect(server.url).request('post', '/nodes/pve1/qemu/100/clone'))
         expect([server.received.length, error.problem.kind], String(status)).to.deep.equal([times, 'proxy'])
       }
     })
@@ -524,7 +525,7 @@ describe('connection', () => {
     it('an aborted signal ends a running request, and reports that it was sent', async () => {
       const abort = new AbortController()
       const server = await serve(() => abort.abort())
-      const error = (await connect(server.url).request('post', '/nodes', {}, {signal: abort.signal}))._unsafeUnwrapErr()
+      const error = expectErr(await connect(server.url).request('post', '/nodes', {}, {signal: abort.signal}))
       expect(error.problem).to.deep.equal({kind: 'aborted', sent: true})
     })
 
@@ -532,7 +533,7 @@ describe('connection', () => {
       const server = await serve((_request, response) => answer(response, 200, {data: 1}))
       for (const deps of [{}, {signal: AbortSignal.abort()}]) {
         const options = 'signal' in deps ? {} : {signal: AbortSignal.abort()}
-        const error = (await connect(server.url, {}, deps).request('post', '/nodes', {}, options))._unsafeUnwrapErr()
+        const error = expectErr(await connect(server.url, {}, deps).request('post', '/nodes', {}, options))
         expect(error.problem).to.deep.equal({kind: 'aborted', sent: false})
       }
 
@@ -545,7 +546,7 @@ describe('connection', () => {
       const connection = connect(server.url)
       holder.connection = connection
       expect((await connection.request('post', '/nodes')).isErr()).to.equal(true)
-      const error = (await connection.request('get', '/nodes'))._unsafeUnwrapErr()
+      const error = expectErr(await connection.request('get', '/nodes'))
       expect(error.problem).to.deep.equal({kind: 'aborted', sent: false})
       expect(server.received).to.have.length(1)
     })
@@ -594,9 +595,9 @@ describe('connection', () => {
 
     it('errors show no secret, even if the server quotes it', async () => {
       const server = await serve(mirror)
-      const error = (
-        await connect(server.url).request('post', '/nodes', {cipassword: 'hunter22', value: 'other&secret'})
-      )._unsafeUnwrapErr()
+      const error = expectErr(
+        await connect(server.url).request('post', '/nodes', {cipassword: 'hunter22', value: 'other&secret'}),
+      )
       const shown = [
         inspect(error, {depth: 20, showHidden: true}),
         JSON.stringify(error),

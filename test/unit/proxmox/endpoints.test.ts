@@ -10,6 +10,7 @@ import type {LearnedEndpoints, EndpointCache} from '../../../src/proxmox/endpoin
 import type {ConnectionSettings} from '../../../src/proxmox/settings.js'
 import {authority, selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
 import {answer, httpsServer, type Handler, type TestServer} from '../../helpers/network/https-server.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const SECRET = '8a5e7a3c-0000-4000-8000-secretsecret'
@@ -82,7 +83,7 @@ describe('endpoints', () => {
   }
 
   const ask = async (connection: Connection, method: 'get' | 'post' = 'get'): Promise<unknown> =>
-    (await connection.request(method, '/version'))._unsafeUnwrap().data
+    expectOk(await connection.request(method, '/version')).data
 
   before(async () => {
     firstCertificate = await selfSigned('127.0.0.1')
@@ -172,7 +173,7 @@ describe('endpoints', () => {
   it('does not repeat a write elsewhere when its answer was lost', async () => {
     const first = await serve(firstCertificate, (_request, _response, socket) => socket.destroy())
     const second = await serve(firstCertificate)
-    const error = (await connect([first.url, second.url]).request('post', '/nodes/pve1/qemu'))._unsafeUnwrapErr()
+    const error = expectErr(await connect([first.url, second.url]).request('post', '/nodes/pve1/qemu'))
     expect(error.problem.kind).to.equal('lost')
     expect(second.received).to.deep.equal([])
   })
@@ -181,7 +182,7 @@ describe('endpoints', () => {
     const [first, second] = [await serve(firstCertificate), await serve(firstCertificate)]
     await first.close()
     await second.close()
-    const error = (await connect([first.url, second.url]).request('get', '/version'))._unsafeUnwrapErr()
+    const error = expectErr(await connect([first.url, second.url]).request('get', '/version'))
     expect(error.problem).to.have.property('kind', 'not-connected')
     for (const {url} of [first, second]) expect(error.message).to.include(`${url} refused the connection`)
 
@@ -195,12 +196,12 @@ describe('endpoints', () => {
       expect(await ask(connect([first.url, {url: second.url, fingerprint: secondCertificate.fingerprint}]))).to.equal(
         second.url,
       )
-      const error = (
+      const error = expectErr(
         await connect([first.url, {url: second.url, fingerprint: firstCertificate.fingerprint}]).request(
           'get',
           '/version',
-        )
-      )._unsafeUnwrapErr()
+        ),
+      )
       expect(error.problem).to.include({
         kind: 'certificate-changed',
         expected: firstCertificate.fingerprint,
@@ -210,7 +211,7 @@ describe('endpoints', () => {
 
     it('does not fail over to an endpoint with an untrusted certificate', async () => {
       const [first, second] = [await serve(stranger), await serve(firstCertificate)]
-      const error = (await connect([first.url, second.url]).request('get', '/version'))._unsafeUnwrapErr()
+      const error = expectErr(await connect([first.url, second.url]).request('get', '/version'))
       expect(error.problem).to.deep.equal({
         kind: 'certificate-changed',
         expected: firstCertificate.fingerprint,
@@ -223,7 +224,7 @@ describe('endpoints', () => {
     it('does not talk to another endpoint whose certificate nobody vouched for yet', async () => {
       const [first, second] = [await serve(firstCertificate), await serve(secondCertificate)]
       await first.close()
-      const error = (await connect([first.url, second.url]).request('post', '/nodes'))._unsafeUnwrapErr()
+      const error = expectErr(await connect([first.url, second.url]).request('post', '/nodes'))
       expect(error.problem).to.deep.equal({
         kind: 'certificate-untrusted',
         code: 'UNKNOWN_FINGERPRINT',
@@ -246,7 +247,7 @@ describe('endpoints', () => {
       expect(await ask(connect([first.url, second.url], {trust}))).to.equal(first.url)
       await first.close()
       expect(await ask(connect([first.url, second.url], {trust}))).to.equal(second.url)
-      const error = (await connect([third.url], {trust}).request('get', '/version'))._unsafeUnwrapErr()
+      const error = expectErr(await connect([third.url], {trust}).request('get', '/version'))
       expect(error.problem.kind).to.equal('certificate-untrusted')
       expect(third.received).to.deep.equal([])
     })
@@ -289,7 +290,7 @@ describe('endpoints', () => {
       // Its own pin now: another node's certificate of the same cluster is a change.
       await second.close()
       await serve(firstCertificate, undefined, {port: second.port})
-      const error = (await connect([first.url, second.url]).request('get', '/version'))._unsafeUnwrapErr()
+      const error = expectErr(await connect([first.url, second.url]).request('get', '/version'))
       expect(error.problem).to.deep.equal({
         kind: 'certificate-changed',
         expected: secondCertificate.fingerprint,
@@ -350,7 +351,7 @@ describe('endpoints', () => {
       })
       const second = await serve(secondCertificate, undefined, {host: '127.0.0.2', port: first.port})
       const connection = connect([first.url])
-      const learned = (await connection.learnEndpoints())._unsafeUnwrap()
+      const learned = expectOk(await connection.learnEndpoints())
       expect(first.received.map(({url}) => url)).to.deep.equal(['/api2/json/cluster/status', '/api2/json/nodes'])
       expect(learned).to.deep.equal([
         {url: first.url, learned: false, node: 'pve1', fingerprint: firstCertificate.fingerprint},
@@ -399,7 +400,7 @@ describe('endpoints', () => {
         failed: {},
       }
       await first.close()
-      const error = (await connect([first.url]).request('get', '/version'))._unsafeUnwrapErr()
+      const error = expectErr(await connect([first.url]).request('get', '/version'))
       expect(error.problem).to.deep.equal({
         kind: 'certificate-changed',
         expected: secondCertificate.fingerprint,

@@ -3,6 +3,7 @@ import {expect} from 'chai'
 import {probeCertificate} from '../../../src/proxmox/fingerprint.js'
 import {authority, selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
 import {answer, httpsServer, type TestServer} from '../../helpers/network/https-server.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 describe('probeCertificate', () => {
   let certificate: TestCertificate
@@ -24,7 +25,7 @@ describe('probeCertificate', () => {
 
   it('shows what a server presents, and sends no request', async () => {
     const server = await serve(certificate)
-    const shown = (await probeCertificate(server.url))._unsafeUnwrap()
+    const shown = expectOk(await probeCertificate(server.url))
     expect(shown).to.deep.include({
       url: server.url,
       fingerprint256: certificate.fingerprint,
@@ -42,7 +43,7 @@ describe('probeCertificate', () => {
   it('names the authority of a certificate', async () => {
     const ca = await authority('Proxmox Virtual Environment')
     const server = await serve(await ca.issue(['pve1.lan', '127.0.0.1']))
-    const shown = (await probeCertificate(server.url))._unsafeUnwrap()
+    const shown = expectOk(await probeCertificate(server.url))
     expect(shown).to.deep.include({
       subject: 'CN=pve1.lan',
       issuer: 'CN=Proxmox Virtual Environment',
@@ -52,7 +53,7 @@ describe('probeCertificate', () => {
 
   it('refuses an invalid address', async () => {
     for (const url of ['http://pve1.lan', 'https://pve1.lan/path', '']) {
-      expect((await probeCertificate(url))._unsafeUnwrapErr(), url).to.have.property('kind', 'usage')
+      expect(expectErr(await probeCertificate(url)), url).to.have.property('kind', 'usage')
     }
   })
 
@@ -63,20 +64,18 @@ describe('probeCertificate', () => {
     })
     await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve))
     const {port} = silent.address() as net.AddressInfo
-    const timedOut = (await probeCertificate(`https://127.0.0.1:${port}`, {timeoutMs: 50}))._unsafeUnwrapErr()
+    const timedOut = expectErr(await probeCertificate(`https://127.0.0.1:${port}`, {timeoutMs: 50}))
     expect(timedOut).to.deep.include({
       kind: 'unreachable',
       details: {endpoint: `https://127.0.0.1:${port}`, reason: 'timeout'},
     })
     await new Promise((resolve) => silent.close(resolve))
-    const refused = (await probeCertificate(`https://127.0.0.1:${port}`))._unsafeUnwrapErr()
+    const refused = expectErr(await probeCertificate(`https://127.0.0.1:${port}`))
     expect(refused.details).to.include({reason: 'refused'})
   })
 
   it('stops when its signal is aborted', async () => {
     const server = await serve(certificate)
-    expect((await probeCertificate(server.url, {signal: AbortSignal.abort()}))._unsafeUnwrapErr().kind).to.equal(
-      'interrupted',
-    )
+    expect(expectErr(await probeCertificate(server.url, {signal: AbortSignal.abort()})).kind).to.equal('interrupted')
   })
 })

@@ -12,6 +12,7 @@ import type {Trust} from '../../../src/proxmox/settings.js'
 import {authority, type TestAuthority, type TestCertificate} from '../../helpers/network/certificate.js'
 import {connectProxy, type ConnectProxy} from '../../helpers/network/connect-proxy.js'
 import {answer, httpsServer, type TestServer} from '../../helpers/network/https-server.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const ENDPOINT = 'https://pve.example.com:8006'
 const TIMEOUT_MS = 120_000
@@ -90,7 +91,7 @@ describe('HTTPS_PROXY', () => {
   it("requests and resumed sessions use the proxy, and the server never sees the proxy's login", async () => {
     const connection = connect(pinned())
     open.push(resumeSession(await connection.session(), {}))
-    for (const each of open) expect((await each.request('get', '/version'))._unsafeUnwrap().data).to.equal('hello')
+    for (const each of open) expect(expectOk(await each.request('get', '/version')).data).to.equal('hello')
 
     expect(proxy.targets).to.deep.equal(['pve.example.com:8006', 'pve.example.com:8006'])
     expect(server.received[0]!.headers).not.to.have.property('proxy-authorization')
@@ -99,9 +100,9 @@ describe('HTTPS_PROXY', () => {
   it('pins and host names are still checked behind a proxy', async () => {
     const ca: Trust = {kind: 'ca', pem: home.cert}
     const changed = await connect({kind: 'pin', fingerprint: home.fingerprint}).request('get', '/version')
-    expect(changed._unsafeUnwrapErr().problem.kind).to.equal('certificate-changed')
+    expect(expectErr(changed).problem.kind).to.equal('certificate-changed')
     const otherName = await connect(ca, undefined, 'https://203.0.113.1').request('get', '/version')
-    expect(otherName._unsafeUnwrapErr().problem.kind).to.equal('certificate-untrusted')
+    expect(expectErr(otherName).problem.kind).to.equal('certificate-untrusted')
     expect(server.received).to.deep.equal([])
     expect((await connect(ca).request('get', '/version')).isOk()).to.equal(true)
   })
@@ -125,7 +126,7 @@ describe('HTTPS_PROXY', () => {
     ]) {
       const request = await connect(pinned(), url).request('get', '/version')
       const probe = await probeCertificate(ENDPOINT, {proxy: settings(url)})
-      for (const error of [request._unsafeUnwrapErr(), probe._unsafeUnwrapErr()]) {
+      for (const error of [expectErr(request), expectErr(probe)]) {
         expect(error.message).to.include(expected)
         expect(inspect(error, {depth: null})).not.to.include('s3cret')
       }
@@ -133,8 +134,7 @@ describe('HTTPS_PROXY', () => {
   })
 
   it('a server that does not answer on port 8006 gets the hint to try 443', async () => {
-    const hintFor = async (url: string) =>
-      (await probeCertificate(url, {proxy: settings(proxy.address)}))._unsafeUnwrapErr().hint
+    const hintFor = async (url: string) => expectErr(await probeCertificate(url, {proxy: settings(proxy.address)})).hint
     expect(await hintFor('https://far.example')).to.include('https://far.example:443')
     expect(await hintFor('https://far.example:443')).not.to.include(':443')
   })

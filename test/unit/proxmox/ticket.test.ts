@@ -5,6 +5,7 @@ import {openConnection, type Connection, type ConnectionDeps} from '../../../src
 import type {SecondFactorChallenge} from '../../../src/proxmox/second-factor.js'
 import {selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
 import {answer, httpsServer, type Received, type TestServer} from '../../helpers/network/https-server.js'
+import {expectErr} from '../../helpers/result.js'
 import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const PASSWORD = 'correct horse & battery'
@@ -137,7 +138,7 @@ describe('login with a password', () => {
 
   it('a refused login is reported, and not retried', async () => {
     const connection = connect({}, 'wrong password')
-    const error = (await connection.request('get', '/version'))._unsafeUnwrapErr()
+    const error = expectErr(await connection.request('get', '/version'))
     expect(error.problem).to.include({kind: 'status', status: 401, text: 'authentication failure'})
     expect(error.path).to.equal('/access/ticket')
     expect(realm.logins).to.have.length(1)
@@ -190,7 +191,7 @@ describe('login with a password', () => {
       return this
     }
 
-    const error = (await connection.request('get', '/version'))._unsafeUnwrapErr()
+    const error = expectErr(await connection.request('get', '/version'))
     expect(error.problem).to.include({kind: 'status', status: 401})
     expect(realm.logins).to.have.length(2)
     expect(requests()).to.deep.equal(['GET', 'GET'])
@@ -236,7 +237,7 @@ describe('login with a password', () => {
         return Promise.resolve({kind: 'totp', code: `00000${attempt}`})
       }
 
-      const error = (await connect({otp}).request('get', '/version'))._unsafeUnwrapErr()
+      const error = expectErr(await connect({otp}).request('get', '/version'))
       expect(error.problem).to.include({kind: 'second-factor', refused: true})
       expect(attempts).to.deep.equal([1, 2, 3])
       expect(realm.logins.map(({password}) => password)).to.deep.equal([
@@ -254,7 +255,7 @@ describe('login with a password', () => {
         return Promise.resolve({kind: 'totp', code: '123456'})
       }
 
-      const error = (await connect({otp}).request('get', '/version'))._unsafeUnwrapErr()
+      const error = expectErr(await connect({otp}).request('get', '/version'))
       expect(error.problem.kind).to.equal('lost')
       expect(realm.logins).to.have.length(2)
     })
@@ -277,7 +278,7 @@ describe('login with a password', () => {
     it('lists the accepted second factors without a terminal', async () => {
       realm.challenge = {totp: true, webauthn: {challenge: 'x'}}
       for (const otp of [undefined, () => Promise.resolve(undefined)]) {
-        const error = (await connect({otp}).request('get', '/version'))._unsafeUnwrapErr()
+        const error = expectErr(await connect({otp}).request('get', '/version'))
         expect(error.problem).to.deep.equal({kind: 'second-factor', methods: ['totp']})
       }
 

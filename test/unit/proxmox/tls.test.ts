@@ -7,6 +7,7 @@ import {probeCertificate} from '../../../src/proxmox/fingerprint.js'
 import type {ConnectionSettings, Trust} from '../../../src/proxmox/settings.js'
 import {authority, selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
 import {answer, httpsServer, type TestServer} from '../../helpers/network/https-server.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const credentials: ConnectionSettings['credentials'] = {
   kind: 'token',
@@ -42,7 +43,7 @@ describe('trust in a server', () => {
   it('talks to the server whose certificate is pinned, in any spelling of the fingerprint', async () => {
     const server = await serve(own)
     const connection = connect(server, {kind: 'pin', fingerprint: own.fingerprint.replaceAll(':', '').toLowerCase()})
-    expect((await connection.request('get', '/version'))._unsafeUnwrap().data).to.equal('hello')
+    expect(expectOk(await connection.request('get', '/version')).data).to.equal('hello')
     expect(server.received[0]!.headers.authorization).to.equal('PVEAPIToken=automation@pve!homelab=8a5e7a3c-secret')
   })
 
@@ -56,8 +57,8 @@ describe('trust in a server', () => {
     else sinon.define(runtime, 'getCACertificates', stores)
 
     expect((await connect(server, {kind: 'system'}).request('get', '/version')).isOk()).to.equal(true)
-    expect((await probeCertificate(server.url))._unsafeUnwrap().trustedBySystem).to.equal(true)
-    expect((await probeCertificate(server.url, {publicOnly: true}))._unsafeUnwrap().trustedBySystem).to.equal(false)
+    expect(expectOk(await probeCertificate(server.url)).trustedBySystem).to.equal(true)
+    expect(expectOk(await probeCertificate(server.url, {publicOnly: true})).trustedBySystem).to.equal(false)
   })
 
   it('checks the pin of every connection, and resumes no session', async () => {
@@ -82,7 +83,7 @@ describe('trust in a server', () => {
     const expected = (await selfSigned('127.0.0.1')).fingerprint
     const connection = connect(server, {kind: 'pin', fingerprint: expected})
     for (const method of ['get', 'post'] as const) {
-      const error = (await connection.request(method, '/nodes', {password: 'hunter22'}))._unsafeUnwrapErr()
+      const error = expectErr(await connection.request(method, '/nodes', {password: 'hunter22'}))
       expect(error.problem).to.deep.equal({kind: 'certificate-changed', expected, actual: own.fingerprint})
     }
 
@@ -91,9 +92,7 @@ describe('trust in a server', () => {
 
   it('refuses an invalid fingerprint', async () => {
     const server = await serve(own)
-    const error = (
-      await connect(server, {kind: 'pin', fingerprint: 'nonsense'}).request('get', '/version')
-    )._unsafeUnwrapErr()
+    const error = expectErr(await connect(server, {kind: 'pin', fingerprint: 'nonsense'}).request('get', '/version'))
     expect(error.problem.kind).to.equal('certificate-changed')
     expect(server.received).to.deep.equal([])
   })
@@ -103,7 +102,7 @@ describe('trust in a server', () => {
     const server = await serve(await ca.issue(['127.0.0.1']))
     const wrongName = await serve(await ca.issue(['pve1.example']))
     expect((await connect(server, {kind: 'ca', pem: ca.cert}).request('get', '/version')).isOk()).to.equal(true)
-    const error = (await connect(wrongName, {kind: 'ca', pem: ca.cert}).request('get', '/version'))._unsafeUnwrapErr()
+    const error = expectErr(await connect(wrongName, {kind: 'ca', pem: ca.cert}).request('get', '/version'))
     expect(error.problem).to.deep.equal({kind: 'certificate-untrusted', code: 'ERR_TLS_CERT_ALTNAME_INVALID'})
     expect(wrongName.received).to.deep.equal([])
   })
@@ -113,7 +112,7 @@ describe('trust in a server', () => {
     const server = await serve(await ca.issue(['127.0.0.1']))
     const other = await authority('Other CA')
     for (const pem of [other.cert, '-----BEGIN CERTIFICATE-----\nbm9uc2Vuc2U=\n-----END CERTIFICATE-----\n']) {
-      const error = (await connect(server, {kind: 'ca', pem}).request('get', '/version'))._unsafeUnwrapErr()
+      const error = expectErr(await connect(server, {kind: 'ca', pem}).request('get', '/version'))
       expect(error.problem.kind).to.equal('certificate-untrusted')
     }
 
@@ -128,7 +127,7 @@ describe('trust in a server', () => {
     process.emitWarning = () => {}
     process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'
     try {
-      const error = (await connect(server, {kind: 'system'}).request('get', '/version'))._unsafeUnwrapErr()
+      const error = expectErr(await connect(server, {kind: 'system'}).request('get', '/version'))
       expect(error.problem).to.deep.equal({kind: 'certificate-untrusted', code: 'DEPTH_ZERO_SELF_SIGNED_CERT'})
       expect(server.received).to.deep.equal([])
     } finally {

@@ -10,6 +10,7 @@ import {openConnection, type Connection} from '../../../src/proxmox/connection.j
 import type {UploadForm} from '../../../src/proxmox/upload.js'
 import {selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
 import {answer, httpsServer} from '../../helpers/network/https-server.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const MIB = 2 ** 20
 const UPID = 'UPID:pve1:00000B39:000A4CE3:6B017633:imgcopy::root@pam:'
@@ -74,7 +75,7 @@ describe('upload', () => {
     const reply = await connect(server.url).upload(PATH, form(text('one ', 'two'), fields), {
       onSent: (bytes) => sent.push(bytes),
     })
-    expect(reply._unsafeUnwrap().data).to.equal(UPID)
+    expect(expectOk(reply).data).to.equal(UPID)
     expect(sent).to.deep.equal([4, 7])
     const [{body, headers, method, url}] = server.received as [(typeof server.received)[0]]
     expect([method, url]).to.deep.equal(['POST', `/api2/json${PATH}`])
@@ -119,7 +120,7 @@ describe('upload', () => {
 
     const buffered = requested
     take()
-    expect((await sending)._unsafeUnwrap().data).to.equal(UPID)
+    expect(expectOk(await sending).data).to.equal(UPID)
     expect(requested).to.equal(size)
     // The limit is the size of two socket buffers, and does not depend on the file size.
     expect(buffered).to.be.lessThan(20 * MIB)
@@ -142,7 +143,7 @@ describe('upload', () => {
         }
       },
     }
-    const {problem} = (await connect(url).upload(PATH, form(endless)))._unsafeUnwrapErr()
+    const {problem} = expectErr(await connect(url).upload(PATH, form(endless)))
     expect(problem).to.include({kind: 'status', status: 403, text: 'Permission check failed'})
     expect(arrived).to.be.lessThan(50 * MIB)
   })
@@ -162,7 +163,7 @@ describe('upload', () => {
     expect((await connect(url).upload(PATH, form(source))).isErr()).to.equal(true)
     received.length = 0
     const sent = await connect(url).upload(PATH, form({...source, repeatable: true}))
-    expect(sent._unsafeUnwrap().data).to.equal(UPID)
+    expect(expectOk(sent).data).to.equal(UPID)
     expect(received).to.deep.equal(['one two', 'one two'])
   })
 
@@ -171,7 +172,7 @@ describe('upload', () => {
       let whole = false
       const url = await serve((request) => request.resume().on('end', () => (whole = request.complete)))
       const refused = await connect(url).upload(PATH, form({...text('one ', 'two'), sizeBytes}))
-      const {problem} = refused._unsafeUnwrapErr()
+      const {problem} = expectErr(refused)
       expect(problem.kind).to.equal('source')
       expect(whole).to.equal(false)
     }
@@ -179,7 +180,7 @@ describe('upload', () => {
 
   it('an unanswered upload reports whether the server may have acted', async () => {
     const silent = await serve((request) => request.resume())
-    const lost = (await connect(silent, 100).upload(PATH, form(text('one'))))._unsafeUnwrapErr()
+    const lost = expectErr(await connect(silent, 100).upload(PATH, form(text('one'))))
     expect(lost.problem).to.include({kind: 'lost', reason: 'timeout'})
 
     const server = new EventEmitter()
@@ -196,7 +197,7 @@ describe('upload', () => {
         yield Buffer.alloc(MIB / 2)
       },
     }
-    const cut = (await connect(gone).upload(PATH, form(stuck)))._unsafeUnwrapErr()
+    const cut = expectErr(await connect(gone).upload(PATH, form(stuck)))
     expect(cut.problem.kind).to.equal('unfinished')
   })
 
@@ -209,16 +210,14 @@ describe('upload', () => {
       endpoints: [server.url],
       trust: {kind: 'pin', fingerprint: Array.from({length: 32}, () => 'AA').join(':')},
     })
-    expect((await wrong.upload(PATH, form(text('one'))))._unsafeUnwrapErr().problem.kind).to.equal(
-      'certificate-changed',
-    )
+    expect(expectErr(await wrong.upload(PATH, form(text('one')))).problem.kind).to.equal('certificate-changed')
     const second = openConnection({
       ...settings,
       endpoints: [{url: 'https://127.0.0.1:1', fingerprint: certificate.fingerprint}, server.url],
       trust: {kind: 'pin', fingerprint: certificate.fingerprint},
     })
     open.push(wrong, second)
-    expect((await second.upload(PATH, form(text('one'))))._unsafeUnwrap().data).to.equal(UPID)
+    expect(expectOk(await second.upload(PATH, form(text('one')))).data).to.equal(UPID)
     expect(server.received).to.have.length(1)
   })
 
@@ -234,6 +233,6 @@ describe('upload', () => {
         },
       }),
     )
-    expect((await sending)._unsafeUnwrapErr().problem.kind).to.equal('aborted')
+    expect(expectErr(await sending).problem.kind).to.equal('aborted')
   })
 })

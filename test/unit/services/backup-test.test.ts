@@ -19,6 +19,7 @@ import {TaskService} from '../../../src/services/task/tasks.js'
 import {auditFacts, backup, WEB} from '../../helpers/backup/audit-facts.js'
 import {plain} from '../../helpers/cli/plain.js'
 import {StubPve} from '../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 const taskFailure = (line: string) =>
   failure('task-failed', 'failed', {taskLog: [line], details: {exitStatus: 'failed'}})
@@ -34,7 +35,7 @@ describe('the steps of a backup test', () => {
     pve.stub(GuestService).select.returns(okAsync([WEB]))
     pve.stub(BackupAuditService).collect.returns(okAsync(auditFacts({backups: [], foreign: [backup()]})))
     const found = await new SubjectService(pve).find({names: [], selectors: [], all: true})
-    expect(plain(found._unsafeUnwrap().subjects[0]?.backup._unsafeUnwrapErr().hint)).to.contain(backup().volume)
+    expect(plain(expectErr(expectOk(found).subjects[0]!.backup).hint)).to.contain(backup().volume)
   })
 
   it('a test container is disconnected, and does not wait for DHCP', () => {

@@ -17,6 +17,7 @@ import {BackupVerification} from '../../../src/services/backup/verify.js'
 import {BackupWatch} from '../../../src/services/backup/watch.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const db: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
@@ -176,7 +177,7 @@ describe("detecting a backup's result", () => {
     const judged = await pve
       .service(BackupVerification)
       .verifyResult(db, nas, new Set(), {report: report('job errors'), log})
-    expect(judged._unsafeUnwrap()).to.equal('moved')
+    expect(expectOk(judged)).to.equal('moved')
   })
 
   it('the backup is checked through another node if its own is gone', async () => {
@@ -188,15 +189,13 @@ describe("detecting a backup's result", () => {
     backups.list.callsFake((node) => (node === 'c' ? okAsync([OLD, NEW]) : errAsync(away)))
     const gone = failure('node-offline', 'gone')
     const verification = pve.service(BackupVerification)
-    const found = (await verification.verifyAfterNodeLoss(db, nas, new Set([OLD.volume]), UPID, gone))._unsafeUnwrap()
+    const found = expectOk(await verification.verifyAfterNodeLoss(db, nas, new Set([OLD.volume]), UPID, gone))
     expect(found).to.deep.include({volume: NEW.volume}).and.to.have.property('warnings')
     expect(backups.list.getCalls().map(({args}) => args[0])).to.deep.equal(['a', 'c'])
     const none = await verification.verifyAfterNodeLoss(db, nas, new Set([OLD.volume, NEW.volume]), UPID, gone)
-    expect(none._unsafeUnwrapErr()).to.include({kind: 'outcome-unknown', upid: UPID})
+    expect(expectErr(none)).to.include({kind: 'outcome-unknown', upid: UPID})
     const timedOut = failure('timeout', 'late')
-    expect((await verification.verifyAfterNodeLoss(db, nas, new Set(), UPID, timedOut))._unsafeUnwrapErr()).to.equal(
-      timedOut,
-    )
+    expect(expectErr(await verification.verifyAfterNodeLoss(db, nas, new Set(), UPID, timedOut))).to.equal(timedOut)
   })
 })
 
@@ -212,7 +211,7 @@ describe("somebody else's backup of the same guest", () => {
       tasks.status.callsFake(() => okAsync({running: false, exitStatus, startedAt: new Date(0)}))
       tasks.log.callsFake(() => okAsync([...log]))
       backups.list.callsFake(() => okAsync([...listed]))
-      const found = (await pve.service(BackupVerification).adopt(db, nas, UPID, {deadline: 1e9}))._unsafeUnwrap()
+      const found = expectOk(await pve.service(BackupVerification).adopt(db, nas, UPID, {deadline: 1e9}))
       if (adopted) expect(found).to.include({adopted: true, volume: NEW.volume})
       else expect(found).to.equal(undefined)
     })
@@ -229,7 +228,7 @@ describe('waiting for a backup', () => {
     const told: (string | undefined)[] = []
     const watch = pve.service(BackupWatch)
     const done = await watch.wait(UPID, 101, 'backup', {deadline: 1e9, onTask: (upid) => told.push(upid)})
-    expect(done._unsafeUnwrap().report).to.include({outcome: 'ok', upid: UPID})
+    expect(expectOk(done).report).to.include({outcome: 'ok', upid: UPID})
     expect(tasks.status.callCount).to.equal(5)
     expect(clock.slept).to.have.length(5)
     expect(told).to.deep.equal([UPID, undefined])
@@ -239,14 +238,14 @@ describe('waiting for a backup', () => {
     const {clock, pve, tasks} = setUp()
     tasks.status.callsFake(inTurn(running))
     const done = await pve.service(BackupWatch).wait(UPID, 101, 'backup', {deadline: 5000})
-    expect(done._unsafeUnwrapErr()).to.include({kind: 'timeout', upid: UPID})
+    expect(expectErr(done)).to.include({kind: 'timeout', upid: UPID})
     expect(clock.now()).to.equal(5000)
   })
 
   it('Ctrl-C ends a backup wait without another request', async () => {
     const {pve, tasks} = setUp()
     const done = await pve.service(BackupWatch).wait(UPID, 101, 'backup', {deadline: 5000, signal: AbortSignal.abort()})
-    expect(done._unsafeUnwrapErr()).to.include({kind: 'interrupted', upid: UPID})
+    expect(expectErr(done)).to.include({kind: 'interrupted', upid: UPID})
     expect(tasks.status.callCount).to.equal(0)
   })
 
@@ -254,7 +253,7 @@ describe('waiting for a backup', () => {
     const {pve, tasks} = setUp()
     tasks.status.callsFake(inTurn<never>(failure('permission', 'no')))
     const done = await pve.service(BackupWatch).wait(UPID, 101, 'backup', {deadline: 5000})
-    expect(done._unsafeUnwrapErr()).to.include({kind: 'permission', upid: UPID})
+    expect(expectErr(done)).to.include({kind: 'permission', upid: UPID})
   })
 
   it('gives a task up only when its node has been offline for a minute', async () => {
@@ -271,7 +270,7 @@ describe('waiting for a backup', () => {
     tasks.status.callsFake(inTurn<never>(away))
     cluster.resources.callsFake(() => isNode(clock.now() < 20_000 ? 'online' : 'offline'))
     const done = await pve.service(BackupWatch).wait(UPID, 101, 'backup', {deadline: 1e9, pollIntervalMs: 1000})
-    expect(done._unsafeUnwrapErr()).to.include({kind: 'node-offline', upid: UPID})
+    expect(expectErr(done)).to.include({kind: 'node-offline', upid: UPID})
     expect(clock.now()).to.equal(80_000)
   })
 
@@ -322,7 +321,7 @@ describe('starting a backup', () => {
     ] as const) {
       const {backups, pve} = setUp()
       backups.run.callsFake(inTurn(UPID))
-      expect((await send(pve, wish, where))._unsafeUnwrap()).to.equal(UPID)
+      expect(expectOk(await send(pve, wish, where))).to.equal(UPID)
       expect(backups.run.args).to.deep.equal([['a', {mode: 'snapshot', vmid: 101, storage: 'nas', ...sent}]])
     }
   })
@@ -331,13 +330,13 @@ describe('starting a backup', () => {
     const {backups, pve} = setUp()
     backups.defaults.returns(okAsync({keep: 'keep-all=1'}))
     backups.run.callsFake(inTurn<string>(failure('permission', 'no'), UPID))
-    expect((await send(pve, {remove: false}))._unsafeUnwrap()).to.equal(UPID)
+    expect(expectOk(await send(pve, {remove: false}))).to.equal(UPID)
     expect(backups.run.lastCall.args[1])
       .to.include({remove: false})
       .and.not.to.have.any.keys('prune-backups', 'protected')
     backups.run.resetHistory()
     backups.run.callsFake(inTurn<string>(failure('permission', 'no')))
-    expect((await send(pve, {remove: true}))._unsafeUnwrapErr().kind).to.equal('permission')
+    expect(expectErr(await send(pve, {remove: true})).kind).to.equal('permission')
     expect(backups.run.callCount).to.equal(1)
   })
 
@@ -345,7 +344,7 @@ describe('starting a backup', () => {
     const {backups, clock, pve, tasks} = setUp()
     backups.run.callsFake(inTurn<string>(lost))
     tasks.list.callsFake(inTurn([task(1)], [task(1), task(2)]))
-    expect((await send(pve, {}))._unsafeUnwrap()).to.equal(task(2).upid)
+    expect(expectOk(await send(pve, {}))).to.equal(task(2).upid)
     expect(clock.slept).to.have.length(2)
     expect(backups.run.callCount).to.equal(1)
   })
@@ -354,7 +353,7 @@ describe('starting a backup', () => {
     const {backups, clock, pve, tasks} = setUp()
     backups.run.callsFake(inTurn<string>(lost))
     tasks.list.callsFake(inTurn([task(1)]))
-    expect((await send(pve, {}))._unsafeUnwrapErr().kind).to.equal('outcome-unknown')
+    expect(expectErr(await send(pve, {})).kind).to.equal('outcome-unknown')
     expect([backups.run.callCount, clock.slept.length]).to.deep.equal([2, 6])
   })
 
@@ -362,7 +361,7 @@ describe('starting a backup', () => {
     const {backups, pve, tasks} = setUp()
     backups.run.callsFake(inTurn<string>(lost))
     tasks.list.callsFake(inTurn<TaskSummary[]>(away))
-    expect((await send(pve, {}))._unsafeUnwrapErr().kind).to.equal('outcome-unknown')
+    expect(expectErr(await send(pve, {})).kind).to.equal('outcome-unknown')
     expect(backups.run.callCount).to.equal(1)
   })
 

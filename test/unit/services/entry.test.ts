@@ -9,6 +9,7 @@ import {PendingRepository} from '../../../src/repositories/pending.js'
 import {HaService} from '../../../src/services/cluster/ha.js'
 import {PendingService} from '../../../src/services/entry/pending.js'
 import {StubPve} from '../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const UPID = 'UPID:pve1:0000AB12:00CD34EF:6B017633:srvreload:networking:root@pam:'
@@ -29,15 +30,15 @@ describe('pending network changes', () => {
 
   it('network changes count as applied when the node responds again', async () => {
     const {clock, service} = applying(20_000)
-    const plan = (await service.planApply('network', 'pve1'))._unsafeUnwrap()
-    const done = (await plan.apply({deadline: Infinity}))._unsafeUnwrap()
+    const plan = expectOk(await service.planApply('network', 'pve1'))
+    const done = expectOk(await plan.apply({deadline: Infinity}))
     expect([done.changed, done.task?.outcome]).to.deep.equal([true, 'ok'])
     expect(clock.now()).to.be.within(20_000, 21_000)
   })
 
   it('a node that is unreachable for a minute needs physical access', async () => {
     const {clock, service} = applying(Infinity)
-    const failed = (await service.apply('network', 'pve1', {deadline: Infinity}))._unsafeUnwrapErr()
+    const failed = expectErr(await service.apply('network', 'pve1', {deadline: Infinity}))
     expect([failed.kind, failed.upid, failed.details]).to.deep.equal(['outcome-unknown', UPID, {node: 'pve1'}])
     expect(clock.now()).to.be.within(60_000, 62_000)
   })
@@ -45,8 +46,8 @@ describe('pending network changes', () => {
   it('nothing is applied without pending changes', async () => {
     const pve = new StubPve()
     pve.stub(PendingRepository).list.callsFake(() => okAsync([]))
-    const plan = (await pve.service(PendingService).planRevert('pve1'))._unsafeUnwrap()
-    expect([plan.changes, (await plan.apply({deadline: 0}))._unsafeUnwrap()]).to.deep.equal([
+    const plan = expectOk(await pve.service(PendingService).planRevert('pve1'))
+    expect([plan.changes, expectOk(await plan.apply({deadline: 0}))]).to.deep.equal([
       false,
       {node: 'pve1', changes: [], changed: false},
     ])
@@ -71,35 +72,35 @@ describe('a guest under HA', () => {
 
   const add = async (states: readonly (string | undefined)[], deadline = Infinity) => {
     const {clock, service} = managed(states)
-    const plan = (await service.planAdd(guest, {}))._unsafeUnwrap()
+    const plan = expectOk(await service.planAdd(guest, {}))
     return {result: await plan.apply({deadline}), clock}
   }
 
   it('waits until the HA manager has started the guest', async () => {
     const {clock, result} = await add([undefined, 'queued', 'started'])
-    expect([result._unsafeUnwrap().changed, clock.now()]).to.deep.equal([true, 2000])
+    expect([expectOk(result).changed, clock.now()]).to.deep.equal([true, 2000])
   })
 
   it('fails when the HA manager gives up', async () =>
-    expect((await add(['queued', 'error'])).result._unsafeUnwrapErr().kind).to.equal('task-failed'))
+    expect(expectErr((await add(['queued', 'error'])).result).kind).to.equal('task-failed'))
 
   it('waits for an HA guest until the timeout, or two minutes', async () => {
     expect((await add(['queued'], 5000)).clock.now()).to.equal(5000)
     const {clock, result} = await add(['queued'])
-    expect([result._unsafeUnwrapErr().kind, clock.now()]).to.deep.equal(['timeout', 120_000])
+    expect([expectErr(result).kind, clock.now()]).to.deep.equal(['timeout', 120_000])
   })
 
   it('--no-wait does not wait for an HA guest', async () => {
     const {clock, service} = managed(['queued'])
-    const plan = (await service.planAdd(guest, {state: 'stopped'}))._unsafeUnwrap()
-    expect((await plan.apply({deadline: Infinity, detach: true}))._unsafeUnwrap().status).to.equal('stopped')
+    const plan = expectOk(await service.planAdd(guest, {state: 'stopped'}))
+    expect(expectOk(await plan.apply({deadline: Infinity, detach: true})).status).to.equal('stopped')
     expect(clock.now()).to.equal(0)
   })
 
   it('an HA guest is unchanged if no setting differs', async () => {
     const {ha, service} = managed([])
     ha.members.callsFake(() => okAsync([{vmid: 100, sid: 'vm:100', state: 'started', failback: true}]))
-    const plan = (await service.planAdd(guest, {}))._unsafeUnwrap()
-    expect([plan.changes, (await plan.apply({deadline: 0}))._unsafeUnwrap().changed]).to.deep.equal([false, false])
+    const plan = expectOk(await service.planAdd(guest, {}))
+    expect([plan.changes, expectOk(await plan.apply({deadline: 0})).changed]).to.deep.equal([false, false])
   })
 })

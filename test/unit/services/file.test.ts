@@ -8,6 +8,7 @@ import {NodeStorageRepository, type Volume} from '../../../src/repositories/stor
 import {type FileTransfer, FileTransfers} from '../../../src/services/file/arrival.js'
 import {rankFileStorages, nodesOf, checkNodeAndStorage, unlistableStorages} from '../../../src/services/file/place.js'
 import {StubPve} from '../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../helpers/result.js'
 
 const UPID = 'UPID:a:00000001:00000001:6B017633:imgcopy::root@pam:'
 const NO_HURRY = {deadline: 1e9}
@@ -64,7 +65,7 @@ describe('verifying an uploaded file', () => {
   it('an upload is not verified with --no-wait', async () => {
     const pve = new StubPve()
     const done = await pve.service(FileTransfers).finish(arrival, UPID, {...NO_HURRY, detach: true})
-    expect(done._unsafeUnwrap()).to.include({changed: true, upid: UPID, volume: 'nas:iso/x.iso'})
+    expect(expectOk(done)).to.include({changed: true, upid: UPID, volume: 'nas:iso/x.iso'})
     expect(pve.stub(NodeStorageRepository).volumes.callCount).to.equal(0)
   })
 

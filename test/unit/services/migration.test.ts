@@ -14,6 +14,7 @@ import {MigrateService} from '../../../src/services/migration/migrate.js'
 import {DrainWatch} from '../../../src/services/migration/watch.js'
 import {DrainLab, GIB, type LabGuest, Mortal} from '../../helpers/placement/drain-lab.js'
 import {StubPve} from '../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const full = failure('config-invalid', 'no space left on device')
@@ -38,7 +39,7 @@ describe('a drain with concurrent changes', () => {
     blocked: 'fail' | 'leave' | 'shutdown' = 'fail',
   ) => {
     const {drains} = lab.process(new Mortal(0, false))
-    const plan = (await drains.plan('n1', {blocked, parallel: 1}, NO_HURRY))._unsafeUnwrap()
+    const plan = expectOk(await drains.plan('n1', {blocked, parallel: 1}, NO_HURRY))
     let met = false
     const onStep = ({fraction}: {fraction?: number}) => {
       if (!met && fraction !== undefined) afterFirstMove()
@@ -54,7 +55,7 @@ describe('a drain with concurrent changes', () => {
 
   const home = async (lab: DrainLab) => {
     const {returns} = lab.process(new Mortal(0, false))
-    const plan = (await returns.plan('n1', 1, NO_HURRY))._unsafeUnwrap()
+    const plan = expectOk(await returns.plan('n1', 1, NO_HURRY))
     return (await plan.apply(NO_HURRY)).match(
       ({complete, failed, moved, started}) => ({
         complete,
@@ -146,13 +147,13 @@ function storeOf() {
 describe('the journal of a drain', () => {
   it('only the run that last took a journal may change or remove it', () => {
     const store = storeOf()
-    const keeper = JournalKeeper.take(store.files, journal)._unsafeUnwrap()
+    const keeper = expectOk(JournalKeeper.take(store.files, journal))
     expect(keeper.change((old) => ({...old, phase: 'drained'})).isOk()).to.equal(true)
     expect([keeper.journal.phase, store.saved?.phase]).to.deep.equal(['drained', 'drained'])
     for (const other of [{...journal, run: 'theirs'}, undefined]) {
       store.saved = other
-      expect(keeper.change((old) => ({...old, phase: 'returning'}))._unsafeUnwrapErr().kind).to.equal('conflict')
-      expect(keeper.remove()._unsafeUnwrapErr().kind).to.equal('conflict')
+      expect(expectErr(keeper.change((old) => ({...old, phase: 'returning'}))).kind).to.equal('conflict')
+      expect(expectErr(keeper.remove()).kind).to.equal('conflict')
       expect([keeper.journal.phase, store.removed, store.saved]).to.deep.equal(['drained', false, other])
     }
 
@@ -162,11 +163,11 @@ describe('the journal of a drain', () => {
 
   it('a journal is unchanged if it cannot be written', () => {
     const store = storeOf()
-    const keeper = JournalKeeper.take(store.files, journal)._unsafeUnwrap()
+    const keeper = expectOk(JournalKeeper.take(store.files, journal))
     store.writes = 0
-    expect(keeper.change((old) => ({...old, phase: 'drained'}))._unsafeUnwrapErr()).to.equal(full)
+    expect(expectErr(keeper.change((old) => ({...old, phase: 'drained'})))).to.equal(full)
     expect(keeper.journal.phase).to.equal('draining')
-    expect(JournalKeeper.take(store.files, journal)._unsafeUnwrapErr()).to.equal(full)
+    expect(expectErr(JournalKeeper.take(store.files, journal))).to.equal(full)
   })
 })
 
@@ -258,7 +259,7 @@ describe('waiting until guests have settled', () => {
 
   it('gives up when the node of a guest on its way is gone', async () => {
     const {watch} = world({guests: [{...vm, lock: 'migrate'}], offline: ['n1']})
-    expect((await watch.settled(new Set([100]), NO_HURRY))._unsafeUnwrapErr().kind).to.equal('outcome-unknown')
+    expect(expectErr(await watch.settled(new Set([100]), NO_HURRY)).kind).to.equal('outcome-unknown')
   })
 })
 
@@ -319,7 +320,7 @@ describe('a move with a journal', () => {
           return okAsync({})
         },
       })
-    const keeper = JournalKeeper.take(store.files, journal)._unsafeUnwrap()
+    const keeper = expectOk(JournalKeeper.take(store.files, journal))
     store.writes = writes
     return {
       moves: new JournalledMoves(pve, {keeper, waitOptions: NO_HURRY, policy: PLACEMENT_POLICY}),
@@ -388,14 +389,14 @@ describe('a move with a journal', () => {
 
   it('a move is not started if the journal cannot be written', async () => {
     const {moves, sent} = setUp([vm], onTarget, 0)
-    expect((await moves.move(step))._unsafeUnwrapErr()).to.equal(full)
-    expect((await moves.power('shutdown', vm, 'n1', 'begun'))._unsafeUnwrapErr()).to.equal(full)
+    expect(expectErr(await moves.move(step))).to.equal(full)
+    expect(expectErr(await moves.power('shutdown', vm, 'n1', 'begun'))).to.equal(full)
     expect(sent).to.deep.equal([])
   })
 
   it("moves and shutdowns are journalled first, and run only on the guest's current node", async () => {
     const {moves, sent, store} = setUp([vm], onTarget)
-    expect((await moves.power('shutdown', vm, 'n2', 'begun'))._unsafeUnwrapErr().kind).to.equal('refused')
+    expect(expectErr(await moves.power('shutdown', vm, 'n2', 'begun')).kind).to.equal('refused')
     expect((await moves.power('shutdown', {...vm, vmid: 9}, 'n1', 'begun')).isOk()).to.equal(true)
     expect([sent, store.saved?.steps[0]?.state]).to.deep.equal([[], 'planned'])
     expect((await moves.power('shutdown', vm, 'n1', 'begun')).isOk()).to.equal(true)

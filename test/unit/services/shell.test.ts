@@ -12,6 +12,7 @@ import {AgentService} from '../../../src/services/shell/agent.js'
 import {ConsoleService, type ConsoleStreams} from '../../../src/services/shell/console.js'
 import {fileFailure, GuestFileService} from '../../../src/services/shell/files.js'
 import {StubPve} from '../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 import {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const UPID = 'UPID:a:00000001:00000001:6B017633:vncproxy:101:root@pam:'
@@ -201,14 +202,14 @@ describe('files in VMs', () => {
 
   it('small files are written at once, and large ones in chunks to a temporary file', async () => {
     const {agent, files, scripts} = setUp()
-    expect((await files.push(vm, '/a', Buffer.from('x'), NO_HURRY))._unsafeUnwrap()).to.include({
+    expect(expectOk(await files.push(vm, '/a', Buffer.from('x'), NO_HURRY))).to.include({
       bytes: 1,
       via: 'file-write',
     })
     expect(agent.writeFile.args).to.deep.equal([[vm, '/a', 'eA==']])
-    expect((await files.push(vm, '/ä', Buffer.from('x'), NO_HURRY))._unsafeUnwrap().via).to.equal('exec')
+    expect(expectOk(await files.push(vm, '/ä', Buffer.from('x'), NO_HURRY)).via).to.equal('exec')
     scripts.length = 0
-    expect((await files.push(vm, '/a', Buffer.alloc(MIB), NO_HURRY))._unsafeUnwrap()).to.include({
+    expect(expectOk(await files.push(vm, '/a', Buffer.alloc(MIB), NO_HURRY))).to.include({
       bytes: MIB,
       via: 'exec',
     })
@@ -225,27 +226,23 @@ describe('files in VMs', () => {
 
   it('a lost chunk leaves no file behind', async () => {
     const {files, scripts} = setUp(end(), end(), end(1, 'sh: No space left on device'))
-    expect((await files.push(vm, '/a', Buffer.alloc(MIB), NO_HURRY))._unsafeUnwrapErr().kind).to.equal('no-capacity')
+    expect(expectErr(await files.push(vm, '/a', Buffer.alloc(MIB), NO_HURRY)).kind).to.equal('no-capacity')
     expect(scripts).to.have.length(4)
     const missing = setUp(end(90))
-    expect((await missing.files.push(vm, '/a', Buffer.alloc(MIB), NO_HURRY))._unsafeUnwrapErr().kind).to.equal(
-      'not-supported',
-    )
+    expect(expectErr(await missing.files.push(vm, '/a', Buffer.alloc(MIB), NO_HURRY)).kind).to.equal('not-supported')
     expect(missing.scripts).to.have.length(1)
   })
 
   it('files above 16 MiB are refused in both directions', async () => {
     const {agent, files, scripts} = setUp()
-    expect((await files.push(vm, '/a', Buffer.alloc(16 * MIB + 1), NO_HURRY))._unsafeUnwrapErr().kind).to.equal(
-      'refused',
-    )
+    expect(expectErr(await files.push(vm, '/a', Buffer.alloc(16 * MIB + 1), NO_HURRY)).kind).to.equal('refused')
     expect(scripts.length + agent.writeFile.callCount).to.equal(0)
-    expect(Buffer.from((await files.pull(vm, '/a', NO_HURRY))._unsafeUnwrap()).toString()).to.equal('text')
+    expect(Buffer.from(expectOk(await files.pull(vm, '/a', NO_HURRY))).toString()).to.equal('text')
     expect(scripts).to.have.length(0)
-    expect(Buffer.from((await files.pull(vm, '/ä', NO_HURRY))._unsafeUnwrap()).toString()).to.equal('text')
+    expect(Buffer.from(expectOk(await files.pull(vm, '/ä', NO_HURRY))).toString()).to.equal('text')
     expect(scripts).to.deep.equal([['/ä']])
     agent.readFile.callsFake(() => okAsync({bytes: Buffer.from('text'), truncated: true}))
-    expect((await files.pull(vm, '/a', NO_HURRY))._unsafeUnwrapErr().kind).to.equal('refused')
+    expect(expectErr(await files.pull(vm, '/a', NO_HURRY)).kind).to.equal('refused')
   })
 
   it("a file transfer fails with the shell's error", () => {

@@ -16,6 +16,7 @@ import {SnapshotCreateService} from '../../../src/services/snapshot/create.js'
 import {SnapshotDeleteService} from '../../../src/services/snapshot/delete.js'
 import {SnapshotRollbackService} from '../../../src/services/snapshot/rollback.js'
 import {StubPve} from '../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 import type {FakeClock} from '../../helpers/time/fake-clock.js'
 
 const db: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
@@ -133,8 +134,8 @@ describe('snapshots', () => {
     const snapshots = pve.stub(SnapshotRepository)
     snapshots.delete.onSecondCall().returns(errAsync(failure('permission', 'no')))
     const plan = await pve.service(SnapshotDeleteService).plan(db, names, {force: false, whenMissing: 'fail'})
-    const deleted = await plan._unsafeUnwrap().apply(IN_TIME)
-    expect(deleted._unsafeUnwrapErr().message).to.equal('no (already deleted: one)')
+    const deleted = await expectOk(plan).apply(IN_TIME)
+    expect(expectErr(deleted).message).to.equal('no (already deleted: one)')
     expect(snapshots.delete.args.map(([, name]) => name)).to.deep.equal(['one', 'two'])
   })
 
@@ -148,7 +149,7 @@ describe('snapshots', () => {
     pve.stub(SnapshotRepository).config.callsFake(() => okAsync(disks))
     pve.stub(NodeStorageRepository).list.callsFake(() => okAsync(storages as never))
     const plan = await pve.service(SnapshotRollbackService).plan(db, 'one', false)
-    expect(plan._unsafeUnwrapErr().details).to.include({reason: 'storage-not-on-node', storage: 'nas'})
+    expect(expectErr(plan).details).to.include({reason: 'storage-not-on-node', storage: 'nas'})
   })
 
   it('a rollback whose result cannot be read is neither ok nor repeated', async () => {
@@ -156,8 +157,8 @@ describe('snapshots', () => {
     const snapshots = pve.stub(SnapshotRepository)
     const plan = await pve.service(SnapshotRollbackService).plan(db, 'one', false)
     snapshots.list.callsFake(() => errAsync(failure('unreachable', 'timed out')))
-    const rolledBack = await plan._unsafeUnwrap().apply(IN_TIME)
-    expect(rolledBack._unsafeUnwrapErr()).to.include({kind: 'unreachable', upid: UPID})
+    const rolledBack = await expectOk(plan).apply(IN_TIME)
+    expect(expectErr(rolledBack)).to.include({kind: 'unreachable', upid: UPID})
     expect(snapshots.rollback.callCount).to.equal(1)
   })
 

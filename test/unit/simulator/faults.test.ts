@@ -8,6 +8,7 @@ import {pathPattern} from '../../../src/simulator/faults/path-pattern.js'
 import {FIXTURES, loadFixture} from '../../../src/simulator/fixtures/load.js'
 import {openWorld} from '../../../src/simulator/kernel/world.js'
 import {usage} from '../../../src/simulator/storage/volumes.js'
+import {expectErr, expectOk} from '../../helpers/result.js'
 
 function start() {
   const world = openWorld(loadSchema('8.4'), {kind: 'stepped'})
@@ -244,9 +245,9 @@ describe('simulator faults', () => {
 
   it('each fault kind accepts exactly its own flags', () => {
     const said = faultSpec('delay', {seconds: 2, path: '/version', times: 'always', text: undefined})
-    expect(said._unsafeUnwrap()).to.deep.equal({kind: 'delay', seconds: 2, path: '/version', times: 'always'})
-    expect(faultSpec('delay', {})._unsafeUnwrapErr()).to.include({kind: 'usage', message: 'delay needs --seconds'})
-    expect(faultSpec('lock', {vmid: 100, freeBytes: 1})._unsafeUnwrapErr()).to.deep.include({
+    expect(expectOk(said)).to.deep.equal({kind: 'delay', seconds: 2, path: '/version', times: 'always'})
+    expect(expectErr(faultSpec('delay', {}))).to.include({kind: 'usage', message: 'delay needs --seconds'})
+    expect(expectErr(faultSpec('lock', {vmid: 100, freeBytes: 1}))).to.deep.include({
       message: 'lock takes no --free',
       hint: 'it takes --vmid, --lock',
     })

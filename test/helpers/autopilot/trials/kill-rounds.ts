@@ -13,6 +13,7 @@ import {
 import {openWorld} from '../../../../src/simulator/kernel/world.js'
 import {brokenAtRest} from '../../proxmox/invariants.js'
 import {request, type SimulatorClientOptions, type SimulatorReply} from '../../proxmox/simulator-client.js'
+import {expectOk} from '../../result.js'
 
 const NAME = 'killed'
 const WRITERS = 4
@@ -178,7 +179,7 @@ function stateOf(stateDir: string): string[] {
 }
 
 async function crashed(stateDir: string): Promise<void> {
-  while ((await instanceStatus(stateDir, NAME))._unsafeUnwrap().state === 'running');
+  while (expectOk(await instanceStatus(stateDir, NAME)).state === 'running');
 }
 
 /** Numbers from 0 to 1 that are the same for the same seed. */

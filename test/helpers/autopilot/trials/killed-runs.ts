@@ -120,13 +120,13 @@ export async function killedRuns({
   const cluster = await startCluster()
   const lab = new KilledRuns(cluster, random)
   const broken: string[] = []
-  const expectOk = async (round: number, argv: readonly string[]): Promise<void> => {
+  const runChecked = async (round: number, argv: readonly string[]): Promise<void> => {
     const {exitCode, text} = await lab.finish(argv)
     if (exitCode !== 0) broken.push(`round ${round}: ${argv.join(' ')} ended with ${exitCode}: ${text}`)
   }
 
   try {
-    await expectOk(0, ['backup', 'run'])
+    await runChecked(0, ['backup', 'run'])
     for (let round = 1; round <= rounds && broken.length === 0; round++) {
       lab.write(String.fromCodePoint(97 + (round % 26)))
       const restore = ['backup', 'restore', random.pick(['db', 'shop']), '--in-place', '--yes']
@@ -135,11 +135,11 @@ export async function killedRuns({
       // A backup of something half restored is refused, and must not count.
       if (random.chance(0.5)) await lab.finish(['backup', 'run'])
 
-      await expectOk(round, killed.exitCode === null && random.chance(0.5) ? command : ['resume'])
-      await expectOk(round, ['resume'])
-      await expectOk(round, ['backup', 'run'])
+      await runChecked(round, killed.exitCode === null && random.chance(0.5) ? command : ['resume'])
+      await runChecked(round, ['resume'])
+      await runChecked(round, ['backup', 'run'])
       const copy = path.join(lab.home, `copy-${round}`)
-      await expectOk(round, ['backup', 'restore', 'shop', '--to', copy])
+      await runChecked(round, ['backup', 'restore', 'shop', '--to', copy])
       const found = lab.letters(path.join(copy, lab.project))
       fs.rmSync(copy, {recursive: true, force: true, maxRetries: 10})
       const problems = [

@@ -7,6 +7,7 @@ import {runHistory, runSteps} from '../../../../src/autopilot/core/runs/history.
 import {defined} from '../../../../src/domain/defined.js'
 import {failure} from '../../../../src/domain/failure.js'
 import {DAY_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('the backup job', () => {
   let lab: JobLab
@@ -27,7 +28,7 @@ describe('the backup job', () => {
     expect(await lab.alerts()).to.deep.equal([])
 
     lab.clock.advance(DAY_MS)
-    const preview = (await lab.backups.preview(serviceNamed('db')))._unsafeUnwrap()
+    const preview = expectOk(await lab.backups.preview(serviceNamed('db')))
     expect(preview).to.deep.equal({service: 'db', destination: 'nas/db', delete: [`db-${kept[0]}`]})
     expect(lab.primary.runs('db')).to.deep.equal(kept)
   })
@@ -66,7 +67,7 @@ describe('the backup job', () => {
     lab.primary.isPooled = true
     await lab.nights(2)
     lab.primary.onStore = ({service}) => {
-      if (service === 'git') lab.autopilot.state.lock('a restore', 'db')._unsafeUnwrap()
+      if (service === 'git') expectOk(lab.autopilot.state.lock('a restore', 'db'))
     }
 
     await lab.night()
@@ -111,7 +112,7 @@ describe('the backup job', () => {
       .to.contain(`db-${held} of db`)
       .and.contain(`autopilot ack ${id}`)
     expect((await lab.messages()).at(-1)?.text).to.contain(`autopilot ack ${id}`)
-    lab.acknowledge(id)._unsafeUnwrap()
+    expectOk(lab.acknowledge(id))
     expect((await lab.night()).outcomes).to.deep.equal(['ok'])
   })
 
@@ -170,14 +171,14 @@ describe('the backup job', () => {
     expect((await lab.night()).outcomes).to.deep.equal(['ok', 'ok', 'ok'])
     const {state} = lab
     const restores = new RestoreRuns(lab.autopilot)
-    const order = {inPlace: true, from: (await chooseBackup(lab.autopilot, app))._unsafeUnwrap()}
+    const order = {inPlace: true, from: expectOk(await chooseBackup(lab.autopilot, app))}
     state.addRun('backup', 'backup', ['all'])
-    state.startStep('backup', 'all')._unsafeUnwrap()
-    const refused = (await restores.restore(app, order))._unsafeUnwrapErr()
+    expectOk(state.startStep('backup', 'all'))
+    const refused = expectErr(await restores.restore(app, order))
     expect(refused.message).to.contain('a backup of all, which uses the same files')
 
     state.endStep('backup', 'all', 'ok', {})
-    state.startStep(restores.order(app, order), 'app')._unsafeUnwrap()
+    expectOk(state.startStep(restores.order(app, order), 'app'))
     expect((await lab.night()).outcomes).to.deep.equal(['locked', 'refused', 'ok'])
   })
 
@@ -207,12 +208,12 @@ describe('the backup job', () => {
     expect(lab.status().problem).to.equal('cannot write')
 
     lab.primary.failures = {}
-    const resume = async () => (await lab.backups.resume(run, RUN_OPTIONS))._unsafeUnwrap().results
+    const resume = async () => expectOk(await lab.backups.resume(run, RUN_OPTIONS)).results
     expect((await resume()).map(({ok, target}) => ok && target)).to.deep.equal(['db', 'git'])
     expect(lab.primary.replicas.map(({receipt}) => receipt.run)).to.deep.equal([run, run])
     expect(await resume()).to.deep.equal([])
     expect(runHistory(lab.state, 5)[0]).to.include({outcome: 'ok', ok: 2, open: 0})
-    const [step] = runSteps(lab.state, run)._unsafeUnwrap()
+    const [step] = expectOk(runSteps(lab.state, run))
     expect(step).to.include({service: 'db', outcome: 'ok', summary: `db-${run}`, startedAt: time, endedAt: time})
   })
 
@@ -227,13 +228,13 @@ describe('the backup job', () => {
   })
 
   it('an unknown run, or a run with a removed service, cannot be resumed', async () => {
-    expect((await lab.backups.resume('none', RUN_OPTIONS))._unsafeUnwrapErr().kind).to.equal('not-found')
-    expect(runSteps(lab.state, 'none')._unsafeUnwrapErr().kind).to.equal('not-found')
+    expect(expectErr(await lab.backups.resume('none', RUN_OPTIONS)).kind).to.equal('not-found')
+    expect(expectErr(runSteps(lab.state, 'none')).kind).to.equal('not-found')
     addGit()
     lab.primary.failures = {write: 'timeout'}
     const {run} = await lab.night()
     lab.configure({services: [serviceNamed('db')]})
-    expect((await lab.backups.resume(run, RUN_OPTIONS))._unsafeUnwrapErr().message).to.contain('git')
+    expect(expectErr(await lab.backups.resume(run, RUN_OPTIONS)).message).to.contain('git')
   })
 
   it('a scheduled backup of a busy service is retried without an alert, until the next one replaces it', async () => {
@@ -245,8 +246,8 @@ describe('the backup job', () => {
     expect(runHistory(lab.state, 2).find((entry) => entry.run === run)).to.include({outcome: 'open', open: 1})
     const next = lab.backups.plan(services, true)
     lab.state.endStep('other', 'db', 'ok', {})
-    expect((await lab.backups.resume(next, scheduled))._unsafeUnwrap().results[0]).to.include({ok: true})
-    expect((await lab.backups.resume(run, scheduled))._unsafeUnwrap().results).to.deep.equal([])
+    expect(expectOk(await lab.backups.resume(next, scheduled)).results[0]).to.include({ok: true})
+    expect(expectOk(await lab.backups.resume(run, scheduled)).results).to.deep.equal([])
     expect(await lab.alerts()).to.deep.equal([])
   })
 
@@ -258,7 +259,7 @@ describe('the backup job', () => {
     expect(outcomes).to.deep.equal(['locked', 'ok'])
     expect(runHistory(lab.state, 5).find((entry) => entry.run === run)).to.include({outcome: 'failed', failed: 1})
     expect(lab.status().problem).to.equal(undefined)
-    expect((await lab.backups.resume('other', RUN_OPTIONS))._unsafeUnwrap().results[0]).to.include({ok: false})
+    expect(expectOk(await lab.backups.resume('other', RUN_OPTIONS)).results[0]).to.include({ok: false})
     expect(lab.state.steps('other')[0]).to.include({state: 'started'})
   })
 

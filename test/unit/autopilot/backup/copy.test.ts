@@ -5,6 +5,7 @@ import {verifyTarget} from '../../../../src/autopilot/backup/verify.js'
 import {copiesText} from '../../../../src/autopilot/cli/output/findings.js'
 import type {FailureKind} from '../../../../src/domain/failure.js'
 import {DAY_MS, JobLab, MIB, MINUTE_MS, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+import {expectOk} from '../../../helpers/result.js'
 
 describe('the copy job', () => {
   let lab: JobLab
@@ -31,7 +32,7 @@ describe('the copy job', () => {
     async function backUp(meanwhile: (daemonRun: string) => Promise<unknown> | void, signal = RUN_OPTIONS.signal) {
       const made = await lab.backups.start(lab.settings.services, RUN_OPTIONS)
       const daemonRun = lab.copies.plan(lab.copies.due())
-      lab.state.startStep(daemonRun, 'db@usb')._unsafeUnwrap()
+      expectOk(lab.state.startStep(daemonRun, 'db@usb'))
       sinon.stub(lab.clock, 'sleep').callsFake(async () => void (await meanwhile(daemonRun)))
       const onPhase = sinon.spy()
       return {...(await lab.copies.follow(made, {parallel: 1, signal, onPhase})), daemonRun, onPhase}
@@ -109,7 +110,7 @@ describe('the copy job', () => {
   it('a restore uses the copy of a damaged backup instead of an older backup', async () => {
     const [, run] = await lab.nights(2)
     lab.primary.replicas[1]!.damage = {message: 'it is truncated'}
-    expect((await chooseBackup(lab.autopilot, serviceNamed('db')))._unsafeUnwrap()).to.include({run, place: 'usb'})
+    expect(expectOk(await chooseBackup(lab.autopilot, serviceNamed('db')))).to.include({run, place: 'usb'})
   })
 
   it('a damaged copy of the newest backup is replaced', async () => {

@@ -7,6 +7,7 @@ import {failure} from '../../../../src/domain/failure.js'
 import {seededRandom} from '../../../helpers/autopilot/inspected-service.js'
 import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import {plain} from '../../../helpers/cli/plain.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('findings and alerts', () => {
   let lab: JobLab
@@ -62,7 +63,7 @@ describe('findings and alerts', () => {
       expect(await lab.scan()).to.include({state: 'ok', sizeBytes: 25 * MIB})
       expect(await lab.alerts()).to.deep.equal([])
       expect(lab.primary.runs('db')).to.deep.equal([held, ...runs.slice(2)])
-      expect((await chooseBackup(lab.autopilot, serviceNamed('db')))._unsafeUnwrap().run).to.equal(runs[3])
+      expect(expectOk(await chooseBackup(lab.autopilot, serviceNamed('db'))).run).to.equal(runs[3])
       expect(heldBackups(lab.autopilot, serviceNamed('db')).map(({backup}) => backup.run)).to.deep.equal([held])
     })
 
@@ -186,7 +187,7 @@ describe('findings and alerts', () => {
       await lab.night()
       expect(await lab.alerts()).to.have.length(2)
       const [first, second] = lab.findings()
-      lab.acknowledge(first!.id)._unsafeUnwrap()
+      expectOk(lab.acknowledge(first!.id))
       const runs = await lab.nights(2)
       expect(lab.findings()).to.deep.equal([second])
       expect(lab.primary.runs('db')).to.deep.equal([secondHeld, ...runs])
@@ -239,7 +240,7 @@ describe('findings and alerts', () => {
       lab.primary.replicas[0]!.damage = {message: 'the first is truncated'}
       await lab.scan()
       await lab.alerts()
-      lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
+      expectOk(lab.acknowledge(lab.findings()[0]!.id))
       expect(await lab.scan()).to.include({state: 'ok'})
       lab.clock.advance(HOUR_MS)
       lab.primary.replicas[1]!.damage = {message: 'the second is truncated'}
@@ -251,7 +252,7 @@ describe('findings and alerts', () => {
       await lab.nights(2)
       lab.primary.replicas[1]!.isCorrupt = true
       await verifyTarget(lab.autopilot, lab.target(), false)
-      expect(lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrapErr().kind).to.equal('refused')
+      expect(expectErr(lab.acknowledge(lab.findings()[0]!.id)).kind).to.equal('refused')
       expect(await lab.scan()).to.include({state: 'problem', backup: 'damaged'})
     })
 
@@ -259,8 +260,8 @@ describe('findings and alerts', () => {
       await lab.night()
       lab.clock.advance(3 * DAY_MS)
       await lab.scan()
-      expect(lab.acknowledge('abcdef')._unsafeUnwrapErr().kind).to.equal('not-found')
-      expect(lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrapErr().kind).to.equal('refused')
+      expect(expectErr(lab.acknowledge('abcdef')).kind).to.equal('not-found')
+      expect(expectErr(lab.acknowledge(lab.findings()[0]!.id)).kind).to.equal('refused')
     })
   })
 
@@ -312,7 +313,7 @@ describe('findings and alerts', () => {
       await lab.nights(2)
       const protectedRuns = lab.primary.replicas.flatMap(({isProtected, receipt}) => (isProtected ? receipt.run : []))
       expect(protectedRuns).to.deep.equal([held])
-      lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
+      expectOk(lab.acknowledge(lab.findings()[0]!.id))
       await lab.night()
       expect(lab.primary.runs('db')).not.to.include(held)
       expect(lab.findings()).to.deep.equal([])
@@ -325,7 +326,7 @@ describe('findings and alerts', () => {
       replica!.isProtected = true
       shrink()
       await lab.night()
-      lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
+      expectOk(lab.acknowledge(lab.findings()[0]!.id))
       await lab.nights(3)
       expect(lab.primary.replicas).to.include(replica).and.to.have.length(3)
       expect(replica).to.include({isProtected: true})
@@ -338,7 +339,7 @@ describe('findings and alerts', () => {
       lab.primary.during('list', () => lab.night())
       await lab.scan()
       await lab.scan()
-      lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
+      expectOk(lab.acknowledge(lab.findings()[0]!.id))
       await lab.nights(2)
       expect(lab.primary.runs('db')).not.to.include(held)
     })

@@ -10,6 +10,7 @@ import {failure} from '../../../../src/domain/failure.js'
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const DB: ServiceSettings = {name: 'db', type: 'vm', backup: true, paths: [], exclude: []}
@@ -55,7 +56,7 @@ describe('restore runs', () => {
     restore = failHalfway
     await runs.restore(DB, order)
     restore = () => errAsync(failure('permission', 'denied'))
-    expect((await runs.restore(DB, order))._unsafeUnwrapErr()).to.include({isPartial: true})
+    expect(expectErr(await runs.restore(DB, order))).to.include({isPartial: true})
     restore = succeed
     await runs.restore(DB, order)
     expect(seen).to.deep.equal({before: BEFORE, staged: 'local:backup/x'})
@@ -92,7 +93,7 @@ describe('restore runs', () => {
     problems = ['still starting']
     expect((await runs.restore(DB, {inPlace: true, from: BACKUP})).isOk()).to.equal(true)
     problems = Array.from({length: 100}, () => 'HTTP 502')
-    expect((await runs.restore(DB, {inPlace: true, from: BACKUP}))._unsafeUnwrapErr()).to.include({
+    expect(expectErr(await runs.restore(DB, {inPlace: true, from: BACKUP}))).to.include({
       kind: 'task-failed',
       message: 'db was restored, but its health check fails: HTTP 502',
     })
@@ -103,7 +104,7 @@ describe('restore runs', () => {
     const run = runs.plan([DB])
     autopilot.state.setProgress(run, 'db', {from: BACKUP, inPlace: true, hasBegun: true, before: BEFORE})
     restore = succeed
-    const {results} = (await runs.resume(run, {parallel: 1, signal: autopilot.signal}))._unsafeUnwrap()
+    const {results} = expectOk(await runs.resume(run, {parallel: 1, signal: autopilot.signal}))
     expect(results[0]).to.have.nested.property('value.summary', 'restored b1')
     expect(seen).to.deep.equal({before: BEFORE})
   })

@@ -9,6 +9,7 @@ import {problemText} from '../../../../src/autopilot/cli/output/findings.js'
 import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 import {DAY_MS, JobLab, MIB, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import {plain} from '../../../helpers/cli/plain.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const EXISTING_FILE = fileURLToPath(import.meta.url)
 
@@ -18,7 +19,7 @@ describe('scanning a destination', () => {
     lab = await JobLab.create()
   })
 
-  const list = async () => (await listBackups(lab.autopilot, lab.target()))._unsafeUnwrap()
+  const list = async () => expectOk(await listBackups(lab.autopilot, lab.target()))
   const verify = (all: boolean) => verifyTarget(lab.autopilot, lab.target(), all)
   const january = (day: number) => ({run: `2026010${day}-033000-aaaa`, time: Date.UTC(2026, 0, day)})
 
@@ -46,7 +47,7 @@ describe('scanning a destination', () => {
     expect((await lab.scan()).problem).to.contain('date in the future')
     const runs = await lab.nights(4)
     expect(lab.status()).to.include({state: 'ok', backupAgeSeconds: 0})
-    expect((await chooseBackup(lab.autopilot, serviceNamed('db')))._unsafeUnwrap().run).to.equal(runs[3])
+    expect(expectOk(await chooseBackup(lab.autopilot, serviceNamed('db'))).run).to.equal(runs[3])
     expect(lab.primary.runs('db')).to.deep.equal([future.receipt.run, ...runs.slice(2)])
   })
 
@@ -90,19 +91,19 @@ describe('scanning a destination', () => {
     })
 
     it('verify reads the newest backup or all of them, and an unreachable destination is no damage', async () => {
-      expect((await verify(false))._unsafeUnwrapErr().kind).to.equal('check-failed')
+      expect(expectErr(await verify(false)).kind).to.equal('check-failed')
       const [older, newest] = (await lab.nights(2)).map((run) => `db-${run}`)
-      expect((await verify(false))._unsafeUnwrap().checked).to.deep.equal([newest])
-      expect((await verify(true))._unsafeUnwrap().checked).to.deep.equal([newest, older])
+      expect(expectOk(await verify(false)).checked).to.deep.equal([newest])
+      expect(expectOk(await verify(true)).checked).to.deep.equal([newest, older])
       lab.primary.replicas[0]!.isCorrupt = true
       expect((await verify(false)).isOk()).to.equal(true)
-      expect((await verify(true))._unsafeUnwrapErr().message).to.equal(`${older} has a wrong checksum`)
+      expect(expectErr(await verify(true)).message).to.equal(`${older} has a wrong checksum`)
       lab.primary.failures = {verify: 'unreachable'}
-      expect((await verify(false))._unsafeUnwrapErr().kind).to.equal('unreachable')
+      expect(expectErr(await verify(false)).kind).to.equal('unreachable')
       expect(lab.states()).to.deep.equal(['ok', 'damaged'])
       lab.primary.failures = {}
       lab.primary.replicas.pop()
-      expect((await verify(false))._unsafeUnwrapErr().message).to.equal(`${newest} is gone`)
+      expect(expectErr(await verify(false)).message).to.equal(`${newest} is gone`)
     })
 
     it('scans reread every backup within four weeks, but only a few of them a day', async () => {
@@ -156,7 +157,7 @@ describe('scanning a destination', () => {
       expect(alerts).to.have.length(1)
       expect(alerts[0]).to.match(/^backup_notice db: someone else deleted 2 backups/)
 
-      lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
+      expectOk(lab.acknowledge(lab.findings()[0]!.id))
       expect(await lab.scan()).to.include({state: 'ok'})
       lab.primary.replicas.shift()
       await lab.scan()
@@ -313,11 +314,11 @@ describe('scanning a destination', () => {
         expect((await list())[0]?.from).to.equal('another computer (clone)')
       }
 
-      expect((await chooseBackup(lab.autopilot, serviceNamed('db')))._unsafeUnwrap().run).to.equal(own)
+      expect(expectOk(await chooseBackup(lab.autopilot, serviceNamed('db'))).run).to.equal(own)
       const alerts = await lab.alerts()
       expect(alerts).to.have.length(1)
       expect(alerts[0]).to.contain('the machine clone has stored backups')
-      lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
+      expectOk(lab.acknowledge(lab.findings()[0]!.id))
       await lab.night()
       expect(lab.findings()).to.deep.equal([])
     })

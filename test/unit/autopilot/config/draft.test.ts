@@ -10,6 +10,7 @@ import type {NodeStorage} from '../../../../src/domain/storage/storage.js'
 import {JobRepository} from '../../../../src/repositories/cluster/jobs.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const guest = (vmid: number, name: string, node: string, more: Partial<Guest> = {}): Guest => ({
   vmid,
@@ -37,7 +38,7 @@ describe('the config file that init drafts', () => {
     const pve = new StubPve()
     pve.stub(JobRepository).list.callsFake(() => okAsync([]))
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], guests, storages} as never))
-    return (await new AutopilotInventory(pve).draft())._unsafeUnwrap()
+    return expectOk(await new AutopilotInventory(pve).draft())
   }
 
   const local = (node: string) => storage('local', node, {shared: false, totalBytes: 99})

@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 import {removeService, renameService} from '../../../../src/autopilot/config/entries.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('removing and renaming a service in the text of a config file', () => {
   const removals: Record<string, readonly [before: string, after: string]> = {
@@ -25,21 +26,21 @@ describe('removing and renaming a service in the text of a config file', () => {
     ],
   }
   for (const [title, [before, after]] of Object.entries(removals)) {
-    it(`removes ${title}`, () => expect(removeService(before, 'a')._unsafeUnwrap()).to.equal(after))
+    it(`removes ${title}`, () => expect(expectOk(removeService(before, 'a'))).to.equal(after))
   }
 
   it('refuses to remove a service whose anchor another service uses', () => {
     const text = 'services:\n  - &base {name: a, type: generic}\n  - {<<: *base, name: b}\n'
-    expect(removeService(text, 'a')._unsafeUnwrapErr().kind).to.equal('not-supported')
+    expect(expectErr(removeService(text, 'a')).kind).to.equal('not-supported')
   })
 
   it('renames a service and the references to it, but not other values that equal its name', () => {
     const text = (name: string, more = ''): string =>
       `backup: {copies: [{name: a, services: [${name}]}]}\ndrills: [{name: a, steps: [a, {restore: ${name}}]}]\n` +
       `services:\n  - name: ${name} # mine\n    exclude: [a]\n${more}  - {name: c, depends_on: ${name}, options: {services: a}}\n`
-    const renamed = renameService(text('a'), 'a', 'b', 'a')._unsafeUnwrap()
+    const renamed = expectOk(renameService(text('a'), 'a', 'b', 'a'))
     expect(renamed).to.equal(text('b', '    stored_as: a\n'))
-    expect(renameService(renamed, 'b', '2024', 'a')._unsafeUnwrap()).to.equal(text('"2024"', '    stored_as: a\n'))
-    expect(renameService(renamed, 'b', 'a', 'a')._unsafeUnwrap()).to.equal(text('a'))
+    expect(expectOk(renameService(renamed, 'b', '2024', 'a'))).to.equal(text('"2024"', '    stored_as: a\n'))
+    expect(expectOk(renameService(renamed, 'b', 'a', 'a'))).to.equal(text('a'))
   })
 })

@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 import {insertSetting, type Insertion} from '../../../../src/autopilot/config/insert.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const COPY: Insertion = {keys: ['backup', 'copies'], value: [{name: 'usb'}]}
 const CHECK: Insertion = {service: 'db', keys: ['health_checks'], value: [{type: 'push'}]}
@@ -62,14 +63,14 @@ const CASES: readonly (readonly [layout: string, before: string, insertion: Inse
 describe('inserting a setting into the autopilot config file', () => {
   for (const [layout, before, insertion, after] of CASES) {
     it(`keeps the comments and layout when it adds to ${layout}`, () => {
-      expect(insertSetting(before, insertion)._unsafeUnwrap()).to.equal(after)
+      expect(expectOk(insertSetting(before, insertion))).to.equal(after)
     })
   }
 
   it('refuses to extend a list that another service shares through an anchor', () => {
     const text =
       'services:\n  - {name: db, health_checks: &both [{type: ping}]}\n  - {name: web, health_checks: *both}\n'
-    expect(insertSetting(text, CHECK)._unsafeUnwrapErr().kind).to.equal('not-supported')
-    expect(insertSetting(text, {...CHECK, service: 'web'})._unsafeUnwrapErr().kind).to.equal('not-supported')
+    expect(expectErr(insertSetting(text, CHECK)).kind).to.equal('not-supported')
+    expect(expectErr(insertSetting(text, {...CHECK, service: 'web'})).kind).to.equal('not-supported')
   })
 })

@@ -15,12 +15,13 @@ import {approve} from '../../../../src/config/project-approval.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
 import {plain} from '../../../helpers/cli/plain.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('an approved project', () => {
   let home: ConfigFolder
   let file: string
   const at = (name: string): string => path.join(home.path, name)
-  const trust = async () => (await approve(file, digestOf(file), home.environment()))._unsafeUnwrap()
+  const trust = async () => expectOk(await approve(file, digestOf(file), home.environment()))
   const load = () => {
     const {signal} = new AbortController()
     const environment = home.environment({env: {PATH: process.env['PATH']}})
@@ -56,29 +57,29 @@ describe('an approved project', () => {
   afterEach(() => home.remove())
 
   it('a plugin or library that changed after the approval never runs, also after a restart', async () => {
-    const settings = (await load())._unsafeUnwrap()
-    const found = pluginsOf(settings)[0]!.find()._unsafeUnwrap()
+    const settings = expectOk(await load())
+    const found = expectOk(pluginsOf(settings)[0]!.find())
     write('new')
     expect(fs.readFileSync(found, 'utf8'), 'between the check and the start').not.to.contain('new')
     expect(await check(settings)).to.deep.equal(['old', 'old'])
-    const restarted = (await load())._unsafeUnwrap()
+    const restarted = expectOk(await load())
     expect([restarted.services[0]?.name, await check(restarted)]).to.deep.equal(['old', ['old', 'old']])
     await trust()
-    expect(await check((await load())._unsafeUnwrap())).to.deep.equal(['new', 'new'])
+    expect(await check(expectOk(await load()))).to.deep.equal(['new', 'new'])
   })
 
   it('the recovery bundle runs no secret command that changed after the approval', async () => {
-    const autopilot = new StubAutopilot({settings: (await load())._unsafeUnwrap()})
+    const autopilot = new StubAutopilot({settings: expectOk(await load())})
     write('new')
     const environment = home.environment({env: {PATH: process.env['PATH']}})
-    const {files} = (await readConfig(autopilot, environment, true))._unsafeUnwrap()
+    const {files} = expectOk(await readConfig(autopilot, environment, true))
     expect(files.find(({path: name}) => name.endsWith('repository_password'))?.text).to.equal('old\n')
   })
 
   it('a daemon that starts with a changed project reports it, and switches after the approval', async () => {
     await load()
     write('new')
-    const autopilot = new StubAutopilot({settings: (await load())._unsafeUnwrap()})
+    const autopilot = new StubAutopilot({settings: expectOk(await load())})
     const open = async (settings: AutopilotSettings) => new StubAutopilot({settings})
     const watch = new SettingsWatch(autopilot, {load, open}, home.environment())
     expect(await watch.next()).to.equal(undefined)
@@ -90,7 +91,7 @@ describe('an approved project', () => {
   })
 
   it('a daemon keeps its plugins while invalid versions are approved', async () => {
-    const settings = (await load())._unsafeUnwrap()
+    const settings = expectOk(await load())
     for (const typo of ['servics: []', 'servces: []', 'srvices: []']) {
       fs.writeFileSync(file, typo)
       await trust()
@@ -103,7 +104,7 @@ describe('an approved project', () => {
   it('a daemon still finds new guests while its project waits for approval', async () => {
     fs.writeFileSync(file, 'guests: all')
     await trust()
-    const autopilot = new StubAutopilot({settings: (await load())._unsafeUnwrap()})
+    const autopilot = new StubAutopilot({settings: expectOk(await load())})
     const guests = [{service: 'photos', vmid: 100}]
     autopilot.part(AllGuests).refresh = (() => okAsync(guests)) as never
     let received: readonly unknown[] | undefined
@@ -121,7 +122,7 @@ describe('an approved project', () => {
   it('without a usable state folder, a plugin runs only while the project is unchanged', async () => {
     fs.mkdirSync(stateFolder(home.environment()), {recursive: true})
     fs.writeFileSync(path.join(stateFolder(home.environment()), 'approved'), '')
-    const settings = (await load())._unsafeUnwrap()
+    const settings = expectOk(await load())
     expect(await check(settings)).to.deep.equal(['old', 'old'])
     write('new')
     expect(plain(await check(settings))).to.contain('homelab config trust')
@@ -129,8 +130,8 @@ describe('an approved project', () => {
 
   it('making a plugin executable needs no new approval', async () => {
     fs.chmodSync(at('project/tools/check'), 0o644)
-    const settings = (await load())._unsafeUnwrap()
-    expect(pluginsOf(settings)[0]!.find()._unsafeUnwrapErr().message).to.contain(at('project/plugins.d/check'))
+    const settings = expectOk(await load())
+    expect(expectErr(pluginsOf(settings)[0]!.find()).message).to.contain(at('project/plugins.d/check'))
     fs.chmodSync(at('project/tools/check'), 0o755)
     expect(await check(settings)).to.deep.equal(['old', 'old'])
   })

@@ -9,6 +9,7 @@ import {pluginsOf} from '../../../../src/autopilot/core/settings/settings.js'
 import type {CommandCheck} from '../../../../src/autopilot/monitoring/checks/command.js'
 import type {AppEnvironment} from '../../../../src/config/locations.js'
 import type {ConfigProblem} from '../../../../src/config/problem.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const SAMPLES = path.resolve('test/fixtures/autopilot')
 
@@ -40,7 +41,7 @@ describe('the autopilot config file', () => {
     unique: () => 'x',
   })
   const problems = async (text: string, services?: Readonly<Record<string, string>>): Promise<string[]> => {
-    const failed = (await load(text, services))._unsafeUnwrapErr()
+    const failed = expectErr(await load(text, services))
     return (failed.details!['problems'] as ConfigProblem[]).map(
       (problem) => `${problem.line}:${problem.column} ${problem.path}: ${problem.message} (${problem.remedy})`,
     )
@@ -53,7 +54,7 @@ describe('the autopilot config file', () => {
   }
 
   it('a key without effect causes one warning', async () => {
-    const {warnings} = (await load(fs.readFileSync(path.join(SAMPLES, 'restore-testing.yaml'), 'utf8')))._unsafeUnwrap()
+    const {warnings} = expectOk(await load(fs.readFileSync(path.join(SAMPLES, 'restore-testing.yaml'), 'utf8')))
     expect(warnings.flatMap((warning) => /^(\S+) has no effect/.exec(warning)?.[1] ?? [])).to.deep.equal([
       'backup.restore_testing.test_environment',
     ])
@@ -61,7 +62,7 @@ describe('the autopilot config file', () => {
 
   it('include_rto_metrics can be turned off', async () => {
     const loaded = await load('backup: {restore_testing: {notifications: {include_rto_metrics: false}}}')
-    expect(loaded._unsafeUnwrap().restoreTests.includesDuration).to.equal(false)
+    expect(expectOk(loaded).restoreTests.includesDuration).to.equal(false)
   })
 
   it('a removed key is refused with its replacement, also under global', async () => {
@@ -74,13 +75,13 @@ describe('the autopilot config file', () => {
 
   it('a cluster switch causes a warning only for a value that the autopilot does not follow', async () => {
     const sample = fs.readFileSync(path.join(SAMPLES, 'cluster-node-paths.yaml'), 'utf8')
-    expect((await load(sample.replace('updates: 1', 'updates: 2')))._unsafeUnwrap().warnings).to.deep.equal([
+    expect(expectOk(await load(sample.replace('updates: 1', 'updates: 2'))).warnings).to.deep.equal([
       'hypervisor.cluster.max_parallel_updates has no effect: nodes are always upgraded one at a time',
     ])
   })
 
   it('the same keys work under global', async () => {
-    const settings = (await load('global: {backup: {retention_days: 30}, timezone: Europe/Berlin}'))._unsafeUnwrap()
+    const settings = expectOk(await load('global: {backup: {retention_days: 30}, timezone: Europe/Berlin}'))
     expect(settings.timeZone).to.equal('Europe/Berlin')
     expect(settings.backup.retention).to.deep.equal({last: 3, daily: 30})
     expect(await problems('global: {backup: {storage: a}}\nbackup: {storage: b}')).to.deep.equal([
@@ -89,7 +90,7 @@ describe('the autopilot config file', () => {
   })
 
   it('a repository setting selects restic, and keys without effect cause a warning', async () => {
-    const backupOf = async (keys: string) => (await load(`backup: {${keys}}`))._unsafeUnwrap()
+    const backupOf = async (keys: string) => expectOk(await load(`backup: {${keys}}`))
     expect((await backupOf('root: /a, repository: /b')).backup.backend).to.equal('restic')
     const keys = 'root: /a, backend: files, repository: /b, repository_password_env: X, retention_days: 3'
     expect((await backupOf(`${keys}, retention: {keep_last: 1}`)).warnings).to.deep.equal([
@@ -106,7 +107,7 @@ describe('the autopilot config file', () => {
       `{name: b, type: vm, ${test('dns')}}`,
       `{name: c, type: vm, restore_testing: {health_checks: [{type: tcp, host: c, port: 1}]}}`,
     ]
-    const settings = (await load(`backup: {root: /b}\nservices: [${services.join(', ')}]`))._unsafeUnwrap()
+    const settings = expectOk(await load(`backup: {root: /b}\nservices: [${services.join(', ')}]`))
     expect(settings.services[0]?.exclude).to.deep.equal(['cache', '/a/b'])
     expect(settings.warnings).to.deep.equal([
       'the dns check in restore_testing of a has no effect: restore tests of file backups compare file contents and run no health checks',
@@ -115,11 +116,11 @@ describe('the autopilot config file', () => {
   })
 
   it('guests and folders can list the components that are not backed up on purpose', async () => {
-    const {services} = (
+    const {services} = expectOk(
       await load(`services:
   - {name: a, type: generic, backup_paths: [/a], not_backed_up: [/a/media/]}
-  - {name: b, type: vm, not_backed_up: [scsi1]}`)
-    )._unsafeUnwrap()
+  - {name: b, type: vm, not_backed_up: [scsi1]}`),
+    )
     expect(services.map(({notBackedUp}) => notBackedUp)).to.deep.equal([['/a/media'], ['scsi1']])
   })
 
@@ -127,7 +128,7 @@ describe('the autopilot config file', () => {
     const cwd = path.join(folder, 'project')
     fs.mkdirSync(cwd)
     fs.symlinkSync('/dev/zero', path.join(cwd, 'homelab-autopilot.yaml'))
-    const failed = (await loadAutopilot(environment(cwd), {file: undefined, ...OPTIONS}))._unsafeUnwrapErr()
+    const failed = expectErr(await loadAutopilot(environment(cwd), {file: undefined, ...OPTIONS}))
     expect(failed.message).to.equal('no autopilot config file found')
   })
 
@@ -137,9 +138,9 @@ describe('the autopilot config file', () => {
       'b.yml': '- {name: two, type: lxc}\n- {name: three, type: lxc}',
       'c.txt': '!',
     }
-    const {services} = (await load('services: [{name: zero, type: vm}]', more))._unsafeUnwrap()
+    const {services} = expectOk(await load('services: [{name: zero, type: vm}]', more))
     expect(services.map(({name}) => name)).to.deep.equal(['zero', 'one', 'two', 'three'])
-    expect((await load('services: [{name: one, type: vm}]', more))._unsafeUnwrapErr().message).to.contain(
+    expect(expectErr(await load('services: [{name: one, type: vm}]', more)).message).to.contain(
       'two services named one',
     )
     expect(await problems('', {'a.yaml': 'name: one\ntype: vmm'})).to.deep.equal([
@@ -154,7 +155,7 @@ describe('the autopilot config file', () => {
     ]
     const services = '[{name: db, type: vm}, {name: docs, type: generic, backup_paths: [/srv]}]'
     const text = `backup: {copies: [${copies.join(', ')}]}\nservices: ${services}`
-    const failed = (await load(text))._unsafeUnwrapErr()
+    const failed = expectErr(await load(text))
     expect((failed.details!['problems'] as ConfigProblem[]).map(({message}) => message)).to.deep.equal([
       'there are two destinations named usb',
       'there are two destinations named backup',
@@ -165,19 +166,19 @@ describe('the autopilot config file', () => {
     // A guest may have been deleted since.
     await load('guests: all\nbackup: {copies: [{name: usb, root: /a, services: [db]}]}')
     const file = path.join(folder, 'homelab-autopilot.yaml')
-    const {warnings} = (await loadAutopilot(environment(), {file, ...OPTIONS, guests: []}))._unsafeUnwrap()
+    const {warnings} = expectOk(await loadAutopilot(environment(), {file, ...OPTIONS, guests: []}))
     expect(warnings).to.include('the destination usb lists db, which is not a service in the config file')
   })
 
   it('monitors the cluster if one of its guests is a service', async () => {
-    const watches = async (text: string) => (await load(text))._unsafeUnwrap().monitoring.cluster
+    const watches = async (text: string) => expectOk(await load(text)).monitoring.cluster
     expect(await watches('services: [{name: db, type: vm}]')).to.equal(true)
     expect(await watches('hypervisor: {host: pve1.lan}')).to.equal(true)
     expect(await watches('services: [{name: nas, type: host}]')).to.equal(false)
   })
 
   it('reads hypervisor: proxmox with hypervisor_host like hypervisor.host', async () => {
-    const settings = (await load('global: {hypervisor: proxmox, hypervisor_host: pve1.lan}'))._unsafeUnwrap()
+    const settings = expectOk(await load('global: {hypervisor: proxmox, hypervisor_host: pve1.lan}'))
     expect(settings.login).to.deep.equal({endpoints: ['pve1.lan']})
     expect(settings.monitoring.cluster).to.equal(true)
     expect(settings.warnings).to.deep.equal([])
@@ -231,7 +232,7 @@ services:
       '4:69 services[1].health_checks[0].script: this setting cannot be combined with "command" (keep either "command" or "script")',
     ])
     const services = 'services: [{name: a, type: vm, depends_on: b}, {name: b, type: vm, depends_on: [a, c]}]'
-    const {details} = (await load(services))._unsafeUnwrapErr()
+    const {details} = expectErr(await load(services))
     expect((details!['problems'] as ConfigProblem[]).map(({message}) => message)).to.deep.equal([
       ...['a depends on itself', 'b depends on c, which is not a service in the config file', 'b depends on itself'],
     ])
@@ -259,7 +260,7 @@ services:
 
   it('each destination has its own read_back, which needs a unit', async () => {
     const text = 'backup: {root: /a, read_back: 25%, copies: [{name: b, root: /b, read_back: 0}, {name: c, root: /c}]}'
-    const {backup, copies} = (await load(text))._unsafeUnwrap()
+    const {backup, copies} = expectOk(await load(text))
     const settings = [backup, ...copies.map((copy) => copy.backup)].map(({readBack}) => readBack)
     expect(settings).to.deep.equal([{share: 0.25}, {share: 0}, undefined])
     for (const value of ['25', 'often']) {
@@ -289,9 +290,9 @@ services:
       '3:42 services[1].pre: this setting does not apply to vm services (to back up files, add a second service of type generic)',
       '3:64 services[1].update.strategy: the compose strategy needs a Compose project (use "type: docker" for the service, and specify the folder of the Compose project)',
     ])
-    const {monitoring, services} = (
-      await load('services: [{name: a, type: docker, compose: /srv/a/, host: "ssh://root@docker1:23"}]')
-    )._unsafeUnwrap()
+    const {monitoring, services} = expectOk(
+      await load('services: [{name: a, type: docker, compose: /srv/a/, host: "ssh://root@docker1:23"}]'),
+    )
     const host = {destination: 'root@docker1', port: 23}
     expect(services[0]).to.include({compose: '/srv/a'}).and.to.deep.include({host})
     expect(monitoring.services[0]?.checks).to.deep.equal([{type: 'compose', path: '/srv/a', host, timeoutMs: 10_000}])
@@ -311,7 +312,7 @@ services:
   - {name: b, type: nginx-proxy-manager, host: root@npm}
   - {name: c, type: nginx-proxy-manager, compose: /srv/npm}
   - {name: d, type: caddy, backup_paths: [/srv/caddy], unit: web}`
-    const {monitoring, services} = (await load(text))._unsafeUnwrap()
+    const {monitoring, services} = expectOk(await load(text))
     expect(services.map(({compose, paths, sqlite, type}) => [type, compose ?? paths, sqlite])).to.deep.equal([
       ['systemd', ['/etc/caddy', '/var/lib/caddy'], undefined],
       ['generic', ['/data', '/etc/letsencrypt'], 'database.sqlite'],
@@ -337,7 +338,7 @@ services:
     timeout: 5m
     update: {strategy: plugin, timeout: 2h}
     health_checks: [{type: plugin}, {type: plugin, plugin: zfs, timeout: 3s}]`
-    const settings = (await load(text))._unsafeUnwrap()
+    const settings = expectOk(await load(text))
     const options = {folder: '/srv/a'}
     expect(pluginsOf(settings).map(({find: _, ...plugin}) => plugin)).to.deep.equal([
       {name: 'matrix', options: {url: 'a', url_file: 'b'}, timeoutMs: 60_000},
@@ -360,7 +361,7 @@ services:
     ])
     if (process.getuid) {
       const secret = 'services: [{name: a, type: plugin, plugin: b, options: {api: {token: x}}}]'
-      expect((await load(secret))._unsafeUnwrapErr().message).to.contain('readable by other users')
+      expect(expectErr(await load(secret)).message).to.contain('readable by other users')
     }
   })
 
@@ -369,15 +370,15 @@ services:
   - {name: node, type: host, host: root@pve1, update: {strategy: apt}}
   - {name: wiki, type: generic, backup: false, host: root@web, update: {strategy: apt, host: root@db}}
   - {name: db, type: vm, update: {strategy: apt}}`)
-    const hosts = settings._unsafeUnwrap().services.map(({update}) => update?.host?.destination)
+    const hosts = expectOk(settings).services.map(({update}) => update?.host?.destination)
     expect(hosts).to.deep.equal(['root@pve1', 'root@db', undefined])
   })
 
   it('manages virtual machines of libvirt, and updates them over SSH', async () => {
-    const {monitoring, services} = (
+    const {monitoring, services} = expectOk(
       await load(`services:
-  - {name: nas, type: libvirt, host: root@kvm1, update: {strategy: apt, host: root@nas}}`)
-    )._unsafeUnwrap()
+  - {name: nas, type: libvirt, host: root@kvm1, update: {strategy: apt, host: root@nas}}`),
+    )
     expect(services[0]).to.deep.include({domain: 'nas', host: {destination: 'root@kvm1'}})
     const [check] = monitoring.services[0]!.checks
     expect(check).to.deep.include({type: 'command', outputs: ['running'], host: {destination: 'root@kvm1'}})
@@ -393,28 +394,26 @@ services:
   })
 
   it('does not count the backup_paths of a libvirt VM as backed up', async () => {
-    const {services} = (
-      await load('services: [{name: nas, type: libvirt, backup_paths: [/tank/vms/]}]')
-    )._unsafeUnwrap()
+    const {services} = expectOk(await load('services: [{name: nas, type: libvirt, backup_paths: [/tank/vms/]}]'))
     expect(services[0]).to.deep.include({paths: [], restorePaths: ['/tank/vms']})
   })
 
   it('paths are resolved, so that tar restores them to the right location', async () => {
-    const {services} = (
-      await load('services: [{name: a, type: generic, backup_paths: [/srv/a/../b/, //srv//c, /]}]')
-    )._unsafeUnwrap()
+    const {services} = expectOk(
+      await load('services: [{name: a, type: generic, backup_paths: [/srv/a/../b/, //srv//c, /]}]'),
+    )
     expect(services[0]?.paths).to.deep.equal(['/srv/b', '/srv/c', '/'])
   })
 
   it('guests and units are checked by default, unless monitoring is off', async () => {
-    const {monitoring} = (
+    const {monitoring} = expectOk(
       await load(`monitoring: {uplink: ['[2606:4700::1111]:443'], timeout: 5s}
 services:
   - {name: db, type: vm, vmid: 100, depends_on: [off, quiet, nginx]}
   - {name: quiet, type: lxc, health_checks: []}
   - {name: nginx, type: systemd, backup_paths: [/etc/nginx]}
-  - {name: off, type: vm, enabled: false}`)
-    )._unsafeUnwrap()
+  - {name: off, type: vm, enabled: false}`),
+    )
     expect(monitoring.uplink).to.deep.equal([{type: 'tcp', host: '2606:4700::1111', port: 443, timeoutMs: 5000}])
     const command = ['systemctl', 'is-active', '--', 'nginx']
     expect(monitoring.services).to.deep.equal([
@@ -436,14 +435,14 @@ services:
 
   it('secrets are read lazily, and a config file that contains one must be private', async () => {
     const channel = (key: string) => `notifications: [{type: apprise, ${key}}]`
-    const settings = (await load(channel('urls_env: PASSWORD')))._unsafeUnwrap()
+    const settings = expectOk(await load(channel('urls_env: PASSWORD')))
     expect(JSON.stringify(settings)).not.to.contain('from env')
     const [own] = settings.channels
     expect((await own!.check()).isOk()).to.equal(true)
-    const [other] = (await load(channel('urls_env: OTHER')))._unsafeUnwrap().channels
-    expect((await other!.check())._unsafeUnwrapErr().message).to.contain('OTHER')
+    const [other] = expectOk(await load(channel('urls_env: OTHER'))).channels
+    expect(expectErr(await other!.check()).message).to.contain('OTHER')
     if (process.getuid) {
-      const open = (await load(channel('urls: plain')))._unsafeUnwrapErr()
+      const open = expectErr(await load(channel('urls: plain')))
       expect(open.message).to.contain('readable by other users').and.not.to.contain('plain')
     }
   })
@@ -451,7 +450,7 @@ services:
   it('sends a channel one group of events, or a list of events', async () => {
     const channel = (on: string) => `{type: command, command: a, on: ${on}}`
     const loaded = await load(`{notifications: [${channel('success')}, ${channel('[success]')}], services: []}`)
-    const [single, list] = loaded._unsafeUnwrap().channels
+    const [single, list] = expectOk(loaded).channels
     expect(single!.on).to.deep.equal(list!.on).and.to.include('backup_success')
   })
 

@@ -16,6 +16,7 @@ import {JobRepository} from '../../../../src/repositories/cluster/jobs.js'
 import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../../helpers/result.js'
 
 interface Service {
   readonly name: string
@@ -74,8 +75,8 @@ describe('refreshing a config file', () => {
   }
 
   const refresh = async (text: string, guests: readonly Guest[]) => {
-    const settings = (await load(text))._unsafeUnwrap()
-    const changes = (await inventory(guests).changes(settings))._unsafeUnwrap()
+    const settings = expectOk(await load(text))
+    const changes = expectOk(await inventory(guests).changes(settings))
     return refreshText(text, changes, [], async (draft) => (await load(draft)).isOk())
   }
 
@@ -123,7 +124,7 @@ describe('refreshing a config file', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, {maxLength: 12}), fc.boolean(), async (steps, areAll) => {
         let guests: readonly Guest[] = [guest(100), guest(101), guest(102), guest(103)]
-        let text = draftText((await inventory(guests).draft())._unsafeUnwrap(), {context: 'lab'})
+        let text = draftText(expectOk(await inventory(guests).draft()), {context: 'lab'})
         if (!areAll) text = (await refresh(edits['all']!(text, 0), guests)).text
 
         for (const {dice, what} of steps) {

@@ -7,6 +7,7 @@ import {Programs} from '../../../../src/autopilot/core/programs/program.js'
 import {strictShellArguments} from '../../../../src/autopilot/core/programs/strict-shell.js'
 import {TarListing} from '../../../../src/autopilot/core/programs/tar.js'
 import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 /** Blocks the event loop until a program has created a file, so that no timeout can fire before the program is ready. */
 function blockUntilExists(file: string): void {
@@ -27,7 +28,7 @@ describe('programs', () => {
     const script = `trap 'echo tidy >"$0/left"; exit 1' TERM; : >"$0/ready"; while :; do sleep 0.05; done`
     const ran = new Programs(process.env, undefined, false, 50).run({command: 'sh', args: ['-c', script, folder.path]})
     blockUntilExists(`${folder.path}/ready`)
-    expect((await ran)._unsafeUnwrapErr().message).to.equal('sh timed out')
+    expect(expectErr(await ran).message).to.equal('sh timed out')
     expect(folder.read('left')).to.equal('tidy\n')
   })
 
@@ -133,7 +134,7 @@ describe('programs', () => {
     fs.writeFileSync(`${folder.path}/ssh`, `#!/bin/sh\ncat >&2 <<END\n${message}\nEND\nexit 2\n`, {mode: 0o755})
     const programs = new Programs({PATH: `${folder.path}:${process.env['PATH']}`})
     const ran = await programs.run({command: 'true', args: [], host: {destination: 'pve2'}})
-    expect(ran._unsafeUnwrapErr()).to.include({kind: 'permission'})
+    expect(expectErr(ran)).to.include({kind: 'permission'})
   })
 
   it('a remote program starts after the login banner, unless the banner is endless', async () => {
@@ -145,8 +146,8 @@ describe('programs', () => {
       return programs.run({command: 'echo', args: ['done'], host: {destination: 'nas'}})
     }
 
-    expect((await run('yes hello | head -c 1000000'))._unsafeUnwrap()).to.equal('done\n')
-    expect((await run('exec yes hello'))._unsafeUnwrapErr().message).to.contain('printed more than 1 MiB before echo')
+    expect(expectOk(await run('yes hello | head -c 1000000'))).to.equal('done\n')
+    expect(expectErr(await run('exec yes hello')).message).to.contain('printed more than 1 MiB before echo')
   })
 })
 

@@ -11,6 +11,7 @@ import {loadSqlite} from '../../../../src/autopilot/core/state/sqlite.js'
 import {currentHealth} from '../../../../src/autopilot/monitoring/current-health.js'
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
 import {DAY_MS, HOUR_MS, JobLab, MINUTE_MS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const START = Date.UTC(2026, 0, 31, 12, 30)
 const NAMES = Array.from({length: 200}, (_, index) => `service-${index}`)
@@ -30,8 +31,8 @@ describe('disk writes of the daemon', () => {
 
   beforeEach(async () => {
     folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-writes-'))
-    database = Database.open(path.join(folder, 'autopilot.db'), await loadSqlite())._unsafeUnwrap()
-    other = Database.open(path.join(folder, 'autopilot.db'), await loadSqlite())._unsafeUnwrap()
+    database = expectOk(Database.open(path.join(folder, 'autopilot.db'), await loadSqlite()))
+    other = expectOk(Database.open(path.join(folder, 'autopilot.db'), await loadSqlite()))
     database.get('pragma synchronous = off')
     database.get('pragma wal_autocheckpoint = 0')
     health = new HealthRecords(database)

@@ -13,6 +13,7 @@ import {removeLeftovers} from '../../../../src/autopilot/platforms/files/tempora
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
 import {fileService} from '../../../helpers/autopilot/file-capture.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const SMALL = {bytes: 10, inodes: 10}
 const LARGE = {bytes: 600, inodes: 10}
@@ -127,6 +128,6 @@ describe('the work folder', () => {
 
     const paths = [at('other')]
     const selected = await selectFiles(fileService(paths), {paths: async () => ok(paths)}, autopilot)
-    expect(selected._unsafeUnwrap().excludedPaths).to.include(at('other/.homelab-work')).and.not.include(at('other'))
+    expect(expectOk(selected).excludedPaths).to.include(at('other/.homelab-work')).and.not.include(at('other'))
   })
 })

@@ -13,7 +13,7 @@ import type {BackupSettings} from '../../../../src/autopilot/core/settings/setti
 import type {BackupTarget} from '../../../../src/autopilot/core/settings/target.js'
 import {archiveFolder} from '../../../../src/autopilot/destinations/archive/destination.js'
 import {failure} from '../../../../src/domain/failure.js'
-import {succeeded} from '../../../helpers/autopilot/destination-contract.js'
+import {expectOk} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 interface OpenOptions {
@@ -61,7 +61,7 @@ export class ArchiveLab {
         backup: {backend: 'files', root: this.at(name), compression: 'gzip', ...backup},
       },
     }
-    return succeeded(archiveFolder.open(target as unknown as BackupTarget, autopilot))
+    return expectOk(await archiveFolder.open(target as unknown as BackupTarget, autopilot))
   }
 
   /** Returns a tar archive with the incompressible file /srv/photos/a.jpg. */

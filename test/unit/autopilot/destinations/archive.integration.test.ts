@@ -16,11 +16,10 @@ import {failAsync, type Failure} from '../../../../src/domain/failure.js'
 import {
   contentsOf,
   describeDestinationContract,
-  failed,
   labelOf,
   store,
-  succeeded,
 } from '../../../helpers/autopilot/destination-contract.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 import {ArchiveLab, flipByte, streamOf} from './archive-lab.js'
 
 describeDestinationContract('archive folder', () => {
@@ -31,7 +30,7 @@ describeDestinationContract('archive folder', () => {
     payload: (variant) => lab.payload(variant),
     listedPath: '/srv/photos/a.jpg',
     async expectContents(payload, variant) {
-      expect((await succeeded(contentsOf(payload))).equals(lab.tar(variant))).to.equal(true)
+      expect(expectOk(await contentsOf(payload)).equals(lab.tar(variant))).to.equal(true)
     },
     damage: (fault, receipt) => (fault === 'flip' ? flipByte(archive(receipt)) : fs.truncateSync(archive(receipt), 99)),
     remove: ({id}) => fs.rmSync(lab.at('backup/photos', `${id}.json`)),
@@ -57,12 +56,13 @@ describe('archive folders', () => {
 
   const file = (suffix: string, name = 'backup'): string => lab.at(name, 'photos', `${ID}.${suffix}`)
   const sha256 = (data: Buffer): string => createHash('sha256').update(data).digest('hex')
-  const list = async (name = 'backup') => succeeded((await lab.open(name)).list({known: []}))
-  const verify = async (receipt: Receipt, name = 'backup') => succeeded((await lab.open(name)).verify(receipt, 'full'))
-  const get = async (receipt: Receipt, name = 'backup') => succeeded((await lab.open(name)).get(receipt, () => {}))
+  const list = async (name = 'backup') => expectOk(await (await lab.open(name)).list({known: []}))
+  const verify = async (receipt: Receipt, name = 'backup') =>
+    expectOk(await (await lab.open(name)).verify(receipt, 'full'))
+  const get = async (receipt: Receipt, name = 'backup') => expectOk(await (await lab.open(name)).get(receipt, () => {}))
 
   async function backUp(variant = 1): Promise<Receipt> {
-    return (await succeeded(store(await lab.open(), labelOf(variant), lab.payload(variant)))).receipt
+    return expectOk(await store(await lab.open(), labelOf(variant), lab.payload(variant))).receipt
   }
 
   function copy(original: Receipt, payload?: Payload, replaces?: Receipt): ResultAsync<Listed, Failure> {
@@ -73,7 +73,7 @@ describe('archive folders', () => {
   }
 
   async function pathsIn(receipt: Receipt, name = 'backup'): Promise<string[]> {
-    const files = await succeeded((await lab.open(name)).files(receipt))
+    const files = expectOk(await (await lab.open(name)).files(receipt))
     return files.map(({path}) => path)
   }
 
@@ -102,10 +102,10 @@ describe('archive folders', () => {
   it('suggests chown for an unreadable backup folder only if its owner could read it', async () => {
     const name = 'USB disk'
     const destination = await lab.open(name)
-    await succeeded(store(destination, labelOf(1), lab.payload(1)))
+    expectOk(await store(destination, labelOf(1), lab.payload(1)))
     const hint = async () => {
       const open = sinon.stub(SharedFolder, 'open').throws(Object.assign(new Error('denied'), {code: 'EACCES'}))
-      const refused = await failed(destination.list({known: []}))
+      const refused = expectErr(await destination.list({known: []}))
       open.restore()
       return String(refused.hint)
     }
@@ -133,10 +133,10 @@ describe('archive folders', () => {
       fs.symlinkSync(execFileSync('sh', ['-c', 'command -v gzip']).toString().trim(), lab.at('bin/gzip'))
       lab.env = {PATH: lab.at('bin')}
       const chosen = await lab.open('backup', {backup: {compression: 'zstd'}})
-      expect((await failed(store(chosen, labelOf(1), lab.payload(1)))).message).to.equal('program zstd not found')
+      expect(expectErr(await store(chosen, labelOf(1), lab.payload(1))).message).to.equal('program zstd not found')
       expect(lab.names()).to.deep.equal([])
       const byDefault = await lab.open('backup', {backup: {compression: 'zstd', fallbackCompression: 'gzip'}})
-      await succeeded(store(byDefault, labelOf(1), lab.payload(1)))
+      expectOk(await store(byDefault, labelOf(1), lab.payload(1)))
       expect(lab.names()).to.deep.equal(COMPLETE)
     })
 
@@ -144,12 +144,12 @@ describe('archive folders', () => {
       const data = randomBytes(5000)
       const facts = {volume: 'vzdump-qemu-100-2026_01_01-03_00_00.vma.lzo', notes: 'web'}
       const original = {...labelOf(1), id: `local:backup/${facts.volume}`, sizeBytes: 4000, ...facts}
-      const {receipt} = await succeeded(copy(original, {stream: {...streamOf(data, 'vma'), isOpaque: true}}))
+      const {receipt} = expectOk(await copy(original, {stream: {...streamOf(data, 'vma'), isOpaque: true}}))
       expect(receipt).to.include({id: ID, sizeBytes: 4000, ...facts})
       expect(lab.names('usb')).to.deep.equal([`${ID}.json`, `${ID}.vma.gz`])
       const payload = await get(receipt, 'usb')
       expect(payload.stream).to.include({format: 'vma', isOpaque: true})
-      expect(await succeeded(contentsOf(payload))).to.deep.equal(data)
+      expect(expectOk(await contentsOf(payload))).to.deep.equal(data)
     })
 
     it('a file list of several gzip members is read completely', async () => {
@@ -158,7 +158,7 @@ describe('archive folders', () => {
       for (const name of names) fs.writeFileSync(lab.at('many', name), '')
 
       const tar = execFileSync('tar', ['-cf-', '-C', lab.home, './many'], {maxBuffer: Infinity})
-      const {receipt} = await succeeded(store(await lab.open(), labelOf(1), {stream: streamOf(tar)}))
+      const {receipt} = expectOk(await store(await lab.open(), labelOf(1), {stream: streamOf(tar)}))
       expect((await pathsIn(receipt)).sort()).to.deep.equal(['/many', ...names.map((name) => `/many/${name}`)].sort())
     })
   })
@@ -166,7 +166,7 @@ describe('archive folders', () => {
   describe('failed writes', () => {
     it('a tar stream without its end is not stored', async () => {
       const cut = {stream: streamOf(lab.tar(1).subarray(0, 100_000))}
-      expect((await failed(store(await lab.open(), labelOf(1), cut))).message).to.contain('the archive is incomplete')
+      expect(expectErr(await store(await lab.open(), labelOf(1), cut)).message).to.contain('the archive is incomplete')
       expect(lab.names()).to.deep.equal([])
     })
 
@@ -176,18 +176,18 @@ describe('archive folders', () => {
         const handle = await fs.promises.open(file('json'))
         await handle.close()
         sinon.stub(Object.getPrototypeOf(handle), 'write').rejects(Object.assign(new Error(code), {code}))
-        expect((await failed(store(await lab.open(), labelOf(2), lab.payload(2)))).kind).to.equal('no-capacity')
-        expect((await failed(copy(original))).kind).to.equal('no-capacity')
+        expect(expectErr(await store(await lab.open(), labelOf(2), lab.payload(2))).kind).to.equal('no-capacity')
+        expect(expectErr(await copy(original)).kind).to.equal('no-capacity')
         expect(lab.names()).to.deep.equal(COMPLETE)
         expect(lab.names('usb')).to.deep.equal([])
       })
     }
 
     it('an archive that changes before the commit is not signed', async () => {
-      const upload = await succeeded((await lab.open()).begin(labelOf(1), {isResumed: false}))
-      await succeeded(upload.write(lab.payload(1)))
+      const upload = expectOk(await (await lab.open()).begin(labelOf(1), {isResumed: false}))
+      expectOk(await upload.write(lab.payload(1)))
       flipByte(file('tar.gz.part'))
-      expect((await failed(upload.commit({}))).kind).to.equal('check-failed')
+      expect(expectErr(await upload.commit({})).kind).to.equal('check-failed')
       await upload.close()
       expect(lab.names()).to.deep.equal([])
     })
@@ -207,19 +207,19 @@ describe('archive folders', () => {
 
     it('a receiver that fails inside a pipeline does not make an uncompressed archive damaged', async () => {
       const destination = await lab.open('backup', {backup: {compression: 'none'}})
-      const {receipt} = await succeeded(store(destination, labelOf(1), lab.payload(1)))
-      const {stream} = await succeeded(destination.get(receipt, ({message}) => expect.fail(message)))
+      const {receipt} = expectOk(await store(destination, labelOf(1), lab.payload(1)))
+      const {stream} = expectOk(await destination.get(receipt, ({message}) => expect.fail(message)))
       const broken = new Writable({
         write: (_chunk, _encoding, done) => done(Object.assign(new Error('I/O'), {code: 'EIO'})),
       })
-      expect((await failed(stream!.read((bytes) => pipeline(bytes, broken)))).kind).to.equal('task-failed')
+      expect(expectErr(await stream!.read((bytes) => pipeline(bytes, broken))).kind).to.equal('task-failed')
     })
   })
 
   describe('copies', () => {
     it('a copy has the ID, checksum and file list of its original, but is another object', async () => {
       const original = await backUp()
-      const copied = await succeeded(copy(original))
+      const copied = expectOk(await copy(original))
       expect(copied.receipt).to.deep.equal(original)
       expect(gunzipSync(fs.readFileSync(file('files.gz', 'usb')))).to.deep.equal(
         gunzipSync(fs.readFileSync(file('files.gz'))),
@@ -231,7 +231,7 @@ describe('archive folders', () => {
     })
 
     it('two replicas that were finished within one tick of the clock are different objects', async () => {
-      await succeeded(copy(await backUp()))
+      expectOk(await copy(await backUp()))
       const {lstatSync} = fs
       const stub = sinon.stub(fs, 'lstatSync').callsFake((name, options) => {
         const stats = lstatSync(name, options)
@@ -244,7 +244,7 @@ describe('archive folders', () => {
     it('a copy keeps to the bandwidth limit', async () => {
       const original = await backUp()
       const usb = await lab.open('usb', {bytesPerSecond: 50_000})
-      await succeeded(store(usb, original, await get(original), {original}))
+      expectOk(await store(usb, original, await get(original), {original}))
       const sleptMs = lab.clock.slept.reduce((sum, ms) => sum + ms, 0)
       expect(sleptMs).to.be.closeTo(fs.statSync(file('tar.gz')).size / 50, 1)
     })
@@ -252,27 +252,27 @@ describe('archive folders', () => {
     it('an interrupted copy continues where it ended, also beyond the first sealed block', async () => {
       const cut = 33 * 2 ** 20
       const plain = await lab.open('backup', {backup: {compression: 'none'}})
-      const original = (await succeeded(store(plain, labelOf(1), {stream: streamOf(lab.tar(1, cut + 5000))}))).receipt
+      const original = expectOk(await store(plain, labelOf(1), {stream: streamOf(lab.tar(1, cut + 5000))})).receipt
       const {archive, starts} = await watched(original)
       const read: ArchiveFile['read'] = (_start, sink) =>
         streamOf(lab.tar(1).subarray(0, cut))
           .read(sink)
           .andThen(() => failAsync('unreachable', 'connection lost'))
-      await failed(copy(original, {archive: {...archive, read}}))
+      expectErr(await copy(original, {archive: {...archive, read}}))
       expect(lab.names('usb')).to.deep.equal([`${ID}.tar.part`])
-      const {receipt} = await succeeded(copy(original, {archive}))
+      const {receipt} = expectOk(await copy(original, {archive}))
       expect(starts).to.deep.equal([cut])
       expect(await verify(receipt, 'usb')).to.include({kind: 'read', checksum: original.checksum})
     })
 
     it('a damaged copy stays until its replacement is complete', async () => {
       const original = await backUp()
-      const {receipt} = await succeeded(copy(original))
+      const {receipt} = expectOk(await copy(original))
       flipByte(file('tar.gz', 'usb'))
       const archive = {...(await get(original)).archive!, read: () => failAsync<void>('unreachable', 'connection lost')}
-      await failed(copy(original, {archive}, receipt))
+      expectErr(await copy(original, {archive}, receipt))
       expect(lab.names('usb')).to.include.members(COMPLETE)
-      await succeeded(copy(original, undefined, receipt))
+      expectOk(await copy(original, undefined, receipt))
       expect(lab.names('usb')).to.deep.equal(COMPLETE)
       expect((await verify(receipt, 'usb')).kind).to.equal('read')
     })
@@ -280,7 +280,7 @@ describe('archive folders', () => {
     it('a damaged original is not copied', async () => {
       const original = await backUp()
       flipByte(file('tar.gz'))
-      expect((await failed(copy(original))).kind).to.equal('check-failed')
+      expect(expectErr(await copy(original)).kind).to.equal('check-failed')
       expect(lab.names('usb')).to.deep.equal([])
     })
   })
@@ -301,7 +301,7 @@ describe('archive folders', () => {
           link(lab.at('victim'), file(suffix, 'usb'))
         }
 
-        await succeeded(copy(original))
+        expectOk(await copy(original))
         expect(fs.readFileSync(lab.at('victim'))).to.deep.equal(victim)
         expect(lab.names('usb')).to.deep.equal(COMPLETE)
       })
@@ -312,7 +312,7 @@ describe('archive folders', () => {
       plantUnfinished(gzipSync('evil'))
       const {archive, starts} = await watched(original)
       const {checksum: _, ...withoutChecksum} = original
-      const {receipt} = await succeeded(copy(withoutChecksum, {archive}))
+      const {receipt} = expectOk(await copy(withoutChecksum, {archive}))
       expect(starts).to.deep.equal([0])
       expect(receipt.checksum).to.equal(original.checksum)
     })
@@ -320,7 +320,7 @@ describe('archive folders', () => {
     it('a copy is not continued in a file that others can read', async () => {
       const original = await backUp()
       plantUnfinished(fs.readFileSync(file('tar.gz')).subarray(0, 2), 0o666)
-      await succeeded(copy(original))
+      expectOk(await copy(original))
       expect(fs.statSync(file('tar.gz', 'usb')).mode & 0o777).to.equal(0o600)
     })
 
@@ -329,9 +329,9 @@ describe('archive folders', () => {
       fs.renameSync(lab.at('backup/photos'), lab.at('outside'))
       fs.symlinkSync(lab.at('outside'), lab.at('backup/photos'))
       const destination = await lab.open()
-      await failed(destination.list({known: []}))
-      await failed(destination.delete([receipt]))
-      await failed(store(destination, labelOf(2), lab.payload(2)))
+      expectErr(await destination.list({known: []}))
+      expectErr(await destination.delete([receipt]))
+      expectErr(await store(destination, labelOf(2), lab.payload(2)))
       expect(fs.readdirSync(lab.at('outside')).sort()).to.deep.equal(COMPLETE)
     })
 
@@ -366,8 +366,8 @@ describe('archive folders', () => {
 
     it("another key's or another service's backup is not authentic, and verifying does not sign it", async () => {
       const foreign = await lab.open('backup', {keyFile: 'other-key'})
-      const {receipt} = await succeeded(store(foreign, labelOf(1), lab.payload(1)))
-      await succeeded(store(await lab.open('backup', {service: 'mail'}), labelOf(2), lab.payload(2)))
+      const {receipt} = expectOk(await store(foreign, labelOf(1), lab.payload(1)))
+      expectOk(await store(await lab.open('backup', {service: 'mail'}), labelOf(2), lab.payload(2)))
       fs.cpSync(lab.at('backup/mail'), lab.at('backup/photos'), {recursive: true})
       expect((await verify(receipt)).kind).to.equal('read')
       expect((await list()).replicas.map(({isAuthentic}) => isAuthentic)).to.deep.equal([false, false])
@@ -375,7 +375,7 @@ describe('archive folders', () => {
 
     it('a swapped archive is damage, whether its unsigned manifest has the new or the old checksum', async () => {
       const receipt = await backUp()
-      await succeeded(store(await lab.open('backup', {keyFile: 'other-key'}), labelOf(1), lab.payload(2)))
+      expectOk(await store(await lab.open('backup', {keyFile: 'other-key'}), labelOf(1), lab.payload(2)))
       expect(await verify(receipt)).to.deep.equal({
         kind: 'damaged',
         message: `${ID} was replaced by another backup with the same ID`,
@@ -388,30 +388,30 @@ describe('archive folders', () => {
   describe('markers', () => {
     it('listing, describing and read-only runs create nothing', async () => {
       await list()
-      await succeeded((await lab.open()).describe())
+      expectOk(await (await lab.open()).describe())
       fs.rmSync(lab.at('key'), {force: true})
       const readOnly = await lab.open('backup', {folderUse: 'read'})
-      await failed(readOnly.begin(labelOf(1), {isResumed: false}))
-      await failed(readOnly.adopt!())
+      expectErr(await readOnly.begin(labelOf(1), {isResumed: false}))
+      expectErr(await readOnly.adopt!())
       expect(fs.readdirSync(lab.home)).to.deep.equal([])
       expect(lab.values.size).to.equal(0)
     })
 
     it('another disk is refused until it is adopted, and then both disks work', async () => {
-      await succeeded(copy(await backUp()))
+      expectOk(await copy(await backUp()))
       const first = (await list('usb')).medium
       fs.renameSync(lab.at('usb'), lab.at('first-disk'))
-      const refusal = await failed((await lab.open('usb')).list({known: []}))
+      const refusal = expectErr(await (await lab.open('usb')).list({known: []}))
       expect(isUnreachableFailure(refusal)).to.equal(true)
       expect(String(refusal.hint)).to.match(/homelab autopilot backup adopt usb$/)
-      await succeeded((await lab.open('usb')).adopt!())
+      expectOk(await (await lab.open('usb')).adopt!())
       const second = (await list('usb')).medium
       expect(second).to.be.a('string').and.not.equal(first)
       fs.renameSync(lab.at('usb'), lab.at('second-disk'))
       fs.renameSync(lab.at('first-disk'), lab.at('usb'))
       expect((await list('usb')).medium).to.equal(first)
       fs.writeFileSync(lab.at('usb/.homelab-backups'), 'a-third-disk\n')
-      expect(isUnreachableFailure(await failed((await lab.open('usb')).list({known: []})))).to.equal(true)
+      expect(isUnreachableFailure(expectErr(await (await lab.open('usb')).list({known: []})))).to.equal(true)
     })
 
     it('an empty mount point is refused after the state is lost, and adopted disks stay known', async () => {
@@ -419,11 +419,11 @@ describe('archive folders', () => {
       fs.renameSync(lab.at('backup'), lab.at('first-disk'))
       fs.mkdirSync(lab.at('backup'))
       lab.values.clear()
-      const refusal = await failed(store(await lab.open(), labelOf(2), lab.payload(2)))
+      const refusal = expectErr(await store(await lab.open(), labelOf(2), lab.payload(2)))
       expect(String(refusal.hint)).to.match(/homelab autopilot backup adopt$/)
       expect(fs.readdirSync(lab.at('backup'))).to.deep.equal([])
 
-      await succeeded((await lab.open()).adopt!())
+      expectOk(await (await lab.open()).adopt!())
       lab.values.clear()
       expect((await list()).replicas).to.have.length(0)
       fs.renameSync(lab.at('backup'), lab.at('second-disk'))
@@ -440,21 +440,21 @@ describe('archive folders', () => {
       expect(fs.readFileSync(file, 'utf8')).to.equal(intact)
       fs.rmSync(file)
       fs.mkdirSync(file)
-      await succeeded(store(await lab.open(), labelOf(2), lab.payload(2)))
+      expectOk(await store(await lab.open(), labelOf(2), lab.payload(2)))
     })
 
     it('a disk that disappears after a replica was opened does not make it damaged', async () => {
       const receipt = await backUp()
-      const payload = await succeeded((await lab.open()).get(receipt, ({message}) => expect.fail(message)))
+      const payload = expectOk(await (await lab.open()).get(receipt, ({message}) => expect.fail(message)))
       fs.renameSync(lab.at('backup'), lab.at('unplugged'))
-      expect(isUnreachableFailure(await failed(contentsOf(payload)))).to.equal(true)
+      expect(isUnreachableFailure(expectErr(await contentsOf(payload)))).to.equal(true)
     })
 
     it('a link in place of the marker is never written through, and adopting replaces it', async () => {
       fs.mkdirSync(lab.at('backup'))
       fs.symlinkSync(lab.at('victim'), lab.at('backup/.homelab-backups'))
-      await failed(store(await lab.open(), labelOf(1), lab.payload(1)))
-      await succeeded((await lab.open()).adopt!())
+      expectErr(await store(await lab.open(), labelOf(1), lab.payload(1)))
+      expectOk(await (await lab.open()).adopt!())
       await backUp()
       expect(fs.existsSync(lab.at('victim'))).to.equal(false)
     })

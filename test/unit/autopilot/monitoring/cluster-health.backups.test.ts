@@ -4,6 +4,7 @@ import {ClusterHealth} from '../../../../src/autopilot/monitoring/cluster-health
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../../helpers/result.js'
 
 describe('guests that are stopped for a backup', () => {
   it('a backup lock explains a stopped guest only while its node runs a backup', async () => {
@@ -20,6 +21,6 @@ describe('guests that are stopped for a backup', () => {
     pve.stub(Inventory).resources.returns(okAsync({guests, nodes: [], storages: []} as never))
     pve.stub(Inventory).status.returns(okAsync({} as never))
     pve.stub(TaskRepository).recent.returns(okAsync(tasks as never))
-    expect((await new ClusterHealth(pve).read())._unsafeUnwrap().stoppedForBackup).to.deep.equal([100])
+    expect(expectOk(await new ClusterHealth(pve).read()).stoppedForBackup).to.deep.equal([100])
   })
 })

@@ -6,6 +6,7 @@ import type {NodeStorage} from '../../../../src/domain/storage/storage.js'
 import {NodeStorageRepository} from '../../../../src/repositories/storage/node-storages.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const DAY = 86_400
@@ -57,13 +58,13 @@ describe('growing storages', () => {
 
   it('half-full storages are sampled hourly, and shared storages only once', async () => {
     const health = new ClusterHealth(pve)
-    const {quorate, storages, unavailable} = (await health.read())._unsafeUnwrap()
+    const {quorate, storages, unavailable} = expectOk(await health.read())
     expect([quorate, names(unavailable)]).to.deep.equal([false, ['usb a']])
     expect(names(storages)).to.deep.equal(['nas a', 'local a', 'local c', 'empty a'])
     expect(storages.map(({daysLeft}) => daysLeft)).to.deep.equal([5, undefined, undefined, undefined])
     expect(storages[0]!.history).to.have.length(5)
     clock.advance(3_599_999)
-    expect((await health.read())._unsafeUnwrap().storages[0]!.daysLeft).to.equal(5)
+    expect(expectOk(await health.read()).storages[0]!.daysLeft).to.equal(5)
     expect(asked).to.deep.equal(['nas a', 'local c'])
     clock.advance(1)
     await health.read()
@@ -72,7 +73,7 @@ describe('growing storages', () => {
 
   it('all storages are sampled on request, and sampling works without a cluster', async () => {
     pve.stub(Inventory).status.callsFake(() => okAsync({members: []} as never))
-    expect((await new ClusterHealth(pve).read(0))._unsafeUnwrap().quorate).to.equal(true)
+    expect(expectOk(await new ClusterHealth(pve).read(0)).quorate).to.equal(true)
     expect(asked).to.deep.equal(['nas a', 'local a', 'local c'])
   })
 })

@@ -11,6 +11,7 @@ import {formatDescriptor, parseDescriptor} from '../../../../src/autopilot/platf
 import {restoredVmx} from '../../../../src/autopilot/platforms/esxi/format/restored-vmx.js'
 import {Vmx} from '../../../../src/autopilot/platforms/esxi/format/vmx.js'
 import {encodeFile} from '../../../../src/autopilot/platforms/esxi/format/windows.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const descriptor = (extent: string, ...more: readonly string[]): string =>
   ['version=3', 'CID=0badcafe', 'parentCID=ffffffff', extent, ...more].join('\r\n')
@@ -72,7 +73,7 @@ describe('ESXi disk descriptors', () => {
       'ddb.grain = "8"',
       'ddb.sidecars = "filter,x.vmfd"',
     )
-    const written = formatDescriptor(parseDescriptor(text)._unsafeUnwrap()).toString()
+    const written = formatDescriptor(expectOk(parseDescriptor(text))).toString()
     expect(written)
       .to.contain('createType="seSparse"')
       .and.contain('ddb.grain = "8"')
@@ -87,12 +88,12 @@ describe('ESXi disk descriptors', () => {
     [descriptor('RW 8 VMFSSPARSE "a-delta.vmdk"'), 'does not match its parent'],
   ] as const) {
     it(`a descriptor with ${JSON.stringify(text.split('\r\n').at(-1))} is refused`, () =>
-      expect(parseDescriptor(text)._unsafeUnwrapErr()).to.contain(reason))
+      expect(expectErr(parseDescriptor(text))).to.contain(reason))
   }
 
   it('a long run of spaces in a descriptor cannot block the process', () => {
     const text = descriptor('RW 8 VMFS "a-flat.vmdk"', `ddb.uuid =${' '.repeat(2 ** 20)}a"b`)
-    expect(parseDescriptor(text)._unsafeUnwrap().database).to.deep.equal([])
+    expect(expectOk(parseDescriptor(text)).database).to.deep.equal([])
   })
 
   it('a descriptor never refers to a path outside the datastores', () => {
@@ -133,7 +134,7 @@ describe('the archive of an ESXi VM', () => {
   }
 
   it('restored ESXi files are named after their slots, regardless of the descriptors', async () => {
-    const [layer] = (await read())._unsafeUnwrap().disks[0]!.layers
+    const [layer] = expectOk(await read()).disks[0]!.layers
     const written = formatDescriptor(layer!.descriptor)
     expect(written.toString()).to.contain('"scsi0-0-flat.vmdk"').and.not.contain('victim')
   })
@@ -151,11 +152,11 @@ describe('the archive of an ESXi VM', () => {
     ['a base with a parent', {'scsi0-0.vmdk': descriptor('RW 1 SESPARSE "a"', 'parentFileNameHint="/x"')}, 'chain'],
   ] as const) {
     it(`an ESXi archive with ${title} is refused`, async () =>
-      expect((await read(changes))._unsafeUnwrapErr().message).to.contain(reason))
+      expect(expectErr(await read(changes)).message).to.contain(reason))
   }
 
   it('a truncated ESXi archive is refused', async () => {
-    expect((await read({}, Buffer.alloc(0)))._unsafeUnwrapErr().kind).to.equal('check-failed')
+    expect(expectErr(await read({}, Buffer.alloc(0))).kind).to.equal('check-failed')
   })
 })
 

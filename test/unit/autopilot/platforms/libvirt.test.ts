@@ -15,6 +15,7 @@ import {LibvirtHost} from '../../../../src/autopilot/platforms/libvirt/virsh.js'
 import {parseDomain} from '../../../../src/autopilot/platforms/libvirt/xml.js'
 import {isShellRefused} from '../../../../src/domain/shell/shell-refused.js'
 import {systemClock} from '../../../../src/domain/time/clock.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 /** The contents of files by their paths. A string is the target of a symbolic link. */
 type Files = Record<string, Buffer | string>
@@ -94,7 +95,7 @@ describe('a new libvirt VM from a backup', () => {
     for (const devices of HOST_ACCESS) {
       for (const isIsolated of [true, false]) {
         const converted = await convert(domain(devices), {'/a': RAW}, isIsolated)
-        expect(converted._unsafeUnwrap().xml, devices).not.to.match(/HOST|old/)
+        expect(expectOk(converted).xml, devices).not.to.match(/HOST|old/)
       }
     }
   })
@@ -131,13 +132,13 @@ describe('a new libvirt VM from a backup', () => {
       ['<domain>', {}, 'is invalid'],
     ]
     for (const [xml, files, message] of cases) {
-      expect((await convert(xml, files))._unsafeUnwrapErr().message).to.contain(message)
+      expect(expectErr(await convert(xml, files)).message).to.contain(message)
     }
   })
 
   it('a restored libvirt VM gets its own backing chain, without the overridden backing files', async () => {
     const files = {'/a': 'real/a', '/real/a': qcow2({backing: 'b'}), '/b': RAW, '/c': qcow2({backing: '/etc/shadow'})}
-    const {moves} = (await convert(domain(disk('/a') + disk('/c', 'qcow2', '<backingStore/>')), files))._unsafeUnwrap()
+    const {moves} = expectOk(await convert(domain(disk('/a') + disk('/c', 'qcow2', '<backingStore/>')), files))
     expect(moves).to.deep.equal([
       {number: 4, path: '/new/disk4.raw'},
       {number: 3, path: '/new/disk3.qcow2', rebase: {to: {path: '/new/disk4.raw', format: 'raw'}}},
@@ -148,7 +149,7 @@ describe('a new libvirt VM from a backup', () => {
   it('a restored libvirt VM gets only the TPM state files, wherever the definition keeps them', async () => {
     const tpm = (source: string): string => domain(`<tpm><backend type="emulator">${source}</backend></tpm>`)
     const targets = async (xml: string, files: Files) =>
-      (await convert(xml, files))._unsafeUnwrap().moves.map((move) => move.path)
+      expectOk(await convert(xml, files)).moves.map((move) => move.path)
     const folder = {'/s': '/t', '/t/tpm2-00.permall': RAW, '/t/../tpm2-00.permall': RAW, '/t/other': RAW}
     expect(await targets(tpm('<source type="dir" path="/s"/>'), folder)).to.deep.equal(['/new/tpm/tpm2-00.permall'])
     expect(await targets(tpm('<source type="file" path="/s"/>'), {'/s': RAW})).to.deep.equal(['/new/tpm'])
@@ -164,7 +165,7 @@ describe('the definition of a libvirt VM', () => {
       <tpm><backend type="passthrough"/></tpm><tpm><backend type="emulator"><encryption secret="id"/></backend></tpm>
       <filesystem><source dir="/srv"/><target dir="media"/></filesystem>
       <hostdev type="usb"><source><vendor id="0x10c4"/><product id="0xea60"/><address device="7"/></source></hostdev>`
-    const definition = (await parseDomain(domain(devices)))._unsafeUnwrap()
+    const definition = expectOk(await parseDomain(domain(devices)))
     expect(leftOutOf(definition).map(({name}) => name)).to.deep.equal([
       'key of disk vda',
       'disk vdb',
@@ -179,7 +180,7 @@ describe('the definition of a libvirt VM', () => {
 
   it('a libvirt VM with a host device gets no memory snapshot', async () => {
     const allows = async (devices: string) =>
-      allowsInternalSnapshot((await parseDomain(domain(disk('/a') + devices)))._unsafeUnwrap())
+      allowsInternalSnapshot(expectOk(await parseDomain(domain(disk('/a') + devices))))
     expect(await allows('')).to.equal(true)
     expect(await allows('<hostdev type="pci"/>')).to.equal(false)
     expect(await allows('<filesystem/>')).to.equal(false)
@@ -202,16 +203,16 @@ describe('the guest agent of a libvirt VM', () => {
 
   it('the guest agent gets a script on stdin, and returns its output', async () => {
     const output = await execute('{"return":{"pid":7}}', '{"return":{"exited":true,"exitcode":0,"out-data":"b2s="}}')
-    expect(output._unsafeUnwrap()).to.equal('ok')
+    expect(expectOk(output)).to.equal('ok')
     expect(fs.readFileSync(path.join(folder, 'stdin'), 'utf8')).to.contain(btoa('token'))
     expect(fs.readFileSync(path.join(folder, 'argv'), 'utf8')).not.to.contain(btoa('token'))
   })
 
   it('a failed script is distinguished from a refused shell and from a malformed reply', async () => {
     const killed = await execute('{"return":{"pid":7}}', '{"return":{"exited":true,"signal":9}}')
-    expect(isShellRefused(killed._unsafeUnwrapErr())).to.equal(false)
+    expect(isShellRefused(expectErr(killed))).to.equal(false)
     const disabled = await execute('error: internal error: Command guest-exec has been disabled')
-    expect(isShellRefused(disabled._unsafeUnwrapErr())).to.equal(true)
-    expect((await execute('{"return":{"pid":"; destroy"}}'))._unsafeUnwrapErr().message).to.contain('invalid answer')
+    expect(isShellRefused(expectErr(disabled))).to.equal(true)
+    expect(expectErr(await execute('{"return":{"pid":"; destroy"}}')).message).to.contain('invalid answer')
   })
 })

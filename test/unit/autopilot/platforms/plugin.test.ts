@@ -5,6 +5,7 @@ import {checkPlugins, pluginOf} from '../../../../src/autopilot/config/plugins.j
 import {runPlugin, type PluginRequest} from '../../../../src/autopilot/core/programs/plugin.js'
 import {Programs} from '../../../../src/autopilot/core/programs/program.js'
 import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const REQUEST: PluginRequest = {action: 'check', service: {name: 'db'}}
 
@@ -53,14 +54,14 @@ describe('plugins', () => {
   it('a plugin receives the request and its options unchanged', async () => {
     write(`cat >"$0.request"; echo '{"warnings": ["old"]}'`)
     const options = {list: [1, {deep: null}], text: 'ü "'}
-    expect((await run(options))._unsafeUnwrap()).to.deep.equal({warnings: ['old']})
+    expect(expectOk(await run(options))).to.deep.equal({warnings: ['old']})
     expect(JSON.parse(folder.read('plugins.d/one.request'))).to.deep.equal({...REQUEST, options})
   })
 
   for (const [what, [script, message]] of Object.entries(MISTAKES)) {
     it(`a plugin call fails with a clear message if the plugin ${what}`, async () => {
       const file = write(script)
-      const failed = (await run({}, what.startsWith('hangs') ? '1s' : undefined))._unsafeUnwrapErr()
+      const failed = expectErr(await run({}, what.startsWith('hangs') ? '1s' : undefined))
       expect([failed.kind, failed.message]).to.deep.equal(['task-failed', `plugin one: ${message}`])
       if (!fs.existsSync(`${file}.child`)) return
 
@@ -82,17 +83,17 @@ describe('plugins', () => {
   it('a plugin cannot leak its secrets in messages', async () => {
     write('cat >&2; exit 1')
     const options = {url: 'https://vault.lan', admin: {token: 'correct horse'}, password: 12_345}
-    const {message} = (await run(options))._unsafeUnwrapErr()
+    const {message} = expectErr(await run(options))
     expect(message)
       .to.contain('vault.lan')
       .and.to.not.match(/correct|12345/)
   })
 
   it('a plugin runs only if no other user can change it', async () => {
-    const problemOf = (): string => checkPlugins([plugin(), plugin()])._unsafeUnwrapErr().message
+    const problemOf = (): string => expectErr(checkPlugins([plugin(), plugin()])).message
     const file = path.join(folder.path, 'plugins.d/one')
     expect(problemOf()).to.equal(`invalid plugin: ${file}: does not exist`)
-    expect((await run())._unsafeUnwrapErr().kind).to.equal('config-invalid')
+    expect(expectErr(await run()).kind).to.equal('config-invalid')
     write('echo "{}"')
     fs.chmodSync(file, 0o644)
     expect(problemOf()).to.contain('is not executable')

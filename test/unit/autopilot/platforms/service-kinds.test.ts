@@ -13,6 +13,7 @@ import {domainOf} from '../../../../src/autopilot/platforms/libvirt/virsh.js'
 import {kindOf, SERVICES} from '../../../../src/autopilot/platforms/service-kinds.js'
 import {captureFiles, fileService, RUN} from '../../../helpers/autopilot/file-capture.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('a component that cannot be backed up', () => {
   let folder: string
@@ -43,12 +44,10 @@ describe('a component that cannot be backed up', () => {
     const block = '<disk type="block"><source dev="/dev/sdb"/><target dev="vdb"/></disk>'
     fs.writeFileSync(at('a.img'), '')
     fs.symlinkSync('a.img', at('link.img'))
-    expect((await inventory(file('link.img')))._unsafeUnwrap().paths).to.include.members([at('link.img'), at('a.img')])
+    expect(expectOk(await inventory(file('link.img'))).paths).to.include.members([at('link.img'), at('a.img')])
     expect((await inventory(file('a.img'), file('b.img'))).isErr()).to.equal(true)
-    expect((await inventory(file('a.img'), block))._unsafeUnwrap().leftOut.map(({name}) => name)).to.deep.equal([
-      'disk vdb',
-    ])
-    expect((await inventory(block))._unsafeUnwrap().leftOut[1]?.problem).to.equal('no disk of the VM is an image file')
+    expect(expectOk(await inventory(file('a.img'), block)).leftOut.map(({name}) => name)).to.deep.equal(['disk vdb'])
+    expect(expectOk(await inventory(block)).leftOut[1]?.problem).to.equal('no disk of the VM is an image file')
   })
 
   it('a volume with data that a Compose project no longer uses is reported as left out', async () => {
@@ -63,7 +62,7 @@ describe('a component that cannot be backed up', () => {
       const earlier = [{id: RUN, run: RUN, time: 0, sizeBytes: 12, components: previous}]
       const capturer = fileCapturer(settings, {paths: async () => ok(paths)}, autopilot)
       const captured = await capturer.capture({run: RUN, earlier}, () => okAsync())
-      return captured._unsafeUnwrap().components.filter(({leftOut}) => leftOut !== undefined)
+      return expectOk(captured).components.filter(({leftOut}) => leftOut !== undefined)
     }
 
     const project = service({type: 'docker', compose: at('project')})
@@ -94,7 +93,7 @@ describe('a component that cannot be backed up', () => {
     const notes = service({type: 'plugin', plugin})
     fs.mkdirSync(at('files'))
     const written = await kindOf(notes).layout!.write!(notes, at('files'), new Programs(process.env))
-    expect(written._unsafeUnwrapErr().message).to.equal('plugin notes wrote no files for the backup of app')
+    expect(expectErr(written).message).to.equal('plugin notes wrote no files for the backup of app')
   })
 })
 

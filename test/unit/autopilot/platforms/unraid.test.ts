@@ -24,8 +24,9 @@ import {storage} from '../../../../src/autopilot/platforms/unraid/storage.js'
 import {parseTemplate, templateDrift, templateOf} from '../../../../src/autopilot/platforms/unraid/templates.js'
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
 import {stateFiles, STOPPED, type StateChanges} from '../../../helpers/autopilot/unraid-state.js'
+import {expectOk} from '../../../helpers/result.js'
 
-const stateOf = (changes?: StateChanges) => parseServerState(...stateFiles(changes))._unsafeUnwrap()
+const stateOf = (changes?: StateChanges) => expectOk(parseServerState(...stateFiles(changes)))
 const problemsOf = (changes?: StateChanges) => componentsOf(stateOf(changes))?.flatMap(({problem}) => problem ?? [])
 
 function settingsOf(services: readonly RawService[]) {

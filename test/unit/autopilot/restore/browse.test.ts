@@ -18,6 +18,7 @@ import {failure} from '../../../../src/domain/failure.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {destinationWith} from '../../../helpers/autopilot/stub-backups.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const PHOTOS: ServiceSettings = {name: 'photos', type: 'generic', backup: true, paths: ['/photos'], exclude: []}
 const BACKUP: Backup = {
@@ -63,7 +64,7 @@ describe('single files in backups', () => {
     it(`restores one folder from an archive whose names begin with "${prefix}photos"`, async () => {
       const folder = path.join(home, 'out')
       const plan = planPathRestore(await autopilotWith(prefix), PHOTOS, BACKUP, {folder, wanted: 'trip'})
-      expect((await plan.andThen(({apply}) => apply()))._unsafeUnwrap()).to.include({path: '/photos/trip', files: 2})
+      expect(expectOk(await plan.andThen(({apply}) => apply()))).to.include({path: '/photos/trip', files: 2})
       expect(fs.readdirSync(folder, {recursive: true})).to.have.members(['trip', 'trip/1.jpg', 'trip/2.jpg'])
       expect(fs.readFileSync(`${folder}/trip/2.jpg`).equals(fs.readFileSync(home + NAMES[2]))).to.equal(true)
     })
@@ -72,7 +73,7 @@ describe('single files in backups', () => {
   it('completes a download while another run deletes leftover temporary folders', async () => {
     const autopilot = await autopilotWith('./')
     autopilot.state.addRun(BACKUP.run, 'backup', ['photos'])
-    const {content} = (await download(autopilot, PHOTOS, BACKUP, '/photos/trip'))._unsafeUnwrap()
+    const {content} = expectOk(await download(autopilot, PHOTOS, BACKUP, '/photos/trip'))
     await removeLeftovers(autopilot)
     const listed = execFileSync('tar', ['--list'], {input: await buffer(content), encoding: 'utf8'})
     expect(listed.match(/\.jpg/g)).to.have.length(2)
@@ -82,7 +83,7 @@ describe('single files in backups', () => {
     const autopilot = await autopilotWith('./')
     const {settings} = autopilot
     Object.assign(autopilot.installation, {settings: {...settings, backup: {...settings.backup, workFolder: home}}})
-    const {content} = (await download(autopilot, PHOTOS, BACKUP, '/photos/cat.jpg'))._unsafeUnwrap()
+    const {content} = expectOk(await download(autopilot, PHOTOS, BACKUP, '/photos/cat.jpg'))
     expect(fs.readdirSync(path.join(home, '.homelab-work'))).to.have.length(1)
     expect(await buffer(content)).to.have.length(400_000)
   })

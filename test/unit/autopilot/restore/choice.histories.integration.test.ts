@@ -14,6 +14,7 @@ import {addFiles} from '../../../../src/autopilot/server/dashboard/files.js'
 import {homelab} from '../../../../src/domain/text/advice.js'
 import {HOUR_MS, JobLab, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
+import {expectOk} from '../../../helpers/result.js'
 import {scaled} from '../../../helpers/rounds/scale.js'
 
 const EVENTS = ['ack', 'add', 'break', 'damage', 'delete', 'encrypt', 'fix', 'purge', 'repair', 'wipe'] as const
@@ -143,7 +144,7 @@ function unattended(endWith = () => {}): RestoreCommand['command'] {
     prompt: {possible: false},
     format: 'json',
     runtime: {cwd: '/nowhere'},
-    unwrap: async (result: PromiseLike<Result<unknown, unknown>>) => (await result)._unsafeUnwrap(),
+    unwrap: async (result: PromiseLike<Result<unknown, unknown>>) => expectOk(await result),
     withFile: String,
     warning: async () => {},
     endWith,
@@ -179,7 +180,7 @@ async function restore({autopilot}: Home, flags: object): Promise<Outcome> {
 
 async function dashboard(home: Home, form: Record<string, string>, inPlace: boolean): Promise<Outcome> {
   const engine: RestoreEngine = {home: '/nowhere', restore: (_, {from}) => ok(from.id)}
-  const plan = (await planRestore(home.autopilot, engine, SERVICE, form, inPlace))._unsafeUnwrap()
+  const plan = expectOk(await planRestore(home.autopilot, engine, SERVICE, form, inPlace))
   return {backup: (await plan.begin()).unwrapOr(undefined)}
 }
 
@@ -187,7 +188,7 @@ async function recover({autopilot}: Home): Promise<Outcome> {
   const bundle = {time: 0, destination: PRIMARY, exportFiles: new Map(), guests: [], storages: [], lacks: []}
   const request = {source: {from: PRIMARY}, map: [], only: []}
   // A rehearsal chooses as a recovery does, but does not look at this machine's folders.
-  const plan = (await planRecovery({autopilot, bundle, request, isRehearsal: true}))._unsafeUnwrap()
+  const plan = expectOk(await planRecovery({autopilot, bundle, request, isRehearsal: true}))
   return {backup: plan.services[0]!.backup!.id, isIncomplete: !isComplete(plan)}
 }
 
@@ -323,7 +324,7 @@ describe('restores without a choice by the user, after random losses, problems a
       await home.begin()
       await home.live([24, event])
       const engine: RestoreEngine = {home: '/nowhere', restore: () => ok('')}
-      const {alternatives} = (await planRestore(home.autopilot, engine, SERVICE, {}, false))._unsafeUnwrap()
+      const {alternatives} = expectOk(await planRestore(home.autopilot, engine, SERVICE, {}, false))
       expect(alternatives!.map(({query}) => query?.['to'])).to.eql([to, undefined])
     })
   }
@@ -338,7 +339,7 @@ describe('restores without a choice by the user, after random losses, problems a
     const listed = await datesToOffer(unattended(), home.autopilot, SERVICE, {what: 'to', file: undefined}, dates)
     expect(listed.slice(-2)).to.eql([dates[0], {value: ids[2], text: 'date  (in doubt)'}])
     const engine: RestoreEngine = {home: '/nowhere', restore: () => ok('')}
-    const {fields} = (await planRestore(home.autopilot, engine, SERVICE, {backup: ids[1]!}, true))._unsafeUnwrap()
+    const {fields} = expectOk(await planRestore(home.autopilot, engine, SERVICE, {backup: ids[1]!}, true))
     expect(fields![0]!.options!.map(([, text]) => text.includes('in doubt'))).to.eql([true, true, false, false])
   })
 })

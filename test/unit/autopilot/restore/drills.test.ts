@@ -9,6 +9,7 @@ import {failure} from '../../../../src/domain/failure.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {dice} from '../../../helpers/placement/random-clusters.js'
+import {expectOk} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 describe('drills', () => {
@@ -66,7 +67,7 @@ describe('drills', () => {
 
   it('a drill fails if a manual step failed or a service is gone', async () => {
     const run = drills.planFor({name: 'fire', steps: ['Call Ann', {restore: ['wiki']}]})
-    const {results} = (await drills.resume(run, options({done: false})))._unsafeUnwrap()
+    const {results} = expectOk(await drills.resume(run, options({done: false})))
     expect(results.map((result) => !result.ok && result.error.kind)).to.deep.equal(['check-failed', 'not-found'])
     expect(drills.report(run)).not.to.have.property('targetSeconds')
     expect(drills.report(drills.planFor({name: 'call', steps: ['Call Ann']}))).to.include({drill: 'call'})

@@ -32,6 +32,7 @@ import {MemoryCredentials} from '../../../helpers/autopilot/memory-credentials.j
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {memoryDrivers, MemoryStorage} from '../../../helpers/autopilot/memory-drivers.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
+import {expectOk} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const NOW = Date.UTC(2026, 0, 31, 12)
@@ -173,7 +174,7 @@ describe('dashboard', () => {
 
   function backUp(service: string, run: string, result: object): void {
     state.addRun(run, 'backup', [service])
-    state.startStep(run, service)._unsafeUnwrap()
+    expectOk(state.startStep(run, service))
     state.endStep(run, service, 'failed', result)
   }
 
@@ -401,7 +402,7 @@ describe('dashboard', () => {
     const result = {backup: 'db', time: '2026-01-02T03:04:05.678Z'}
     store('db', Date.parse(result.time), GIB)
     state.addRun('dated', 'backup', ['db'])
-    state.startStep('dated', 'db')._unsafeUnwrap()
+    expectOk(state.startStep('dated', 'db'))
     state.endStep('dated', 'db', 'ok', result)
     for (const path of ['services', 'services/db', 'runs', 'runs/dated']) {
       expect(await read(`/api/v1/${path}`), path)
@@ -557,7 +558,7 @@ describe('dashboard', () => {
       ['git', 'failed'],
     ] as const) {
       state.addRun(`20260131-${service}`, 'restore-test', [service])
-      state.startStep(`20260131-${service}`, service)._unsafeUnwrap()
+      expectOk(state.startStep(`20260131-${service}`, service))
       state.endStep(`20260131-${service}`, service, outcome, {seconds: 42})
     }
 
@@ -573,7 +574,7 @@ describe('dashboard', () => {
   it('shows states as they are: down also during a backup, and when the last backup has failed', async () => {
     observe(monitored('service', 'db'), {state: 'down', problem: 'db.lan is silent'})
     state.addRun('20260131-2', 'backup', ['db'])
-    state.startStep('20260131-2', 'db')._unsafeUnwrap()
+    expectOk(state.startStep('20260131-2', 'db'))
     observe(monitored('service', 'git'))
     backUp('git', '20260131-1', {message: 'the disk is full'})
     const page = await read('/')
@@ -644,7 +645,7 @@ describe('dashboard', () => {
 
   it('says whether a run goes on or was interrupted', async () => {
     state.addRun('20260131-2', 'backup', ['db', 'git'])
-    state.startStep('20260131-2', 'db')._unsafeUnwrap()
+    expectOk(state.startStep('20260131-2', 'db'))
     expect(await read('/runs/20260131-2'))
       .to.contain('running')
       .and.not.contain('resume')

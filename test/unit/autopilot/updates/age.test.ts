@@ -3,6 +3,7 @@ import type {Sighting} from '../../../../src/autopilot/core/settings/update.js'
 import {ageImages} from '../../../../src/autopilot/platforms/docker/updates/image-age.js'
 import {applyMinAgeToEach} from '../../../../src/autopilot/updates/age.js'
 import {readPackages} from '../../../../src/autopilot/updates/package-report.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const RULE = {now: 0, minAgeMs: 3, securityMinAgeMs: 0, sightings: []}
 
@@ -15,7 +16,7 @@ Inst c [1] (2 Ubuntu:24.04/noble-updates, Ubuntu:24.04/noble-security [amd64])
 Inst d-security [1] (2-security Debian:12.9/stable [amd64]) [e-security:amd64 ]
 == end 0
 `
-    const found = readPackages('apt', report)._unsafeUnwrap()
+    const found = expectOk(readPackages('apt', report))
     const ready = (securityMinAgeMs: number): string[] =>
       applyMinAgeToEach(found, {...RULE, securityMinAgeMs}).updates.flatMap(({name, state}) => (state ? [] : name))
     expect([ready(0), ready(1)]).to.deep.equal([['b', 'c'], []])
@@ -31,7 +32,7 @@ Operation aborted.
 == security
 b.x86_64   2-1   updates
 `
-    const {updates} = applyMinAgeToEach(readPackages('dnf', report)._unsafeUnwrap(), RULE)
+    const {updates} = applyMinAgeToEach(expectOk(readPackages('dnf', report)), RULE)
     expect(updates.map(({state}) => state)).to.deep.equal(['waiting', undefined])
   })
 

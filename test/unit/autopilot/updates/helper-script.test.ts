@@ -2,11 +2,12 @@ import {expect} from 'chai'
 import {parse} from 'yaml'
 import {draftText} from '../../../../src/autopilot/config/draft.js'
 import {readHelperResult} from '../../../../src/autopilot/updates/helper-script.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('the helper-script strategy', () => {
   it('reads the versions from colored output', () => {
     const log = '\u001B[H\u001B[2J\r\u001B[K  ✔️  \u001B[1;92mUpdate available: Web Vault 1.2 → 1.3\u001B[m\n'
-    expect(readHelperResult('0', log)._unsafeUnwrap().updates).to.deep.equal([
+    expect(expectOk(readHelperResult('0', log)).updates).to.deep.equal([
       {name: 'Web Vault', installed: '1.2', available: '1.3'},
     ])
   })
@@ -14,7 +15,7 @@ describe('the helper-script strategy', () => {
   it('assumes that nothing has changed only if the script says so', () => {
     const none = '  ✔️  No update available: app (1.3)\n'
     const logs = [none, `  ✔️  Updated LXC\n${none}`, 'done\n']
-    const unchanged = logs.map((log) => readHelperResult('0', log)._unsafeUnwrap().isUnchanged)
+    const unchanged = logs.map((log) => expectOk(readHelperResult('0', log)).isUnchanged)
     expect(unchanged).to.deep.equal([true, undefined, undefined])
   })
 
@@ -27,7 +28,7 @@ describe('the helper-script strategy', () => {
     ['1', 'npm failed', 'exit code 1: npm failed'],
   ] as const) {
     it(`fails with "${problem}" after exit code ${code}`, () => {
-      expect(readHelperResult(code, log)._unsafeUnwrapErr().message).to.contain(problem)
+      expect(expectErr(readHelperResult(code, log)).message).to.contain(problem)
     })
   }
 

@@ -4,6 +4,7 @@ import {Programs} from '../../../../src/autopilot/core/programs/program.js'
 import type {ScriptUpdate} from '../../../../src/autopilot/core/settings/update.js'
 import {hostUpdater} from '../../../../src/autopilot/updates/hosts.js'
 import {systemClock} from '../../../../src/domain/time/clock.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const UPDATE: ScriptUpdate = {strategy: 'script', command: ['true'], undo: ['true'], restart: false, snapshot: true}
 const RUNS = ['20260103-000000-aaaa', '20260102-000000-aaaa', '20260101-000000-aaaa']
@@ -43,10 +44,10 @@ describe('host updates', () => {
       const stepsOf = sinon.stub().returns(steps.map((step, index) => ({run: RUNS[index], ...step})))
       const needs = {programs: new Programs({}), state: {stepsOf}, timing: systemClock}
       const updater = (update: ScriptUpdate) => hostUpdater({name: 'wiki'}, update, needs, undefined)
-      const found = (await updater(UPDATE).rollbackPoints())._unsafeUnwrap()
+      const found = expectOk(await updater(UPDATE).rollbackPoints())
       expect(found.map((update) => update.run)).to.deep.equal(run === undefined ? [] : [run])
       const {undo: _, ...forGood} = UPDATE
-      expect((await updater(forGood).rollbackPoints())._unsafeUnwrap()).to.deep.equal([])
+      expect(expectOk(await updater(forGood).rollbackPoints())).to.deep.equal([])
     })
   }
 })

@@ -5,6 +5,7 @@ import {hostUpdater} from '../../../../src/autopilot/updates/hosts.js'
 import {ProgramInstaller} from '../../../../src/autopilot/updates/installer.js'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import {parseScriptHeader} from '../../../../src/domain/shell/script-name.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 // The name of the service belongs to it: another one may be updated on the same host by the same run.
@@ -121,12 +122,12 @@ describe('installing updates', () => {
     }
 
     const updates = [{name: 'a', installed: '1', available: '2'}]
-    expect((await apply(0))._unsafeUnwrap()).to.deep.equal({
+    expect(expectOk(await apply(0))).to.deep.equal({
       updates,
       needsRestart: true,
       warnings: ['b is only partly installed'],
     })
-    const failed = (await apply(100))._unsafeUnwrapErr()
+    const failed = expectErr(await apply(100))
     expect(failed).to.deep.include({message: 'apt failed: b: no room (log: /var/log/apt/term.log)', details: {updates}})
   })
 
@@ -149,8 +150,8 @@ describe('host updates', () => {
   it('host updates run on their host, and only scripts can roll them back', async () => {
     const undo = ['/opt/undo']
     const scriptUpdater = updater({...script, host, undo, check: ['/opt/list']}, [ok(' a-1 \n\nb-2\n'), ok('')])
-    expect((await scriptUpdater.updater.available())._unsafeUnwrap()).to.deep.equal([{name: 'a-1'}, {name: 'b-2'}])
-    const kept = (await scriptUpdater.updater.createRollbackPoint('20260102-030405-abcd'))._unsafeUnwrap()!
+    expect(expectOk(await scriptUpdater.updater.available())).to.deep.equal([{name: 'a-1'}, {name: 'b-2'}])
+    const kept = expectOk(await scriptUpdater.updater.createRollbackPoint('20260102-030405-abcd'))!
     expect(kept).to.deep.equal({id: 'undo', run: '20260102-030405-abcd', time: Date.UTC(2026, 0, 2, 3, 4, 5)})
     expect((await scriptUpdater.updater.rollBack(kept)).isOk()).to.equal(true)
     expect(scriptUpdater.ran).to.deep.equal([
@@ -158,15 +159,14 @@ describe('host updates', () => {
       {command: '/opt/undo', args: [], host},
     ])
     expect(
-      (await updater({...apt, snapshot: true, restart: false}).updater.createRollbackPoint('r1'))._unsafeUnwrap(),
+      expectOk(await updater({...apt, snapshot: true, restart: false}).updater.createRollbackPoint('r1')),
     ).to.equal(undefined)
-    expect((await updater(script).updater.available())._unsafeUnwrap()).to.deep.equal([{name: '/opt/update --all'}])
+    expect(expectOk(await updater(script).updater.available())).to.deep.equal([{name: '/opt/update --all'}])
   })
 
   it('a host update reports a needed reboot, but does not reboot', async () => {
     const warnings = async (answers: readonly Result<string, Failure>[]) =>
-      (await updater({...apt, snapshot: true, restart: true}, answers).updater.apply('r1', false))._unsafeUnwrap()
-        .warnings
+      expectOk(await updater({...apt, snapshot: true, restart: true}, answers).updater.apply('r1', false)).warnings
     expect(await warnings([ok(''), ok('0'), ok(''), ok('')])).to.have.length(1)
     expect(await warnings([ok(''), ok('0'), ok(''), silent])).to.deep.equal([])
   })

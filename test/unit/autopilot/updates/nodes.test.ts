@@ -3,6 +3,7 @@ import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
 import {NodeUpgrades, type UpgradingNodes} from '../../../../src/autopilot/updates/nodes/runs.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 import {RULES, upgradeTrials} from '../../../helpers/updates/upgrade-trials.js'
 
 describe('upgrades of random clusters', () => {
@@ -22,11 +23,11 @@ describe('upgrades of random clusters', () => {
     const state = new AutopilotState(await memoryDatabase(), () => 0, process.pid)
     const upgrades = new NodeUpgrades(new StubAutopilot({state}), {} as UpgradingNodes)
     state.lock('first', 'the nodes')
-    expect(upgrades.checkNoUnfinishedUpgrade(['pve1'])._unsafeUnwrapErr().message).to.match(
+    expect(expectErr(upgrades.checkNoUnfinishedUpgrade(['pve1'])).message).to.match(
       /^a run of the nodes is in progress: first /,
     )
     const run = upgrades.planWith(['pve1'], RULES)
-    const {results} = (await upgrades.resume(run, {parallel: 1, signal: new AbortController().signal}))._unsafeUnwrap()
+    const {results} = expectOk(await upgrades.resume(run, {parallel: 1, signal: new AbortController().signal}))
     expect(results.map((result) => (result.ok ? 'ok' : result.error.kind))).to.deep.equal(['locked'])
     expect(state.steps(run).map(({state: of}) => of)).to.deep.equal(['planned'])
   })

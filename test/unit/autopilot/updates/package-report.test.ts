@@ -2,17 +2,16 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
 import {readPackages, readProblem} from '../../../../src/autopilot/updates/package-report.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const recorded = (name: string): string =>
   fs.readFileSync(path.join(__dirname, '../../../fixtures/packages', `${name}.txt`), 'utf8')
 
 /** `nextcloud 1 > 2 kept back (old-lib would be removed)` */
 const read = (manager: Parameters<typeof readPackages>[0], text: string): string[] =>
-  readPackages(manager, text)
-    ._unsafeUnwrap()
-    .map(({available = '', installed = '', name, reason, state = ''}) =>
-      [name, installed && `${installed} >`, available, state, reason && `(${reason})`].filter(Boolean).join(' '),
-    )
+  expectOk(readPackages(manager, text)).map(({available = '', installed = '', name, reason, state = ''}) =>
+    [name, installed && `${installed} >`, available, state, reason && `(${reason})`].filter(Boolean).join(' '),
+  )
 
 const KEPT = [
   'dep 1 > 2 kept back (needs held (>= 2) but 1 is to be installed)',
@@ -135,7 +134,7 @@ ca-certificates-bundle-20230506-r0      < 20240226-r0
       ['apk', '== updates\nERROR: Unable to lock database\n== end 99', 'ERROR: Unable to lock database'],
       ['apk', '== updates\n== end 1', 'updates ended with exit code 1'],
     ] as const) {
-      expect(readPackages(manager, text)._unsafeUnwrapErr().message).to.equal(`cannot check for updates: ${problem}`)
+      expect(expectErr(readPackages(manager, text)).message).to.equal(`cannot check for updates: ${problem}`)
     }
 
     expect(read('dnf', '== updates\nNothing to do.\n== end 0')).to.deep.equal([])

@@ -20,6 +20,7 @@ import {fail, failure} from '../../../../src/domain/failure.js'
 import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import type {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {plain} from '../../../helpers/cli/plain.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const COMPOSE = {strategy: 'compose', snapshot: true, restart: false} as const
 const MIGRATED = {sizeBytes: 101 * MIB}
@@ -173,7 +174,7 @@ describe('update runs', () => {
   })
 
   it('an update without a backup prints a warning, also in a dry run', async () => {
-    const preview = async () => updatePreviewText((await previewUpdate(lab.autopilot, service))._unsafeUnwrap())
+    const preview = async () => updatePreviewText(expectOk(await previewUpdate(lab.autopilot, service)))
     expect(await preview()).to.contain('would back up the service to')
     configure(COMPOSE, {backup: false})
     expect(await preview()).to.contain('would not back up the service')
@@ -243,7 +244,7 @@ describe('update runs', () => {
     source.restore = restore
     lab.state.unlock(run, 'db')
     lab.clock.advance(3 * HOUR_MS)
-    const {results} = (await runs.resume(run, RUN_OPTIONS))._unsafeUnwrap()
+    const {results} = expectOk(await runs.resume(run, RUN_OPTIONS))
     expect(results[0]).to.have.nested.property('error.kind', 'rolled-back')
     expect([restores(), isMigrated()]).to.deep.equal([1, false])
   })
@@ -284,7 +285,7 @@ describe('update runs', () => {
     }
 
     const check = async (): Promise<readonly AvailableUpdate[]> =>
-      (await new UpdateRuns(lab.autopilot).check(service))._unsafeUnwrap()
+      expectOk(await new UpdateRuns(lab.autopilot).check(service))
 
     it('a version is installed once it is old enough, counting from the first check', async () => {
       configure(aged)

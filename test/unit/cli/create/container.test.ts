@@ -3,6 +3,7 @@ import type {ContainerOptions} from '../../../../src/cli/create/container-option
 import {containerRequest, mergeContainerOptions} from '../../../../src/cli/create/container.js'
 import type {InputEnvironment} from '../../../../src/cli/create/description.js'
 import {Secret} from '../../../../src/domain/text/secret.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const around: InputEnvironment = {context: {defaults: {}, nodes: {}}, waitFor: []}
 const request = (ask: ContainerOptions, more: Partial<InputEnvironment> = {}) =>
@@ -42,9 +43,7 @@ describe('container settings from flags and files', () => {
 
   it('distinguishes files, images and names', () => {
     const source = (ask: ContainerOptions) =>
-      containerRequest({name: 'web', ...ask}, around)
-        .map((candidate) => candidate.source)
-        ._unsafeUnwrap()
+      expectOk(containerRequest({name: 'web', ...ask}, around).map((candidate) => candidate.source))
     expect(source({template: 'debian-12'})).to.deep.equal({kind: 'appliance', name: 'debian-12', linked: false})
     expect(source({template: 'local:vztmpl/a.tar.zst'})).to.deep.equal({
       kind: 'volume',
@@ -54,7 +53,7 @@ describe('container settings from flags and files', () => {
   })
 
   it('accepts shorthand flags for one NIC, or full descriptions for several', () => {
-    const short = request({ip: '192.0.2.5/24', gateway: '192.0.2.1', vlan: '20', firewall: true})._unsafeUnwrap()
+    const short = expectOk(request({ip: '192.0.2.5/24', gateway: '192.0.2.1', vlan: '20', firewall: true}))
     expect(Object.fromEntries(short.setup.net)).to.deep.equal({
       ip: '192.0.2.5/24',
       gw: '192.0.2.1',
@@ -62,29 +61,28 @@ describe('container settings from flags and files', () => {
       firewall: '1',
     })
     const others = {swap: 2 ** 29, dns: ['192.0.2.1, 192.0.2.2'], searchDomain: 'lab', onBoot: false}
-    expect(request(others)._unsafeUnwrap().setup.options).to.deep.equal({
+    expect(expectOk(request(others)).setup.options).to.deep.equal({
       swap: 512,
       nameserver: '192.0.2.1 192.0.2.2',
       searchdomain: 'lab',
       onboot: false,
     })
-    const full = request({nets: ['ip=dhcp'], bridge: 'vmbr1'})._unsafeUnwrap()
+    const full = expectOk(request({nets: ['ip=dhcp'], bridge: 'vmbr1'}))
     expect(full.setup.nets).to.have.length(1)
     expect(full.layers.requested).to.deep.equal({bridge: 'vmbr1'})
-    expect(request({nets: ['none']})._unsafeUnwrap().setup.netless).to.equal(true)
+    expect(expectOk(request({nets: ['none']})).setup.netless).to.equal(true)
     for (const nets of [['ip=dhcp'], ['none']]) {
-      expect(request({nets, ip: 'dhcp'})._unsafeUnwrapErr().message).to.contain('describe the same NIC')
+      expect(expectErr(request({nets, ip: 'dhcp'})).message).to.contain('describe the same NIC')
     }
   })
 
   it('accepts a list of features, including nesting', () => {
-    const {setup} = request({features: ['keyctl=1,nesting=0', 'fuse']})._unsafeUnwrap()
+    const {setup} = expectOk(request({features: ['keyctl=1,nesting=0', 'fuse']}))
     expect(setup).to.deep.include({features: ['keyctl=1', 'fuse=1'], nesting: false})
   })
 
   it('names the invalid container setting', () => {
-    const wrong = (ask: ContainerOptions, more: Partial<InputEnvironment> = {}) =>
-      request(ask, more)._unsafeUnwrapErr().message
+    const wrong = (ask: ContainerOptions, more: Partial<InputEnvironment> = {}) => expectErr(request(ask, more)).message
     expect(wrong({oci: 'a:1'})).to.contain('cannot combine a template')
     expect(wrong({template: 'local:vztmpl/a', linked: true})).to.contain('--linked needs')
     expect(wrong({features: ['fuse,nest']})).to.contain('--feature: "nest=1"')
@@ -94,7 +92,7 @@ describe('container settings from flags and files', () => {
     expect(wrong({swap: 1000})).to.contain('--swap')
     expect(wrong({}, {password: new Secret('four')})).to.contain('too short')
     expect(wrong({node: 'b', class: 'c'}, {machineClass: {node: 'a'}})).to.contain('bound to a')
-    const nameless = containerRequest({template: 'a'}, around)._unsafeUnwrapErr()
+    const nameless = expectErr(containerRequest({template: 'a'}, around))
     expect(nameless.message).to.contain('missing container name')
   })
 })

@@ -8,6 +8,7 @@ import {readGuestSpecs, specField} from '../../../../src/cli/create/description-
 import {guestOptions} from '../../../../src/cli/create/guest-options.js'
 import {toFileFields} from '../../../../src/cli/create/options.js'
 import {processRuntime} from '../../../../src/cli/process/runtime.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const schema = z.strictObject({
   ...toFileFields(guestOptions),
@@ -41,7 +42,7 @@ describe('guest files', () => {
     const spec = await read(
       'name: web\nmemory: 2048\ndiskSize: 40\ntags: prod\ndisks: ["local-lvm:8GiB,ssd"]\ncloudInit: {user: ops}\n',
     )
-    expect(spec._unsafeUnwrap()).to.deep.equal({
+    expect(expectOk(spec)).to.deep.equal({
       name: 'web',
       memory: 2 ** 31,
       diskSize: 40 * 2 ** 30,
@@ -49,24 +50,24 @@ describe('guest files', () => {
       disks: ['local-lvm:8GiB,ssd'],
       cloudInit: {user: 'ops'},
     })
-    expect((await read('memory: "2048"\ndiskSize: "40"'))._unsafeUnwrap()).to.deep.equal({
+    expect(expectOk(await read('memory: "2048"\ndiskSize: "40"'))).to.deep.equal({
       memory: 2 ** 31,
       diskSize: 40 * 2 ** 30,
     })
-    expect((await read('memory: 1.5GiB'))._unsafeUnwrap().memory).to.equal(1.5 * 2 ** 30)
+    expect(expectOk(await read('memory: 1.5GiB')).memory).to.equal(1.5 * 2 ** 30)
   })
 
   it('a guest file may have Windows line endings', async () => {
     fs.writeFileSync(path.join(folder, 'web.yaml'), '\uFEFFname: web\r\ndescription: Grüße\r\n', 'utf16le')
     const spec = await readGuestSpecs('web.yaml', schema, {...processRuntime(), cwd: folder})
-    expect(spec._unsafeUnwrap().values[0]).to.deep.equal({name: 'web', description: 'Grüße'})
+    expect(expectOk(spec).values[0]).to.deep.equal({name: 'web', description: 'Grüße'})
   })
 
   it('a guest file accepts the common spellings of values', async () => {
     const spec = await read(
       'template: 9000\nonBoot: yes\nstart: Off\ncores: "2"\nname: 007\ntags: [1.10, &a web]\npool: *a\ncloudInit: {<<: {user: ops}}\n',
     )
-    expect(spec._unsafeUnwrap()).to.deep.equal({
+    expect(expectOk(spec)).to.deep.equal({
       template: '9000',
       onBoot: true,
       start: false,
@@ -80,7 +81,7 @@ describe('guest files', () => {
 
   it('a guest file describes one guest, a list, or one guest per document', async () => {
     const names = async (text: string) => {
-      const {several, values} = (await readAll(text))._unsafeUnwrap()
+      const {several, values} = expectOk(await readAll(text))
       return {several, names: values.map(({name}) => name)}
     }
 
@@ -91,12 +92,12 @@ describe('guest files', () => {
   })
 
   it('an error in one of several guests names its position', async () => {
-    const documents = (await readAll('name: a\n---\nnaem: b\n---\ncores: x\n'))._unsafeUnwrapErr()
+    const documents = expectErr(await readAll('name: a\n---\nnaem: b\n---\ncores: x\n'))
     expect(documents.message.split('\n').slice(1)).to.deep.equal([
       'web.yaml:3:1: naem: is not a known key (did you mean name?)',
       'web.yaml:5:1: cores: is not a whole number (write a whole number)',
     ])
-    const list = (await readAll('- name: a\n- cloudInit:\n    usr: b\n- web'))._unsafeUnwrapErr()
+    const list = expectErr(await readAll('- name: a\n- cloudInit:\n    usr: b\n- web'))
     expect(list.message.split('\n').slice(1)).to.deep.equal([
       'web.yaml:3:5: [1].cloudInit.usr: is not a known key (did you mean user?)',
       'web.yaml:4:3: [2]: is not a map of keys (write a map of keys)',
@@ -104,17 +105,17 @@ describe('guest files', () => {
   })
 
   it('a guest file may be JSON, and may come from stdin', async () => {
-    expect((await read('{"name": "web", "start": true}', 'web.json'))._unsafeUnwrap()).to.deep.equal({
+    expect(expectOk(await read('{"name": "web", "start": true}', 'web.json'))).to.deep.equal({
       name: 'web',
       start: true,
     })
     const stdin = Object.assign(Readable.from(['name: db\n']), {isTTY: false})
     const spec = await readGuestSpecs('-', schema, {...processRuntime(), stdin})
-    expect(spec._unsafeUnwrap().values[0]).to.deep.equal({name: 'db'})
+    expect(expectOk(spec).values[0]).to.deep.equal({name: 'db'})
   })
 
   it('every error in a guest file names the file, line, column, key and fix', async () => {
-    const failed = (await read('name: web\nmemroy: 4GiB\ncores: two\ncloudInit:\n  usr: ops\n'))._unsafeUnwrapErr()
+    const failed = expectErr(await read('name: web\nmemroy: 4GiB\ncores: two\ncloudInit:\n  usr: ops\n'))
     expect(failed.kind).to.equal('usage')
     expect(failed.message.split('\n').slice(1)).to.deep.equal([
       'web.yaml:2:1: memroy: is not a known key (did you mean memory?)',
@@ -124,17 +125,17 @@ describe('guest files', () => {
   })
 
   it('an invalid size explains the expected format', async () => {
-    const failed = (await read('diskSize: big'))._unsafeUnwrapErr()
+    const failed = expectErr(await read('diskSize: big'))
     expect(failed.message).to.equal('invalid description of the guest: web.yaml:1:1: diskSize: is not valid')
     expect(failed.hint).to.equal('write GiB as a number, or a size like 40GiB')
   })
 
   it('a missing or malformed guest file is a usage error', async () => {
     const runtime = {...processRuntime(), cwd: folder}
-    expect((await readGuestSpecs('none.yaml', schema, runtime))._unsafeUnwrapErr()).to.deep.include({
+    expect(expectErr(await readGuestSpecs('none.yaml', schema, runtime))).to.deep.include({
       kind: 'usage',
       details: {field: '--file', value: 'none.yaml'},
     })
-    expect((await read('name: [web'))._unsafeUnwrapErr().message).to.match(/web\.yaml:1:\d+: is not valid YAML/)
+    expect(expectErr(await read('name: [web')).message).to.match(/web\.yaml:1:\d+: is not valid YAML/)
   })
 })

@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import {typedGuest} from '../../../../src/cli/create/guest-options.js'
 import {vmOptions, type VmOptions} from '../../../../src/cli/create/vm-options.js'
 import {mergeVmOptions, vmRequest, type VmInputEnvironment} from '../../../../src/cli/create/vm.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const GIB = 2 ** 30
 const around: VmInputEnvironment = {
@@ -12,7 +13,7 @@ const around: VmInputEnvironment = {
 }
 const request = (ask: VmOptions, more: Partial<VmInputEnvironment> = {}) =>
   vmRequest({name: 'web', ...ask}, {...around, ...more})
-const wrong = (ask: VmOptions, more: Partial<VmInputEnvironment> = {}) => request(ask, more)._unsafeUnwrapErr()
+const wrong = (ask: VmOptions, more: Partial<VmInputEnvironment> = {}) => expectErr(request(ask, more))
 
 const flags: Record<string, unknown> = {
   empty: false,
@@ -52,19 +53,19 @@ describe('VM settings from flags and files', () => {
     const file: VmOptions = {name: 'a', iso: 'local:iso/a.iso', cores: 2, memory: GIB}
     expect(mergeVmOptions({cores: 4}, file)).to.deep.equal({...file, cores: 4})
     expect(mergeVmOptions({template: 't'}, file)).to.deep.equal({name: 'a', template: 't', cores: 2, memory: GIB})
-    expect(request(mergeVmOptions({empty: true}, file))._unsafeUnwrap().source).to.deep.equal({kind: 'empty'})
+    expect(expectOk(request(mergeVmOptions({empty: true}, file))).source).to.deep.equal({kind: 'empty'})
   })
 
   it('a VM request has one source, or that of its class', () => {
-    expect(request({template: 't', linked: true})._unsafeUnwrap().source).to.deep.equal({
+    expect(expectOk(request({template: 't', linked: true})).source).to.deep.equal({
       kind: 'template',
       template: 't',
       linked: true,
     })
     const machineClass = {template: 'talos'}
-    expect(request({}, {machineClass})._unsafeUnwrap().source).to.deep.include({template: 'talos'})
-    expect(request({empty: true}, {machineClass})._unsafeUnwrap().source).to.deep.equal({kind: 'empty'})
-    const image = request({}, {machineClass: {image: 'local:import/a.raw'}})._unsafeUnwrap().source
+    expect(expectOk(request({}, {machineClass})).source).to.deep.include({template: 'talos'})
+    expect(expectOk(request({empty: true}, {machineClass})).source).to.deep.equal({kind: 'empty'})
+    const image = expectOk(request({}, {machineClass: {image: 'local:import/a.raw'}})).source
     expect(image).to.deep.equal({kind: 'image', image: {kind: 'volume', volume: 'local:import/a.raw'}})
     expect(wrong({template: 't', empty: true}).message).to.contain('TEMPLATE and --empty')
     expect(wrong({}).hint).to.contain('--iso')
@@ -74,16 +75,18 @@ describe('VM settings from flags and files', () => {
 
   it('a VM request is bound to the node of its class', () => {
     const machineClass = {template: 't', node: 'pve2'}
-    expect(request({class: 'big'}, {machineClass})._unsafeUnwrap()).to.include({node: 'pve2', boundBy: 'big'})
-    expect(request({class: 'big', node: 'pve2'}, {machineClass})._unsafeUnwrap()).not.to.have.property('boundBy')
+    expect(expectOk(request({class: 'big'}, {machineClass}))).to.include({node: 'pve2', boundBy: 'big'})
+    expect(expectOk(request({class: 'big', node: 'pve2'}, {machineClass}))).not.to.have.property('boundBy')
     expect(wrong({class: 'big', node: 'pve1'}, {machineClass}).message).to.contain('bound to pve2')
   })
 
   it('settings are layered: request, class, node, context', () => {
-    const made = request(
-      {empty: true, memory: GIB},
-      {machineClass: {cores: 4}, context: {defaults: {storage: 'a'}, nodes: {n: {storage: 'b'}}}},
-    )._unsafeUnwrap()
+    const made = expectOk(
+      request(
+        {empty: true, memory: GIB},
+        {machineClass: {cores: 4}, context: {defaults: {storage: 'a'}, nodes: {n: {storage: 'b'}}}},
+      ),
+    )
     expect(made.layers).to.deep.equal({
       requested: {memoryBytes: GIB},
       machineClass: {cores: 4},
@@ -93,7 +96,7 @@ describe('VM settings from flags and files', () => {
   })
 
   it('hardware flags are parsed into settings', () => {
-    const hardware = (ask: VmOptions) => request({empty: true, ...ask})._unsafeUnwrap().hardware
+    const hardware = (ask: VmOptions) => expectOk(request({empty: true, ...ask})).hardware
     const sent = hardware({
       osType: 'l26',
       machine: 'i440fx',
@@ -139,12 +142,12 @@ describe('VM settings from flags and files', () => {
     expect(refused({startup: 'soon'}).details).to.deep.equal({field: 'startup', value: 'soon'})
     expect(refused({disks: ['lvm:8GiB,sdd']}).hint).to.contain('ssd')
     expect(refused({options: {name: 'x'}}).message).to.equal('name cannot be set this way')
-    expect(vmRequest({empty: true}, around)._unsafeUnwrapErr().message).to.contain('missing VM name')
+    expect(expectErr(vmRequest({empty: true}, around)).message).to.contain('missing VM name')
   })
 
   it('distinguishes root from other users', () => {
     const requested = (login: VmInputEnvironment['context']['login']) =>
-      request({empty: true}, {context: {defaults: {}, nodes: {}, ...(login !== undefined && {login})}})._unsafeUnwrap()
+      expectOk(request({empty: true}, {context: {defaults: {}, nodes: {}, ...(login !== undefined && {login})}}))
     expect(requested({kind: 'password', username: 'root@pam'}).rootLogin).to.equal(true)
     expect(requested({kind: 'password', username: 'ops@pve'}).rootLogin).to.equal(false)
     expect(requested({kind: 'token', id: 'root@pam!x', secret: {kind: 'env', variable: 'X'}}).rootLogin).to.equal(false)

@@ -3,6 +3,7 @@ import {expect} from 'chai'
 import {withVariables, type VariableFlags} from '../../../../src/cli/guest-config/variable-flags.js'
 import type {Runtime} from '../../../../src/cli/process/runtime.js'
 import {redactVariables} from '../../../../src/domain/text/redact.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 async function read(flags: VariableFlags, stdin = '', pairs: string[] = []) {
   const warnings: string[] = []
@@ -16,16 +17,13 @@ describe('variable flags', () => {
     const file = '\uFEFF# comment\r\n\n  A="a b" # c\r\nEMPTY=\nLOCAL\n'
     const {result} = await read({env: ['A=@x=y,z'], 'env-from': ['-']}, file, ['env=B=1', 'cores=2', 'env=C=2'])
 
-    expect(result._unsafeUnwrap()).to.deep.equal([
-      'cores=2',
-      'env=A="a b" # c\0EMPTY=\0LOCAL=local\0B=1\0C=2\0A=@x=y,z',
-    ])
+    expect(expectOk(result)).to.deep.equal(['cores=2', 'env=A="a b" # c\0EMPTY=\0LOCAL=local\0B=1\0C=2\0A=@x=y,z'])
   })
 
   it('skips a name that the local environment lacks, with a warning', async () => {
     const {result, warnings} = await read({env: ['MISSING', 'hunter2']})
 
-    expect(result._unsafeUnwrap()).to.deep.equal([])
+    expect(expectOk(result)).to.deep.equal([])
     expect(warnings.join()).to.contain('MISSING').and.contain('--env number 2').and.not.contain('hunter2')
   })
 
@@ -42,7 +40,9 @@ describe('variable flags', () => {
     it(`refuses the variable ${JSON.stringify(text)} without printing its value`, async () => {
       const {result} = await read({'env-from': ['-']}, `\n${text}`)
 
-      expect(JSON.stringify(result._unsafeUnwrapErr())).to.contain('line 2 of stdin').and.not.contain('hunter2')
+      expect(JSON.stringify(expectErr(result)))
+        .to.contain('line 2 of stdin')
+        .and.not.contain('hunter2')
     })
   }
 

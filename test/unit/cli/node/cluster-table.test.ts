@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import {clusterStatusView} from '../../../../src/cli/node/cluster-table.js'
 import {render} from '../../../../src/cli/output/render.js'
 import type {ClusterHealth} from '../../../../src/services/cluster/health.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const GIB = 2 ** 30
 const node = (name: string, more = {}) => ({
@@ -19,8 +20,7 @@ const node = (name: string, more = {}) => ({
 
 async function lines(overview: object): Promise<string[]> {
   const text = await render(overview, clusterStatusView(overview as ClusterHealth), {format: 'table', header: true})
-  return text
-    ._unsafeUnwrap()
+  return expectOk(text)
     .trimEnd()
     .split('\n')
     .map((line) => line.replaceAll(/ {2,}/g, '  ').trim())

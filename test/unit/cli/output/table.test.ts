@@ -3,6 +3,7 @@ import {asRelativeTime, asShortShare} from '../../../../src/cli/output/human.js'
 import {render, type RenderOptions, stateColors} from '../../../../src/cli/output/render.js'
 import {hiddenColumnsLine, renderFields, renderTable} from '../../../../src/cli/output/table.js'
 import {printable, truncate, truncateMiddle} from '../../../../src/cli/output/text-width.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const options = {format: 'table', header: true} as const
 
@@ -10,7 +11,7 @@ describe('ranks and short forms', () => {
   const rows = [{name: 'n'.repeat(30), minor: 1, major: 2}]
   const columns = [{key: 'name'}, {key: 'minor', rank: 2}, {key: 'major', rank: 1, terminal: {format: () => 'short'}}]
   const table = async (more: Partial<RenderOptions>) =>
-    (await render(rows, {columns}, {...options, nowMs: 0, ...more}))._unsafeUnwrap()
+    expectOk(await render(rows, {columns}, {...options, nowMs: 0, ...more}))
 
   it('a terminal keeps the more important column, and names the other in a dim line', async () => {
     expect(await table({terminalWidth: 40, colored: true})).to.contain(
@@ -93,7 +94,7 @@ describe('table contents', () => {
       {a: [1, false], b: {x: 1}, c: [{y: 2}], list: ['d'], none: undefined, size: 10},
     ]
     const columns = ['a', 'b', 'c', 'list', 'none', 'size'].map((key) => ({key}))
-    expect((await render(rows, {columns}, options))._unsafeUnwrap()).to.equal(
+    expect(expectOk(await render(rows, {columns}, options))).to.equal(
       [
         'A     B        C        LIST  NONE  SIZE',
         'yes   no       -        -     -        5',
@@ -101,7 +102,7 @@ describe('table contents', () => {
         '',
       ].join('\n'),
     )
-    expect((await render(rows, {columns}, {...options, format: 'csv', header: false}))._unsafeUnwrap()).to.equal(
+    expect(expectOk(await render(rows, {columns}, {...options, format: 'csv', header: false}))).to.equal(
       'true,false,,,,5\r\n1;false,"{""x"":1}","[{""y"":2}]",d,,10\r\n',
     )
   })
@@ -120,7 +121,7 @@ describe('table contents', () => {
       {name: 'web', disk: {size: 5, more: {x: 1}}, tags: ['a']},
       {name: 'db', lock: null},
     ]
-    expect((await render(rows, {}, options))._unsafeUnwrap()).to.equal(
+    expect(expectOk(await render(rows, {}, options))).to.equal(
       'NAME  disk size  disk more  TAGS  LOCK\nweb           5  {"x":1}    a     -\ndb            -  -          -     -\n',
     )
   })
@@ -136,12 +137,12 @@ describe('table contents', () => {
     ])
     expect([painted('running', 'name'), painted('running', 'haState')]).to.deep.equal(['running', '^[32mrunning^[39m'])
     const rows = [{state: 'ok', name: 'x'}]
-    const text = async (colored: boolean) => (await render(rows, {}, {...options, colored}))._unsafeUnwrap()
+    const text = async (colored: boolean) => expectOk(await render(rows, {}, {...options, colored}))
     expect(await text(true)).to.equal('STATE  NAME\n\u001B[32mok\u001B[39m     x\n')
     expect(await text(false)).to.equal('STATE  NAME\nok     x\n')
     const view = {text: 'done', paint: async (line: string) => `<${line}>`}
-    expect((await render({}, view, {...options, colored: true}))._unsafeUnwrap()).to.equal('<done\n>')
-    expect((await render({}, view, options))._unsafeUnwrap()).to.equal('done\n')
+    expect(expectOk(await render({}, view, {...options, colored: true}))).to.equal('<done\n>')
+    expect(expectOk(await render({}, view, options))).to.equal('done\n')
   })
 
   it('-o name prints an identifier that other commands accept', async () => {
@@ -154,7 +155,7 @@ describe('table contents', () => {
       {},
       'word',
     ]
-    const names = async (view: object) => (await render(rows, view, {...options, format: 'name'}))._unsafeUnwrap()
+    const names = async (view: object) => expectOk(await render(rows, view, {...options, format: 'name'}))
     expect(await names({})).to.equal('101\n100\nnightly\nweb\n5\n\nword\n')
     expect(await names({nameKey: 'url'})).to.equal('101\n100\nx\nweb\n5\n\nword\n')
   })

@@ -3,6 +3,7 @@ import {render, type RenderOptions} from '../../../../src/cli/output/render.js'
 import {wrapProse} from '../../../../src/cli/output/wrap.js'
 import {homelab, prose} from '../../../../src/domain/text/advice.js'
 import {runCommand} from '../../../helpers/cli/run-command.js'
+import {expectOk} from '../../../helpers/result.js'
 
 describe('suggested commands in the output', () => {
   const command = homelab`proxmox vm start ${'my db'}`
@@ -33,12 +34,12 @@ describe('suggested commands in the output', () => {
     const rows = ['a', 'b'].map((name) => ({name, fix: prose`run ${command}`}))
     const columns = [{key: 'name'}, {key: 'fix', isFootnote: true}]
     const table = await render(rows, {columns}, {format: 'table', header: false, terminalWidth: 200})
-    expect(table._unsafeUnwrap()).to.equal(`a\nb\n\na, b: run\n    ${text}\n`)
+    expect(expectOk(table)).to.equal(`a\nb\n\na, b: run\n    ${text}\n`)
   })
 
   it('CSV, YAML and jq get advice as text', async () => {
     const shown = async (options: Partial<RenderOptions>) =>
-      (await render([{fix: command}], {}, {format: 'json', header: true, ...options}))._unsafeUnwrap()
+      expectOk(await render([{fix: command}], {}, {format: 'json', header: true, ...options}))
     expect(await shown({format: 'csv'})).to.equal(`fix\r\n${text}\r\n`)
     expect(await shown({format: 'yaml'})).to.include(`- fix: ${text}\n  suggestions:\n`)
     expect(await shown({jq: '.[0] | .fix, .suggestions[0].words[-1]'})).to.equal(`${text}\nmy db\n`)
@@ -96,8 +97,8 @@ describe('word wrapping', () => {
   it('a result is wrapped unless it is verbatim', async () => {
     const options = {format: 'table', header: true, terminalWidth: 10} as const
     const text = 'web was created'
-    expect((await render({}, {text}, options))._unsafeUnwrap()).to.equal('web was\n  created\n')
-    expect((await render({}, {text, verbatim: true}, options))._unsafeUnwrap()).to.equal(`${text}\n`)
+    expect(expectOk(await render({}, {text}, options))).to.equal('web was\n  created\n')
+    expect(expectOk(await render({}, {text, verbatim: true}, options))).to.equal(`${text}\n`)
   })
 
   it('errors are wrapped only on a terminal', async () => {

@@ -3,6 +3,7 @@ import {expect} from 'chai'
 import {editText} from '../../../../src/cli/process/editor.js'
 import type {Runtime} from '../../../../src/cli/process/runtime.js'
 import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('editing text in an editor', () => {
   const edit = (env: Record<string, string>, [stdin, stderr] = [false, false], platform = 'linux') =>
@@ -15,7 +16,7 @@ describe('editing text in an editor', () => {
     } as unknown as Runtime)
 
   it('the editor returns the saved text, from a private file', async () => {
-    const {discard, file, text} = (await edit({VISUAL: 'sed -i s/2/3/', EDITOR: 'false'}))._unsafeUnwrap()
+    const {discard, file, text} = expectOk(await edit({VISUAL: 'sed -i s/2/3/', EDITOR: 'false'}))
     expect(text).to.equal('cores: 3\n')
     expect(fs.statSync(file).mode & 0o077).to.equal(0)
     await discard()
@@ -32,14 +33,14 @@ describe('editing text in an editor', () => {
   ]
   for (const [editor, message] of failures) {
     it(`the text is unchanged with ${editor || 'none'}`, async () => {
-      expect((await edit({EDITOR: editor}))._unsafeUnwrapErr().message).to.equal(message)
+      expect(expectErr(await edit({EDITOR: editor})).message).to.equal(message)
     })
   }
 
   it('the default editor on Windows is Notepad, started by the shell', async () => {
     const folder = new ConfigFolder()
     const shell = folder.write('cmd.exe', '#!/bin/sh\necho "$5" >"$0.log"\n', 0o755)
-    const {discard, file} = (await edit({ComSpec: shell}, [true, true], 'win32'))._unsafeUnwrap()
+    const {discard, file} = expectOk(await edit({ComSpec: shell}, [true, true], 'win32'))
     const line = folder.read('cmd.exe.log')
     await discard()
     folder.remove()
@@ -48,7 +49,7 @@ describe('editing text in an editor', () => {
 
   it('the default editor needs a terminal on stdin and stdout', async () => {
     for (const terminal of [[true, false] as const, [false, true] as const]) {
-      expect((await edit({}, [...terminal]))._unsafeUnwrapErr().kind).to.equal('usage')
+      expect(expectErr(await edit({}, [...terminal])).kind).to.equal('usage')
     }
   })
 })

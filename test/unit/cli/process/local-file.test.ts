@@ -6,6 +6,7 @@ import {expect} from 'chai'
 import {localSink, localSource} from '../../../../src/cli/process/local-file.js'
 import type {Runtime} from '../../../../src/cli/process/runtime.js'
 import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('local files', () => {
   let folder: ConfigFolder
@@ -45,7 +46,7 @@ describe('local files', () => {
 
   it('a local file is replaced atomically, and keeps its mode', async () => {
     const old = folder.write('old', 'old', 0o640)
-    const {path: to, sink} = (await localSink(runtime, 'old', 'x'))._unsafeUnwrap()
+    const {path: to, sink} = expectOk(await localSink(runtime, 'old', 'x'))
     await sink.write(Buffer.from('new '))
     await sink.write(Buffer.from('text'))
     expect([to, fs.readFileSync(old, 'utf8')]).to.deep.equal([old, 'old'])
@@ -56,7 +57,7 @@ describe('local files', () => {
 
   it('a local file is unchanged after a failure', async () => {
     folder.write('old', 'old')
-    const {sink} = (await localSink(runtime, 'old', 'x'))._unsafeUnwrap()
+    const {sink} = expectOk(await localSink(runtime, 'old', 'x'))
     await sink.write(Buffer.from('new'))
     await sink.discard()
     expect([names(), folder.read('old')]).to.deep.equal([['old'], 'old'])
@@ -65,7 +66,7 @@ describe('local files', () => {
   it('a file that is written to a folder gets the name of its source', async () => {
     fs.mkdirSync(path.join(folder.path, 'to'))
     folder.write('to/source', 'old', 0o600)
-    const {path: to, sink} = (await localSink(runtime, 'to', 'source'))._unsafeUnwrap()
+    const {path: to, sink} = expectOk(await localSink(runtime, 'to', 'source'))
     await sink.write(Buffer.from('new'))
     await sink.commit()
     expect([to, folder.read('to/source')]).to.deep.equal([path.join(folder.path, 'to/source'), 'new'])
@@ -76,15 +77,15 @@ describe('local files', () => {
     const pipe = path.join(folder.path, 'pipe')
     execFileSync('mkfifo', [pipe])
     const reader = fs.openSync(pipe, 'r+')
-    const {sink} = (await localSink(runtime, pipe, 'x'))._unsafeUnwrap()
+    const {sink} = expectOk(await localSink(runtime, pipe, 'x'))
     await sink.write(Buffer.from('new'))
     expect((await sink.commit()).isOk()).to.equal(true)
     expect(fs.statSync(pipe).isFIFO()).to.equal(true)
     fs.closeSync(reader)
-    const screen = (await localSink(runtime, '-', 'x'))._unsafeUnwrap()
+    const screen = expectOk(await localSink(runtime, '-', 'x'))
     await screen.sink.write(Buffer.from('shown'))
     await screen.sink.discard()
     expect([(await screen.sink.commit()).isOk(), screen.path, printed]).to.deep.equal([true, '-', 'shown'])
-    expect((await localSink(runtime, 'none/there', 'x'))._unsafeUnwrapErr().kind).to.equal('usage')
+    expect(expectErr(await localSink(runtime, 'none/there', 'x')).kind).to.equal('usage')
   })
 })

@@ -6,6 +6,7 @@ import {expect} from 'chai'
 import sinon from 'sinon'
 import {processRuntime, type Runtime} from '../../../../src/cli/process/runtime.js'
 import {keysFromUrl, readSshKeys} from '../../../../src/cli/process/ssh-keys.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ5C5f1E5oS2uVY0yCwO6mBvQbiZsJQdr1cSrwCq ann'
 const OTHER = KEY.replace('ann', 'bob')
@@ -30,20 +31,20 @@ describe('SSH keys for a guest', () => {
   afterEach(() => fs.rmSync(folder, {recursive: true, maxRetries: 10}))
 
   it('no SSH keys are returned without a source', async () => {
-    expect((await readSshKeys({}, runtime({}), signal))._unsafeUnwrap()).to.equal(undefined)
+    expect(expectOk(await readSshKeys({}, runtime({}), signal))).to.equal(undefined)
   })
 
   it('SSH key files may have Windows line endings', async () => {
     fs.writeFileSync(path.join(folder, 'id.pub'), `\uFEFF${KEY}\r\n`, 'utf16le')
     const keys = await readSshKeys({files: [path.join(folder, 'id.pub')]}, runtime({}), signal)
-    expect(keys._unsafeUnwrap()).to.deep.equal([KEY])
+    expect(expectOk(keys)).to.deep.equal([KEY])
   })
 
   it('SSH keys are read from files, the home folder and stdin, without duplicates', async () => {
     fs.writeFileSync(path.join(folder, 'id.pub'), `${KEY}\n`)
     const files = [path.join(folder, 'id.pub'), '~/id.pub', '-']
     const keys = await readSshKeys({files}, runtime({HOME: folder}, `${OTHER}\n`), signal)
-    expect(keys._unsafeUnwrap()).to.deep.equal([KEY, OTHER])
+    expect(expectOk(keys)).to.deep.equal([KEY, OTHER])
   })
 
   it('~/ in the path of an SSH key works without HOME', async () => {
@@ -51,12 +52,12 @@ describe('SSH keys for a guest', () => {
     const homedir = sinon.stub(os, 'homedir').returns(folder)
     const keys = await readSshKeys({files: ['~/id.pub']}, runtime({}), signal)
     homedir.restore()
-    expect(keys._unsafeUnwrap()).to.deep.equal([KEY])
+    expect(expectOk(keys)).to.deep.equal([KEY])
   })
 
   it('SSH keys are read from the agent, which is asked only for public keys', async () => {
     const keys = await readSshKeys({agent: true}, script(`[ "$*" = -L ] && echo "${KEY}"`), signal)
-    expect(keys._unsafeUnwrap()).to.deep.equal([KEY])
+    expect(expectOk(keys)).to.deep.equal([KEY])
   })
 
   for (const [what, lines, said] of [
@@ -70,8 +71,8 @@ describe('SSH keys for a guest', () => {
         lines === undefined ? runtime({PATH: folder}) : script(lines),
         signal,
       )
-      expect(failed._unsafeUnwrapErr()).to.include({kind: 'usage'})
-      expect(failed._unsafeUnwrapErr().message).to.contain(said)
+      expect(expectErr(failed)).to.include({kind: 'usage'})
+      expect(expectErr(failed).message).to.contain(said)
     })
   }
 
@@ -87,7 +88,7 @@ describe('SSH keys for a guest', () => {
   it('SSH keys are fetched from sites that publish them', async () => {
     const {requested, fetcher} = answering(200, `${KEY}\n`)
     for (const source of ['gh:ann', 'gl:ann', 'lp:ann', 'https://example.org/keys']) {
-      expect((await keysFromUrl(source, fetcher))._unsafeUnwrap(), source).to.deep.equal([KEY])
+      expect(expectOk(await keysFromUrl(source, fetcher)), source).to.deep.equal([KEY])
     }
 
     expect(requested).to.deep.equal([
@@ -101,24 +102,24 @@ describe('SSH keys for a guest', () => {
   it('SSH keys are never taken from HTTP, an error page or a page without keys', async () => {
     for (const source of ['http://example.org/keys', 'gh:a/b', 'xx:ann', 'ann']) {
       const {requested, fetcher} = answering(200, KEY)
-      expect((await keysFromUrl(source, fetcher))._unsafeUnwrapErr().kind, source).to.equal('usage')
+      expect(expectErr(await keysFromUrl(source, fetcher)).kind, source).to.equal('usage')
       expect(requested).to.deep.equal([])
     }
 
     const missing = await keysFromUrl('gh:nobody', answering(404, 'Not Found').fetcher)
-    expect(missing._unsafeUnwrapErr()).to.include({kind: 'unreachable'})
-    expect(missing._unsafeUnwrapErr().message).to.contain('404')
+    expect(expectErr(missing)).to.include({kind: 'unreachable'})
+    expect(expectErr(missing).message).to.contain('404')
     const downgraded = await keysFromUrl('gh:ann', answering(200, KEY, 'http://example.org/').fetcher)
-    expect(downgraded._unsafeUnwrapErr().kind).to.equal('unreachable')
-    expect((await keysFromUrl('gh:ann', answering(200, '<html>').fetcher))._unsafeUnwrapErr().kind).to.equal('usage')
+    expect(expectErr(downgraded).kind).to.equal('unreachable')
+    expect(expectErr(await keysFromUrl('gh:ann', answering(200, '<html>').fetcher)).kind).to.equal('usage')
     const endless = await keysFromUrl('gh:ann', answering(200, `${KEY}\n`.repeat(100_000)).fetcher)
-    expect(endless._unsafeUnwrapErr().message).to.contain('response too large')
+    expect(expectErr(endless).message).to.contain('response too large')
   })
 
   it('missing SSH keys are reported with a reason', async () => {
     const why = async (error: Error) => {
       const fetcher = {signal, fetch: (() => Promise.reject(error)) as unknown as typeof globalThis.fetch}
-      return (await keysFromUrl('gh:ann', fetcher))._unsafeUnwrapErr().message.replace(/.*: /, '')
+      return expectErr(await keysFromUrl('gh:ann', fetcher)).message.replace(/.*: /, '')
     }
 
     expect(await why(Object.assign(new Error('aborted'), {name: 'TimeoutError'}))).to.equal('timed out after 15 s')

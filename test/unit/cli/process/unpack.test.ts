@@ -6,6 +6,7 @@ import sinon from 'sinon'
 import {imageReader} from '../../../../src/cli/process/image-reader.js'
 import {unpackerFor, type Chunks} from '../../../../src/cli/process/unpack.js'
 import {parseUnresolvedImage, type PublishedImage} from '../../../../src/domain/file/published-image.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const DATA = Buffer.alloc(300_000, 'a')
 const ARCHIVES = {
@@ -20,7 +21,7 @@ async function* inPieces(bytes: Buffer, size = 50): Chunks {
   for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size)
 }
 
-const unpack = (format: 'gz' | 'xz', chunks: Chunks) => unpackerFor(format)._unsafeUnwrap()(chunks)
+const unpack = (format: 'gz' | 'xz', chunks: Chunks) => expectOk(unpackerFor(format))(chunks)
 const errorOf = (chunks: Chunks) => buffer(chunks).then(() => 'no error', String)
 
 describe('unpacking without other programs', () => {
@@ -79,17 +80,17 @@ describe('unpacking without other programs', () => {
   })
 
   it('a missing program is reported with the command that installs it on this system', () => {
-    expect(String(unpackerFor('zst', 'darwin')._unsafeUnwrapErr().hint)).to.contain('brew install zstd')
-    expect(String(unpackerFor('bz2', 'win32')._unsafeUnwrapErr().hint)).to.contain('scoop install bzip2')
-    expect(String(unpackerFor('zst', 'linux')._unsafeUnwrapErr().hint)).to.contain('apt install zstd')
+    expect(String(expectErr(unpackerFor('zst', 'darwin')).hint)).to.contain('brew install zstd')
+    expect(String(expectErr(unpackerFor('bz2', 'win32')).hint)).to.contain('scoop install bzip2')
+    expect(String(expectErr(unpackerFor('zst', 'linux')).hint)).to.contain('apt install zstd')
   })
 
   it('a missing program is reported before the download', async () => {
     const fetch = sinon.stub(globalThis, 'fetch')
     const requested = {content: 'import', text: 'https://mirror.test/disk.img.zst'} as const
-    const image = parseUnresolvedImage(requested, undefined)._unsafeUnwrap() as PublishedImage
-    expect((await imageReader.format(image))._unsafeUnwrapErr().kind).to.equal('not-supported')
-    expect((await imageReader.open(image, {}))._unsafeUnwrapErr().kind).to.equal('not-supported')
+    const image = expectOk(parseUnresolvedImage(requested, undefined)) as PublishedImage
+    expect(expectErr(await imageReader.format(image)).kind).to.equal('not-supported')
+    expect(expectErr(await imageReader.open(image, {})).kind).to.equal('not-supported')
     expect(fetch.called).to.equal(false)
   })
 })

@@ -10,6 +10,7 @@ import {
   type UploadSource,
 } from '../../../../src/cli/process/upload-source.js'
 import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('uploads from stdin', () => {
   let folder: ConfigFolder
@@ -41,7 +42,7 @@ describe('uploads from stdin', () => {
     })
 
   it('stdin is buffered in a private file, and can be read again', async () => {
-    const source = (await open(pipe()))._unsafeUnwrap()
+    const source = expectOk(await open(pipe()))
     expect(source).to.include({sizeBytes: 9, repeatable: true})
     expect(fs.readdirSync(folder.path)).to.deep.equal([])
     for (let time = 0; time < 2; time++) {
@@ -55,10 +56,10 @@ describe('uploads from stdin', () => {
   })
 
   it('stdin is streamed if its size is known', async () => {
-    expect((await open(pipe(), {sizeBytes: 9}))._unsafeUnwrap()).to.include({sizeBytes: 9, repeatable: false})
+    expect(expectOk(await open(pipe(), {sizeBytes: 9}))).to.include({sizeBytes: 9, repeatable: false})
     folder.write('disk.iso', '12345')
     const fd = fs.openSync(path.join(folder.path, 'disk.iso'), 'r')
-    expect((await open(Object.assign(pipe(), {fd})))._unsafeUnwrap()).to.include({sizeBytes: 5, repeatable: false})
+    expect(expectOk(await open(Object.assign(pipe(), {fd})))).to.include({sizeBytes: 5, repeatable: false})
     fs.closeSync(fd)
   })
 
@@ -67,7 +68,7 @@ describe('uploads from stdin', () => {
       yield 'x'.repeat(3 * PIECE_BYTES)
     }
 
-    const source = (await open(large()))._unsafeUnwrap()
+    const source = expectOk(await open(large()))
     const pieces = source.pieces()[Symbol.asyncIterator]()
     await pieces.next()
     await source.close()
@@ -84,19 +85,19 @@ describe('uploads from stdin', () => {
 
   it('a failed buffer leaves no file behind', async () => {
     const full = Object.assign(new Error('full'), {code: 'ENOSPC'})
-    expect((await open(pipe(full)))._unsafeUnwrapErr().kind).to.equal('no-capacity')
-    expect((await open(pipe(new Error('broken'))))._unsafeUnwrapErr().message).to.equal('cannot read stdin: broken')
-    expect((await open(pipe(), {signal: AbortSignal.abort()}))._unsafeUnwrapErr().kind).to.equal('interrupted')
+    expect(expectErr(await open(pipe(full))).kind).to.equal('no-capacity')
+    expect(expectErr(await open(pipe(new Error('broken')))).message).to.equal('cannot read stdin: broken')
+    expect(expectErr(await open(pipe(), {signal: AbortSignal.abort()})).kind).to.equal('interrupted')
     expect(fs.readdirSync(folder.path)).to.deep.equal([])
   })
 
   it('buffering stdin prints a note about the space that it needs', async () => {
     const folders: string[] = []
     const onSpool = (where: string) => void folders.push(where)
-    await (await open(pipe(), {onSpool}))._unsafeUnwrap().close()
-    await (await open(pipe(), {onSpool, sizeBytes: 9}))._unsafeUnwrap().close()
+    await expectOk(await open(pipe(), {onSpool})).close()
+    await expectOk(await open(pipe(), {onSpool, sizeBytes: 9})).close()
     expect(folders).to.deep.equal([folder.path])
-    expect((await open(Object.assign(pipe(), {isTTY: true})))._unsafeUnwrapErr().message).to.equal('no data on stdin')
+    expect(expectErr(await open(Object.assign(pipe(), {isTTY: true}))).message).to.equal('no data on stdin')
   })
 })
 
@@ -120,7 +121,7 @@ describe('uploads from files', () => {
 
   it('a file is uploaded directly, with or without a given size', async () => {
     for (const size of [undefined, 5]) {
-      const source = (await open('disk.iso', size))._unsafeUnwrap()
+      const source = expectOk(await open('disk.iso', size))
       expect(source).to.include({sizeBytes: 5, repeatable: true})
       expect(await textOf(source)).to.equal('12345')
     }
@@ -130,13 +131,13 @@ describe('uploads from files', () => {
     const pipe = path.join(folder.path, 'pipe')
     execFileSync('mkfifo', [pipe])
     const [source] = await Promise.all([open('pipe', 4), fs.promises.writeFile(pipe, 'text')])
-    expect(source._unsafeUnwrap()).to.include({sizeBytes: 4, repeatable: false})
-    expect(await textOf(source._unsafeUnwrap())).to.equal('text')
+    expect(expectOk(source)).to.include({sizeBytes: 4, repeatable: false})
+    expect(await textOf(expectOk(source))).to.equal('text')
   })
 
   it('other file types cannot be uploaded', async () => {
     const why = async (file: string, size?: number) => {
-      const {kind, message} = (await open(file, size))._unsafeUnwrapErr()
+      const {kind, message} = expectErr(await open(file, size))
       return [kind, message]
     }
 

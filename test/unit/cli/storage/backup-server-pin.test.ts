@@ -4,6 +4,7 @@ import {backupServerPin} from '../../../../src/cli/storage/backup-server-pin.js'
 import type {Prompt} from '../../../../src/cli/terminal/prompt.js'
 import {selfSigned} from '../../../helpers/network/certificate.js'
 import {httpsServer} from '../../../helpers/network/https-server.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('the certificate of a backup server', () => {
   it("a backup server's certificate is shown, and used only after confirmation", async () => {
@@ -16,11 +17,11 @@ describe('the certificate of a backup server', () => {
       return backupServerPin('127.0.0.1', server.port, {prompt, signal, show: (line) => void shown.push(line)})
     }
 
-    const fingerprint = (await pin(true))._unsafeUnwrap()
+    const fingerprint = expectOk(await pin(true))
     expect(fingerprint).to.equal(certificate.fingerprint)
     expect(shown.join('\n')).to.contain(fingerprint).and.to.contain(`127.0.0.1:${server.port}`)
-    expect((await pin(false))._unsafeUnwrapErr().kind).to.equal('refused')
+    expect(expectErr(await pin(false)).kind).to.equal('refused')
     await server.close()
-    expect((await pin(true))._unsafeUnwrapErr()).to.deep.include({details: {server: '127.0.0.1', port: server.port}})
+    expect(expectErr(await pin(true))).to.deep.include({details: {server: '127.0.0.1', port: server.port}})
   })
 })

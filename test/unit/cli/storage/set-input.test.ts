@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import {changeText, settingsFrom} from '../../../../src/cli/storage/set-input.js'
 import type {StorageDefinition} from '../../../../src/domain/storage/definition.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const NO_FLAGS = {'all-nodes': false, 'password-stdin': false} as Parameters<typeof settingsFrom>[0]
 const nas: StorageDefinition = {
@@ -16,7 +17,7 @@ describe('the settings of a storage', () => {
   it('storage settings from flags and pairs are converted for the API', () => {
     const flags = {...NO_FLAGS, content: 'iso, images', 'all-nodes': true, unset: ['options,nodes']}
     const pairs = {server: 'yes', 'create-subdirs': 'Yes', mkdir: 'off', sparse: 'true', krbd: '1'}
-    expect(settingsFrom(flags, pairs)._unsafeUnwrap()).to.deep.equal({
+    expect(expectOk(settingsFrom(flags, pairs))).to.deep.equal({
       values: {server: 'yes', 'create-subdirs': '1', mkdir: '0', sparse: '1', krbd: '1', content: 'iso,images'},
       add: {},
       remove: ['options', 'nodes'],
@@ -25,7 +26,7 @@ describe('the settings of a storage', () => {
 
   it('a storage change may consist of only a secret', () => {
     for (const flags of [{'password-stdin': true}, {'password-file': 'x'}, {'keyring-file': 'x'}]) {
-      expect(settingsFrom({...NO_FLAGS, ...flags}, {})._unsafeUnwrap()).to.deep.equal({values: {}, add: {}, remove: []})
+      expect(expectOk(settingsFrom({...NO_FLAGS, ...flags}, {}))).to.deep.equal({values: {}, add: {}, remove: []})
     }
   })
 
@@ -38,7 +39,7 @@ describe('the settings of a storage', () => {
     [{delete: 'prune-backups'}, '--unset'],
   ] as const) {
     it(`the storage settings ${JSON.stringify(pairs)} are rejected: ${hint}`, () => {
-      expect(settingsFrom(NO_FLAGS, pairs)._unsafeUnwrapErr().hint).to.contain(hint)
+      expect(expectErr(settingsFrom(NO_FLAGS, pairs)).hint).to.contain(hint)
     })
   }
 

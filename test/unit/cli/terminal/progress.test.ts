@@ -3,6 +3,7 @@ import sinon from 'sinon'
 import type {Runtime} from '../../../../src/cli/process/runtime.js'
 import {createProgress} from '../../../../src/cli/terminal/progress.js'
 import {createPrompt} from '../../../../src/cli/terminal/prompt.js'
+import {expectErr} from '../../../helpers/result.js'
 
 function fakeRuntime(stderr: {isTTY: boolean; columns?: number}): {runtime: Runtime; written: string[]} {
   const written: string[] = []
@@ -147,7 +148,7 @@ describe('prompts', () => {
       await prompt.text('User:', '--yes'),
       await prompt.secret('Password:', '--yes'),
     ]) {
-      expect(answer._unsafeUnwrapErr()).to.deep.include({kind: 'usage', hint: 'pass --yes'})
+      expect(expectErr(answer)).to.deep.include({kind: 'usage', hint: 'pass --yes'})
     }
   })
 
@@ -164,7 +165,7 @@ describe('prompts', () => {
   it('--no-input disables prompts, even on a terminal', async () => {
     const {runtime} = fakeRuntime({isTTY: true, columns: 80})
     const prompt = createPrompt(runtime, {noInput: true, signal: new AbortController().signal})
-    const failed = (await prompt.confirm('Delete web?', '--yes'))._unsafeUnwrapErr()
+    const failed = expectErr(await prompt.confirm('Delete web?', '--yes'))
     expect(failed.message).to.include('--no-input')
   })
 })

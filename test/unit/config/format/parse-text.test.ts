@@ -1,18 +1,19 @@
 import {expect} from 'chai'
 import {parseText} from '../../../../src/config/format/parse-text.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const folders = {file: '/etc/homelab/config.yaml', home: '/home/me'}
 const PIN = Array.from({length: 32}, () => 'AB').join(':')
 
 function problems(text: string): string[] {
-  return parseText(text, folders)
-    ._unsafeUnwrapErr()
-    .map(({column, line, message, path, remedy}) => `${line}:${column} ${path ?? ''} ${message} | ${remedy}`)
+  return expectErr(parseText(text, folders)).map(
+    ({column, line, message, path, remedy}) => `${line}:${column} ${path ?? ''} ${message} | ${remedy}`,
+  )
 }
 
 describe('the text of a configuration file', () => {
   it('a config file may be empty', () => {
-    expect(parseText('', folders)._unsafeUnwrap()).to.deep.equal({contexts: {}, machineClasses: {}})
+    expect(expectOk(parseText('', folders))).to.deep.equal({contexts: {}, machineClasses: {}})
     expect(parseText('# nothing yet\n', folders).isOk()).to.equal(true)
   })
 
@@ -35,7 +36,7 @@ contexts:
 machineClasses:
   control-plane: {template: talos-1.9, cores: 4, node: pve2}
 `
-    const {contexts, currentContext, machineClasses} = parseText(text, folders)._unsafeUnwrap()
+    const {contexts, currentContext, machineClasses} = expectOk(parseText(text, folders))
     expect(currentContext).to.equal('lab')
     expect(contexts.lab).to.deep.equal({
       name: 'lab',
@@ -66,7 +67,7 @@ contexts:
     endpoints: https://pve1.lan:8006
     ssh: {user: admin, port: 2222, identityFile: ~/.ssh/lab, hosts: {pve1: pve1.lan, pve2: 2001:db8::2}}
 `
-    const {contexts} = parseText(text, folders)._unsafeUnwrap()
+    const {contexts} = expectOk(parseText(text, folders))
     expect(contexts.lab?.ssh).to.deep.equal({
       user: 'admin',
       port: 2222,
@@ -99,7 +100,7 @@ contexts:
 machineClasses:
   cp: {vmids: 8000-8009}
 `
-    const {contexts, machineClasses} = parseText(text, folders)._unsafeUnwrap()
+    const {contexts, machineClasses} = expectOk(parseText(text, folders))
     expect(contexts.lab).to.deep.include({
       memoryCeiling: 1.2,
       defaults: {vmids: {first: 1000, last: 1999}},
@@ -126,7 +127,7 @@ machineClasses:
     expect(problems(text)).to.deep.equal([
       '4:33 contexts.lab.audit.ignore[1] is not a valid CODE or CODE:GUEST | did you mean same-node?',
     ])
-    const {contexts} = parseText(text.replace('same-nod', 'same-node'), folders)._unsafeUnwrap()
+    const {contexts} = expectOk(parseText(text.replace('same-nod', 'same-node'), folders))
     expect(contexts.lab?.auditIgnore).to.deep.equal([{code: 'no-job', guest: 'db'}, {code: 'same-node'}])
   })
 
@@ -187,21 +188,20 @@ machineClasses:
 
   it('refuses excessive YAML aliases', () => {
     const bomb = `a: &a [x,x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b,*b]\nd: [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]\n`
-    expect(parseText(bomb, folders)._unsafeUnwrapErr()[0]?.remedy).to.equal('write it without aliases')
+    expect(expectErr(parseText(bomb, folders))[0]?.remedy).to.equal('write it without aliases')
   })
 
   it('never shows a secret in a problem', () => {
     const text =
       'contexts: {lab: {endpoints: [a], password: hunter2-secret, token: {id: x, secret: [hunter2-secret], secretEnv: y}}}'
-    const shown = JSON.stringify(parseText(text, folders)._unsafeUnwrapErr())
+    const shown = JSON.stringify(expectErr(parseText(text, folders)))
     expect(shown).to.include('token.secret').and.not.to.include('hunter2')
   })
 
   it('an inline secret stays hidden', () => {
-    const settings = parseText(
-      'contexts: {lab: {endpoints: [a], token: {id: "a@b!cc", secret: hunter2-secret}}}',
-      folders,
-    )._unsafeUnwrap()
+    const settings = expectOk(
+      parseText('contexts: {lab: {endpoints: [a], token: {id: "a@b!cc", secret: hunter2-secret}}}', folders),
+    )
     expect(JSON.stringify(settings)).not.to.include('hunter2')
     const login = settings.contexts.lab?.login
     expect(login?.kind === 'token' && login.secret.kind === 'value' && login.secret.value.reveal()).to.equal(

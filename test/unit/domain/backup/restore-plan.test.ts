@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import {parseStorageMap, planRestore, type RestoreTarget} from '../../../../src/domain/backup/restore-plan.js'
 import type {GuestType} from '../../../../src/domain/guest.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const container = {
   hostname: 'dns',
@@ -31,11 +32,11 @@ const copy: RestoreTarget = {
 }
 const plan = (type: GuestType, values: Readonly<Record<string, string>>, request: Partial<RestoreTarget> = {}) =>
   planRestore(type, type === 'qemu' ? 101 : 200, {values}, {...copy, ...request})
-const storages = (...texts: string[]) => parseStorageMap(texts)._unsafeUnwrap()
+const storages = (...texts: string[]) => expectOk(parseStorageMap(texts))
 
 describe('the plan of a restore', () => {
   it('a restored container clone is isolated from the original', () => {
-    const {emptied, leftOut, parameters, unplugged} = plan('lxc', container, {name: 'test'})._unsafeUnwrap()
+    const {emptied, leftOut, parameters, unplugged} = expectOk(plan('lxc', container, {name: 'test'}))
     expect(parameters).to.deep.equal({
       hostname: 'test',
       rootfs: 'nas:4',
@@ -50,67 +51,67 @@ describe('the plan of a restore', () => {
   })
 
   it('a restore keeps the requested settings, and all of them for the original guest', () => {
-    const kept = plan('lxc', container, {keepMounts: true, keepNetwork: true})._unsafeUnwrap()
+    const kept = expectOk(plan('lxc', container, {keepMounts: true, keepNetwork: true}))
     const net0 = 'name=eth0,bridge=vmbr0,ip=192.0.2.5/24,gw=192.0.2.1,tag=20,type=veth'
     expect(kept.parameters).to.include({mp1: '/srv/production,mp=/srv', net0}).and.not.have.property('unique')
-    expect(plan('qemu', machine, {keepNetwork: true})._unsafeUnwrap().parameters).to.deep.equal({unique: true})
+    expect(expectOk(plan('qemu', machine, {keepNetwork: true})).parameters).to.deep.equal({unique: true})
     const request = {kind: 'in-place', keepMounts: true, keepNetwork: true} as const
-    const own = plan('lxc', container, request)._unsafeUnwrap().parameters
+    const own = expectOk(plan('lxc', container, request)).parameters
     expect(own).to.include({force: true}).and.not.have.any.keys('unique', 'onboot', 'net0')
   })
 
   it('connects to another bridge without the VLAN of the first', () => {
-    const {parameters, unplugged} = plan('lxc', container, {bridge: 'lab0'})._unsafeUnwrap()
+    const {parameters, unplugged} = expectOk(plan('lxc', container, {bridge: 'lab0'}))
     expect(parameters['net0']).to.equal('name=eth0,bridge=lab0,ip=192.0.2.5/24,gw=192.0.2.1,type=veth')
     expect(unplugged).to.deep.equal([])
   })
 
   it('a restore never changes whether a container is privileged', () => {
     const {unprivileged: _, ...privileged} = container
-    expect(plan('lxc', privileged)._unsafeUnwrap().parameters['unprivileged']).to.equal(false)
+    expect(expectOk(plan('lxc', privileged)).parameters['unprivileged']).to.equal(false)
   })
 
   it('warns of devices and scripts that a clone shares with the original', () => {
-    const {warnings} = plan('qemu', {
-      ...machine,
-      hostpci0: '0000:01:00',
-      hookscript: 'local:snippets/x',
-    })._unsafeUnwrap()
+    const {warnings} = expectOk(
+      plan('qemu', {
+        ...machine,
+        hostpci0: '0000:01:00',
+        hookscript: 'local:snippets/x',
+      }),
+    )
     expect(warnings.join()).to.contain('hostpci0').and.to.contain('hookscript')
   })
 
   it('disconnects every NIC of a VM, also those that are not the first', () => {
     const net1 = 'e1000=BC:24:11:00:01:09,bridge=vmbr1,firewall=1'
-    const {parameters, unplugged} = plan('qemu', {...machine, net1})._unsafeUnwrap()
+    const {parameters, unplugged} = expectOk(plan('qemu', {...machine, net1}))
     expect(parameters).to.include({net1: 'e1000,bridge=vmbr1,firewall=1,link_down=1'})
     expect(unplugged).to.deep.equal(['net0', 'net1'])
   })
 
   it('a restore keeps the storages of VM disks, or moves all to one', () => {
-    const as = plan('qemu', machine)._unsafeUnwrap()
+    const as = expectOk(plan('qemu', machine))
     expect(as.parameters).to.deep.equal({net0: 'virtio,bridge=vmbr0,link_down=1', unique: true})
     expect(as.storages.map(({storage}) => storage)).to.deep.equal(['nas', 'thin'])
-    expect(plan('qemu', machine, {storage: storages('fast')})._unsafeUnwrap().parameters).to.include({storage: 'fast'})
+    expect(expectOk(plan('qemu', machine, {storage: storages('fast')})).parameters).to.include({storage: 'fast'})
     const both = storages('nas:fast', 'thin:fast')
-    expect(plan('qemu', machine, {storage: both})._unsafeUnwrap().parameters).to.include({storage: 'fast'})
-    expect(plan('qemu', machine, {storage: storages('nas:fast')})._unsafeUnwrapErr().kind).to.equal('not-supported')
-    expect(plan('qemu', machine, {options: {memory: '4GiB'}})._unsafeUnwrap()).to.deep.include({memoryBytes: 2 ** 32})
-    expect(plan('qemu', machine, {options: {scsi0: 'nas:1'}})._unsafeUnwrapErr().kind).to.equal('usage')
+    expect(expectOk(plan('qemu', machine, {storage: both})).parameters).to.include({storage: 'fast'})
+    expect(expectErr(plan('qemu', machine, {storage: storages('nas:fast')})).kind).to.equal('not-supported')
+    expect(expectOk(plan('qemu', machine, {options: {memory: '4GiB'}}))).to.deep.include({memoryBytes: 2 ** 32})
+    expect(expectErr(plan('qemu', machine, {options: {scsi0: 'nas:1'}})).kind).to.equal('usage')
   })
 
   it('maps storages of a container one by one', () => {
-    const {parameters} = plan('lxc', container, {storage: storages('nas:fast,thin:slow')})._unsafeUnwrap()
+    const {parameters} = expectOk(plan('lxc', container, {storage: storages('nas:fast,thin:slow')}))
     expect(parameters).to.include({rootfs: 'fast:4', mp0: 'slow:0.5,mp=/data,backup=1', mp2: 'fast:8,mp=/cache'})
     for (const bad of [['a', 'b'], ['a:b:c'], ['a:'], ['a:b', 'a:c']]) {
-      expect(parseStorageMap(bad)._unsafeUnwrapErr().kind, bad.join()).to.equal('usage')
+      expect(expectErr(parseStorageMap(bad)).kind, bad.join()).to.equal('usage')
     }
   })
 
   it('warns of devices that a VM clone would share with the original', () => {
     const shared = (type: GuestType, values: Readonly<Record<string, string>>, request: Partial<RestoreTarget> = {}) =>
-      plan(type, values, request)
-        ._unsafeUnwrap()
-        .warnings.flatMap((text) => /the copy shares (\w+)/.exec(text)?.[1] ?? [])
+      expectOk(plan(type, values, request)).warnings.flatMap((text) => /the copy shares (\w+)/.exec(text)?.[1] ?? [])
     const devices = {
       usb0: 'host=1-2',
       usb1: 'spice,usb3=1',
@@ -126,7 +127,7 @@ describe('the plan of a restore', () => {
 
   it('a restore plan has the required space and memory, and the name', () => {
     const needs = (type: GuestType, values: Readonly<Record<string, string>>, request: Partial<RestoreTarget> = {}) => {
-      const {memoryBytes, name, storages: on} = plan(type, values, request)._unsafeUnwrap()
+      const {memoryBytes, name, storages: on} = expectOk(plan(type, values, request))
       return [name, memoryBytes / 2 ** 20, ...on.map(({bytes = 0, storage}) => `${storage} ${bytes / 2 ** 30}`)]
     }
 
@@ -143,15 +144,15 @@ describe('the plan of a restore', () => {
 
   it('needs the size of each volume of a container', () => {
     for (const rootfs of ['nas:a', 'nas:a,size=0']) {
-      expect(plan('lxc', {rootfs})._unsafeUnwrapErr().details, rootfs).to.include({reason: 'no-size'})
+      expect(expectErr(plan('lxc', {rootfs})).details, rootfs).to.include({reason: 'no-size'})
     }
   })
 
   it('connects another bridge without the VLANs of the old one', () => {
     const net0 = 'virtio=BC:24:11:00:01:00,bridge=vmbr0,tag=20,trunks=5;6,firewall=1'
-    const {parameters, unplugged} = plan('qemu', {net0}, {bridge: 'lab'})._unsafeUnwrap()
+    const {parameters, unplugged} = expectOk(plan('qemu', {net0}, {bridge: 'lab'}))
     expect(parameters['net0']).to.equal('virtio,bridge=lab,firewall=1')
     expect(unplugged).to.deep.equal([])
-    expect(plan('qemu', {net0}, {options: {net0: 'virtio,bridge=x'}})._unsafeUnwrap().unplugged).to.deep.equal([])
+    expect(expectOk(plan('qemu', {net0}, {options: {net0: 'virtio,bridge=x'}})).unplugged).to.deep.equal([])
   })
 })

@@ -9,10 +9,11 @@ import {
   type Retention,
 } from '../../../../src/domain/backup/retention.js'
 import {marksByDefinition, prunings} from '../../../helpers/autopilot/trials/retention-rules.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const at = (text: string): Retained => ({time: Date.parse(text) / 1000, group: 'qemu/100'})
 const marks = (items: readonly Retained[], rules: string, timeZone = 'UTC'): string =>
-  decideRetention(items, parseRetention(rules)._unsafeUnwrap(), timeZone)
+  decideRetention(items, expectOk(parseRetention(rules)), timeZone)
     .map(({mark}) => (mark === 'keep' ? 'k' : mark === 'remove' ? '.' : mark[0]))
     .join('')
 
@@ -106,7 +107,7 @@ describe('retention', () => {
   })
 
   it('reads and writes rules as storages and jobs have them', () => {
-    const rules = parseRetention('keep-daily=7, keep-last=3')._unsafeUnwrap()
+    const rules = expectOk(parseRetention('keep-daily=7, keep-last=3'))
     expect(rules).to.deep.equal({last: 3, daily: 7} satisfies Retention)
     expect(formatRetention(rules)).to.equal('keep-last=3,keep-daily=7')
     expect(formatRetention({all: true})).to.equal('keep-all=1')
@@ -114,10 +115,10 @@ describe('retention', () => {
 
   it('refuses invalid rules, and keep-all together with other rules', () => {
     for (const text of ['keep-last=-1', 'keep-last=x', 'keep-secondly=3', 'last=3', '3', 'keep-last']) {
-      expect(parseRetention(text)._unsafeUnwrapErr().kind, text).to.equal('usage')
+      expect(expectErr(parseRetention(text)).kind, text).to.equal('usage')
     }
 
-    expect(parseRetention('keep-all=1,keep-last=3')._unsafeUnwrapErr().hint).to.contain('keep-all')
+    expect(expectErr(parseRetention('keep-all=1,keep-last=3')).hint).to.contain('keep-all')
     expect(parseRetention('keep-all=0,keep-last=3').isOk()).to.equal(true)
   })
 })

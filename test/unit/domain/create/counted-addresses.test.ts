@@ -1,10 +1,11 @@
 import {expect} from 'chai'
 import {countUpCloudInit, countUpNic} from '../../../../src/domain/create/counted-addresses.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('static addresses with --count', () => {
   it('counts up the addresses of all NICs of a VM, and keeps gateways and DHCP', () => {
     const spec = {ip: ['dhcp', 'net1=10.1.0.255/16,gw=10.1.0.1'], ip6: ['2001:db8::ffff/64']}
-    expect(countUpCloudInit(spec, 2)._unsafeUnwrap()).to.deep.equal({
+    expect(expectOk(countUpCloudInit(spec, 2))).to.deep.equal({
       ip: ['dhcp', 'net1=10.1.1.1/16,gw=10.1.0.1'],
       ip6: ['2001:db8::1:1/64'],
     })
@@ -12,7 +13,7 @@ describe('static addresses with --count', () => {
 
   it("counts up only the addresses of a container's NIC", () => {
     const nic = {ip: '192.0.2.9/24', gw: '192.0.2.1', ip6: 'auto', tag: '20'}
-    const counted = countUpNic(new Map(Object.entries(nic)), 1)._unsafeUnwrap()
+    const counted = expectOk(countUpNic(new Map(Object.entries(nic)), 1))
     expect(Object.fromEntries(counted)).to.deep.equal({...nic, ip: '192.0.2.10/24'})
   })
 
@@ -24,7 +25,7 @@ describe('static addresses with --count', () => {
     [{ip: ['192.0.2.253/24,gw=192.0.2.254']}, 'gateway'],
   ] as const) {
     it(`refuses a second guest with ${JSON.stringify(spec)}`, () => {
-      expect(countUpCloudInit(spec, 1)._unsafeUnwrapErr().message).to.contain(reason)
+      expect(expectErr(countUpCloudInit(spec, 1)).message).to.contain(reason)
     })
   }
 })

@@ -11,11 +11,12 @@ import {
 import {parseDiskSpec} from '../../../../src/domain/device/disk-spec.js'
 import {parseNetSpec} from '../../../../src/domain/device/net-spec.js'
 import {Secret} from '../../../../src/domain/text/secret.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const GIB = 2 ** 30
 const nothing: ContainerSetup = {mounts: [], net: new Map(), nets: [], features: [], options: {}}
-const disk = (text: string) => parseDiskSpec(text, 'lxc')._unsafeUnwrap()
-const net = (text: string) => parseNetSpec(text, 'lxc')._unsafeUnwrap()
+const disk = (text: string) => expectOk(parseDiskSpec(text, 'lxc'))
+const net = (text: string) => expectOk(parseNetSpec(text, 'lxc'))
 const options = (setup: Partial<ContainerSetup> = {}, creation: CreationDefaults = {}) =>
   newContainerOptions({name: 'web', volume: 'local:vztmpl/a', storage: 'lvm', setup: {...nothing, ...setup}, creation})
 
@@ -85,7 +86,7 @@ describe('a container from a template file', () => {
   })
 
   it("a container's time zone must exist", () => {
-    expect(timeZoneValue('Europe/Berln')._unsafeUnwrapErr().details?.['field']).to.equal('timezone')
+    expect(expectErr(timeZoneValue('Europe/Berln')).details?.['field']).to.equal('timezone')
     for (const zone of ['host', 'UTC', 'Europe/Berlin']) expect(timeZoneValue(zone).isOk()).to.equal(true)
   })
 })

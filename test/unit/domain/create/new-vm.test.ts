@@ -9,10 +9,11 @@ import {
 import {parseDiskSpec} from '../../../../src/domain/device/disk-spec.js'
 import {parseNetSpec} from '../../../../src/domain/device/net-spec.js'
 import {Secret} from '../../../../src/domain/text/secret.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const GIB = 2 ** 30
-const disk = (text: string) => parseDiskSpec(text, 'qemu')._unsafeUnwrap()
-const net = (text: string) => parseNetSpec(text, 'qemu')._unsafeUnwrap()
+const disk = (text: string) => expectOk(parseDiskSpec(text, 'qemu'))
+const net = (text: string) => expectOk(parseNetSpec(text, 'qemu'))
 
 function vm(parts: Partial<NewVmInput> = {}): NewVmInput {
   return {
@@ -29,7 +30,7 @@ function vm(parts: Partial<NewVmInput> = {}): NewVmInput {
 }
 
 const hardware = (more: Partial<NewVmInput['hardware']>) => ({disks: [], nets: [], options: {}, ...more})
-const options = (parts: Partial<NewVmInput> = {}) => newVmOptions(vm(parts))._unsafeUnwrap()
+const options = (parts: Partial<NewVmInput> = {}) => expectOk(newVmOptions(vm(parts)))
 
 describe('the options of a new VM', () => {
   it('a disk format, NIC model, MAC address and boot order change only those defaults', () => {
@@ -176,7 +177,7 @@ describe('the options of a new VM', () => {
 
   it('a new VM boots from the requested device if it exists', () => {
     expect(options({hardware: hardware({boot: ['net0', 'scsi0']})})['boot']).to.equal('order=net0;scsi0')
-    const failed = newVmOptions(vm({hardware: hardware({boot: ['scsi7']})}))._unsafeUnwrapErr()
+    const failed = expectErr(newVmOptions(vm({hardware: hardware({boot: ['scsi7']})})))
     expect(failed).to.include({kind: 'usage', hint: 'Bootable devices: scsi0, net0'})
   })
 
@@ -187,8 +188,7 @@ describe('the options of a new VM', () => {
   })
 
   it('refuses two disks in one slot, too many disks, and options that the bus lacks', () => {
-    const failed = (disks: string[]) =>
-      newVmOptions(vm({hardware: hardware({disks: disks.map(disk)})}))._unsafeUnwrapErr()
+    const failed = (disks: string[]) => expectErr(newVmOptions(vm({hardware: hardware({disks: disks.map(disk)})})))
     expect(failed(['1GiB,slot=scsi1', '2GiB,slot=scsi1']).message).to.equal('there are two disks for scsi1')
     expect(failed(Array.from({length: 7}, () => '1GiB,bus=sata')).message).to.contain('all 6 slots on sata')
   })
@@ -221,9 +221,9 @@ describe('the options of a new VM', () => {
 
   it('only real conflicts between VM options are rejected', () => {
     const withDisk = vm({hardware: hardware({disks: [disk('8GiB')]})})
-    expect(checkNewVm(withDisk, {diskBytes: GIB})._unsafeUnwrapErr().message).to.contain('--disk-size with --disk')
+    expect(expectErr(checkNewVm(withDisk, {diskBytes: GIB})).message).to.contain('--disk-size with --disk')
     expect(checkNewVm(withDisk, {}).isOk()).to.equal(true)
     const image = vm({source: {kind: 'image', from: 'a:import/b.raw'}, hardware: hardware({diskless: true})})
-    expect(checkNewVm(image, {})._unsafeUnwrapErr().message).to.contain('cannot combine --disk none with --image')
+    expect(expectErr(checkNewVm(image, {})).message).to.contain('cannot combine --disk none with --image')
   })
 })

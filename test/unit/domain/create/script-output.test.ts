@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import {lastLines, maskScriptLine} from '../../../../src/domain/create/script-output.js'
 import {parseUserScript, type UserData} from '../../../../src/domain/guest-config/user-data.js'
+import {expectOk} from '../../../helpers/result.js'
 
 describe('the output of a container script', () => {
   const script = `#!/bin/sh
@@ -12,7 +13,7 @@ command -v curl || echo not found: Unable to locate package
 sudo apt-get install nginx-fulll https://user:swordfish@example.com/a.deb`
   let userData: UserData
   before(async () => {
-    userData = (await parseUserScript(script, 'setup.sh'))._unsafeUnwrap()
+    userData = expectOk(await parseUserScript(script, 'setup.sh'))
   })
 
   for (const line of [

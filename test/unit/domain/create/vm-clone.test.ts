@@ -3,9 +3,10 @@ import {checkClone, cloneOptions, type CloneChanges} from '../../../../src/domai
 import {parseDiskSpec} from '../../../../src/domain/device/disk-spec.js'
 import {numberedNets, parseNetSpec} from '../../../../src/domain/device/net-spec.js'
 import {Secret} from '../../../../src/domain/text/secret.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
-const disk = (text: string) => parseDiskSpec(text, 'qemu')._unsafeUnwrap()
-const net = (text: string) => parseNetSpec(text, 'qemu')._unsafeUnwrap()
+const disk = (text: string) => expectOk(parseDiskSpec(text, 'qemu'))
+const net = (text: string) => expectOk(parseNetSpec(text, 'qemu'))
 const hardware = (more: Partial<CloneChanges['hardware']>) => ({disks: [], nets: [], options: {}, ...more})
 const changes = (more: Partial<CloneChanges> = {}): CloneChanges => ({
   hardware: hardware({}),
@@ -24,17 +25,17 @@ const template = {
 
 describe('the changes in a clone', () => {
   it('a clone gets only the requested changes', () => {
-    expect(cloneOptions(changes(), template)._unsafeUnwrap()).to.deep.equal({})
+    expect(expectOk(cloneOptions(changes(), template))).to.deep.equal({})
     const made = cloneOptions(
       changes({creation: {cores: 4, memoryBytes: 2 ** 30}, hardware: hardware({options: {onboot: 1, cpu: 'host'}})}),
       template,
     )
-    expect(made._unsafeUnwrap()).to.deep.equal({cpu: 'host', cores: 4, memory: 1024, onboot: 1})
+    expect(expectOk(made)).to.deep.equal({cpu: 'host', cores: 4, memory: 1024, onboot: 1})
   })
 
   it('new disks and NICs are added to those of the template, with its settings as defaults', () => {
     const requested = hardware({disks: [disk('10GiB'), disk('nas:5GiB,bus=scsi')], nets: [net('vlan=7,model=e1000')]})
-    expect(cloneOptions(changes({hardware: requested}), template)._unsafeUnwrap()).to.deep.equal({
+    expect(expectOk(cloneOptions(changes({hardware: requested}), template))).to.deep.equal({
       virtio1: 'ceph:10',
       scsi0: 'nas:5',
       net1: 'e1000,bridge=vmbr5,tag=7',
@@ -43,20 +44,20 @@ describe('the changes in a clone', () => {
 
   it('a model or MAC address changes the first NIC of a clone, and keeps its other settings', () => {
     const net0 = (nic: string) =>
-      cloneOptions(changes({hardware: hardware({firstNic: net(nic)})}), template)._unsafeUnwrap()['net0']
+      expectOk(cloneOptions(changes({hardware: hardware({firstNic: net(nic)})}), template))['net0']
     expect(net0('model=e1000')).to.equal('e1000=BC:24:11:00:00:01,bridge=vmbr5,tag=3')
     expect(net0('mac=BC:24:11:00:00:07')).to.equal('virtio=BC:24:11:00:00:07,bridge=vmbr5,tag=3')
     const refused = cloneOptions(changes({hardware: hardware({firstNic: net('model=e1000')})}), {})
-    expect(refused._unsafeUnwrapErr().message).to.contain('the template has no NIC')
+    expect(expectErr(refused).message).to.contain('the template has no NIC')
   })
 
   it('the boot order of a clone can name devices by their kind', () => {
     const made = cloneOptions(changes({hardware: hardware({boot: ['net', 'disk']})}), template)
-    expect(made._unsafeUnwrap()).to.deep.equal({boot: 'order=net0;virtio0'})
+    expect(expectOk(made)).to.deep.equal({boot: 'order=net0;virtio0'})
   })
 
   it('a new bridge changes the first NIC, and keeps its other settings', () => {
-    expect(cloneOptions(changes({creation: {bridge: 'vmbr1'}}), template)._unsafeUnwrap()).to.deep.equal({
+    expect(expectOk(cloneOptions(changes({creation: {bridge: 'vmbr1'}}), template))).to.deep.equal({
       net0: 'virtio=BC:24:11:00:00:01,bridge=vmbr1,tag=3',
     })
   })
@@ -64,9 +65,9 @@ describe('the changes in a clone', () => {
   it('cloud-init settings add a cloud-init drive if there is none', () => {
     const password = new Secret('pw')
     const requested = changes({cloudInit: {user: 'ops'}, password})
-    expect(cloneOptions(requested, template)._unsafeUnwrap()).to.deep.equal({ciuser: 'ops', cipassword: password})
+    expect(expectOk(cloneOptions(requested, template))).to.deep.equal({ciuser: 'ops', cipassword: password})
     const {ide2: _, ...bare} = template
-    expect(cloneOptions(requested, bare)._unsafeUnwrap()).to.include({ide2: 'ceph:cloudinit'})
+    expect(expectOk(cloneOptions(requested, bare))).to.include({ide2: 'ceph:cloudinit'})
   })
 
   const volume = 'ceph:base-9000-disk-0,size=3G'
@@ -79,21 +80,21 @@ describe('the changes in a clone', () => {
     ['is Windows on SATA', {sata0: volume, ostype: 'win11', scsihw: 'virtio-scsi-single'}, 'ide2'],
   ] as const) {
     it(`a clone that ${guest} gets its cloud-init drive on ${slot}`, () => {
-      const made = cloneOptions(changes({cloudInit: {user: 'ops'}}), config)._unsafeUnwrap()
+      const made = expectOk(cloneOptions(changes({cloudInit: {user: 'ops'}}), config))
       expect(made).to.include({[slot]: 'ceph:cloudinit'})
     })
   }
 
   it('a clone gets at most one TPM', () => {
     const requested = changes({hardware: hardware({tpm: true})})
-    expect(cloneOptions(requested, template)._unsafeUnwrap()).to.deep.equal({tpmstate0: 'ceph:1,version=v2.0'})
-    expect(cloneOptions(requested, {...template, tpmstate0: 'x'})._unsafeUnwrap()).to.deep.equal({})
+    expect(expectOk(cloneOptions(requested, template))).to.deep.equal({tpmstate0: 'ceph:1,version=v2.0'})
+    expect(expectOk(cloneOptions(requested, {...template, tpmstate0: 'x'}))).to.deep.equal({})
   })
 
   it('clone options are refused if the template occupies the slot or fixes the setting', () => {
     const requested = changes({hardware: hardware({disks: [disk('1GiB,slot=virtio0')]})})
-    expect(cloneOptions(requested, template)._unsafeUnwrapErr().message).to.equal('there are two disks for virtio0')
-    const failed = checkClone(changes({hardware: hardware({firmware: 'uefi'})}))._unsafeUnwrapErr()
+    expect(expectErr(cloneOptions(requested, template)).message).to.equal('there are two disks for virtio0')
+    const failed = expectErr(checkClone(changes({hardware: hardware({firmware: 'uefi'})})))
     expect(failed.message).to.contain('--firmware cannot be used for a clone')
     for (const more of [{secureBoot: true}, {diskless: true}, {netless: true}]) {
       expect(checkClone(changes({hardware: hardware(more)})).isErr()).to.equal(true)
@@ -102,11 +103,11 @@ describe('the changes in a clone', () => {
 
   it('numbered NICs change those of the template, and add the missing ones', () => {
     const requested = hardware({nets: numberedNets([net('vmbr1'), net('vlan=7')]), firstNic: net('vlan=20')})
-    expect(
-      cloneOptions(changes({hardware: requested, creation: {bridge: 'vmbr9'}}), template)._unsafeUnwrap(),
-    ).to.deep.equal({
-      net0: 'virtio=BC:24:11:00:00:01,bridge=vmbr1,tag=20',
-      net1: 'virtio,bridge=vmbr9,tag=7',
-    })
+    expect(expectOk(cloneOptions(changes({hardware: requested, creation: {bridge: 'vmbr9'}}), template))).to.deep.equal(
+      {
+        net0: 'virtio=BC:24:11:00:00:01,bridge=vmbr1,tag=20',
+        net1: 'virtio,bridge=vmbr9,tag=7',
+      },
+    )
   })
 })

@@ -6,13 +6,14 @@ import {
   machineValue,
   type VmHardware,
 } from '../../../../src/domain/create/vm-hardware.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const MIB = 2 ** 20
 
 describe('the hardware of a VM', () => {
   const check = (more: Partial<VmHardware>, memoryBytes?: number) =>
     checkHardware({disks: [], nets: [], options: {}, ...more}, memoryBytes === undefined ? {} : {memoryBytes})
-  const wrong = (more: Partial<VmHardware>, memoryBytes?: number) => check(more, memoryBytes)._unsafeUnwrapErr()
+  const wrong = (more: Partial<VmHardware>, memoryBytes?: number) => expectErr(check(more, memoryBytes))
 
   it('VM memory is whole MiB, and at least 16', () => {
     expect(check({}, 16 * MIB).isOk()).to.equal(true)
@@ -23,11 +24,11 @@ describe('the hardware of a VM', () => {
   it("the minimum memory cannot exceed the VM's memory", () => {
     expect(check({options: {balloon: 0}}, 512 * MIB).isOk()).to.equal(true)
     expect(wrong({options: {balloon: 1024}}, 512 * MIB).message).to.contain('more than the memory (512 MiB)')
-    expect(balloonValue('off')._unsafeUnwrap()).to.equal(0)
-    expect(balloonValue('1GiB')._unsafeUnwrap()).to.equal(1024)
-    expect(balloonValue('512')._unsafeUnwrap()).to.equal(512)
-    expect(balloonValue('100KiB')._unsafeUnwrapErr().details).to.deep.equal({field: 'balloon'})
-    expect(balloonValue('much')._unsafeUnwrapErr().message).to.contain('--balloon')
+    expect(expectOk(balloonValue('off'))).to.equal(0)
+    expect(expectOk(balloonValue('1GiB'))).to.equal(1024)
+    expect(expectOk(balloonValue('512'))).to.equal(512)
+    expect(expectErr(balloonValue('100KiB')).details).to.deep.equal({field: 'balloon'})
+    expect(expectErr(balloonValue('much')).message).to.contain('--balloon')
   })
 
   it('Secure Boot requires UEFI', () => {
@@ -56,10 +57,10 @@ describe('the hardware of a VM', () => {
 
   it('the machine type must exist in QEMU', () => {
     for (const machine of ['q35', 'pc-q35-9.0', 'pc-i440fx-8.1+pve0', 'q35,viommu=intel']) {
-      expect(machineValue(machine)._unsafeUnwrap()).to.equal(machine)
+      expect(expectOk(machineValue(machine))).to.equal(machine)
     }
 
-    expect(machineValue('i440fx')._unsafeUnwrap()).to.equal('pc')
-    expect(machineValue('q36')._unsafeUnwrapErr().message).to.contain('"q36"')
+    expect(expectOk(machineValue('i440fx'))).to.equal('pc')
+    expect(expectErr(machineValue('q36')).message).to.contain('"q36"')
   })
 })

@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import {lacksDrivers, windowsNotes, windowsOn} from '../../../../src/domain/create/windows.js'
 import {parseDiskSpec} from '../../../../src/domain/device/disk-spec.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const ISO_IMAGES: Readonly<Record<string, readonly string[]>> = {
   win11: [
@@ -41,7 +42,7 @@ describe('Windows ISO images', () => {
   }
 
   it('a Windows ISO needs drivers unless they are already attached', () => {
-    const disks = [parseDiskSpec('nas:iso/virtio-win.iso,media=cdrom', 'qemu')._unsafeUnwrap()]
+    const disks = [expectOk(parseDiskSpec('nas:iso/virtio-win.iso,media=cdrom', 'qemu'))]
     expect(lacksDrivers({disks: [], options: {ostype: 'win11'}})).to.equal(true)
     expect(lacksDrivers({disks, options: {ostype: 'win11'}})).to.equal(false)
     expect(lacksDrivers({disks: [], options: {ostype: 'l26'}})).to.equal(false)

@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import {newSize, parseNewSize} from '../../../../src/domain/device/disk-rules.js'
 import type {GuestDisk} from '../../../../src/domain/device/disks.js'
 import type {Guest} from '../../../../src/domain/guest.js'
+import {expectErr} from '../../../helpers/result.js'
 
 const GIB = 2 ** 30
 const vm: Guest = {vmid: 100, name: 'web', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
@@ -45,7 +46,7 @@ describe('the new size of a disk', () => {
 
   it("the advice for a container's smaller disk has a mount path, and never removes the root disk", () => {
     const hint = (change: Partial<GuestDisk>) =>
-      String(newSize({...vm, type: 'lxc'}, {...disk, ...change}, {relative: false, bytes: GIB})._unsafeUnwrapErr().hint)
+      String(expectErr(newSize({...vm, type: 'lxc'}, {...disk, ...change}, {relative: false, bytes: GIB})).hint)
     expect(hint({key: 'mp0', mountPath: '/srv/'})).to.contain('lxc disk add web s:1GiB --mount /srv-new')
     expect(hint({key: 'rootfs'})).not.to.contain('disk remove')
   })

@@ -1,9 +1,10 @@
 import {expect} from 'chai'
 import {checkBus, diskValue, parseDiskSpec} from '../../../../src/domain/device/disk-spec.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const value = (text: string, type: 'lxc' | 'qemu' = 'qemu'): string =>
-  diskValue(parseDiskSpec(text, type)._unsafeUnwrap(), 'default')
-const refusal = (text: string, type: 'lxc' | 'qemu' = 'qemu') => parseDiskSpec(text, type)._unsafeUnwrapErr()
+  diskValue(expectOk(parseDiskSpec(text, type)), 'default')
+const refusal = (text: string, type: 'lxc' | 'qemu' = 'qemu') => expectErr(parseDiskSpec(text, type))
 
 describe('disk specifications', () => {
   const desired: readonly (readonly [string, string])[] = [
@@ -32,7 +33,7 @@ describe('disk specifications', () => {
   })
 
   it('extracts the slot from a disk specification', () => {
-    const spec = parseDiskSpec('local-lvm:8GiB,slot=scsi3,ssd', 'qemu')._unsafeUnwrap()
+    const spec = expectOk(parseDiskSpec('local-lvm:8GiB,slot=scsi3,ssd', 'qemu'))
     expect(spec.slot).to.equal('scsi3')
     expect(diskValue(spec, 'x')).to.equal('local-lvm:8,ssd=1')
   })
@@ -64,7 +65,7 @@ describe('disk specifications', () => {
   })
 
   it('rejects disk options that the bus does not support', () => {
-    expect(checkBus('sata', new Map([['iothread', '1']]), 'disk')._unsafeUnwrapErr().message).to.contain('iothread')
+    expect(expectErr(checkBus('sata', new Map([['iothread', '1']]), 'disk')).message).to.contain('iothread')
     expect(checkBus('scsi', new Map([['iothread', '1']]), 'disk').isOk()).to.equal(true)
   })
 })

@@ -12,6 +12,7 @@ import {
 } from '../../../../src/domain/device/disks.js'
 import type {GuestSettings} from '../../../../src/domain/guest-config/pending.js'
 import type {Guest} from '../../../../src/domain/guest.js'
+import {expectErr} from '../../../helpers/result.js'
 
 const GIB = 2 ** 30
 const vm: Guest = {vmid: 100, name: 'web', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
@@ -81,7 +82,7 @@ describe('disks of guests', () => {
   })
 
   it('an unknown disk lists the existing ones', () => {
-    const failed = requireDisk(vm, settings({scsi0: 's:v', name: 'x'}), 'scsi1')._unsafeUnwrapErr()
+    const failed = expectErr(requireDisk(vm, settings({scsi0: 's:v', name: 'x'}), 'scsi1'))
     expect(failed).to.deep.include({kind: 'not-found', details: {disk: 'scsi1', disks: ['scsi0']}})
     expect(requireDisk(vm, settings({memory: '512'}), 'memory').isErr()).to.equal(true)
   })

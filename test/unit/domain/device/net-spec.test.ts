@@ -1,9 +1,10 @@
 import {expect} from 'chai'
 import {netValue, parseNetSpec} from '../../../../src/domain/device/net-spec.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const value = (text: string, type: 'lxc' | 'qemu' = 'qemu'): string =>
-  netValue(parseNetSpec(text, type)._unsafeUnwrap(), type)
-const refusal = (text: string, type: 'lxc' | 'qemu' = 'qemu') => parseNetSpec(text, type)._unsafeUnwrapErr()
+  netValue(expectOk(parseNetSpec(text, type)), type)
+const refusal = (text: string, type: 'lxc' | 'qemu' = 'qemu') => expectErr(parseNetSpec(text, type))
 
 describe('NIC specifications', () => {
   const desired: readonly (readonly [string, string])[] = [
@@ -39,9 +40,9 @@ describe('NIC specifications', () => {
   }
 
   it("an invalid NIC lists the valid options in the user's terms", () => {
-    const failed = parseNetSpec('vmbr0,vlan=5000', 'qemu')._unsafeUnwrapErr()
+    const failed = expectErr(parseNetSpec('vmbr0,vlan=5000', 'qemu'))
     expect(failed.message).to.contain('invalid value "5000" for "vlan"')
     expect(failed.hint).to.equal('Use a number from 1 to 4094')
-    expect(parseNetSpec('vmbr0,mac=01:00:5E:00:00:01', 'qemu')._unsafeUnwrapErr().hint).to.contain('must be even')
+    expect(expectErr(parseNetSpec('vmbr0,mac=01:00:5E:00:00:01', 'qemu')).hint).to.contain('must be even')
   })
 })

@@ -11,6 +11,7 @@ import {
 } from '../../../../src/domain/device/nics.js'
 import type {GuestSettings} from '../../../../src/domain/guest-config/pending.js'
 import type {Guest} from '../../../../src/domain/guest.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const vm: Guest = {vmid: 100, name: 'web', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
 
@@ -64,10 +65,10 @@ describe('NICs of guests', () => {
 
   it('a new NIC gets a unique number and name', () => {
     const held = settings({net0: 'name=eth0', net2: 'name=eth1'}, {net0: 'name=eth2', net1: 'name=eth3'})
-    expect(freeNic(vm, held)._unsafeUnwrap()).to.equal('net3')
+    expect(expectOk(freeNic(vm, held))).to.equal('net3')
     expect(freeInterface(held)).to.equal('eth4')
     const full = settings(Object.fromEntries(Array.from({length: 32}, (_, index) => [`net${index}`, 'virtio'])))
-    expect(freeNic(vm, full)._unsafeUnwrapErr().kind).to.equal('no-capacity')
+    expect(expectErr(freeNic(vm, full)).kind).to.equal('no-capacity')
   })
 
   it('NICs are listed by number, with pending changes', () => {
@@ -76,7 +77,7 @@ describe('NICs of guests', () => {
       ['net2', 'change'],
       ['net10', 'remove'],
     ])
-    expect(requireNic(vm, settings({net0: 'virtio'}), 'name')._unsafeUnwrapErr().details).to.deep.equal({
+    expect(expectErr(requireNic(vm, settings({net0: 'virtio'}), 'name')).details).to.deep.equal({
       nic: 'name',
       nics: ['net0'],
     })

@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import {applianceName, findAppliances, findAppliancesByNode} from '../../../../src/domain/file/appliance.js'
 import type {ClusterNode} from '../../../../src/domain/node/node.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const files = (...names: string[]) => names.map((file) => ({file}))
 const DEBIAN_12_2 = 'debian-12-standard_12.2-1_amd64.tar.zst'
@@ -34,38 +35,38 @@ describe('container templates by name', () => {
   ]
   for (const [desired, available, file] of found) {
     it(`${desired} among ${available.length} is ${file}`, () => {
-      expect(findAppliances(files(...available), desired, X86)._unsafeUnwrap()).to.deep.equal([{file}])
+      expect(expectOk(findAppliances(files(...available), desired, X86))).to.deep.equal([{file}])
     })
   }
 
   it('each node gets the container template for its architecture', () => {
     const byNode = (...names: string[]) =>
-      Object.fromEntries(findAppliancesByNode(files(...names), 'debian-12', [X86, ARM])._unsafeUnwrap())
+      Object.fromEntries(expectOk(findAppliancesByNode(files(...names), 'debian-12', [X86, ARM])))
     expect(byNode(DEBIAN_12_ARM, DEBIAN_12_2)).to.deep.equal({nuc: files(DEBIAN_12_2), pi: files(DEBIAN_12_ARM)})
     expect(byNode(DEBIAN_12_2)).to.deep.equal({nuc: files(DEBIAN_12_2)})
   })
 
   it('a container template for another architecture is named, but not chosen', () => {
     const offered = [{file: 'own_1.tar', architecture: 'arm64'}]
-    const failed = findAppliancesByNode(offered, 'own', [X86])._unsafeUnwrapErr()
+    const failed = expectErr(findAppliancesByNode(offered, 'own', [X86]))
     expect(failed).to.include({kind: 'not-found', hint: 'own_1.tar is for another architecture.'})
   })
 
   it('returns every copy of the newest container template', () => {
     const copies = files(DEBIAN_12_2, DEBIAN_12_2)
-    expect(findAppliances(copies, 'debian-12', X86)._unsafeUnwrap()).to.have.length(2)
+    expect(expectOk(findAppliances(copies, 'debian-12', X86))).to.have.length(2)
   })
 
   it('an ambiguous container template name is not guessed', () => {
-    const failed = findAppliances(files(DEBIAN_12_2, TURNKEY), 'debian-12', X86)._unsafeUnwrapErr()
+    const failed = expectErr(findAppliances(files(DEBIAN_12_2, TURNKEY), 'debian-12', X86))
     expect(failed.kind).to.equal('ambiguous-name')
     expect(failed.details).to.deep.include({candidates: ['debian-12-standard', 'debian-12-turnkey-core']})
   })
 
   it('container template names match whole words only', () => {
-    const failed = findAppliances(files(DEBIAN_12_2), 'debian-1', X86)._unsafeUnwrapErr()
+    const failed = expectErr(findAppliances(files(DEBIAN_12_2), 'debian-1', X86))
     expect(failed.kind).to.equal('not-found')
-    expect(findAppliances(files(DEBIAN_12_2), 'debian-12-standart', X86)._unsafeUnwrapErr().hint).to.contain(
+    expect(expectErr(findAppliances(files(DEBIAN_12_2), 'debian-12-standart', X86)).hint).to.contain(
       '"debian-12-standard"',
     )
   })

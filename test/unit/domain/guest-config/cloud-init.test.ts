@@ -8,11 +8,12 @@ import {
   type CloudInitSpec,
 } from '../../../../src/domain/guest-config/cloud-init.js'
 import {parsePublicKeys} from '../../../../src/domain/text/ssh-key.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const ED25519 = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ5C5f/1E5oS+2uVY0yCwO6mBvQbiZsJQdr1cSrwCq+9 ann+web@lab's laptop`
 
-const values = (spec: CloudInitSpec, before?: CloudInitBefore) => cloudInitValues(spec, before)._unsafeUnwrap()
-const refusal = (spec: CloudInitSpec, before?: CloudInitBefore) => cloudInitValues(spec, before)._unsafeUnwrapErr()
+const values = (spec: CloudInitSpec, before?: CloudInitBefore) => expectOk(cloudInitValues(spec, before))
+const refusal = (spec: CloudInitSpec, before?: CloudInitBefore) => expectErr(cloudInitValues(spec, before))
 
 describe('cloud-init values', () => {
   it('sets no cloud-init value that was not requested', () => {
@@ -49,7 +50,7 @@ describe('cloud-init values', () => {
   })
 
   it('refuses options before a key that would break it', () => {
-    const failed = cloudInitValues({sshKeys: [`command="echo a: b" ${ED25519}`]})._unsafeUnwrapErr()
+    const failed = expectErr(cloudInitValues({sshKeys: [`command="echo a: b" ${ED25519}`]}))
     expect(failed.kind).to.equal('usage')
   })
 
@@ -135,7 +136,7 @@ describe('cloud-init values', () => {
 describe('public SSH keys', () => {
   it('reads one key per line, without duplicates and comments', () => {
     const text = `# mine\r\n${ED25519}\r\n\n  ${ED25519}\nfrom="192.0.2.0/24" ssh-rsa AAAAB3NzaC1yc2EAAAADAQAB me\n`
-    expect(parsePublicKeys(text, 'keys.pub')._unsafeUnwrap()).to.deep.equal([
+    expect(expectOk(parsePublicKeys(text, 'keys.pub'))).to.deep.equal([
       ED25519,
       'from="192.0.2.0/24" ssh-rsa AAAAB3NzaC1yc2EAAAADAQAB me',
     ])
@@ -143,11 +144,11 @@ describe('public SSH keys', () => {
 
   it('refuses a private key without printing it, and names the line of an invalid key', () => {
     const secret = 'b3BlbnNzaC1rZXktdjEAAAA'
-    const refused = parsePublicKeys(`-----BEGIN OPENSSH PRIVATE KEY-----\n${secret}\n`, 'id_ed25519')._unsafeUnwrapErr()
+    const refused = expectErr(parsePublicKeys(`-----BEGIN OPENSSH PRIVATE KEY-----\n${secret}\n`, 'id_ed25519'))
     expect(refused.message).to.contain('private key')
     expect(JSON.stringify(refused)).not.to.contain(secret)
-    expect(parsePublicKeys(`${ED25519}\nhello\n`, 'k')._unsafeUnwrapErr().message).to.contain('line 2')
-    expect(parsePublicKeys('AAAAB3NzaC1yc2E=', 'k')._unsafeUnwrapErr().message).to.contain('line 1')
-    expect(parsePublicKeys('\n# none\n', 'k')._unsafeUnwrapErr().message).to.contain('no public key')
+    expect(expectErr(parsePublicKeys(`${ED25519}\nhello\n`, 'k')).message).to.contain('line 2')
+    expect(expectErr(parsePublicKeys('AAAAB3NzaC1yc2E=', 'k')).message).to.contain('line 1')
+    expect(expectErr(parsePublicKeys('\n# none\n', 'k')).message).to.contain('no public key')
   })
 })

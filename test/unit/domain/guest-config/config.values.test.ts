@@ -6,6 +6,7 @@ import {
   sameConfigValue,
   wireValue,
 } from '../../../../src/domain/guest-config/config.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('guest configuration', () => {
   it('config values get their real types, whatever type the release sends', () => {
@@ -41,18 +42,18 @@ describe('guest configuration', () => {
   })
 
   it("config values are sent in Proxmox VE's format", () => {
-    expect(wireValue('qemu', 'onboot', 'yes')._unsafeUnwrap()).to.equal('1')
-    expect(wireValue('qemu', 'onboot', 'OFF')._unsafeUnwrap()).to.equal('0')
-    expect(wireValue('qemu', 'cpulimit', '1.5')._unsafeUnwrap()).to.equal('1.5')
-    expect(wireValue('qemu', 'memory', 'current=2048')._unsafeUnwrap()).to.equal('current=2048')
-    expect(wireValue('qemu', 'sshkeys', 'ssh-rsa AA+A\nssh-rsa BB\n')._unsafeUnwrap()).to.equal(
+    expect(expectOk(wireValue('qemu', 'onboot', 'yes'))).to.equal('1')
+    expect(expectOk(wireValue('qemu', 'onboot', 'OFF'))).to.equal('0')
+    expect(expectOk(wireValue('qemu', 'cpulimit', '1.5'))).to.equal('1.5')
+    expect(expectOk(wireValue('qemu', 'memory', 'current=2048'))).to.equal('current=2048')
+    expect(expectOk(wireValue('qemu', 'sshkeys', 'ssh-rsa AA+A\nssh-rsa BB\n'))).to.equal(
       'ssh-rsa%20AA%2BA%0Assh-rsa%20BB',
     )
-    expect(wireValue('qemu', 'sshkeys', 'ssh-rsa%20AAAA')._unsafeUnwrap()).to.equal('ssh-rsa%20AAAA')
-    expect(wireValue('lxc', 'memory', '4GiB')._unsafeUnwrap()).to.equal('4096')
-    expect(wireValue('qemu', 'balloon', '0')._unsafeUnwrap()).to.equal('0')
-    expect(wireValue('lxc', 'swap', '512')._unsafeUnwrap()).to.equal('512')
-    expect(wireValue('lxc', 'memory', '4KiB')._unsafeUnwrapErr().hint).to.contain('MiB')
+    expect(expectOk(wireValue('qemu', 'sshkeys', 'ssh-rsa%20AAAA'))).to.equal('ssh-rsa%20AAAA')
+    expect(expectOk(wireValue('lxc', 'memory', '4GiB'))).to.equal('4096')
+    expect(expectOk(wireValue('qemu', 'balloon', '0'))).to.equal('0')
+    expect(expectOk(wireValue('lxc', 'swap', '512'))).to.equal('512')
+    expect(expectErr(wireValue('lxc', 'memory', '4KiB')).hint).to.contain('MiB')
   })
 
   for (const [key, a, b, same] of [

@@ -1,14 +1,15 @@
 import {expect} from 'chai'
 import {editTags, readTags} from '../../../../src/domain/guest-config/tags.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('tags', () => {
   it('tags are parsed from words and lists, without duplicates', () => {
-    expect(readTags(['prod,backup', 'prod', 'a;b c'])._unsafeUnwrap()).to.deep.equal(['prod', 'backup', 'a', 'b', 'c'])
+    expect(expectOk(readTags(['prod,backup', 'prod', 'a;b c']))).to.deep.equal(['prod', 'backup', 'a', 'b', 'c'])
   })
 
   for (const bad of ['-prod', '.x', 'prod!', 'größe', 'a/b', '']) {
     it(`${JSON.stringify(bad)} is not a valid tag`, () => {
-      const refused = readTags([bad])._unsafeUnwrapErr()
+      const refused = expectErr(readTags([bad]))
       expect(refused.kind).to.equal('usage')
       expect(refused.hint).to.be.a('string')
     })

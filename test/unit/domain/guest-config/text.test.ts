@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
 import {formatConfigText, parseConfigText} from '../../../../src/domain/guest-config/text.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('configuration as text', () => {
   it('the config text has a line per key, a block for long values, and comments for read-only keys', () => {
@@ -11,7 +12,7 @@ describe('configuration as text', () => {
     expect(text).to.equal(
       '# Configuration of web\ncores: 2\nonboot: 1\ndescription:\n  # Web\n  \n  at: home\n# cipassword: **********\n# meta: ctime=1\n',
     )
-    expect(parseConfigText(text)._unsafeUnwrap()).to.deep.equal({
+    expect(expectOk(parseConfigText(text))).to.deep.equal({
       cores: '2',
       onboot: '1',
       description: '# Web\n\nat: home',
@@ -20,7 +21,7 @@ describe('configuration as text', () => {
 
   it('the config text accepts any line endings, spaces and tabs', () => {
     const text = 'cores:   4  \r\ndescription:\r\n\tone\r\n\r\n\ttwo\r\n\r\n# a comment\r\nname: web\r\n'
-    expect(parseConfigText(text)._unsafeUnwrap()).to.deep.equal({cores: '4', description: 'one\n\ntwo', name: 'web'})
+    expect(expectOk(parseConfigText(text))).to.deep.equal({cores: '4', description: 'one\n\ntwo', name: 'web'})
   })
 
   it('the config text round-trips', () => {
@@ -30,7 +31,7 @@ describe('configuration as text', () => {
         fc.dictionary(fc.stringMatching(/^[a-z]{2,6}x$/), fc.array(line, {minLength: 1, maxLength: 4})),
         (lines) => {
           const values = Object.fromEntries(Object.entries(lines).map(([key, parts]) => [key, parts.join('\n')]))
-          expect(parseConfigText(formatConfigText(values, ['one', '']))._unsafeUnwrap()).to.deep.equal(values)
+          expect(expectOk(parseConfigText(formatConfigText(values, ['one', ''])))).to.deep.equal(values)
         },
       ),
     )
@@ -43,7 +44,7 @@ describe('configuration as text', () => {
     ['description:\n\nname: web\n', 'description has no value'],
   ] as const) {
     it(`refuses ${JSON.stringify(text)}`, () => {
-      const {kind, message} = parseConfigText(text)._unsafeUnwrapErr()
+      const {kind, message} = expectErr(parseConfigText(text))
       expect(kind).to.equal('usage')
       expect(message).to.contain(said)
     })

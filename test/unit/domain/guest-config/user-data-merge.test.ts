@@ -4,6 +4,7 @@ import {withLoginUser} from '../../../../src/domain/guest-config/user-data-accou
 import {mergeUserData} from '../../../../src/domain/guest-config/user-data-merge.js'
 import {userDataWarnings} from '../../../../src/domain/guest-config/user-data-warnings.js'
 import {parseUserData, redactUserData} from '../../../../src/domain/guest-config/user-data.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const KEY = 'ssh-ed25519 AAAA me'
 const config = (body: string) => `#cloud-config\n${body}\n`
@@ -25,7 +26,7 @@ users:
 `
 
 async function merge(text: string, {isTemplate = false, user}: {isTemplate?: boolean; user?: string} = {}) {
-  const file = (await parseUserData(text, 'setup.yaml')).andThen((read) => withLoginUser(read, user))._unsafeUnwrap()
+  const file = expectOk((await parseUserData(text, 'setup.yaml')).andThen((read) => withLoginUser(read, user)))
   const merged = mergeUserData(file, proxmoxData(file.loginUser), isTemplate)
   const generated = parse(merged.generated)
   const files: {content: string}[] = generated.write_files ?? []

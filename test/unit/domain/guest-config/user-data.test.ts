@@ -4,9 +4,10 @@ import {statusScript} from '../../../../src/domain/guest-config/seed-status.js'
 import {seedImage} from '../../../../src/domain/guest-config/seed.js'
 import {parseUserData, redactUserData} from '../../../../src/domain/guest-config/user-data.js'
 import {readSeed} from '../../../../src/simulator/storage/seed-image.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const GENERATED = {user: '#cloud-config\nuser: ops\n', network: 'version: 1\n', meta: 'instance-id: abc\n'}
-const parse = async (text: string) => (await parseUserData(text, 'setup.yaml'))._unsafeUnwrap()
+const parse = async (text: string) => expectOk(await parseUserData(text, 'setup.yaml'))
 
 function partsOf(image: Buffer): string[] {
   const parts = readSeed(image)!['user-data']!.split('--homelab_seed').slice(1, -1)
@@ -38,7 +39,7 @@ describe('user data', () => {
     ['runcmd: [hunter2]\n', 'has no header'],
   ] as const) {
     it(`refuses ${JSON.stringify(text)} without quoting it`, async () => {
-      const failed = (await parseUserData(text, 'setup.yaml'))._unsafeUnwrapErr()
+      const failed = expectErr(await parseUserData(text, 'setup.yaml'))
       expect(failed.message).to.contain(problem)
       expect(JSON.stringify(failed)).not.to.contain('hunter2')
     })

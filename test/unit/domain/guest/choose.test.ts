@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import type {Guest} from '../../../../src/domain/guest.js'
 import {parseSelector} from '../../../../src/domain/guest/choose.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const web: Guest = {
   vmid: 101,
@@ -14,7 +15,7 @@ const web: Guest = {
 const db: Guest = {...web, vmid: 102, name: 'db', status: 'stopped', tags: [], pool: 'prod'}
 
 function chosen(...texts: string[]): (string | undefined)[] {
-  return [web, db].filter(parseSelector(texts)._unsafeUnwrap()).map((guest) => guest.name)
+  return [web, db].filter(expectOk(parseSelector(texts))).map((guest) => guest.name)
 }
 
 describe('selector', () => {
@@ -77,7 +78,7 @@ describe('selector', () => {
 
   for (const text of ['name~', 'name~^', 'name~^.*$', 'name~db|', 'name~^\\b', 'name=*', 'name=', 'type=vm,tag!= ']) {
     it(`refuses "${text}", which an empty variable leaves, unless the caller allows it`, () => {
-      expect(parseSelector(['name=db', text])._unsafeUnwrapErr().message).to.contain('matches the empty string')
+      expect(expectErr(parseSelector(['name=db', text])).message).to.contain('matches the empty string')
       expect(parseSelector([text], {allowsEmptyPattern: true}).isOk()).to.equal(true)
     })
   }
@@ -86,7 +87,7 @@ describe('selector', () => {
     for (const status of ['paused', 'prelaunch', 'io-error']) expect(chosen(`status=${status}`)).to.deep.equal([])
 
     for (const text of ['status=runing', 'status!=runing']) {
-      const failed = parseSelector([text])._unsafeUnwrapErr()
+      const failed = expectErr(parseSelector([text]))
       expect(failed).to.include({kind: 'usage', message: `selector "${text}": unknown status "runing"`})
       expect(failed.hint).to.match(/^status is one of: running, stopped, .*paused, prelaunch/)
     }
@@ -106,7 +107,7 @@ describe('selector', () => {
 
   for (const bad of ['web', 'size=3', 'name~(', '']) {
     it(`refuses "${bad}" and names the keys`, () => {
-      const failed = parseSelector([bad])._unsafeUnwrapErr()
+      const failed = expectErr(parseSelector([bad]))
       expect(failed.kind).to.equal('usage')
       expect(failed.hint).to.contain('name, vmid, type, tag')
     })

@@ -8,6 +8,7 @@ import {
   parseVmidRange,
   parseVmidSpan,
 } from '../../../../src/domain/guest/vmid.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('VMIDs', () => {
   it('reads the range of the datacenter options', () => {
@@ -52,10 +53,10 @@ describe('VMIDs', () => {
   })
 
   it('parses a configured range, and finds its free VMIDs', () => {
-    expect(parseVmidSpan(' 8000-8099 ')._unsafeUnwrap()).to.deep.equal({first: 8000, last: 8099})
-    expect(parseVmidSpan('8000-8000')._unsafeUnwrap()).to.deep.equal({first: 8000, last: 8000})
+    expect(expectOk(parseVmidSpan(' 8000-8099 '))).to.deep.equal({first: 8000, last: 8099})
+    expect(expectOk(parseVmidSpan('8000-8000'))).to.deep.equal({first: 8000, last: 8000})
     for (const bad of ['8000', '8099-8000', '99-200', '8000-', '1000-9999999999', 'a-b', '']) {
-      expect(parseVmidSpan(bad)._unsafeUnwrapErr().details, bad).to.deep.equal({field: 'vmids', value: bad})
+      expect(expectErr(parseVmidSpan(bad)).details, bad).to.deep.equal({field: 'vmids', value: bad})
     }
 
     expect(freeVmid({first: 200, last: 202}, new Set([200, 202]))).to.equal(201)
@@ -64,7 +65,7 @@ describe('VMIDs', () => {
 
   it('refuses an invalid VMID', () => {
     for (const bad of [99, 1_000_000_000, 100.5, Number.NaN]) {
-      expect(checkVmid(bad)._unsafeUnwrapErr().kind).to.equal('usage')
+      expect(expectErr(checkVmid(bad)).kind).to.equal('usage')
     }
   })
 })

@@ -6,8 +6,9 @@ import {
   parseWaitCondition,
   type WaitCondition,
 } from '../../../../src/domain/guest/wait-condition.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
-const condition = (text: string): WaitCondition => parseWaitCondition(text)._unsafeUnwrap()
+const condition = (text: string): WaitCondition => expectOk(parseWaitCondition(text))
 const now = (fields: Partial<CurrentGuestStatus> = {}): CurrentGuestStatus => ({
   status: 'running',
   template: false,
@@ -41,7 +42,7 @@ describe('wait conditions', () => {
     'ip5',
   ]) {
     it(`refuses the condition "${text}", and lists the valid ones`, () => {
-      const failed = parseWaitCondition(text)._unsafeUnwrapErr()
+      const failed = expectErr(parseWaitCondition(text))
       expect(failed.kind).to.equal('usage')
       expect(failed.message).to.contain(`"${text}"`)
       expect(failed.hint).to.contain('running, stopped, agent').and.to.contain('tcp:PORT')
@@ -49,18 +50,18 @@ describe('wait conditions', () => {
   }
 
   it('a mistyped condition gets a suggestion', () => {
-    expect(parseWaitCondition('runnning')._unsafeUnwrapErr().hint).to.match(/^did you mean running\?/)
+    expect(expectErr(parseWaitCondition('runnning')).hint).to.match(/^did you mean running\?/)
   })
 
   it('a condition with a password is refused without printing it', () => {
-    const failed = parseWaitCondition('https://me:hunter2@app.lan/')._unsafeUnwrapErr()
+    const failed = expectErr(parseWaitCondition('https://me:hunter2@app.lan/'))
     expect(failed.kind).to.equal('usage')
     expect(JSON.stringify(failed)).not.to.contain('hunter2')
   })
 
   it('conditions that a container can never meet are refused', () => {
     for (const text of ['agent', 'cloud-init']) {
-      const failed = checkConditions([condition('running'), condition(text)], 'lxc', false)._unsafeUnwrapErr()
+      const failed = expectErr(checkConditions([condition('running'), condition(text)], 'lxc', false))
       expect(failed.kind).to.equal('not-supported')
       expect(failed.message).to.contain(text)
       expect(checkConditions([condition(text)], 'qemu', false).isOk()).to.equal(true)
@@ -69,7 +70,7 @@ describe('wait conditions', () => {
 
   it('conflicting conditions are refused, unless any one is enough', () => {
     const both = [condition('stopped'), condition('tcp:22')]
-    expect(checkConditions(both, 'qemu', false)._unsafeUnwrapErr().kind).to.equal('usage')
+    expect(expectErr(checkConditions(both, 'qemu', false)).kind).to.equal('usage')
     expect(checkConditions(both, 'qemu', true).isOk()).to.equal(true)
     expect(checkConditions([condition('stopped'), condition('lock-free')], 'qemu', false).isOk()).to.equal(true)
   })

@@ -12,6 +12,7 @@ import type {Pve} from '../../../../src/repositories/pve.js'
 import {ReleaseSchema, ClusterReader} from '../../../../src/repositories/resource/reader.js'
 import {guestComparer, readState} from '../../../../src/services/resource/guest/read.js'
 import {kindOf} from '../../../../src/services/resource/stages.js'
+import {expectOk} from '../../../helpers/result.js'
 
 interface Recorded {
   readonly type: GuestType
@@ -33,8 +34,8 @@ describe('the file format of guests', () => {
       const request = (_method: string, path: string) => okAsync({data: path.endsWith('/config') ? config : {}})
       const reader = new ClusterReader({connection: {request}} as unknown as Pve, api)
       const guest: Guest = {vmid: 100, type, node: 'pve1', status: 'stopped', template: false, tags: []}
-      const {settings} = (await readState(reader, guest))._unsafeUnwrap()
-      const canonical = (await guestComparer(reader, type))._unsafeUnwrap()
+      const {settings} = expectOk(await readState(reader, guest))
+      const canonical = expectOk(await guestComparer(reader, type))
       const kind = kindFor(type)
       const text = JSON.stringify({kind: kind.kind, vmid: 100, ...toDocument(kind, settings)}, numbersAsText)
       const document = JSON.parse(text) as Document

@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 import {beforeKey, nameOfEscapeKey, parseEscapeKey} from '../../../../src/domain/shell/terminal.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('the key that leaves a console', () => {
   it('the escape key is a control key, or none', () => {
@@ -10,13 +11,13 @@ describe('the key that leaves a console', () => {
       ['ctrl+\\', 0x1c, 'Ctrl-\\'],
       ['^_', 0x1f, 'Ctrl-_'],
     ] as const) {
-      expect(parseEscapeKey(text)._unsafeUnwrap(), text).to.equal(byte)
+      expect(expectOk(parseEscapeKey(text)), text).to.equal(byte)
       expect(nameOfEscapeKey(byte)).to.equal(name)
     }
 
-    expect(parseEscapeKey('none')._unsafeUnwrap()).to.equal(undefined)
+    expect(expectOk(parseEscapeKey('none'))).to.equal(undefined)
     for (const text of ['', 'a', 'ctrl-', 'ctrl-1', 'ctrl-ab', ']']) {
-      expect(parseEscapeKey(text)._unsafeUnwrapErr().kind, text).to.equal('usage')
+      expect(expectErr(parseEscapeKey(text)).kind, text).to.equal('usage')
     }
   })
 

@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import {describeStorage} from '../../../../src/domain/storage/affinity.js'
 import {defaultStorage, unknownStorage} from '../../../../src/domain/storage/choose.js'
 import type {NodeStorage} from '../../../../src/domain/storage/storage.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const GIB = 2 ** 30
 const storage = (name: string, node: string, more: Partial<NodeStorage> = {}): NodeStorage => ({
@@ -49,7 +50,7 @@ describe('the default storage', () => {
       storage('small', 'a', {type: 'lvmthin'}),
       storage('large', 'a', {type: 'a-future-type', totalBytes: 20 * GIB}),
     ]
-    expect(defaultStorage('a', 'qemu', storages)._unsafeUnwrap()).to.deep.equal({
+    expect(expectOk(defaultStorage('a', 'qemu', storages))).to.deep.equal({
       storage: 'large',
       flag: '--storage',
       alternatives: ['small', 'local', 'nas', 'full'],

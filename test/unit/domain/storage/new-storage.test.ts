@@ -8,6 +8,7 @@ import {
 } from '../../../../src/domain/storage/new-storage.js'
 import {STORAGE_TYPES, storageTypeOf, type StorageTypeName} from '../../../../src/domain/storage/types.js'
 import {optionKind} from '../../../../src/simulator/storage/options.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const problem = (type: StorageTypeName, values: StorageValues, storage = 'new') =>
   checkNewStorage({storage, type, values}).match(
@@ -68,11 +69,13 @@ describe('a new storage', () => {
   })
 
   it('a storage fingerprint is normalized for Proxmox VE', () => {
-    const {values} = checkNewStorage({
-      storage: 'pbs',
-      type: 'pbs',
-      values: {server: 'pbs', datastore: 'main', fingerprint: 'ab'.repeat(32)},
-    })._unsafeUnwrap()
+    const {values} = expectOk(
+      checkNewStorage({
+        storage: 'pbs',
+        type: 'pbs',
+        values: {server: 'pbs', datastore: 'main', fingerprint: 'ab'.repeat(32)},
+      }),
+    )
     expect(values['fingerprint']).to.equal(Array.from({length: 32}, () => 'AB').join(':'))
   })
 

@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 import {carriedOver, checkRebuildable} from '../../../../src/domain/template/carry-over.js'
+import {expectErr} from '../../../helpers/result.js'
 
 const old = {
   agent: '1',
@@ -75,7 +76,7 @@ describe('settings that a rebuilt template keeps', () => {
 
   it('a template with disks that no image provides cannot be rebuilt', () => {
     expect(checkRebuildable(old).isOk()).to.equal(true)
-    const reason = (config: object) => checkRebuildable({...old, ...config})._unsafeUnwrapErr().details?.['reason']
+    const reason = (config: object) => expectErr(checkRebuildable({...old, ...config})).details?.['reason']
     expect(reason({scsi1: 'thin:base-9000-disk-1,size=5G'})).to.equal('more-disks')
     expect(reason({cipassword: '**********'})).to.equal('has-password')
     expect(reason({scsi0: undefined, boot: 'order=net0'})).to.equal('no-boot-disk')

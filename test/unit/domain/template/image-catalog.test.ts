@@ -11,6 +11,7 @@ import {
 } from '../../../../src/domain/template/image-catalog.js'
 import {loginUser} from '../../../../src/domain/template/login-user.js'
 import {plain} from '../../../helpers/cli/plain.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const own: CloudImage = {
   name: 'debian-13',
@@ -42,11 +43,11 @@ describe('the catalog of images', () => {
     const catalog = imageCatalog({'debian-13': own, 'a-1': {...own, name: 'a-1'}})
     expect(catalog).to.have.length(officialImages().length + 1)
     expect(catalog[0]?.name).to.equal('a-1')
-    expect(imageNamed(catalog, 'debian-13')._unsafeUnwrap()).to.equal(own)
+    expect(expectOk(imageNamed(catalog, 'debian-13'))).to.equal(own)
   })
 
   it('an unknown image name gets a suggestion', () => {
-    const {details, hint, kind} = imageNamed(officialImages(), 'ubuntu-24.40')._unsafeUnwrapErr()
+    const {details, hint, kind} = expectErr(imageNamed(officialImages(), 'ubuntu-24.40'))
     expect(kind).to.equal('not-found')
     expect(plain(hint)).to.contain('Did you mean "ubuntu-24.04"?')
     expect(details?.['images']).to.include('fedora-45')
@@ -61,7 +62,7 @@ describe('the catalog of images', () => {
 
   it('a configured image can take the name of a removed one', () => {
     const alpine = {...own, name: 'alpine-3.23'}
-    expect(imageNamed(imageCatalog({alpine}), alpine.name)._unsafeUnwrap()).to.equal(alpine)
+    expect(expectOk(imageNamed(imageCatalog({alpine}), alpine.name))).to.equal(alpine)
   })
 
   it('a VM from a removed image keeps its login user', () => {

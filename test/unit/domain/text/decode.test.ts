@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 import {decodeText} from '../../../../src/domain/text/decode.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const TEXT = 'Grüße\nzwei\n'
 const utf16 = Buffer.from(`\uFEFF${TEXT}`, 'utf16le')
@@ -13,7 +14,7 @@ describe('decoding text files', () => {
     ['lines of Windows', Buffer.from(TEXT.replaceAll('\n', '\r\n'))],
   ] as const) {
     it(`text decodes the same in ${name}`, () => {
-      expect(decodeText(bytes, 'x')._unsafeUnwrap()).to.equal(TEXT)
+      expect(expectOk(decodeText(bytes, 'x'))).to.equal(TEXT)
     })
   }
 
@@ -24,7 +25,7 @@ describe('decoding text files', () => {
     ['a binary file', Buffer.from('a\0b'), 'zero bytes'],
   ] as const) {
     it(`text in ${name} is refused with the reason`, () => {
-      const failed = decodeText(bytes, 'the file "x"')._unsafeUnwrapErr()
+      const failed = expectErr(decodeText(bytes, 'the file "x"'))
       expect(failed).to.include({kind: 'usage', hint: 'Save it as UTF-8'})
       expect(failed.message).to.contain('the file "x"').and.contain(why)
     })

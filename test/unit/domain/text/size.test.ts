@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
 import {formatSize, parseSize} from '../../../../src/domain/text/size.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('size', () => {
   const valid: [string, number][] = [
@@ -16,21 +17,21 @@ describe('size', () => {
   ]
   for (const [text, bytes] of valid) {
     it(`reads ${text} as ${bytes} bytes`, () => {
-      expect(parseSize(text)._unsafeUnwrap()).to.equal(bytes)
+      expect(expectOk(parseSize(text))).to.equal(bytes)
     })
   }
 
   it('a bare number uses the default unit of its quantity', () => {
-    expect(parseSize('4', {unit: 'GiB'})._unsafeUnwrap()).to.equal(4 * 2 ** 30)
-    expect(parseSize('1.5', {unit: 'MiB'})._unsafeUnwrap()).to.equal(1.5 * 2 ** 20)
-    expect(parseSize('4M', {unit: 'GiB'})._unsafeUnwrap()).to.equal(4 * 2 ** 20)
-    expect(parseSize('4B', {unit: 'GiB'})._unsafeUnwrap()).to.equal(4)
-    expect(parseSize('four', {unit: 'GiB'})._unsafeUnwrapErr().hint).to.include('a number alone is GiB')
+    expect(expectOk(parseSize('4', {unit: 'GiB'}))).to.equal(4 * 2 ** 30)
+    expect(expectOk(parseSize('1.5', {unit: 'MiB'}))).to.equal(1.5 * 2 ** 20)
+    expect(expectOk(parseSize('4M', {unit: 'GiB'}))).to.equal(4 * 2 ** 20)
+    expect(expectOk(parseSize('4B', {unit: 'GiB'}))).to.equal(4)
+    expect(expectErr(parseSize('four', {unit: 'GiB'})).hint).to.include('a number alone is GiB')
   })
 
   for (const text of ['', 'big', '4X', '-4G', '4Gi B', 'G', '1e9', '9999999P']) {
     it(`refuses ${JSON.stringify(text)} and says how to write it`, () => {
-      const failed = parseSize(text)._unsafeUnwrapErr()
+      const failed = expectErr(parseSize(text))
       expect(failed.kind).to.equal('usage')
       expect(failed.message).to.include(`"${text}"`)
       expect(failed.hint).to.include('4GiB')
@@ -41,7 +42,7 @@ describe('size', () => {
     fc.assert(
       fc.property(fc.integer({min: 1, max: 1023}), fc.constantFrom(0, 1, 2, 3, 4), (count, power) => {
         const bytes = count * 1024 ** power
-        expect(parseSize(formatSize(bytes))._unsafeUnwrap()).to.equal(bytes)
+        expect(expectOk(parseSize(formatSize(bytes)))).to.equal(bytes)
       }),
     )
   })

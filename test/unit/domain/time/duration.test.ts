@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
 import {formatDuration, parseDuration} from '../../../../src/domain/time/duration.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('duration', () => {
   const valid: [string, number][] = [
@@ -17,7 +18,7 @@ describe('duration', () => {
   ]
   for (const [text, ms] of valid) {
     it(`reads ${JSON.stringify(text)} as ${ms} ms`, () => {
-      expect(parseDuration(text)._unsafeUnwrap()).to.equal(ms)
+      expect(expectOk(parseDuration(text))).to.equal(ms)
     })
   }
 
@@ -35,7 +36,7 @@ describe('duration', () => {
     '99999999999999999d',
   ]) {
     it(`refuses ${JSON.stringify(text)} and says how to write it`, () => {
-      const failed = parseDuration(text)._unsafeUnwrapErr()
+      const failed = expectErr(parseDuration(text))
       expect(failed.kind).to.equal('usage')
       expect(failed.message).to.include(`"${text}"`)
       expect(failed.hint).to.include('5m')
@@ -45,7 +46,7 @@ describe('duration', () => {
   it('reads back whole seconds, minutes and hours', () => {
     fc.assert(
       fc.property(fc.nat(1000), fc.nat(59), fc.nat(59), (h, m, s) => {
-        expect(parseDuration(`${h}h${m}m${s}s`)._unsafeUnwrap()).to.equal(((h * 60 + m) * 60 + s) * 1000)
+        expect(expectOk(parseDuration(`${h}h${m}m${s}s`))).to.equal(((h * 60 + m) * 60 + s) * 1000)
       }),
     )
   })

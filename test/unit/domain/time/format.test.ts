@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import {formatTime, formatTimeWithZone} from '../../../../src/domain/time/format.js'
 import {parseMoment} from '../../../../src/domain/time/moment.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const TIME = '2026-01-31T02:00:05Z'
 
@@ -19,7 +20,7 @@ describe('formatting of times', () => {
       process.env['TZ'] = zone
       expect(formatTimeWithZone(TIME)).to.equal(expected)
       for (const text of [expected, formatTime(TIME)]) {
-        expect(parseMoment(text)._unsafeUnwrap()).to.deep.equal({at: new Date(TIME)})
+        expect(expectOk(parseMoment(text))).to.deep.equal({at: new Date(TIME)})
       }
     })
   }

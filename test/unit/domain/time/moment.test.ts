@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 import {momentAt, parseMoment} from '../../../../src/domain/time/moment.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const NOW = Date.parse('2026-11-21T12:00:00Z')
 
@@ -13,13 +14,13 @@ describe('parsing times', () => {
     ['2026-01-31t10:00+02:00', '2026-01-31T08:00:00.000Z'],
   ] as const) {
     it(`reads ${text}`, () => {
-      expect(momentAt(parseMoment(text)._unsafeUnwrap(), NOW).toISOString()).to.equal(iso)
+      expect(momentAt(expectOk(parseMoment(text)), NOW).toISOString()).to.equal(iso)
     })
   }
 
   it('a date without a zone is local time', () => {
-    expect(momentAt(parseMoment('2026-01-31')._unsafeUnwrap(), NOW)).to.deep.equal(new Date(2026, 0, 31))
-    expect(momentAt(parseMoment('2026-01-31T23:59')._unsafeUnwrap(), NOW)).to.deep.equal(new Date(2026, 0, 31, 23, 59))
+    expect(momentAt(expectOk(parseMoment('2026-01-31')), NOW)).to.deep.equal(new Date(2026, 0, 31))
+    expect(momentAt(expectOk(parseMoment('2026-01-31T23:59')), NOW)).to.deep.equal(new Date(2026, 0, 31, 23, 59))
   })
 
   for (const text of [
@@ -34,7 +35,7 @@ describe('parsing times', () => {
     '-1h',
   ]) {
     it(`refuses "${text}"`, () => {
-      expect(parseMoment(text)._unsafeUnwrapErr()).to.include({kind: 'usage'})
+      expect(expectErr(parseMoment(text))).to.include({kind: 'usage'})
     })
   }
 })

@@ -1,11 +1,12 @@
 import {expect} from 'chai'
 import {parseCalendarEvent} from '../../../../src/domain/time/calendar-event.js'
 import {zonedNextRuns, zonedText} from '../../../../src/domain/time/zoned-run.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const BERLIN = 'Europe/Berlin'
 
 function runs(schedule: string, after: string, count = 3, zone = BERLIN): string[] {
-  const event = parseCalendarEvent(schedule)._unsafeUnwrap()
+  const event = expectOk(parseCalendarEvent(schedule))
   return zonedNextRuns(event, Date.parse(after) / 1000, zone, count).map((at) => zonedText(at, zone))
 }
 
@@ -63,7 +64,7 @@ describe('schedules in a time zone', () => {
     const schedules = ['02:30', '*/15', 'sun 01..03:10', '*:00', '*-*-1 02:00', 'mon..fri 03:05']
     for (const start of ['2026-03-28T20:00:00Z', '2026-10-24T20:00:00Z']) {
       for (const schedule of schedules) {
-        const event = parseCalendarEvent(schedule)._unsafeUnwrap()
+        const event = expectOk(parseCalendarEvent(schedule))
         const found = zonedNextRuns(event, Date.parse(start) / 1000, BERLIN, 40)
         for (const [index, at] of found.entries()) {
           expect(at, `${schedule} ${index}`).to.be.greaterThan(found[index - 1] ?? Date.parse(start) / 1000)

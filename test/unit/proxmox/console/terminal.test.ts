@@ -9,6 +9,7 @@ import {Secret} from '../../../../src/domain/text/secret.js'
 import {openConnection, type Connection} from '../../../../src/proxmox/connection.js'
 import type {TerminalOptions} from '../../../../src/proxmox/console/terminal.js'
 import {selfSigned, type TestCertificate} from '../../../helpers/network/certificate.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const TICKET = 'PVEVNC:6B017633::c2VjcmV0+/='
 
@@ -101,7 +102,7 @@ describe('terminals', () => {
     }
 
     let shown = ''
-    const terminal = (await join({onOutput: (bytes) => void (shown += Buffer.from(bytes).toString())}))._unsafeUnwrap()!
+    const terminal = expectOk(await join({onOutput: (bytes) => void (shown += Buffer.from(bytes).toString())}))!
     const [request] = server.requests
     expect(request?.url).to.equal(
       `/api2/json/nodes/pve1/lxc/200/vncwebsocket?port=5901&vncticket=${encodeURIComponent(TICKET)}`,
@@ -128,7 +129,7 @@ describe('terminals', () => {
   it('a terminal sends keepalives, and is lost without a reply', async () => {
     const clock = sinon.useFakeTimers({toFake: ['setInterval', 'clearInterval']})
     const output = new EventEmitter()
-    const terminal = (await join({keepAliveMs: 50, onOutput: () => void output.emit('data')}))._unsafeUnwrap()!
+    const terminal = expectOk(await join({keepAliveMs: 50, onOutput: () => void output.emit('data')}))!
     server.onMessage = (text, client) => {
       if (text === '0:1:x') client.send('x')
     }
@@ -149,7 +150,7 @@ describe('terminals', () => {
     server = await serve(certificate, false)
     connection.close()
     connection = connect()
-    const silent = (await join({keepAliveMs: 20}))._unsafeUnwrap()!
+    const silent = expectOk(await join({keepAliveMs: 20}))!
     expect(await silent.closed).to.equal('lost')
   })
 
@@ -164,7 +165,7 @@ describe('terminals', () => {
       ['e', 'ended'],
       ['r', 'lost'],
     ] as const) {
-      const terminal = (await join())._unsafeUnwrap()!
+      const terminal = expectOk(await join())!
       await terminal.write(Buffer.from(key))
       expect(await terminal.closed).to.equal(end)
     }
@@ -173,14 +174,14 @@ describe('terminals', () => {
   it('a refused ticket opens no terminal', async () => {
     for (const refuse of [(client: WebSocket) => client.send('NO'), (client: WebSocket) => client.terminate()]) {
       server.onMessage = (_text, client) => refuse(client)
-      expect((await join())._unsafeUnwrap()).to.equal(undefined)
+      expect(expectOk(await join())).to.equal(undefined)
     }
   })
 
   it('nothing is sent to a terminal on an untrusted server', async () => {
     connection.close()
     connection = connect(certificate.fingerprint.replace(/^../, (first) => (first === '00' ? '11' : '00')))
-    const error = (await join())._unsafeUnwrapErr()
+    const error = expectErr(await join())
     expect(error.problem.kind).to.equal('certificate-changed')
     expect(server.requests).to.deep.equal([])
     expect(JSON.stringify(error) + error.stack).not.to.contain('c2VjcmV0')
@@ -189,10 +190,10 @@ describe('terminals', () => {
   it('a cancelled terminal reports what it was waiting for', async () => {
     const abort = new AbortController()
     abort.abort()
-    expect((await join({signal: abort.signal}))._unsafeUnwrapErr().problem).to.include({kind: 'aborted'})
+    expect(expectErr(await join({signal: abort.signal})).problem).to.include({kind: 'aborted'})
     expect(server.messages).to.deep.equal([])
     server.close()
-    const gone = (await join())._unsafeUnwrapErr()
+    const gone = expectErr(await join())
     expect(gone.problem).to.include({kind: 'not-connected', reason: 'refused'})
     expect(gone.message).to.contain(`${server.url} refused the connection`)
     expect(gone.message).not.to.contain('vncticket')

@@ -1,11 +1,12 @@
 import {expect} from 'chai'
 import {proxmoxApi} from 'proxmox-api'
 import {PhysicalDiskRepository} from '../../../../src/repositories/node/disks.js'
+import {expectOk} from '../../../helpers/result.js'
 
 describe('disks of nodes', () => {
   const listed = async (row: Record<string, unknown>) => {
     const api = proxmoxApi({doRequest: async () => [{devpath: '/dev/sda', ...row}]})
-    const [disk] = (await new PhysicalDiskRepository({api}).list('pve1'))._unsafeUnwrap()
+    const [disk] = expectOk(await new PhysicalDiskRepository({api}).list('pve1'))
     return disk!
   }
 
@@ -60,14 +61,14 @@ describe('disks of nodes', () => {
     const children = [{name: 'mirror-0', children: [{name: 'sda', state: 'FAULTED', read: 1, write: 2, cksum: 3}]}]
     const status = 'Some supported and requested features are not enabled on the pool.'
     const api = proxmoxApi({doRequest: async () => ({errors: 'No known data errors', status, children})})
-    const errors = (await new PhysicalDiskRepository({api}).zfsErrors('pve1', 'tank'))._unsafeUnwrap()
+    const errors = expectOk(await new PhysicalDiskRepository({api}).zfsErrors('pve1', 'tank'))
     expect(errors.dataErrors).to.equal(undefined)
     expect(errors.devices).to.deep.include({name: 'sda', state: 'FAULTED', read: 1, write: 2, checksum: 3})
   })
 
   const conditionOf = async (answer: Record<string, unknown>) => {
     const api = proxmoxApi({doRequest: async () => answer})
-    return (await new PhysicalDiskRepository({api}).smartData('pve1', '/dev/sda'))._unsafeUnwrap()
+    return expectOk(await new PhysicalDiskRepository({api}).smartData('pve1', '/dev/sda'))
   }
 
   it('reads temperature and age from attributes, or from a text', async () => {

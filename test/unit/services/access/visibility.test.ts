@@ -5,6 +5,7 @@ import {AccessRepository} from '../../../../src/repositories/access/access.js'
 import {compareReleases} from '../../../../src/services/access/release.js'
 import {Visibility} from '../../../../src/services/access/visibility.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr} from '../../../helpers/result.js'
 
 describe('the visibility of a login', () => {
   const missing = failure('not-found', 'VM "db" not found')
@@ -13,7 +14,7 @@ describe('the visibility of a login', () => {
     const answer = permissions === undefined ? errAsync(failure('unreachable', 'no')) : okAsync(permissions as never)
     pve.stub(AccessRepository).permissions.returns(answer)
     const visibility = pve.service(Visibility)
-    const failed = (await visibility.explain({...missing, kind}, seen))._unsafeUnwrapErr()
+    const failed = expectErr(await visibility.explain({...missing, kind}, seen))
     return [failed.kind, (await visibility.remark()) !== undefined]
   }
 

@@ -5,6 +5,7 @@ import {BackupDownloadRepository} from '../../../../src/repositories/storage/bac
 import {BackupFileService, type FoundFile} from '../../../../src/services/backup/files.js'
 import {backup} from '../../../helpers/backup/audit-facts.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr} from '../../../helpers/result.js'
 
 describe('the download of a file from a backup', () => {
   it('a download stops at the listed size of its file', async () => {
@@ -23,6 +24,6 @@ describe('the download of a file from a backup', () => {
     const onData = (chunk: Uint8Array) => void (bytes.written += chunk.length)
     const downloaded = await new BackupFileService(pve).download(backup(), file, {onData})
     expect(bytes).to.deep.equal({sent: 12, written: 8})
-    expect(downloaded._unsafeUnwrapErr().message).to.contain('exceeds the listed size')
+    expect(expectErr(downloaded).message).to.contain('exceeds the listed size')
   })
 })

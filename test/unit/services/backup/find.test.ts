@@ -9,6 +9,7 @@ import {BackupInventoryService} from '../../../../src/services/backup/find.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {WEB} from '../../../helpers/backup/audit-facts.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const TIME = '2026-01-02T03:04:05Z'
 
@@ -32,9 +33,9 @@ describe('copies of one backup on several storages', () => {
       {...job, storage: 'offsite', enabled: false},
     ]
     jobs.list.returns(okAsync([job, ...others] as never))
-    expect((await inventory.list())._unsafeUnwrap().backups[0]?.storage).to.equal('pbs')
+    expect(expectOk(await inventory.list()).backups[0]?.storage).to.equal('pbs')
     for (const name of ['web', 'web@latest', 'web@oldest', 'web@2026-01-01']) {
-      expect((await inventory.find(name))._unsafeUnwrap().storage, name).to.equal('pbs')
+      expect(expectOk(await inventory.find(name)).storage, name).to.equal('pbs')
     }
   })
 
@@ -52,7 +53,7 @@ describe('copies of one backup on several storages', () => {
     backups.listNames.callsFake((_node, storage) => okAsync(storage === 'pbs' ? [hidden] : []))
     const warnings: string[] = []
     const found = await inventory.find('web', {onUnseen: async (warning) => void warnings.push(String(warning))})
-    expect(found._unsafeUnwrap().time).to.equal(TIME)
+    expect(expectOk(found).time).to.equal(TIME)
     expect(warnings).to.have.length(1)
     expect(warnings[0]).to.contain('pbs on pve1 may have newer backups')
   })
@@ -60,6 +61,6 @@ describe('copies of one backup on several storages', () => {
   it('a login that may not read the jobs still finds a copy', async () => {
     const {inventory, jobs} = setUp()
     jobs.list.returns(errAsync(failure('permission', 'no')))
-    expect((await inventory.find('web'))._unsafeUnwrap().storage).to.equal('offsite')
+    expect(expectOk(await inventory.find('web')).storage).to.equal('offsite')
   })
 })

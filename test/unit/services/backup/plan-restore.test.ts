@@ -8,6 +8,7 @@ import {RestorePreparation} from '../../../../src/services/backup/plan-restore.j
 import type {RestoreRequest} from '../../../../src/services/backup/restore-request.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const GIB = 2 ** 30
 const VOLUME = 'pbs:backup/vm/101/2026-01-02T03:04:05Z'
@@ -35,12 +36,12 @@ describe('restoring a VM that has more memory than the node has free', () => {
   }
 
   it('is allowed if the VM stays stopped', async () => {
-    for (const request of [{}, {start: false}]) expect((await prepare(request))._unsafeUnwrap().node).to.equal('a')
+    for (const request of [{}, {start: false}]) expect(expectOk(await prepare(request)).node).to.equal('a')
   })
 
   it('is refused if the VM will start', async () => {
     for (const request of [{start: true}, {live: true}, {isIsolatedLater: true}] as const) {
-      expect((await prepare(request))._unsafeUnwrapErr().message).to.contain('memory')
+      expect(expectErr(await prepare(request)).message).to.contain('memory')
     }
   })
 })
@@ -50,7 +51,7 @@ describe('restoring in place', () => {
     const pve = new StubPve()
     pve.stub(BackupInventoryService).find.returns(okAsync(backup as Backup))
     const prepared = await pve.service(RestorePreparation).prepare({inPlace: true, ...request} as RestoreRequest)
-    return prepared._unsafeUnwrapErr().message
+    return expectErr(prepared).message
   }
 
   it('is refused with a VMID, which may name another guest than the backup does', async () => {

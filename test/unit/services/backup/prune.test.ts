@@ -9,6 +9,7 @@ import {BackupChangeService} from '../../../../src/services/backup/change.js'
 import {BackupPruneService} from '../../../../src/services/backup/prune.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const db: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
@@ -45,13 +46,13 @@ describe('pruning a storage that another server shares', () => {
   it('is not planned if the owner of a backup cannot be read', async () => {
     const {backups, plan} = setUp()
     backups.config.withArgs('a', volumeOf(3)).returns(errAsync(unreachable))
-    expect((await plan())._unsafeUnwrapErr()).to.equal(unreachable)
+    expect(expectErr(await plan())).to.equal(unreachable)
   })
 
   it('needs --trust-server if the guest itself cannot be read', async () => {
     const {guests, plan} = setUp()
     guests.config.returns(errAsync(unreachable))
-    expect((await plan())._unsafeUnwrapErr().hint).to.contain('--trust-server')
+    expect(expectErr(await plan()).hint).to.contain('--trust-server')
     expect((await plan(true)).isOk()).to.equal(true)
   })
 
@@ -59,7 +60,7 @@ describe('pruning a storage that another server shares', () => {
     const {backups, changes, plan} = setUp()
     changes.delete.returns(errAsync(unreachable))
     const pruned = await plan().andThen(([first]) => first!.apply({deadline: Number.MAX_SAFE_INTEGER}))
-    expect(pruned._unsafeUnwrapErr()).to.equal(unreachable)
+    expect(expectErr(pruned)).to.equal(unreachable)
     expect(changes.delete.args.map(([{volume}]) => volume)).to.deep.equal([volumeOf(2)])
     expect(backups.prune.callCount).to.equal(0)
   })

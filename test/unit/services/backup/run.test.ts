@@ -16,6 +16,7 @@ import {BackupWatch} from '../../../../src/services/backup/watch.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StorageCheck} from '../../../../src/services/storage/check.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const guest = (vmid: number, node = 'a'): Guest => ({
   vmid,
@@ -97,7 +98,7 @@ describe('backing up a guest', () => {
   it('warns that --protected does not apply to a backup that was already running', async () => {
     const {service} = setUp({tasks: [[task(101)]]})
     const warnings: string[] = []
-    const plan = service.planQueued(db, {mode: 'snapshot', storage: 'nas', protected: true}, () => {})._unsafeUnwrap()
+    const plan = expectOk(service.planQueued(db, {mode: 'snapshot', storage: 'nas', protected: true}, () => {}))
     await plan.apply({...OPTIONS, detach: true, onWarning: (text) => void warnings.push(String(text))})
     expect(warnings.join()).to.contain('did not protect it')
   })
@@ -141,8 +142,8 @@ describe('backing up a guest', () => {
   it('a backup does not wait with --no-wait', async () => {
     const {did, service} = setUp({tasks: [[task(101)], []]})
     const detached = {...OPTIONS, detach: true}
-    expect((await service.run(db, REQUEST, detached))._unsafeUnwrap()).to.include({upid: 'task of 101', adopted: true})
-    expect((await service.run(db, REQUEST, detached))._unsafeUnwrap()).to.include({upid: 'ours', storage: 'nas'})
+    expect(expectOk(await service.run(db, REQUEST, detached))).to.include({upid: 'task of 101', adopted: true})
+    expect(expectOk(await service.run(db, REQUEST, detached))).to.include({upid: 'ours', storage: 'nas'})
     expect(did).to.deep.equal(['101 on a'])
   })
 })
@@ -175,13 +176,11 @@ describe('the default storage of a backup with --prune', () => {
         .permissions.callsFake((path) =>
           okAsync({[String(path)]: {'Datastore.AllocateSpace': 1}, '/storage/denied': {}} as never),
         )
-      const {note, request, warnings} = (
-        await pve.service(BackupStorages).choose(db, {mode: 'snapshot'})
-      )._unsafeUnwrap()
+      const {note, request, warnings} = expectOk(await pve.service(BackupStorages).choose(db, {mode: 'snapshot'}))
       expect([request.storage, request.remove !== false]).to.deep.equal([expected, prunes])
       expect([note, ...warnings].join()).to.contain(said)
       // `job run` must write where the scheduled job does.
-      expect((await service.plan(db, {mode: 'snapshot'}))._unsafeUnwrap().preview.storage).to.equal(configured)
+      expect(expectOk(await service.plan(db, {mode: 'snapshot'})).preview.storage).to.equal(configured)
     })
   }
 })

@@ -11,6 +11,7 @@ import {BackupRunService} from '../../../../src/services/backup/run.js'
 import {SafetyCopies} from '../../../../src/services/backup/safety-copy.js'
 import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const db: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
 const restored: Backup = {
@@ -50,7 +51,7 @@ describe('the place of a safety copy with 300 bytes of data', () => {
       .with(BackupStorages, {writable: () => okAsync([{storage: 'local', freeBytes: 200, totalBytes: 1000}])})
     const restore = {backup: {...restored, storage: 'nas', sizeBytes: 1}, request: {} as never}
     const placed = await pve.service(SafetyCopies).place(db, {scsi0: 'thin:vm-101-disk-0,size=1G'}, restore)
-    expect(placed._unsafeUnwrap().storage).to.equal('nas')
+    expect(expectOk(placed).storage).to.equal('nas')
   })
 
   for (const [title, freeBytes, recorded, expected] of [
@@ -88,7 +89,7 @@ describe('safety copies of restores', () => {
   it('no safety copy is left on a storage without notes, where it would pass for the newest backup', async () => {
     const {changes, make} = setUp()
     changes.setNotes.callsFake(() => errAsync(failure('unexpected', 'volume notes are not supported')))
-    const failed = (await make())._unsafeUnwrapErr()
+    const failed = expectErr(await make())
     expect(failed.message).to.contain('nothing was restored').and.to.contain('volume notes are not supported')
     expect(plain(failed.hint)).to.contain('--no-safety-copy')
     expect(changes.delete.firstCall.args[0]).to.include({volume, protected: false})
@@ -96,7 +97,7 @@ describe('safety copies of restores', () => {
 
   it("a safety copy does not change the notes of a user's concurrent backup", async () => {
     const {changes, make} = setUp(true)
-    expect((await make())._unsafeUnwrap()).to.include({volume})
+    expect(expectOk(await make())).to.include({volume})
     sinon.assert.notCalled(changes.setNotes)
   })
 })

@@ -5,6 +5,7 @@ import {PoolRepository} from '../../../../src/repositories/cluster/pools.js'
 import {PoolService} from '../../../../src/services/cluster/pools.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('pools', () => {
   it('pools are listed by name with their member counts', async () => {
@@ -13,7 +14,7 @@ describe('pools', () => {
     pools.list.returns(okAsync([{name: 'lab10'}, {name: 'lab2', comment: 'to play with'}]))
     pools.members.withArgs('lab10').returns(okAsync({vmids: [], storages: ['nas'], others: []}))
     pools.members.withArgs('lab2').returns(okAsync({vmids: [100, 101], storages: [], others: []}))
-    expect((await pve.service(PoolService).list())._unsafeUnwrap()).to.deep.equal([
+    expect(expectOk(await pve.service(PoolService).list())).to.deep.equal([
       {name: 'lab2', comment: 'to play with', guestCount: 2, storageCount: 0},
       {name: 'lab10', guestCount: 0, storageCount: 1},
     ])
@@ -24,7 +25,7 @@ describe('pools', () => {
     const pools = pve.stub(PoolRepository)
     pools.list.returns(okAsync([{name: 'lab'}]))
     pools.members.returns(errAsync(failure('unreachable', 'no answer')))
-    expect((await pve.service(PoolService).list())._unsafeUnwrapErr().message).to.equal('no answer')
+    expect(expectErr(await pve.service(PoolService).list()).message).to.equal('no answer')
   })
 
   it('a pool shows members of other types', async () => {
@@ -33,7 +34,7 @@ describe('pools', () => {
     pools.list.returns(okAsync([{name: 'lab'}]))
     pools.members.returns(okAsync({vmids: [], storages: [], others: ['network/vnet/lab']}))
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], storages: [], guests: []} as never))
-    const pool = (await pve.service(PoolService).show('lab'))._unsafeUnwrap()
+    const pool = expectOk(await pve.service(PoolService).show('lab'))
     expect(pool.others).to.deep.equal(['network/vnet/lab'])
   })
 
@@ -45,8 +46,8 @@ describe('pools', () => {
     const guests = [100, 101].map((vmid) => ({vmid, name: `g${vmid}`, type: 'qemu', tags: [], template: false}))
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], storages: [], guests} as never))
     const change = async (names: readonly string[], storages: readonly string[], remove: boolean) => {
-      const plan = (await pve.service(PoolService).planMembers('lab', names, storages, remove))._unsafeUnwrap()
-      return (await plan.apply({deadline: 9}))._unsafeUnwrap()
+      const plan = expectOk(await pve.service(PoolService).planMembers('lab', names, storages, remove))
+      return expectOk(await plan.apply({deadline: 9}))
     }
 
     expect(await change(['g100', 'g101'], ['nas', 'usb'], false)).to.deep.equal({

@@ -9,6 +9,7 @@ import {NodeStorageRepository} from '../../../../src/repositories/storage/node-s
 import {planClone} from '../../../../src/services/create/clone.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const source: Guest = {vmid: 100, name: 'web', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
 const nodes = ['a', 'b', 'c']
@@ -50,7 +51,7 @@ function setUp(...replies: ResultAsync<string, Failure>[]) {
 describe('cloning', () => {
   it('names the target only if it is another node', async () => {
     const here = setUp(okAsync(upidOf(1)))
-    expect((await here.clone('a'))._unsafeUnwrap()).to.include({vmid: 101, node: 'a', status: 'stopped'})
+    expect(expectOk(await here.clone('a'))).to.include({vmid: 101, node: 'a', status: 'stopped'})
     expect(here.guests.clone.firstCall.args[1]).to.deep.equal({
       newid: 101,
       name: 'copy',
@@ -65,11 +66,11 @@ describe('cloning', () => {
   it('takes the next node if the server says that the disks are local, unless a node was requested', async () => {
     const local = errAsync(failure('refused', 'local', {details: {reason: 'local-storage'}}))
     const away = setUp(local, okAsync(upidOf(1)))
-    const made = (await away.clone('auto'))._unsafeUnwrap()
+    const made = expectOk(await away.clone('auto'))
     const [first, second] = away.guests.clone.getCalls().map(({args}) => args[1].target)
     expect(first).not.to.equal(second)
     expect(made.node).to.equal(second ?? 'a')
-    expect((await setUp(local).clone('b'))._unsafeUnwrapErr().kind).to.equal('refused')
+    expect(expectErr(await setUp(local).clone('b')).kind).to.equal('refused')
   })
 
   it('finds its task by the VMID in the log if the answer was lost', async () => {
@@ -77,7 +78,7 @@ describe('cloning', () => {
     const task = {node: 'a', type: 'qmclone', user: 'root@pam', state: 'running' as const, startedAt: ''}
     tasks.list.callsFake(() => okAsync([1, 2].map((n) => ({...task, upid: upidOf(n)}))))
     tasks.log.callsFake(({upid}) => okAsync([`Formatting '/images/${upid === upidOf(2) ? 101 : 107}/vm.qcow2'`]))
-    expect((await clone('a'))._unsafeUnwrap().task?.upid).to.equal(upidOf(2))
+    expect(expectOk(await clone('a')).task?.upid).to.equal(upidOf(2))
     expect(guests.clone.callCount).to.equal(1)
   })
 

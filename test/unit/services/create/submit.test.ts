@@ -8,6 +8,7 @@ import {createTask, NewGuestService, type NewGuestRequest} from '../../../../src
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const taken = failure('vmid-conflict', 'taken')
 const lost = failure('outcome-unknown', 'lost')
@@ -63,7 +64,7 @@ describe('creating guests without a source', () => {
   it('requests a VMID, and creates the guest', async () => {
     const {answers, create, creations, vmids} = setUp()
     answers(okAsync(upidOf(1)))
-    const made = (await create())._unsafeUnwrap()
+    const made = expectOk(await create())
     expect(made).to.include({vmid: 101})
     expect(made.task).to.include({outcome: 'ok', upid: upidOf(1)})
     expect(vmids()).to.deep.equal([101])
@@ -90,7 +91,7 @@ describe('creating guests without a source', () => {
         startedAt: new Date(0),
       }),
     )
-    const made = (await create())._unsafeUnwrap()
+    const made = expectOk(await create())
     expect(vmids()).to.have.length(3)
     expect(new Set(vmids()).size).to.equal(3)
     expect(made.vmid).to.equal(vmids()[2])
@@ -99,7 +100,7 @@ describe('creating guests without a source', () => {
   it('never changes a VMID that was asked for', async () => {
     const {answers, create, vmids} = setUp()
     answers(errAsync(taken))
-    const failed = (await create(request({vmid: 150})))._unsafeUnwrapErr()
+    const failed = expectErr(await create(request({vmid: 150})))
     expect(failed.kind).to.equal('vmid-conflict')
     expect(vmids()).to.deep.equal([150])
   })
@@ -114,18 +115,18 @@ describe('creating guests without a source', () => {
   it('gives up after too many VMID collisions, or at the deadline', async () => {
     const patient = setUp()
     patient.creations.create.callsFake(() => errAsync(taken))
-    expect((await patient.create())._unsafeUnwrapErr().kind).to.equal('vmid-conflict')
+    expect(expectErr(await patient.create()).kind).to.equal('vmid-conflict')
     expect(patient.creations.create.callCount).to.equal(41)
     const hasty = setUp()
     hasty.creations.create.callsFake(() => errAsync(taken))
-    expect((await hasty.create(request(), 100))._unsafeUnwrapErr().kind).to.equal('timeout')
+    expect(expectErr(await hasty.create(request(), 100)).kind).to.equal('timeout')
   })
 
   it('adopts its task when the answer was lost, once it knows that the guest is its own', async () => {
     const {answers, create, creations, guests, running} = setUp()
     answers(errAsync(lost))
     running(upidOf(7))
-    const made = (await create())._unsafeUnwrap()
+    const made = expectOk(await create())
     expect(made.task.upid).to.equal(upidOf(7))
     expect(creations.create.callCount).to.equal(1)
     sinon.assert.calledOnce(guests.config)
@@ -136,7 +137,7 @@ describe('creating guests without a source', () => {
     answers(errAsync(lost), okAsync(upidOf(8)))
     running(upidOf(7))
     guests.config.callsFake(() => okAsync({name: 'web', smbios1: 'uuid=theirs'}))
-    const made = (await create())._unsafeUnwrap()
+    const made = expectOk(await create())
     expect(made.vmid).not.to.equal(101)
     expect(made.task.upid).to.equal(upidOf(8))
     expect(vmids()).to.have.length(2)
@@ -146,7 +147,7 @@ describe('creating guests without a source', () => {
   it('sends the same request once more when it was lost on the way', async () => {
     const {answers, create, vmids} = setUp()
     answers(errAsync(lost), okAsync(upidOf(1)))
-    expect((await create())._unsafeUnwrap().vmid).to.equal(101)
+    expect(expectOk(await create()).vmid).to.equal(101)
     expect(vmids()).to.deep.equal([101, 101])
   })
 
@@ -167,13 +168,13 @@ describe('creating guests without a source', () => {
         },
       ]),
     )
-    expect((await create())._unsafeUnwrap().task.upid).to.equal(upidOf(9))
+    expect(expectOk(await create()).task.upid).to.equal(upidOf(9))
   })
 
   it('reports an unknown outcome if the response is lost twice and no task is found', async () => {
     const {answers, create} = setUp()
     answers(errAsync(lost), errAsync(lost))
-    const failed = (await create(request({vmid: 150})))._unsafeUnwrapErr()
+    const failed = expectErr(await create(request({vmid: 150})))
     expect(failed).to.deep.include({kind: 'outcome-unknown', details: {vmid: 150, name: 'web', node: 'a'}})
     expect(plain(failed.hint)).to.contain('task list --node a')
   })
@@ -184,7 +185,7 @@ describe('creating guests without a source', () => {
     tasks.status.callsFake(() =>
       okAsync({running: false, exitStatus: 'unable to create VM 101 - no space left', startedAt: new Date(0)}),
     )
-    const failed = (await create())._unsafeUnwrapErr()
+    const failed = expectErr(await create())
     expect(failed.kind).to.equal('task-failed')
     expect(failed.details).to.include({vmid: 101, name: 'web', node: 'a'})
   })
@@ -197,7 +198,7 @@ describe('creating guests without a source', () => {
     expect(planned.vmids()[1]).not.to.equal(130)
     const fixed = setUp()
     fixed.answers(errAsync(failure('locked', 'busy', {details: {reason: 'lock-timeout'}})), okAsync(upidOf(1)))
-    expect((await fixed.create(request({vmid: 150})))._unsafeUnwrap().vmid).to.equal(150)
+    expect(expectOk(await fixed.create(request({vmid: 150}))).vmid).to.equal(150)
     expect(fixed.vmids()).to.deep.equal([150, 150])
   })
 
@@ -205,7 +206,7 @@ describe('creating guests without a source', () => {
     const {answers, create, tasks} = setUp()
     answers(okAsync(upidOf(1)))
     const begun = await create(request(), 1000, true)
-    expect(begun._unsafeUnwrap().task.upid).to.equal(upidOf(1))
+    expect(expectOk(begun).task.upid).to.equal(upidOf(1))
     sinon.assert.notCalled(tasks.status)
   })
 })

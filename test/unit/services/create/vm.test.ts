@@ -17,6 +17,7 @@ import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {plain} from '../../../helpers/cli/plain.js'
 import {vmRequest as request} from '../../../helpers/guests/vm-request.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const GIB = 2 ** 30
 const UPID = 'UPID:a:00000001:00000001:6B017633:qmcreate:101:root@pam:'
@@ -83,12 +84,12 @@ describe('creating VMs', () => {
 
   it('refuses what a release lacks, before anything is sent', async () => {
     const {create, creations, downloads} = setUp('7.4-17')
-    const imported = (await create(fromUrl))._unsafeUnwrapErr()
+    const imported = expectErr(await create(fromUrl))
     expect(imported.kind).to.equal('not-supported')
     expect(imported.message).to.contain('requires Proxmox VE 8.4; this server runs 7.4')
     const volume = request({source: {kind: 'image', image: {kind: 'volume', volume: 'local:import/a.raw'}}})
-    expect((await create(volume))._unsafeUnwrapErr().kind).to.equal('not-supported')
-    expect((await create(request({cloudInit: {upgrade: true}})))._unsafeUnwrapErr().kind).to.equal('not-supported')
+    expect(expectErr(await create(volume)).kind).to.equal('not-supported')
+    expect(expectErr(await create(request({cloudInit: {upgrade: true}}))).kind).to.equal('not-supported')
     sinon.assert.notCalled(creations.create)
     sinon.assert.notCalled(downloads.start)
   })
@@ -96,7 +97,7 @@ describe('creating VMs', () => {
   it('a finished task whose disk is missing is a failure', async () => {
     const {create, guests} = setUp()
     guests.config.callsFake(() => okAsync({boot: 'order=scsi0'}))
-    const failed = (await create(fromUrl))._unsafeUnwrapErr()
+    const failed = expectErr(await create(fromUrl))
     expect(failed.message).to.contain('scsi0 is missing')
     expect(plain(failed.hint)).to.contain('vm delete 101')
     expect(failed.details).to.deep.include({done: ['create'], vmid: 101})
@@ -108,9 +109,9 @@ describe('creating VMs', () => {
     await growing.create(requested(8))
     expect(growing.devices.resize.firstCall.args.slice(1)).to.deep.equal(['scsi0', '8G', undefined])
     const same = setUp()
-    expect((await same.create(requested(3)))._unsafeUnwrap()).not.to.have.property('warnings')
+    expect(expectOk(await same.create(requested(3)))).not.to.have.property('warnings')
     const big = setUp()
-    const made = (await big.create(requested(1)))._unsafeUnwrap()
+    const made = expectOk(await big.create(requested(1)))
     expect(made.warnings?.[0]).to.contain('already larger (3 GiB)')
     for (const {devices} of [same, big]) sinon.assert.notCalled(devices.resize)
   })
@@ -118,7 +119,7 @@ describe('creating VMs', () => {
   it('downloads an image once for several VMs on one node', async () => {
     const {downloads, pve, creations} = setUp()
     const requested = {...fromUrl, node: 'a'}
-    const plans = (await planGuests(pve, VMS, [{request: requested, count: 3}]))._unsafeUnwrap()
+    const plans = expectOk(await planGuests(pve, VMS, [{request: requested, count: 3}]))
     const done = await Promise.all(plans.map((plan) => plan.apply({deadline: 1_000_000})))
     expect(done.every((result) => result.isOk())).to.equal(true)
     expect(downloads.start.callCount).to.equal(1)
@@ -139,7 +140,7 @@ describe('creating VMs', () => {
       okAsync([{volume: 'local:import/debian.qcow2', content: 'import', sizeBytes: 5000}]),
     )
     downloads.facts.callsFake(() => errAsync(failure('unexpected', 'the web is down')))
-    const made = (await create(fromUrl))._unsafeUnwrap()
+    const made = expectOk(await create(fromUrl))
     expect(made.source).to.include({downloaded: false})
     expect(made.warnings?.[0]).to.contain('without checking')
     sinon.assert.notCalled(downloads.start)
@@ -166,7 +167,7 @@ describe('creating VMs', () => {
 
   it('warns if two of the new VMs get the same name', async () => {
     const batch = {request: request({allowDuplicate: true})}
-    const plans = (await planGuests(setUp().pve, VMS, [batch, batch]))._unsafeUnwrap()
+    const plans = expectOk(await planGuests(setUp().pve, VMS, [batch, batch]))
     expect(plans.map(({warnings}) => warnings.length)).to.deep.equal([0, 1])
   })
 
@@ -176,14 +177,14 @@ describe('creating VMs', () => {
       start: true,
       layers: {requested: {memoryBytes: 6 * GIB}, nodeDefaults: {}, defaults: {}},
     })
-    const plans = (await planGuests(pve, VMS, [{request: requested, count: 4}]))._unsafeUnwrap()
+    const plans = expectOk(await planGuests(pve, VMS, [{request: requested, count: 4}]))
     expect(plans.map(({preview: {name, node, vmid}}) => `${name} ${node} ${vmid}`)).to.deep.equal([
       'web-1 a 101',
       'web-2 b 102',
       'web-3 a 103',
       'web-4 b 104',
     ])
-    const failed = (await planGuests(pve, VMS, [{request: requested, count: 5}]))._unsafeUnwrapErr()
+    const failed = expectErr(await planGuests(pve, VMS, [{request: requested, count: 5}]))
     expect(failed.kind).to.equal('no-capacity')
     expect(failed.message).to.match(/^only 4 of 5 guests can be placed: /)
     sinon.assert.notCalled(creations.create)
@@ -196,7 +197,7 @@ describe('creating VMs', () => {
     guests.delete.callsFake(() => okAsync(UPID))
     guests.status.onFirstCall().returns(errAsync(failure('unexpected', 'out of luck')))
     guests.status.callsFake(() => okAsync('running'))
-    const failed = (await create(request({start: true, removeOnFailure: true})))._unsafeUnwrapErr()
+    const failed = expectErr(await create(request({start: true, removeOnFailure: true})))
     expect(failed.kind).to.equal('rolled-back')
     sinon.assert.callOrder(guests.start, guests.stop, guests.delete)
   })

@@ -7,6 +7,7 @@ import {NodeStorageRepository} from '../../../../src/repositories/storage/node-s
 import {DiskPlaceService} from '../../../../src/services/device/add-disk.js'
 import {GuestService} from '../../../../src/services/lookup/guests.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const GIB = 2 ** 30
 const vm: Guest = {vmid: 100, name: 'web', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
@@ -77,15 +78,13 @@ describe('placing a disk', () => {
 
   it('warns of an I/O thread that the controller does not support', async () => {
     const warningsWith = async (now: Record<string, string>) =>
-      (
+      expectOk(
         await setUp('9.2.1', now).service.place('qemu', 'web', {
           text: 'files:1GiB,iothread',
           action: 'add',
           overcommit: false,
-        })
-      )
-        ._unsafeUnwrap()
-        .warnings.join()
+        }),
+      ).warnings.join()
     expect(await warningsWith({})).to.contain('use virtio-scsi-single')
     expect(await warningsWith({scsihw: 'virtio-scsi-single'})).to.equal('')
   })

@@ -14,6 +14,7 @@ import {DoctorService} from '../../../../src/services/doctor/doctor.js'
 import {Facts} from '../../../../src/services/doctor/facts.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../../helpers/result.js'
 
 describe("doctor's requests", () => {
   const facts = new Facts(new StubPve(), {login: 'root@pam', timeoutMs: 100})
@@ -22,7 +23,7 @@ describe("doctor's requests", () => {
     const answers = await facts.ofEach(['pve1', 'pve2'], (node) =>
       node === 'pve1' ? okAsync(node) : ResultAsync.fromSafePromise(new Promise<string>(() => {})),
     )
-    expect(answers._unsafeUnwrap().map((answer) => (answer.ok ? answer.value : answer.error.kind))).to.deep.equal([
+    expect(expectOk(answers).map((answer) => (answer.ok ? answer.value : answer.error.kind))).to.deep.equal([
       'pve1',
       'timeout',
     ])
@@ -33,7 +34,7 @@ describe("doctor's requests", () => {
     await impatient.ofEach(['pve1'], (name) => okAsync(name))
     await sleep(20)
     const answers = await impatient.ofEach(['db', 'git'], (name) => okAsync(name))
-    expect(answers._unsafeUnwrap().map((answer) => answer.ok)).to.deep.equal([true, true])
+    expect(expectOk(answers).map((answer) => answer.ok)).to.deep.equal([true, true])
   })
 
   it('reports every remaining target as failed once the server has stopped answering', async () => {
@@ -42,7 +43,7 @@ describe("doctor's requests", () => {
       requests++
       return errAsync(failure('timeout', 'no answer'))
     })
-    expect(answers._unsafeUnwrap().filter((answer) => !answer.ok)).to.have.length(100)
+    expect(expectOk(answers).filter((answer) => !answer.ok)).to.have.length(100)
     expect(requests).to.be.lessThan(30)
   })
 

@@ -8,6 +8,7 @@ import {isDescribed} from '../../../../src/schema/release.js'
 import {ReleaseGate} from '../../../../src/services/access/release.js'
 import {ConfigService, type ConfigChange, type ConfigRequest} from '../../../../src/services/guest-config/config.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const db: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
 const lost = failure('outcome-unknown', 'lost')
@@ -34,7 +35,7 @@ function setUp({configs = [{memory: 512}], pending = [], sent, status = 'running
 }
 
 async function change(course: Course, request: ConfigRequest): Promise<ConfigChange | string> {
-  const plan = (await setUp(course).service.plan(db, request))._unsafeUnwrap()
+  const plan = expectOk(await setUp(course).service.plan(db, request))
   return (await plan.apply({deadline: 9})).match(
     (done) => done,
     ({kind}) => kind,
@@ -49,7 +50,7 @@ describe('changing a configuration', () => {
   it('sends the changed keys with the digest of the read configuration', async () => {
     const {configurations, service} = setUp({configs: [{memory: 512, cores: 2, onboot: 1}]})
     const request = {set: {memory: '1024', cores: '2'}, delete: ['onboot', 'tags']}
-    await (await service.plan(db, request))._unsafeUnwrap().apply({deadline: 9})
+    await expectOk(await service.plan(db, request)).apply({deadline: 9})
     expect(configurations.change.firstCall.args.slice(2)).to.deep.equal([
       {memory: '1024', delete: 'onboot', digest: 'd1'},
       {inTask: false},
@@ -58,7 +59,7 @@ describe('changing a configuration', () => {
 
   it('changes disks in a task', async () => {
     const {configurations, service} = setUp({configs: [{scsi1: 'x:1'}]})
-    await (await service.plan(db, {set: {}, delete: ['scsi1']}))._unsafeUnwrap().apply({deadline: 9})
+    await expectOk(await service.plan(db, {set: {}, delete: ['scsi1']})).apply({deadline: 9})
     expect(configurations.change.firstCall.args[3]).to.deep.equal({inTask: true})
   })
 
@@ -101,7 +102,7 @@ describe('changing a configuration', () => {
 
   it('a concurrent change is refused, and its changed keys are named', async () => {
     const {service} = setUp({configs: [{memory: 512}, {memory: 512, cores: 4}], sent: changed})
-    const failed = (await (await service.plan(db, more))._unsafeUnwrap().apply({deadline: 9}))._unsafeUnwrapErr()
+    const failed = expectErr(await expectOk(await service.plan(db, more)).apply({deadline: 9}))
     expect(failed.kind).to.equal('digest-changed')
     expect(failed.details?.['changedMeanwhile']).to.deep.equal([{key: 'cores', after: 4}])
     const long = 'x'.repeat(61)
@@ -112,7 +113,7 @@ describe('changing a configuration', () => {
       [{description: 'a'}, {description: long.slice(1)}, `description: a -> ${long.slice(1)}`],
     ]) {
       const other = setUp({configs: [before, after] as Record<string, unknown>[], sent: changed}).service
-      const refused = (await (await other.plan(db, more))._unsafeUnwrap().apply({deadline: 9}))._unsafeUnwrapErr()
+      const refused = expectErr(await expectOk(await other.plan(db, more)).apply({deadline: 9}))
       expect(`${refused.message} ${refused.hint}`).to.contain(words)
     }
   })

@@ -14,6 +14,7 @@ import {DeleteService, type DeletionOptions} from '../../../../src/services/gues
 import {PowerService} from '../../../../src/services/guest/power.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const db: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
 const UPID = 'UPID:a:00000001:00000001:6B017633:qmdestroy:101:root@pam:'
@@ -73,7 +74,7 @@ describe('deleting a guest', () => {
     it(title, async () => {
       const {did, service} = setUp(course)
       const jobs = {backups: [], replications: []}
-      const plan = (await service.plan(db, {...OPTIONS, ...course.options}, jobs))._unsafeUnwrap()
+      const plan = expectOk(await service.plan(db, {...OPTIONS, ...course.options}, jobs))
       const how = (await plan.apply({deadline: 1e9})).match(
         ({status}) => status,
         ({kind}) => kind,
@@ -86,14 +87,14 @@ describe('deleting a guest', () => {
     const {did, guests, service} = setUp()
     const plan = await service.plan(db, {...OPTIONS, stopFirst: true}, {backups: [], replications: []})
     guests.config.callsFake(() => okAsync({name: 'mail'}))
-    const deleted = await plan._unsafeUnwrap().apply({deadline: 1e9})
+    const deleted = await expectOk(plan).apply({deadline: 1e9})
     expect(did).to.deep.equal([])
-    expect(deleted._unsafeUnwrapErr().details).to.include({reason: 'other-guest'})
+    expect(expectErr(deleted).details).to.include({reason: 'other-guest'})
   })
 
   it('a deletion does not wait with --no-wait', async () => {
-    const plan = (await setUp().service.plan(db, OPTIONS, {backups: [], replications: []}))._unsafeUnwrap()
-    const started = (await plan.apply({deadline: 9, detach: true}))._unsafeUnwrap()
+    const plan = expectOk(await setUp().service.plan(db, OPTIONS, {backups: [], replications: []}))
+    const started = expectOk(await plan.apply({deadline: 9, detach: true}))
     expect(started).to.include({changed: true, status: 'stopped', upid: UPID})
   })
 
@@ -101,7 +102,7 @@ describe('deleting a guest', () => {
     const job = (id: string, vmid: number) => ({id, vmids: [vmid]})
     const jobs = {backups: [job('b1', 101), job('b2', 102)], replications: [job('r1', 101)]}
     const options = {...OPTIONS, purge: true, unreferencedDisks: true}
-    const {preview} = (await setUp().service.plan(db, options, jobs))._unsafeUnwrap()
+    const {preview} = expectOk(await setUp().service.plan(db, options, jobs))
     expect(preview.disks.map(({volume}) => volume)).to.deep.equal(['x:base-101-disk-0', 'x:vm-101-disk-9'])
     expect(preview).to.deep.include({backupJobs: ['b1'], replicationJobs: ['r1']})
   })
@@ -110,7 +111,7 @@ describe('deleting a guest', () => {
     const template = {...db, template: true}
     const jobs = {backups: undefined, replications: undefined}
     const refused = await setUp({guest: template}).service.plan(template, OPTIONS, jobs)
-    expect(refused._unsafeUnwrapErr().message).to.match(/^cannot delete .+: .*105.* is a linked clone of it$/)
+    expect(expectErr(refused).message).to.match(/^cannot delete .+: .*105.* is a linked clone of it$/)
   })
 })
 

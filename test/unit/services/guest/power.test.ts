@@ -10,6 +10,7 @@ import {PowerService, type PowerVerb} from '../../../../src/services/guest/power
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const db = {vmid: 100, name: 'db', type: 'qemu', node: 'pve1', status: 'running', template: false, tags: []} as const
@@ -174,10 +175,10 @@ describe('stopping a guest that is still shutting down', () => {
     guests.current.onSecondCall().returns(okAsync({status: 'running', template: false, haManaged: false}))
     const exitStatus = "can't lock file '/var/lock/qemu-server/lock-100.conf' - got timeout"
     taskList.status.callsFake(() => okAsync({running: false, exitStatus, startedAt: new Date(0)}))
-    expect((await power('stop'))._unsafeUnwrapErr().message).to.contain('got timeout')
+    expect(expectErr(await power('stop')).message).to.contain('got timeout')
     const row = {upid: SHUTDOWN, node: 'pve1', type: 'qmshutdown', user: 'root@pam', startedAt: ''}
     taskList.list.callsFake(() => okAsync([{...row, state: 'running'}]))
-    const failed = (await power('stop'))._unsafeUnwrapErr()
+    const failed = expectErr(await power('stop'))
     expect(plain(failed)).to.deep.include({
       kind: 'locked',
       message: 'cannot stop db (VM 100): a shutdown is still in progress',

@@ -9,6 +9,7 @@ import {UnlockService} from '../../../../src/services/guest/unlock.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const WEB: Guest = {vmid: 100, name: 'web', type: 'qemu', node: 'pve2', status: 'running', template: false, tags: []}
 const MIGRATION: TaskSummary = {
@@ -52,18 +53,18 @@ function planUnlock({laterConfig, sourceStatus = 'online', tasks = []}: Situatio
 
 describe('whether a lock was left behind', () => {
   it('keeps the lock of a migration that still runs on the source node', async () => {
-    const {changes, preview} = (await planUnlock({tasks: [MIGRATION]}))._unsafeUnwrap()
+    const {changes, preview} = expectOk(await planUnlock({tasks: [MIGRATION]}))
     expect(changes).to.equal(false)
     expect(plain(preview.refused?.hint)).to.contain(MIGRATION.upid)
   })
 
   it('finds no lock if its task ends between the requests', async () => {
-    const {changes, preview} = (await planUnlock({laterConfig: {}}))._unsafeUnwrap()
+    const {changes, preview} = expectOk(await planUnlock({laterConfig: {}}))
     expect({changes, preview}).to.deep.equal({changes: false, preview: {}})
   })
 
   it('keeps a lock that another task sets between the requests', async () => {
-    const failed = (await planUnlock({laterConfig: {lock: 'backup'}}))._unsafeUnwrapErr()
+    const failed = expectErr(await planUnlock({laterConfig: {lock: 'backup'}}))
     expect(failed.message).to.equal('the lock of web (VM 100) has just changed from migrate to backup')
   })
 
@@ -75,7 +76,7 @@ describe('whether a lock was left behind', () => {
   }
   for (const [title, situation] of Object.entries(LEFT_BEHIND)) {
     it(`removes the lock if ${title}`, async () => {
-      const {changes, preview} = (await planUnlock(situation))._unsafeUnwrap()
+      const {changes, preview} = expectOk(await planUnlock(situation))
       expect(changes).to.equal(true)
       expect(preview.lock).to.equal('migrate')
     })

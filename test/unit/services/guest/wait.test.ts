@@ -11,6 +11,7 @@ import {WaitService} from '../../../../src/services/guest/wait.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import type {WaitOptions} from '../../../../src/services/operation/wait-options.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const MINUTE = 60_000
@@ -87,7 +88,7 @@ function notify(story: Story) {
       options: {any?: boolean; startedByUs?: boolean} = {},
       waitOptions: Partial<WaitOptions> = {},
     ) {
-      const conditions = texts.map((text) => parseWaitCondition(text)._unsafeUnwrap())
+      const conditions = texts.map((text) => expectOk(parseWaitCondition(text)))
       return service.wait(
         vm,
         {conditions, any: options.any ?? false, ...(options.startedByUs === true && {startedByUs: true})},
@@ -130,7 +131,7 @@ describe('WaitService', () => {
 
   it('polls once if the condition already holds', async () => {
     const world = notify({states: [RUNNING]})
-    const report = (await world.wait(['running', 'lock-free']))._unsafeUnwrap()
+    const report = expectOk(await world.wait(['running', 'lock-free']))
     expect(report).to.deep.equal({
       vmid: 101,
       name: 'web',
@@ -157,7 +158,7 @@ describe('WaitService', () => {
         {ok: true, seen: 'ok'},
       ],
     })
-    const report = (await world.wait(['agent', 'tcp:22']))._unsafeUnwrap()
+    const report = expectOk(await world.wait(['agent', 'tcp:22']))
     expect(report.conditions.map(({met}) => met)).to.deep.equal([true, true])
     expect(world.requested).to.deep.equal({states: 6, pings: 2, addresses: 3, cloudInit: 0, probes: 2})
     expect(world.probed).to.deep.equal(['192.0.2.5:22', '192.0.2.5:22'])
@@ -187,13 +188,13 @@ describe('WaitService', () => {
   it('does not take an address of the configuration for one that the guest has', async () => {
     const static4 = {...ADDRESS, source: 'config'} as const
     const world = notify({states: [RUNNING], addresses: [[static4], [static4], [ADDRESS]]})
-    expect((await world.wait(['ip4']))._unsafeUnwrap().conditions[0]?.lastSeen).to.equal('192.0.2.5')
+    expect(expectOk(await world.wait(['ip4'])).conditions[0]?.lastSeen).to.equal('192.0.2.5')
     expect(world.requested.addresses).to.equal(3)
   })
 
   it('a timeout reports the last state of each condition', async () => {
     const world = notify({states: [RUNNING], pings: [silent], addresses: [[]]})
-    const failed = (await world.wait(['running', 'agent', 'ip4']))._unsafeUnwrapErr()
+    const failed = expectErr(await world.wait(['running', 'agent', 'ip4']))
     expect(failed.kind).to.equal('timeout')
     expect(failed.message).to.equal(
       'waited 300s for web (VM 101); still missing: agent (last seen: the guest agent does not answer), ip4 (last seen: it has no such address)',
@@ -215,7 +216,7 @@ describe('WaitService', () => {
 
   it('any one condition is enough on request', async () => {
     const world = notify({states: [RUNNING], pings: [silent]})
-    const report = (await world.wait(['stopped', 'agent', 'lock-free'], {any: true}))._unsafeUnwrap()
+    const report = expectOk(await world.wait(['stopped', 'agent', 'lock-free'], {any: true}))
     expect(report.conditions.map(({condition, met}) => (met ? condition : '')).join('')).to.equal('lock-free')
   })
 
@@ -225,41 +226,41 @@ describe('WaitService', () => {
     })
     expect((await world.wait(['running'])).isOk()).to.equal(true)
     const lost = notify({states: [failure('unreachable', 'no endpoint answers')]})
-    expect((await lost.wait(['running']))._unsafeUnwrapErr().message).to.contain('no answer: no endpoint answers')
+    expect(expectErr(await lost.wait(['running'])).message).to.contain('no answer: no endpoint answers')
   })
 
   it('ends at once if polling cannot help', async () => {
     const world = notify({states: [failure('permission', 'not allowed')]})
-    expect((await world.wait(['running']))._unsafeUnwrapErr().kind).to.equal('permission')
+    expect(expectErr(await world.wait(['running'])).kind).to.equal('permission')
     const inside = notify({states: [RUNNING], pings: [failure('permission', 'not allowed')]})
-    expect((await inside.wait(['agent']))._unsafeUnwrapErr().kind).to.equal('permission')
+    expect(expectErr(await inside.wait(['agent'])).kind).to.equal('permission')
     expect(world.clock.slept).to.deep.equal([])
   })
 
   it('follows the guest to another node', async () => {
     const world = notify({states: [RUNNING, gone, STOPPED], listed: 'pve3'})
-    expect((await world.wait(['stopped']))._unsafeUnwrap().node).to.equal('pve3')
+    expect(expectOk(await world.wait(['stopped'])).node).to.equal('pve3')
     expect(world.nodes).to.deep.equal(['pve1', 'pve1', 'pve3'])
   })
 
   it('a wait fails once the guest is deleted', async () => {
-    const failed = (await notify({states: [RUNNING, gone]}).wait(['stopped']))._unsafeUnwrapErr()
+    const failed = expectErr(await notify({states: [RUNNING, gone]}).wait(['stopped']))
     expect(failed.kind).to.equal('check-failed')
     expect(failed.details?.['reason']).to.equal('deleted')
   })
 
   it('a wait fails without an agent, or after a cloud-init error', async () => {
     const off = await notify({states: [{...RUNNING, agentEnabled: false}]}).wait(['running', 'agent'])
-    expect(off._unsafeUnwrapErr().kind).to.equal('check-failed')
-    expect(off._unsafeUnwrapErr().message).to.contain('not enabled')
+    expect(expectErr(off).kind).to.equal('check-failed')
+    expect(expectErr(off).message).to.contain('not enabled')
     const broken = notify({states: [RUNNING], cloudInit: ['status: running\n', 'status: error\ndetail:\nboom\n']})
-    const failed = (await broken.wait(['cloud-init']))._unsafeUnwrapErr()
+    const failed = expectErr(await broken.wait(['cloud-init']))
     expect(failed.kind).to.equal('check-failed')
     expect(failed.message).to.contain('boom')
     const none = failure('not-found', 'Failed to execute child process', {details: {reason: 'no-such-program'}})
-    expect(
-      (await notify({states: [RUNNING], cloudInit: [none]}).wait(['cloud-init']))._unsafeUnwrapErr().message,
-    ).to.contain('not installed')
+    expect(expectErr(await notify({states: [RUNNING], cloudInit: [none]}).wait(['cloud-init'])).message).to.contain(
+      'not installed',
+    )
   })
 
   it('a wait for any condition fails only when none can still hold', async () => {
@@ -271,14 +272,14 @@ describe('WaitService', () => {
     })
     expect((await some.wait(['agent', 'stopped'], {any: true})).isOk()).to.equal(true)
     const none = notify({states: [{...RUNNING, agentEnabled: false}]})
-    expect((await none.wait(['agent', 'ip4'], {any: true}))._unsafeUnwrapErr().kind).to.equal('check-failed')
+    expect(expectErr(await none.wait(['agent', 'ip4'], {any: true})).kind).to.equal('check-failed')
   })
 
   it('waits for a stopped guest, unless we started it ourselves', async () => {
-    expect((await notify({states: [STOPPED]}).wait(['running']))._unsafeUnwrapErr().kind).to.equal('timeout')
+    expect(expectErr(await notify({states: [STOPPED]}).wait(['running'])).kind).to.equal('timeout')
     const ours = {startedByUs: true}
     expect(
-      (await notify({states: [RUNNING, STOPPED], pings: [silent]}).wait(['agent'], ours))._unsafeUnwrapErr().message,
+      expectErr(await notify({states: [RUNNING, STOPPED], pings: [silent]}).wait(['agent'], ours)).message,
     ).to.contain('it has stopped again')
     const managed = [{...STOPPED, haManaged: true}, RUNNING]
     expect((await notify({states: managed}).wait(['running'], ours)).isOk()).to.equal(true)
@@ -299,16 +300,16 @@ describe('WaitService', () => {
     const stop = new AbortController()
     const world = notify({states: [STOPPED]})
     const waiting = world.wait(['running'], {}, {signal: stop.signal, onStep: () => stop.abort()})
-    const failed = (await waiting)._unsafeUnwrapErr()
+    const failed = expectErr(await waiting)
     expect(failed.kind).to.equal('interrupted')
     expect(failed.message).to.contain('still missing: running (last seen: stopped)')
   })
 
   it('refuses an impossible condition before it starts the guest', async () => {
     const check = (states: readonly CurrentGuestStatus[], text: string) =>
-      notify({states}).service.check(vm, {conditions: [parseWaitCondition(text)._unsafeUnwrap()], any: false})
+      notify({states}).service.check(vm, {conditions: [expectOk(parseWaitCondition(text))], any: false})
     expect((await check([STOPPED], 'agent')).isOk()).to.equal(true)
-    const failed = (await check([{...STOPPED, agentEnabled: false}], 'agent'))._unsafeUnwrapErr()
+    const failed = expectErr(await check([{...STOPPED, agentEnabled: false}], 'agent'))
     expect(failed.kind).to.equal('check-failed')
     expect(failed.message).to.contain('nothing was started')
   })

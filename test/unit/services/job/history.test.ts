@@ -12,6 +12,7 @@ import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {JobHistoryService} from '../../../../src/services/job/history.js'
 import {auditFacts, hoursAgo, task} from '../../../helpers/backup/audit-facts.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../../helpers/result.js'
 
 /** Answers of a real Proxmox VE 9.2 node, on which 18 jobs were due in the same minute. */
 const RECORDED: {case: string; path: string; data: {t: string}[]}[] = fs
@@ -51,8 +52,8 @@ describe('the runs of backup jobs on a real node', () => {
     const pve = new StubPve()
       .with(TaskRepository, new TaskRepository({api} as never))
       .with(NodeRepository, {timeZone: () => okAsync('UTC')})
-    jobs = (await new JobRepository({api}).list())._unsafeUnwrap()
-    history = (await pve.service(JobHistoryService).read('pve1', jobs))._unsafeUnwrap()
+    jobs = expectOk(await new JobRepository({api}).list())
+    history = expectOk(await pve.service(JobHistoryService).read('pve1', jobs))
   })
 
   const jobNamed = (id: string) => jobs.find((job) => job.id === id)!

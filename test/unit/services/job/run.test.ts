@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import type {Guest} from '../../../../src/domain/guest.js'
 import type {BackupJob} from '../../../../src/domain/job/job.js'
 import {jobRunPlan} from '../../../../src/services/job/run.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const guest = (vmid: number, node: string): Guest => ({
   vmid,
@@ -43,7 +44,7 @@ const JOB: BackupJob = {
 
 describe('running a job now', () => {
   it("a job run has the job's guests in order, and its options without the schedule", () => {
-    const plan = jobRunPlan(JOB, [guest(102, 'pve2'), guest(101, 'pve1'), guest(100, 'pve1')])._unsafeUnwrap()
+    const plan = expectOk(jobRunPlan(JOB, [guest(102, 'pve2'), guest(101, 'pve1'), guest(100, 'pve1')]))
     expect(plan.guests.map(({vmid}) => vmid)).to.deep.equal([100, 102])
     expect(plan.missing).to.deep.equal([999])
     expect(plan.request).to.deep.equal({
@@ -60,7 +61,7 @@ describe('running a job now', () => {
   })
 
   it('a job without guests has nothing to run', () => {
-    expect(jobRunPlan(JOB, [guest(101, 'pve1')])._unsafeUnwrapErr()).to.include({kind: 'not-found'})
-    expect(jobRunPlan({...JOB, node: 'pve9'}, [guest(100, 'pve1')])._unsafeUnwrapErr()).to.include({kind: 'not-found'})
+    expect(expectErr(jobRunPlan(JOB, [guest(101, 'pve1')]))).to.include({kind: 'not-found'})
+    expect(expectErr(jobRunPlan({...JOB, node: 'pve9'}, [guest(100, 'pve1')]))).to.include({kind: 'not-found'})
   })
 })

@@ -5,6 +5,7 @@ import type {Guest} from '../../../../src/domain/guest.js'
 import {followingMigration} from '../../../../src/services/lookup/follow-guest.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr} from '../../../helpers/result.js'
 
 const web: Guest = {vmid: 101, name: 'web', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
 const gone = failure('not-found', 'gone', {details: {status: 500, reason: 'guest-not-there'}})
@@ -31,6 +32,6 @@ describe('a guest that is no longer on its node', () => {
   it('a moved guest is not confused with one that has reused its VMID', async () => {
     const {nodes, result} = await done('web', 'new')
     expect(nodes).to.deep.equal(['a'])
-    expect(result._unsafeUnwrapErr()).to.include({kind: 'not-found', message: 'web (VM 101) no longer exists'})
+    expect(expectErr(result)).to.include({kind: 'not-found', message: 'web (VM 101) no longer exists'})
   })
 })

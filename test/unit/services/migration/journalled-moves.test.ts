@@ -7,6 +7,7 @@ import {JournalledMoves, type JournalledMove} from '../../../../src/services/mig
 import {MigrateService} from '../../../../src/services/migration/migrate.js'
 import {DrainWatch} from '../../../../src/services/migration/watch.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const GIB = 2 ** 30
 
@@ -74,7 +75,7 @@ describe('journalled moves', () => {
             storages: [],
           }),
       })
-    const keeper = JournalKeeper.take(store, journal)._unsafeUnwrap()
+    const keeper = expectOk(JournalKeeper.take(store, journal))
     const moves = new JournalledMoves(pve, {
       keeper,
       waitOptions: {deadline: Number.MAX_SAFE_INTEGER},

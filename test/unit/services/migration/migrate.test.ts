@@ -9,6 +9,7 @@ import {ReleaseGate} from '../../../../src/services/access/release.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {MigrateService} from '../../../../src/services/migration/migrate.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const vm: Guest = {vmid: 101, name: 'web', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
@@ -63,7 +64,7 @@ describe('moving a guest', () => {
 
   it('a migration is not complete if its task succeeded but the guest has not moved', async () => {
     const moved = await setUp('qmigrate', [here]).service.move(vm, REQUEST, {deadline: 1_000_000})
-    expect(moved._unsafeUnwrapErr().kind).to.equal('task-failed')
+    expect(expectErr(moved).kind).to.equal('task-failed')
   })
 
   for (const [release, asked] of [

@@ -6,6 +6,7 @@ import {NodeRepository} from '../../../../src/repositories/node/nodes.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {NodeInfoService} from '../../../../src/services/node/info.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const DAY_MS = 24 * 60 * 60 * 1000
@@ -37,7 +38,7 @@ describe('node information', () => {
           ...[service('pveproxy', 'running', 'enabled'), service('ksmtuned', 'dead', 'disabled')],
         ] as never),
       )
-      expect((await nodes.servicesDown('b2'))._unsafeUnwrap().map((unit) => unit.service)).to.deep.equal(down)
+      expect(expectOk(await nodes.servicesDown('b2')).map((unit) => unit.service)).to.deep.equal(down)
     }
   })
 
@@ -58,17 +59,17 @@ describe('node information', () => {
     const {info, service} = setUp({now: 10.5 * DAY_MS})
     const ending = (days: number) => ({notAfter: new Date(days * DAY_MS).toISOString()})
     info.certificates.returns(okAsync([ending(12), ending(10), {}] as never))
-    const left = (await service.certificates('b2'))._unsafeUnwrap().map(({daysLeft}) => daysLeft)
+    const left = expectOk(await service.certificates('b2')).map(({daysLeft}) => daysLeft)
     expect(left).to.deep.equal([1, -1, undefined])
   })
 
   it('queries the named nodes, or all online nodes', async () => {
     const {service} = setUp()
-    expect((await service.select([]))._unsafeUnwrap()).to.deep.equal(['b2', 'b10'])
-    expect((await service.select(['b10', 'b2', 'b10']))._unsafeUnwrap()).to.deep.equal(['b10', 'b2'])
-    expect((await service.select(['b2', 'off']))._unsafeUnwrapErr().kind).to.equal('node-offline')
-    expect((await service.select(['none']))._unsafeUnwrapErr().kind).to.equal('not-found')
-    expect((await service.updates('off', true, {deadline: 0}))._unsafeUnwrapErr().kind).to.equal('node-offline')
+    expect(expectOk(await service.select([]))).to.deep.equal(['b2', 'b10'])
+    expect(expectOk(await service.select(['b10', 'b2', 'b10']))).to.deep.equal(['b10', 'b2'])
+    expect(expectErr(await service.select(['b2', 'off'])).kind).to.equal('node-offline')
+    expect(expectErr(await service.select(['none'])).kind).to.equal('not-found')
+    expect(expectErr(await service.updates('off', true, {deadline: 0})).kind).to.equal('node-offline')
   })
 
   it('lists updates by name, after a refresh on request', async () => {
@@ -76,7 +77,7 @@ describe('node information', () => {
     info.refreshUpdates.returns(okAsync('UPID:b2:00000001:00000001:6B017633:aptupdate::root@pam:'))
     info.updates.returns(okAsync([{package: 'b10'}, {package: 'b2'}] as never))
     const names = async (refresh: boolean) =>
-      (await service.updates('b2', refresh, {deadline: 9}))._unsafeUnwrap().map((update) => update.package)
+      expectOk(await service.updates('b2', refresh, {deadline: 9})).map((update) => update.package)
     expect(await names(false)).to.deep.equal(['b2', 'b10'])
     sinon.assert.notCalled(info.refreshUpdates)
     await names(true)

@@ -10,6 +10,7 @@ import {NodeRepository, NodePowerRepository} from '../../../../src/repositories/
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {isNewBoot, NodePowerService} from '../../../../src/services/node/power.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 interface AppEnvironment {
@@ -103,7 +104,7 @@ describe('node power', () => {
   it('a node is back once it has rebooted and reports fresh statistics', async () => {
     for (const uptime of [1, 5, 100_000]) {
       const {waitOptions, sent, service} = lab(uptime)
-      const done = (await service.plan('reboot', 'n3', true).andThen((plan) => plan.apply(waitOptions)))._unsafeUnwrap()
+      const done = expectOk(await service.plan('reboot', 'n3', true).andThen((plan) => plan.apply(waitOptions)))
       expect(done).to.include({state: 'back', changed: true})
       expect(done.seconds).to.be.within(72, 74)
       expect(sent).to.deep.equal(['reboot n3'])
@@ -112,9 +113,10 @@ describe('node power', () => {
 
   it('a node is off once the cluster reports it as offline', async () => {
     const {waitOptions, service} = lab(50)
-    expect(
-      (await service.plan('shutdown', 'n3', true).andThen((plan) => plan.apply(waitOptions)))._unsafeUnwrap(),
-    ).to.include({state: 'off', seconds: 8})
+    expect(expectOk(await service.plan('shutdown', 'n3', true).andThen((plan) => plan.apply(waitOptions)))).to.include({
+      state: 'off',
+      seconds: 8,
+    })
   })
 
   it('silence means that a node is off only if it was the last one online', async () => {
@@ -170,12 +172,12 @@ describe('node power', () => {
     const failed = await service
       .plan('reboot', 'n3', true)
       .andThen((plan) => plan.apply({...waitOptions, deadline: waitOptions.deadline - 270_000}))
-    expect(failed._unsafeUnwrapErr().kind).to.equal('timeout')
+    expect(expectErr(failed).kind).to.equal('timeout')
   })
 
   it('the quorum check counts votes, not nodes', async () => {
     const {service} = lab(50)
-    const refused = (await service.check('shutdown', 'n3', false))._unsafeUnwrapErr()
+    const refused = expectErr(await service.check('shutdown', 'n3', false))
     expect([refused.kind, refused.details]).to.deep.equal(['no-quorum', {node: 'n3', votesLeft: 2, votes: 5}])
     expect((await service.check('shutdown', 'n2', false)).isOk()).to.equal(true)
     expect((await service.check('shutdown', 'n3', true)).isOk()).to.equal(true)
@@ -185,7 +187,7 @@ describe('node power', () => {
     const device = {state: 'Connected', connected: true, votes: 2}
     expect((await lab(50, {device}).service.check('shutdown', 'n3', false)).isOk()).to.equal(true)
     const cut = lab(50, {device: {...device, state: 'Connect failed', connected: false}})
-    const refused = (await cut.service.check('shutdown', 'n3', false))._unsafeUnwrapErr()
+    const refused = expectErr(await cut.service.check('shutdown', 'n3', false))
     expect(refused.details).to.deep.equal({node: 'n3', votesLeft: 2, votes: 7})
   })
 

@@ -8,6 +8,7 @@ import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {findLostTask, retryIfLocked, retryIfLost, startTask} from '../../../../src/services/operation/repeat.js'
 import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 /** Answers one after the other, and counts how many were asked for. */
@@ -24,9 +25,9 @@ describe('retries', () => {
 
   it('a request with a lost response is retried once, and a refused retry leaves the outcome unknown', async () => {
     const second = answering(errAsync(lost), okAsync('done'))
-    expect((await retryIfLost(second.send))._unsafeUnwrap()).to.equal('done')
+    expect(expectOk(await retryIfLost(second.send))).to.equal('done')
     const refused = answering(errAsync(lost), errAsync(failure('digest-changed', 'changed')))
-    expect((await retryIfLost(refused.send))._unsafeUnwrapErr()).to.equal(lost)
+    expect(expectErr(await retryIfLost(refused.send))).to.equal(lost)
     const clear = answering(errAsync(failure('permission', 'no')))
     expect((await retryIfLost(clear.send)).isErr()).to.equal(true)
     expect([second.requested(), refused.requested(), clear.requested()]).to.deep.equal([2, 2, 1])
@@ -34,7 +35,7 @@ describe('retries', () => {
 
   it('a task that got no lock is retried, unless it has already changed something', async () => {
     const second = answering(errAsync(locked), okAsync('done'))
-    expect((await retryIfLocked(second.send))._unsafeUnwrap()).to.equal('done')
+    expect(expectOk(await retryIfLocked(second.send))).to.equal('done')
     const half = answering(errAsync({...locked, details: {...locked.details, done: true}}))
     expect((await retryIfLocked(half.send)).isErr()).to.equal(true)
     expect(half.requested()).to.equal(1)
@@ -47,7 +48,7 @@ describe('retries', () => {
     ] as const) {
       const failed = {...locked, message: `can't lock file '/var/lock/${file}' - got timeout`}
       const {requested, send} = answering(...Array.from({length: 9}, () => errAsync(failed)))
-      expect((await retryIfLocked(send, isGuestLockTimeout))._unsafeUnwrapErr()).to.equal(failed)
+      expect(expectErr(await retryIfLocked(send, isGuestLockTimeout))).to.equal(failed)
       expect(requested()).to.equal(attempts)
     }
   })
@@ -79,7 +80,7 @@ describe('a task whose response is lost', () => {
     expect(await startTask(new StubPve(), task, again.send)).to.deep.equal(ok(upidOf(3)))
     const once = answering(errAsync(lost))
     const refused = await startTask(new StubPve(), task, once.send, {mayRepeat: async () => false})
-    expect(refused._unsafeUnwrapErr()).to.equal(lost)
+    expect(expectErr(refused)).to.equal(lost)
     expect(once.requested()).to.equal(1)
   })
 
@@ -92,7 +93,7 @@ describe('a task whose response is lost', () => {
     const {send} = answering(errAsync(lost), errAsync(failure('conflict', 'the snapshot exists')))
     expect(await startTask(pve, task, send)).to.deep.equal(ok(upidOf(4)))
     const never = answering(errAsync(lost), errAsync(failure('conflict', 'the snapshot exists')))
-    const failed = (await startTask(new StubPve(), task, never.send))._unsafeUnwrapErr()
+    const failed = expectErr(await startTask(new StubPve(), task, never.send))
     expect(failed).to.include({kind: 'outcome-unknown', message: lost.message})
     expect(plain(failed.hint)).to.contain('task list --node a --type qmsnapshot')
   })

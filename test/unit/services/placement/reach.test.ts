@@ -8,6 +8,7 @@ import {NodeRepository} from '../../../../src/repositories/node/nodes.js'
 import {NodeStorageRepository} from '../../../../src/repositories/storage/node-storages.js'
 import {ReachCheck, type ReachNeeds} from '../../../../src/services/placement/reach.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const NODES = ['a', 'b', 'c']
 const state = {storage: 's', content: [], enabled: true, active: true, shared: false}
@@ -46,7 +47,7 @@ describe('node requirements of new guests', () => {
   it('chooses the best node that meets all requirements', async () => {
     const {nodes, place} = setUp({a: ['vmbr0'], b: ['vmbr1', 'vmbr0'], c: ['vmbr0', 'vmbr1']})
     const refused = new Map<string, string>()
-    expect((await place(['vmbr0', 'vmbr1'], refused))._unsafeUnwrap().node).to.equal('b')
+    expect(expectOk(await place(['vmbr0', 'vmbr1'], refused)).node).to.equal('b')
     expect([...refused]).to.deep.equal([['a', 'no bridge vmbr1, only vmbr0']])
     await place(['vmbr1'])
     expect(nodes.bridges.args.flat()).to.deep.equal(['a', 'b'])
@@ -54,14 +55,14 @@ describe('node requirements of new guests', () => {
 
   it('lists the missing requirements of every node', async () => {
     const {place} = setUp({a: ['x', 'w'], b: ['x'], c: ['x']})
-    const {message} = (await place(['vmbr9']))._unsafeUnwrapErr()
+    const {message} = expectErr(await place(['vmbr9']))
     expect(message).to.equal('no bridge vmbr9, only w, x; no bridge vmbr9, only x; no bridge vmbr9, only x')
   })
 
   it('a guest that stays stopped prefers a node with its bridge, and otherwise gets a warning', async () => {
     const {place} = setUp({a: ['x'], b: ['x'], c: ['x', 'y']})
-    expect((await place(['y'], new Map(), [], false))._unsafeUnwrap()).to.deep.equal({node: 'c', warnings: []})
-    expect((await place(['z'], new Map(), [], false))._unsafeUnwrap()).to.deep.equal({
+    expect(expectOk(await place(['y'], new Map(), [], false))).to.deep.equal({node: 'c', warnings: []})
+    expect(expectOk(await place(['z'], new Map(), [], false))).to.deep.equal({
       node: 'a',
       warnings: ['the guest cannot start on a yet: no bridge z, only x'],
     })
@@ -69,10 +70,10 @@ describe('node requirements of new guests', () => {
 
   it('skips the bridge check if the login cannot see bridges', async () => {
     const {nodes, place} = setUp({b: []})
-    expect((await place(['vmbr9']))._unsafeUnwrap().node).to.equal('a')
-    expect((await place(['vmbr9'], new Map([['a', 'offline']])))._unsafeUnwrap().node).to.equal('b')
+    expect(expectOk(await place(['vmbr9'])).node).to.equal('a')
+    expect(expectOk(await place(['vmbr9'], new Map([['a', 'offline']]))).node).to.equal('b')
     nodes.bridges.resetHistory()
-    expect((await place([]))._unsafeUnwrap().node).to.equal('a')
+    expect(expectOk(await place([])).node).to.equal('a')
     sinon.assert.notCalled(nodes.bridges)
   })
 
@@ -84,18 +85,18 @@ describe('node requirements of new guests', () => {
       () => ({bridges: ['vmbr9'], devices: []}),
       new Map(),
     )
-    expect(placed._unsafeUnwrap().node).to.equal('a')
+    expect(expectOk(placed).node).to.equal('a')
   })
 
   it('looks for a node with the devices of a mapping, and asks for the mappings once', async () => {
     const {mappings, place} = setUp({}, [{id: 'gpu', nodes: ['c'], paths: [], live: false}])
     const refused = new Map<string, string>()
     const gpu = {key: 'hostpci0', kind: 'pci', mapping: 'gpu', live: false} as const
-    expect((await place([], refused, [gpu]))._unsafeUnwrap().node).to.equal('c')
+    expect(expectOk(await place([], refused, [gpu])).node).to.equal('c')
     expect(refused.get('a')).to.equal('no mapped device for hostpci0 (pci:gpu)')
     sinon.assert.calledOnceWithExactly(mappings.list, 'pci')
     // One that is not listed may be hidden from this login.
-    expect((await place([], new Map(), [{...gpu, mapping: 'other'}]))._unsafeUnwrap().node).to.equal('a')
+    expect(expectOk(await place([], new Map(), [{...gpu, mapping: 'other'}])).node).to.equal('a')
   })
 
   it('chooses a node that reports enough free space for the new volumes', async () => {
@@ -122,10 +123,10 @@ describe('node requirements of new guests', () => {
         }),
         new Map(),
       )
-    expect((await place(1))._unsafeUnwrap().node).to.equal('a')
-    expect((await place(2))._unsafeUnwrap().node).to.equal('b')
-    expect((await place(6, true))._unsafeUnwrap().node).to.equal('a')
-    const full = (await place(6))._unsafeUnwrapErr()
+    expect(expectOk(await place(1)).node).to.equal('a')
+    expect(expectOk(await place(2)).node).to.equal('b')
+    expect(expectOk(await place(6, true)).node).to.equal('a')
+    const full = expectErr(await place(6))
     expect(full.kind).to.equal('no-capacity')
     expect(full.message).to.match(/5 B free on node a, but 10 B .*9 B free on node b.*0 B free on node c/)
     expect(full.hint).to.contain('--overcommit')
@@ -143,9 +144,9 @@ describe('node requirements of new guests', () => {
       )
     }
 
-    expect((await place('lvmthin', 5))._unsafeUnwrap().warnings.join()).to.match(/5 B free .* can grow by 100 B/)
-    expect((await place('lvmthin', 6))._unsafeUnwrapErr().kind).to.equal('no-capacity')
-    expect((await place('lvm', 5))._unsafeUnwrapErr().kind).to.equal('no-capacity')
+    expect(expectOk(await place('lvmthin', 5)).warnings.join()).to.match(/5 B free .* can grow by 100 B/)
+    expect(expectErr(await place('lvmthin', 6)).kind).to.equal('no-capacity')
+    expect(expectErr(await place('lvm', 5)).kind).to.equal('no-capacity')
   })
 
   it('reports a missing snippet only if the login could have seen it', async () => {
@@ -167,6 +168,6 @@ describe('node requirements of new guests', () => {
   it('skips the mapping check if the login cannot see mappings', async () => {
     const {place} = setUp({})
     const usb = {key: 'usb0', kind: 'usb', mapping: 'stick', live: false} as const
-    expect((await place([], new Map(), [usb]))._unsafeUnwrap().node).to.equal('a')
+    expect(expectOk(await place([], new Map(), [usb])).node).to.equal('a')
   })
 })

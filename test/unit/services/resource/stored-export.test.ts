@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import {failure} from '../../../../src/domain/failure.js'
 import type {Export, Exported} from '../../../../src/services/resource/export.js'
 import {changesSince, EXPORT_INDEX, exportFiles, parseExport} from '../../../../src/services/resource/stored-export.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 function group(id: string, comment = ''): Exported {
   const document = {kind: 'group', name: id, comment}
@@ -9,7 +10,7 @@ function group(id: string, comment = ''): Exported {
 }
 
 const complete = (...resources: Exported[]): Export => ({resources, unreadable: []})
-const stored = (exported: Export) => parseExport(exportFiles(exported))._unsafeUnwrap()
+const stored = (exported: Export) => expectOk(parseExport(exportFiles(exported)))
 const actions = (...args: Parameters<typeof changesSince>) =>
   changesSince(...args).map(({action, title}) => `${title}: ${action}`)
 
@@ -42,7 +43,7 @@ describe('a stored export', () => {
   for (const [name, [file, text]] of Object.entries(forgeries)) {
     it(`refuses an export with ${name}`, () => {
       const files = exportFiles(complete(group('a'))).set(file, text)
-      expect(parseExport(files)._unsafeUnwrapErr().kind).to.equal('check-failed')
+      expect(expectErr(parseExport(files)).kind).to.equal('check-failed')
     })
   }
 })

@@ -8,6 +8,7 @@ import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {AgentService} from '../../../../src/services/shell/agent.js'
 import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const vm: Guest = {vmid: 101, name: 'web', type: 'qemu', node: 'pve1', status: 'running', template: false, tags: []}
 const nothing = {stdout: new Uint8Array(), stderr: new Uint8Array(), stdoutTruncated: false, stderrTruncated: false}
@@ -54,7 +55,7 @@ const waitOptions = {deadline: 10 * 60_000}
 describe('AgentService.exec', () => {
   it('polls with growing intervals until the command has ended', async () => {
     const {service, log} = world([running, running, running, ended])
-    expect((await service.exec(vm, {command: ['make']}, waitOptions))._unsafeUnwrap()).to.include({pid: 7, exitCode: 0})
+    expect(expectOk(await service.exec(vm, {command: ['make']}, waitOptions))).to.include({pid: 7, exitCode: 0})
     expect(log).to.deep.include({requested: 4, sent: [['pve1', ['make']]]})
     expect(log.slept).to.be.lessThan(400)
   })
@@ -86,7 +87,7 @@ describe('AgentService.exec', () => {
     const busy = world([running, silent, silent, ended])
     expect((await busy.service.exec(vm, {command: ['dd']}, waitOptions)).isOk()).to.equal(true)
     const gone = world([running, silent])
-    const failed = (await gone.service.exec(vm, {command: ['reboot']}, waitOptions))._unsafeUnwrapErr()
+    const failed = expectErr(await gone.service.exec(vm, {command: ['reboot']}, waitOptions))
     expect(failed).to.include({kind: 'outcome-unknown'})
     expect(failed.details).to.include({pid: 7})
     expect(gone.log.slept).to.be.within(30_000, 40_000)
@@ -94,7 +95,7 @@ describe('AgentService.exec', () => {
 
   it('a timeout reports the process ID of the running command', async () => {
     const {service} = world([running])
-    const failed = (await service.exec(vm, {command: ['sleep', '9']}, {deadline: 5000}))._unsafeUnwrapErr()
+    const failed = expectErr(await service.exec(vm, {command: ['sleep', '9']}, {deadline: 5000}))
     expect(failed.kind).to.equal('timeout')
     expect(plain(failed.hint)).to.contain('homelab proxmox vm exec web -- kill 7')
   })
@@ -102,7 +103,7 @@ describe('AgentService.exec', () => {
   it('the outcome is unknown if the agent stops responding while starting a command', async () => {
     const fell = failure('conflict', 'got timeout', {details: {reason: 'agent-fell-silent'}})
     const {service, log} = world([ended], {started: () => errAsync(fell)})
-    const failed = (await service.exec(vm, {command: ['true']}, waitOptions))._unsafeUnwrapErr()
+    const failed = expectErr(await service.exec(vm, {command: ['true']}, waitOptions))
     expect(failed).to.include({kind: 'outcome-unknown', message: 'got timeout. The command may be running'})
     expect(log.requested).to.equal(0)
   })
@@ -116,7 +117,7 @@ describe('AgentService.exec', () => {
       let calls = 0
       const started = () => (++calls === 1 ? errAsync(broken) : okAsync<number, Failure>(7))
       const {service, log} = world([{...ended, exitCode}], {started})
-      expect((await service.exec(vm, {command: ['nope', 'a']}, waitOptions))._unsafeUnwrapErr().kind).to.equal(kind)
+      expect(expectErr(await service.exec(vm, {command: ['nope', 'a']}, waitOptions)).kind).to.equal(kind)
       expect(log.sent[1]).to.deep.equal([
         'pve1',
         ['/bin/sh', '-c', '# homelab: find-program\ncommand -v "$0" > /dev/null', 'nope'],
@@ -124,9 +125,7 @@ describe('AgentService.exec', () => {
     }
 
     const {service, log} = world([ended], {started: () => errAsync(broken)})
-    expect((await service.exec(vm, {command: ['nope']}, waitOptions))._unsafeUnwrapErr().kind).to.equal(
-      'outcome-unknown',
-    )
+    expect(expectErr(await service.exec(vm, {command: ['nope']}, waitOptions)).kind).to.equal('outcome-unknown')
     expect(log.sent).to.have.length(2)
   })
 
@@ -135,9 +134,7 @@ describe('AgentService.exec', () => {
     expect((await service.exec(vm, {command: ['cat'], input: new Uint8Array(65_536)}, waitOptions)).isOk()).to.equal(
       true,
     )
-    const failed = (
-      await service.exec(vm, {command: ['cat'], input: new Uint8Array(65_537)}, waitOptions)
-    )._unsafeUnwrapErr()
+    const failed = expectErr(await service.exec(vm, {command: ['cat'], input: new Uint8Array(65_537)}, waitOptions))
     expect(failed.kind).to.equal('usage')
     expect(log.sent).to.have.length(1)
   })

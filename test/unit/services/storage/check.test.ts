@@ -8,6 +8,7 @@ import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {ReachCheck} from '../../../../src/services/placement/reach.js'
 import {StorageCheck, type SpaceNeed} from '../../../../src/services/storage/check.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr} from '../../../helpers/result.js'
 
 const lvm: StorageState = {
   storage: 'lvm',
@@ -83,7 +84,7 @@ describe('a file that a storage does not list', () => {
       const resources = {nodes: [{node: 'b', status: 'online' as const}], guests: [], storages: [nas]}
       expect((await pve.service(VolumeFinder).nodesWith('nas:iso/a.iso', resources)).isErr()).to.equal(isMissing)
       const checked = await pve.service(StorageCheck).volume('b', 'nas:iso/a.iso')
-      expect(checked._unsafeUnwrapErr().kind).to.equal(isMissing ? 'not-found' : 'refused')
+      expect(expectErr(checked).kind).to.equal(isMissing ? 'not-found' : 'refused')
     })
   }
 })

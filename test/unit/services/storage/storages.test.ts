@@ -8,6 +8,7 @@ import {StorageRepository} from '../../../../src/repositories/storage/storages.j
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StorageService} from '../../../../src/services/storage/storages.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const definition = (storage: string, more: Partial<StorageDefinition> = {}): StorageDefinition => ({
   storage,
@@ -67,7 +68,7 @@ function setUp() {
 
 describe('storages', () => {
   it('a storage is available if all its nodes report it, with their combined space', async () => {
-    const rows = (await setUp().service.list())._unsafeUnwrap()
+    const rows = expectOk(await setUp().service.list())
     expect(
       rows.map(({status, storage, totalBytes, usedFraction}) => [storage, status, totalBytes, usedFraction]),
     ).to.deep.equal([
@@ -80,7 +81,7 @@ describe('storages', () => {
   })
 
   it('storages are listed by name and node', async () => {
-    const rows = (await setUp().service.listByNode())._unsafeUnwrap()
+    const rows = expectOk(await setUp().service.listByNode())
     expect(rows.map(({node, status, storage}) => `${storage} ${node} ${status}`)).to.deep.equal([
       ...['away c unknown', 'both a available', 'both b available'],
       ...['local a available', 'local b available', 'local c unknown'],
@@ -90,10 +91,10 @@ describe('storages', () => {
 
   it('contents are listed once for shared storages, and per online node otherwise', async () => {
     const {asked, service} = setUp()
-    const nas = (await service.content('nas', {}, BOUNDS))._unsafeUnwrap()
+    const nas = expectOk(await service.content('nas', {}, BOUNDS))
     expect(nas.volumes).to.deep.equal([{volume: 'nas:iso/b.iso', content: 'iso', vmid: 7, storage: 'nas'}])
     expect(nas.offline).to.deep.equal([])
-    const local = (await service.content('local', {}, BOUNDS))._unsafeUnwrap()
+    const local = expectOk(await service.content('local', {}, BOUNDS))
     expect(local.volumes.map(({node}) => node)).to.deep.equal(['a'])
     expect(local.failed.map(({message}) => message)).to.deep.equal(['no answer'])
     expect(local.offline.map(({node}) => node)).to.deep.equal(['c'])
@@ -111,7 +112,7 @@ describe('storages', () => {
   ] as const) {
     it(`do not show the contents of ${name}${node === undefined ? '' : ` on ${node}`}: ${kind}`, async () => {
       const shown = await setUp().service.content(name, node === undefined ? {} : {node}, BOUNDS)
-      expect(shown._unsafeUnwrapErr().kind).to.equal(kind)
+      expect(expectErr(shown).kind).to.equal(kind)
     })
   }
 
@@ -129,7 +130,7 @@ describe('storages', () => {
     listed.volumes.returns(errAsync(failure('unexpected', 'mount error')))
     for (const answer of Object.values(answers)) {
       listed.list.returns(answer)
-      const shown = (await service.show('both', BOUNDS))._unsafeUnwrap()
+      const shown = expectOk(await service.show('both', BOUNDS))
       states.push(shown.states[1])
     }
 
@@ -140,7 +141,7 @@ describe('storages', () => {
       {node: 'b', state: 'disabled'},
       {node: 'b', state: 'unanswered', error: 'no answer'},
     ])
-    expect((await service.show('away', BOUNDS))._unsafeUnwrap().states).to.deep.equal([{node: 'c', state: 'offline'}])
-    expect((await service.show('off', BOUNDS))._unsafeUnwrap().states).to.deep.equal([{node: 'a', state: 'disabled'}])
+    expect(expectOk(await service.show('away', BOUNDS)).states).to.deep.equal([{node: 'c', state: 'offline'}])
+    expect(expectOk(await service.show('off', BOUNDS)).states).to.deep.equal([{node: 'a', state: 'disabled'}])
   })
 })

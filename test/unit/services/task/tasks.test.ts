@@ -9,6 +9,7 @@ import {findLostTask} from '../../../../src/services/operation/repeat.js'
 import {checkDeadline, reportAnswer} from '../../../../src/services/operation/wait-options.js'
 import {TaskService} from '../../../../src/services/task/tasks.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 /** The UPID from a node with more than 497 days of uptime. Its process start time has nine digits. */
@@ -45,7 +46,7 @@ describe('waiting for a task', () => {
     const {clock, service} = setUp(running, running, ended())
     const told: unknown[] = []
     const waitOptions = {deadline: 1e9, pollIntervalMs: 700, onTask: (upid?: string) => told.push(upid)}
-    expect((await service.wait(UPID, 'clone', waitOptions))._unsafeUnwrap()).to.deep.equal({
+    expect(expectOk(await service.wait(UPID, 'clone', waitOptions))).to.deep.equal({
       upid: UPID,
       outcome: 'ok',
       exitStatus: 'OK',
@@ -62,7 +63,7 @@ describe('waiting for a task', () => {
     const options = {deadline: 1e9, onWarning: (text: unknown) => warnings.push(text)}
 
     const report = await service.wait(UPID.replace('qmclone', 'resize'), 'resize', options)
-    expect(report._unsafeUnwrap().warnings).to.have.length(1)
+    expect(expectOk(report).warnings).to.have.length(1)
     expect(warnings[0]).to.contain('its file system has not (e2fsck failed)')
   })
 
@@ -100,7 +101,7 @@ describe('waiting for a task', () => {
   it('ends at Ctrl-C, and leaves the task alone', async () => {
     const {service, tasks} = setUp(running)
     const done = await service.wait(UPID, 'clone', {deadline: 1e9, signal: AbortSignal.abort()})
-    expect(done._unsafeUnwrapErr()).to.include({kind: 'interrupted', upid: UPID})
+    expect(expectErr(done)).to.include({kind: 'interrupted', upid: UPID})
     expect([tasks.status.callCount, tasks.stop.callCount]).to.deep.equal([0, 0])
   })
 
@@ -131,15 +132,15 @@ describe('waiting for a task', () => {
     tasks.log.callsFake(() => okAsync(['WARN: old machine', 'TASK WARNINGS: 1']))
     const warnings: string[] = []
     const done = await service.waitOk(UPID, 'clone', {deadline: 1e9, onWarning: (text) => warnings.push(String(text))})
-    expect(done._unsafeUnwrap()).to.deep.include({outcome: 'warnings', warnings: ['old machine']})
+    expect(expectOk(done)).to.deep.include({outcome: 'warnings', warnings: ['old machine']})
     expect(warnings).to.have.length(1)
   })
 
   it('a failed task is a failure only if success was required', async () => {
     const {service, tasks} = setUp(ended('no space left'))
     tasks.log.callsFake(() => okAsync(['one', 'TASK ERROR: no space left']))
-    expect((await service.wait(UPID, 'clone', {deadline: 1e9}))._unsafeUnwrap().outcome).to.equal('failed')
-    expect((await service.waitOk(UPID, 'clone', {deadline: 1e9}))._unsafeUnwrapErr()).to.include({upid: UPID})
+    expect(expectOk(await service.wait(UPID, 'clone', {deadline: 1e9})).outcome).to.equal('failed')
+    expect(expectErr(await service.waitOk(UPID, 'clone', {deadline: 1e9}))).to.include({upid: UPID})
   })
 })
 
@@ -181,9 +182,9 @@ describe('stopping a task', () => {
     it(`${mode}, when it ${states[0].running ? 'runs' : 'has ended'}`, async () => {
       const {service, tasks} = setUp(...states)
       tasks.stop.callsFake(() => okAsync(undefined))
-      const plan = (await service.planStop(UPID))._unsafeUnwrap()
+      const plan = expectOk(await service.planStop(UPID))
       const stopped = mode === 'plan' ? ok(plan.preview) : await plan.apply({deadline: 1e9, detach: mode === 'ask'})
-      expect(stopped._unsafeUnwrap()).to.include(result)
+      expect(expectOk(stopped)).to.include(result)
       expect(tasks.stop.callCount).to.equal(stops)
     })
   }

@@ -9,6 +9,7 @@ import {TaskService} from '../../../../src/services/task/tasks.js'
 import {TaskWhyService, type TaskExplanation} from '../../../../src/services/task/why.js'
 import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const UPID = 'UPID:pve1:00005A3F:000B574D:6B0178DD:qmstart:100:root@pam!t1:'
 const WEB: Guest = {vmid: 100, name: 'web', type: 'qemu', node: 'pve1', status: 'stopped', template: false, tags: []}
@@ -38,7 +39,7 @@ async function why({type = 'qmstart', id = '100', exit, log, guests = [WEB]}: Ca
     .with(TaskService, {show: () => okAsync(task), log: () => okAsync([...lines])})
     .with(Inventory, {resources: () => okAsync({nodes: [], storages: [], guests: [...guests]})})
     .service(TaskWhyService)
-  return (await service.explain(UPID))._unsafeUnwrap()
+  return expectOk(await service.explain(UPID))
 }
 
 /** Exit statuses of real tasks, and their causes. */

@@ -8,6 +8,7 @@ import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {TemplateService} from '../../../../src/services/template/convert.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const guest: Guest = {vmid: 200, name: 'web', type: 'lxc', node: 'a', status: 'stopped', template: false, tags: []}
@@ -30,7 +31,7 @@ describe('converting a guest to a template', () => {
     guests.convertToTemplate.callsFake(() => okAsync(upid))
     pve.stub(SnapshotRepository).list.callsFake(() => okAsync({snapshots: [], running: false}))
     pve.stub(TaskRepository).list.callsFake(() => okAsync([]))
-    const plan = (await pve.service(TemplateService).plan(guest))._unsafeUnwrap()
+    const plan = expectOk(await pve.service(TemplateService).plan(guest))
     const done = await plan.apply({deadline})
     return done.match(
       ({changed, status, task}) => `${status} ${changed} ${task === undefined ? 'without' : 'with'} task`,

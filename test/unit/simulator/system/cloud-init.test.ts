@@ -11,6 +11,7 @@ import {execute} from '../../../../src/simulator/qemu/agent/agent.js'
 import {checksumListAt} from '../../../../src/simulator/storage/cloud-images.js'
 import {readSeed} from '../../../../src/simulator/storage/seed-image.js'
 import {openApiWorld, type ApiWorld} from '../../../helpers/proxmox/api-world.js'
+import {expectOk} from '../../../helpers/result.js'
 
 const NODE = '/nodes/pve1'
 const VM = `${NODE}/qemu/100`
@@ -54,7 +55,7 @@ describe('cloud images and cloud-init in the simulator', () => {
   const dump = (type: string, user?: string): Promise<string> => api.call('GET', `${VM}/cloudinit/dump`, {type}, user)
 
   async function attachSeed(text: string, installsAgent = true, isTemplate = false): Promise<void> {
-    const userData = (await parseUserData(text, 'stdin'))._unsafeUnwrap()
+    const userData = expectOk(await parseUserData(text, 'stdin'))
     const generated = {user: await dump('user'), network: await dump('network'), meta: await dump('meta')}
     await finish(api.uploadIso('seed.iso', seedImage({userData, installsAgent, isTemplate}, generated)))
     await api.call('PUT', `${VM}/config`, {ide2: `${SEED},media=cdrom`})
@@ -80,7 +81,7 @@ describe('cloud images and cloud-init in the simulator', () => {
     for (const {checksum, name, url} of officialImages()) {
       const {filename} = await api.call('GET', `${NODE}/query-url-metadata`, {url})
       const list = checksumListAt(checksum.kind === 'list' ? checksum.url : '')!
-      const {algorithm, value} = checksumIn(list, [filename], name)._unsafeUnwrap()
+      const {algorithm, value} = expectOk(checksumIn(list, [filename], name))
       const file = {url, content: 'import', filename: `${name}.qcow2`}
       await task(`${NODE}/storage/local/download-url`, {...file, checksum: value, 'checksum-algorithm': algorithm})
     }

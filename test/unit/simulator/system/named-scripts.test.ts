@@ -7,6 +7,7 @@ import {fail} from '../../../../src/domain/failure.js'
 import {namedScript} from '../../../../src/domain/shell/script-name.js'
 import {guestMachine, nodeMachine} from '../../../../src/simulator/system/machines.js'
 import {openApiWorld, type ApiWorld} from '../../../helpers/proxmox/api-world.js'
+import {expectOk} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 describe('named scripts in the simulator', () => {
@@ -45,10 +46,10 @@ describe('named scripts in the simulator', () => {
 
   it('a simulated guest answers every script of an apt update', async () => {
     const apt = installer('apt')
-    const available = (await apt.available())._unsafeUnwrap()
+    const available = expectOk(await apt.available())
     expect(available.map(({name}) => name)).to.have.members(['libc6', 'openssl'])
-    expect((await apt.apply('r1', false))._unsafeUnwrap()).to.deep.include({updates: available, needsRestart: false})
-    expect((await apt.available())._unsafeUnwrap()).to.deep.equal([])
+    expect(expectOk(await apt.apply('r1', false))).to.deep.include({updates: available, needsRestart: false})
+    expect(expectOk(await apt.available())).to.deep.equal([])
   })
 
   it('a simulated guest refuses other package managers', async () => {

@@ -21,6 +21,7 @@ import {
 import {sizesInLog} from '../../../../../src/autopilot/platforms/proxmox/tasks.js'
 import {processIdentity} from '../../../../../src/config/process/identity.js'
 import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 const MIB = 2 ** 20
 const PHOTOS = {name: 'photos', action: 'backing up'}
@@ -55,7 +56,7 @@ describe('progress of transfers', () => {
     const transfers = newTransfers()
     await transfers.track(PHOTOS, async () => {
       const during = await inPhase('dumping a database', async () => ok(textAfter(transfers, 1)))
-      expect(during._unsafeUnwrap()).to.deep.equal(['dumping a database'])
+      expect(expectOk(during)).to.deep.equal(['dumping a database'])
       expect(textAfter(transfers, 1)).to.deep.equal(['backing up'])
       return ok()
     })
@@ -236,6 +237,6 @@ describe('program_timeout', () => {
   it('does not extend the limit of a hook that keeps printing', async () => {
     const hook = {command: 'sh', args: ['-c', 'while :; do printf %4096s; sleep 0.02; done']}
     const result = await new Programs(process.env).within(200, (limited) => limited.run(hook))
-    expect(result._unsafeUnwrapErr().message).to.equal('sh timed out')
+    expect(expectErr(result).message).to.equal('sh timed out')
   })
 })

@@ -10,6 +10,7 @@ import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import {withoutProcessIds} from '../../../../../src/autopilot/core/programs/tar-format.js'
 import {listTar, packingProgram, type ArchivedFile} from '../../../../../src/autopilot/core/programs/tar.js'
 import {tarStream} from '../../../../../src/autopilot/platforms/files/tar-stream.js'
+import {expectOk} from '../../../../helpers/result.js'
 
 const SPARSE_NAMES = ['disk.img', 'größe.img', `${'long'.repeat(40)}.img`, `${'d'.repeat(72)}/disk.img`]
 
@@ -46,7 +47,7 @@ describe('tar streams', () => {
     const read = await stream.read(async (bytes) => {
       archive = await buffer(bytes)
     })
-    expect(read._unsafeUnwrap()).to.deep.equal([])
+    expect(expectOk(read)).to.deep.equal([])
     return archive
   }
 

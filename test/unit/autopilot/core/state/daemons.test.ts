@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import {DaemonRecords} from '../../../../../src/autopilot/core/state/daemons.js'
 import {processIdentity} from '../../../../../src/config/process/identity.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
+import {expectErr} from '../../../../helpers/result.js'
 
 /** Above the highest process ID that Linux can assign. */
 const ENDED_PROCESS = 2 ** 22 + 1
@@ -28,7 +29,7 @@ describe('the daemon record', () => {
     const database = await memoryDatabase()
     new DaemonRecords(database, process.ppid).register()
     const daemons = new DaemonRecords(database, process.pid)
-    const {message} = daemons.register()._unsafeUnwrapErr()
+    const {message} = expectErr(daemons.register())
     expect(message).to.contain(`process ${process.ppid}`)
   })
 })

@@ -7,6 +7,7 @@ import {loadSqlite} from '../../../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
 import {StoredValue} from '../../../../../src/autopilot/core/state/stored-value.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 const DISK = new StoredValue<string>('disk')
 
@@ -44,7 +45,7 @@ describe('the fallback of the state database', () => {
     file = path.join(folder, 'autopilot.db')
     problems = []
     opened = []
-    const database = Database.open(file, await loadSqlite())._unsafeUnwrap()
+    const database = expectOk(Database.open(file, await loadSqlite()))
     DISK.set(stateOf(database), '/mnt', 'disk')
     database.close()
   })
@@ -58,7 +59,7 @@ describe('the fallback of the state database', () => {
 
   async function open(hasFallback = true): Promise<Database> {
     const onFallback = hasFallback ? (problem: string) => void problems.push(problem) : undefined
-    const database = Database.open(file, await loadSqlite(), onFallback)._unsafeUnwrap()
+    const database = expectOk(Database.open(file, await loadSqlite(), onFallback))
     opened.push(database)
     return database
   }
@@ -108,7 +109,7 @@ describe('the fallback of the state database', () => {
     class Overtaken extends sqlite.DatabaseSync {
       override exec(sql: string): void {
         if (sql === 'begin immediate') {
-          const other = Database.open(file, sqlite)._unsafeUnwrap()
+          const other = expectOk(Database.open(file, sqlite))
           recordRun(stateOf(other))
           other.close()
         }
@@ -116,7 +117,7 @@ describe('the fallback of the state database', () => {
         super.exec(sql)
       }
     }
-    const database = Database.open(file, {DatabaseSync: Overtaken})._unsafeUnwrap()
+    const database = expectOk(Database.open(file, {DatabaseSync: Overtaken}))
     opened.push(database)
     expect([database.outdated, stateOf(database).runs(1).length]).to.deep.equal([undefined, 1])
   })
@@ -130,7 +131,7 @@ describe('the fallback of the state database', () => {
     recordRun(state)
     state.reconnect()
     expect(state.outage).to.contain('newer version')
-    expect(Database.open(file, await loadSqlite())._unsafeUnwrapErr().kind).to.equal('not-supported')
+    expect(expectErr(Database.open(file, await loadSqlite())).kind).to.equal('not-supported')
     expect([fs.readFileSync(file).equals(before), fs.readdirSync(folder)]).to.deep.equal([true, ['autopilot.db']])
   })
 
@@ -154,11 +155,11 @@ describe('the fallback of the state database', () => {
     const database = await open()
     const state = stateOf(database)
     const other = new AutopilotState(await open(false), Date.now, process.ppid)
-    state.lock('first', 'web')._unsafeUnwrap()
-    other.lock('second', 'dns')._unsafeUnwrap()
+    expectOk(state.lock('first', 'web'))
+    expectOk(other.lock('second', 'dns'))
     database.get('pragma query_only = on')
     recordRun(state)
-    state.daemons.register()._unsafeUnwrap()
+    expectOk(state.daemons.register())
 
     other.transaction(() => state.reconnect())
     expect(state.isTemporary, 'while the file is locked').to.equal(true)
@@ -184,7 +185,7 @@ describe('the fallback of the state database', () => {
   it('skips JSON that cannot be parsed, without leaving the file', async () => {
     const state = stateOf(await open())
     state.addRun('run', 'restore', ['photos'])
-    state.startStep('run', 'photos')._unsafeUnwrap()
+    expectOk(state.startStep('run', 'photos'))
     await tamper(`update steps set result = '{x', phases = '{x';
       insert into updates values ('photos', '{x'); insert into guests values ('db', '{x');
       insert into subjects values ('health db', 'db', '{x', 0)`)
@@ -197,7 +198,7 @@ describe('the fallback of the state database', () => {
   it('a service may be down during its backup only if the backup may interrupt it', async () => {
     const state = stateOf(await open())
     state.addRun('run', 'backup', ['photos', 'unifi'])
-    for (const name of ['photos', 'unifi']) state.startStep('run', name)._unsafeUnwrap()
+    for (const name of ['photos', 'unifi']) expectOk(state.startStep('run', name))
 
     expect([...state.updating(['unifi', 'wiki'])]).to.deep.equal(['unifi'])
   })

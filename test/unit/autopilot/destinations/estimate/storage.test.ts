@@ -12,6 +12,7 @@ import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../../../helpers/result.js'
 
 const MIB = 1024 * 1024
 const DAY = 86_400_000
@@ -118,7 +119,7 @@ describe('the storage needed for backups', () => {
   })
 
   it('each further copy of a guest in restic adds half of its archive', async () => {
-    const {resticCopies} = (await (await estimates()).estimate(db))._unsafeUnwrap()
+    const {resticCopies} = expectOk(await (await estimates()).estimate(db))
     expect(resticCopies).to.deep.equal({nowBytes: 50 * MIB, fullBytes: (50 + 3 * 25) * MIB})
   })
 

@@ -26,6 +26,7 @@ import {copyDestination, GUEST, guestService} from '../../../../helpers/autopilo
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import {plain} from '../../../../helpers/cli/plain.js'
 import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 const guest: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
 const db = guestService('db', 'vm', {storage: 'nas'})
@@ -82,7 +83,7 @@ async function setUp({copy, definition, permissions = {'/storage/nas': {'Datasto
     },
   })
   const target = copy === undefined ? primaryTarget(DEFAULTS, db) : {name: 'db@copy', service: db, destination: copy}
-  const destination = (await proxmoxStorage.open(target, autopilot))._unsafeUnwrap()
+  const destination = expectOk(await proxmoxStorage.open(target, autopilot))
   const tasks: string[] = []
   const store = () =>
     destination
@@ -109,7 +110,7 @@ describe('a Proxmox storage', () => {
   it('repeats vzdump until the run has a backup, and returns its receipt with the summary', async () => {
     const {store, vzdump} = await setUp()
     vzdump.onFirstCall().resolves(ok({} as never))
-    expect((await store())._unsafeUnwrap().receipt).to.deep.equal({
+    expect(expectOk(await store()).receipt).to.deep.equal({
       id: 'nas:backup/new',
       run: RUN,
       time: Date.UTC(2026, 0, 31, 3, 30),
@@ -124,14 +125,14 @@ describe('a Proxmox storage', () => {
     const {destination, pve, stored} = await setUp()
     pve.stub(BackupRepository).config.returns(okAsync('smbios1: uuid=1234\n'))
     stored.push(volume('nas:backup/forged'), volume('nas:backup/real'))
-    const {replicas} = (await destination.list({known: [receipt('nas:backup/real')]}))._unsafeUnwrap()
+    const {replicas} = expectOk(await destination.list({known: [receipt('nas:backup/real')]}))
     expect(replicas.map(({isExternal}) => isExternal)).to.deep.equal([true, undefined])
   })
 
   it('gives up after three vzdump attempts without a backup', async () => {
     const {store, vzdump} = await setUp()
     vzdump.callsFake(() => okAsync({} as never))
-    expect((await store())._unsafeUnwrapErr().kind).to.equal('task-failed')
+    expect(expectErr(await store()).kind).to.equal('task-failed')
     expect(vzdump.callCount).to.equal(3)
   })
 
@@ -150,7 +151,7 @@ describe('a Proxmox storage', () => {
   ] as const) {
     it(`says that a storage with ${JSON.stringify(definition)} ${prunesItself ? 'prunes' : 'keeps'} backups`, async () => {
       const {destination} = await setUp({definition})
-      expect((await destination.list({known: [GONE]}))._unsafeUnwrap().prunesItself).to.equal(prunesItself)
+      expect(expectOk(await destination.list({known: [GONE]})).prunesItself).to.equal(prunesItself)
     })
   }
 
@@ -177,7 +178,7 @@ describe('a Proxmox storage', () => {
       volume('nas:backup/safety', {safetyCopy: true}),
       volume('nas:backup/photos', {notes: `photos (homelab ${RUN} photos)`}),
     )
-    const {replicas} = (await destination.list({known: []}))._unsafeUnwrap()
+    const {replicas} = expectOk(await destination.list({known: []}))
     expect(replicas.map(({receipt: {id}}) => id)).to.deep.equal([
       'nas:backup/mine',
       'nas:backup/manual',
@@ -186,7 +187,7 @@ describe('a Proxmox storage', () => {
     for (const external of replicas.slice(1)) {
       expect(external).to.include({isAuthentic: true, isExternal: true})
       for (const claimed of [external.receipt, receipt(external.receipt.id)]) {
-        expect((await destination.delete([claimed]))._unsafeUnwrapErr().kind).to.equal('protected')
+        expect(expectErr(await destination.delete([claimed])).kind).to.equal('protected')
       }
     }
 
@@ -207,7 +208,7 @@ describe('a Proxmox storage', () => {
       const definition = {storage, type: 'pbs', options: {server, datastore: 'main'}}
       const {destination, stored} = await setUp({definition, copy: copyDestination('copy', {storage})})
       stored.push(volume(`${storage}:backup/vm/101/2026-01-31T03:30:00Z`, {storage}))
-      objectIds.push((await destination.list({known: []}))._unsafeUnwrap().replicas[0]!.objectId)
+      objectIds.push(expectOk(await destination.list({known: []})).replicas[0]!.objectId)
     }
 
     expect(objectIds[0]).to.equal(objectIds[1]).and.not.to.equal(objectIds[2])
@@ -217,9 +218,9 @@ describe('a Proxmox storage', () => {
     const {destination, stored} = await setUp()
     const id = 'nas:backup/ct/101/2026-01-31T03:30:00Z'
     stored.push(volume(id))
-    const payload = (await destination.get(receipt(id), () => {}))._unsafeUnwrap()
+    const payload = expectOk(await destination.get(receipt(id), () => {}))
     expect(payload).to.have.keys('native', 'describeOriginal')
-    expect((await destination.files(receipt(id)))._unsafeUnwrapErr().kind).to.equal('not-supported')
+    expect(expectErr(await destination.files(receipt(id))).kind).to.equal('not-supported')
   })
 
   it('reports damage if a backup is gone, has another size, or failed its verification', async () => {
@@ -250,7 +251,7 @@ describe('a Proxmox storage', () => {
       return id === 'denied' ? errAsync(failure('permission', id)) : okAsync({} as never)
     })
     expect((await destination.delete(['gone', 'vanishing', 'c'].map(receipt))).isOk()).to.equal(true)
-    expect((await destination.delete(['denied', 'd'].map(receipt)))._unsafeUnwrapErr().kind).to.equal('permission')
+    expect(expectErr(await destination.delete(['denied', 'd'].map(receipt))).kind).to.equal('permission')
     expect(requested).to.deep.equal(['vanishing', 'c', 'denied'])
   })
 })
@@ -259,13 +260,13 @@ describe('capturing a guest', () => {
   async function components(type: Guest['type'], current: object, pending = current) {
     const pve = new StubPve()
     pve.stub(GuestRepository).config.callsFake((_, options) => okAsync((options?.current ? current : pending) as never))
-    return (await componentsOf(pve, {...guest, type}))._unsafeUnwrap()
+    return expectOk(await componentsOf(pve, {...guest, type}))
   }
 
   it("fails as offline while the guest's node is down, even after the cluster has forgotten the guest's name", async () => {
     const {autopilot, pve} = await setUp()
     const {name: _, ...nameless} = guest
-    const check = async () => (await guestCapturer(db, autopilot).check())._unsafeUnwrapErr()
+    const check = async () => expectErr(await guestCapturer(db, autopilot).check())
     for (const listed of [guest, nameless]) {
       const guests: Guest[] = [{...listed, status: 'unknown'}]
       const nodes: ClusterNode[] = [{node: 'a', status: 'offline'}]

@@ -7,6 +7,7 @@ import {Secret} from '../../../../../src/domain/text/secret.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
+import {expectOk} from '../../../../helpers/result.js'
 
 const SHELL = {
   AWS_SECRET_ACCESS_KEY: 'a',
@@ -75,12 +76,7 @@ describe('the variables of storages', () => {
       variables: () => ok({...SHELL, SSL_CERT_FILE: '/ca.pem'}),
     }
     const login = await repositoryLogin(new StubAutopilot({settings: DEFAULTS}), {name: 'cloud', prune: true, backup})
-    expect(login._unsafeUnwrap()).to.have.keys(
-      'B2_ACCOUNT_KEY',
-      'RESTIC_PASSWORD',
-      'RESTIC_REPOSITORY',
-      'SSL_CERT_FILE',
-    )
+    expect(expectOk(login)).to.have.keys('B2_ACCOUNT_KEY', 'RESTIC_PASSWORD', 'RESTIC_REPOSITORY', 'SSL_CERT_FILE')
   })
 
   it('restic copy never sends the login of one repository to the server of the other', () => {

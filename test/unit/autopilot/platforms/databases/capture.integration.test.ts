@@ -5,8 +5,8 @@ import {expect} from 'chai'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import {findDatabases} from '../../../../../src/autopilot/platforms/databases/detect.js'
 import {checkNotInUse} from '../../../../../src/autopilot/platforms/databases/in-use.js'
-import {succeeded} from '../../../../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 const sqliteFile = (bytes = 1024): Buffer => Buffer.concat([Buffer.from('SQLite format 3\0')], bytes)
 
@@ -27,7 +27,7 @@ describe('databases among the files of a service', () => {
 
   async function detected(exclude: readonly string[] = []): Promise<string[]> {
     const search = {paths: [lab.source], exclude, excludedPaths: []}
-    const databases = await succeeded(findDatabases(search, lab.programs))
+    const databases = expectOk(await findDatabases(search, lab.programs))
     return databases.map(({engine, name}) => `${engine} ${name.slice(lab.source.length + 1)}`)
   }
 
@@ -103,7 +103,7 @@ esac`
     fs.symlinkSync(lab.at('foreign'), `${lab.source}/data`)
     const knownFiles = [`${lab.source}/damaged[1]`, `${lab.source}/data/app.db`]
     const search = {paths: [lab.source], exclude: [], excludedPaths: [], knownFiles}
-    const databases = await succeeded(findDatabases(search, lab.programs))
+    const databases = expectOk(await findDatabases(search, lab.programs))
     expect(databases.map(({path}) => path)).to.deep.equal([knownFiles[0]])
   })
 
@@ -112,13 +112,13 @@ esac`
     fs.symlinkSync(lab.at('foreign'), `${lab.source}/data`)
     const declared = [{engine: 'sqlite' as const, path: `${lab.source}/data/app.db`}]
     const find = (...paths: string[]) => findDatabases({paths, exclude: [], excludedPaths: [], declared}, lab.programs)
-    expect((await find(lab.source))._unsafeUnwrapErr().kind).to.equal('refused')
-    expect(await succeeded(find(lab.source, lab.at('foreign')))).to.have.length(1)
+    expect(expectErr(await find(lab.source)).kind).to.equal('refused')
+    expect(expectOk(await find(lab.source, lab.at('foreign')))).to.have.length(1)
   })
 
   it('accepts the files of a database that does not change during the backup', async () => {
     writeServer()
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     expect(problems()).to.deep.equal([])
   })
 
@@ -139,10 +139,10 @@ esac`
       writeServer()
       stub({tar: writingTar(), docker: docker()})
       lab.service = {...lab.service, consistency}
-      const {backup} = await succeeded(lab.backUp())
+      const {backup} = expectOk(await lab.backUp())
       expect(log()).to.deep.equal([...steps, 'read'])
       expect(problems()).to.deep.equal([])
-      const restored = await succeeded(lab.extract(backup))
+      const restored = expectOk(await lab.extract(backup))
       expect(fs.readFileSync(`${restored}${lab.source}/db/table`, 'utf8')).to.equal('first')
     })
   }
@@ -151,7 +151,7 @@ esac`
     lab.write('db/table', 'first')
     stub({tar: tarAfter('true'), docker: docker()})
     lab.service = {...lab.service, consistency: 'pause'}
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     expect(log()).to.deep.equal(['pause', 'read', 'unpause'])
   })
 
@@ -160,7 +160,7 @@ esac`
     stub({docker: docker('pause')})
     lab.service = {...lab.service, consistency: 'pause'}
     await lab.backUp()
-    expect(await succeeded(lab.list())).to.have.length(1)
+    expect(expectOk(await lab.list())).to.have.length(1)
     expect(problems().join())
       .to.contain('cannot pause the database server and copy its files')
       .and.contain('the daemon is gone')
@@ -170,14 +170,14 @@ esac`
     writeServer()
     stub({docker: docker('unpause')})
     lab.service = {...lab.service, consistency: 'pause'}
-    expect((await lab.backUp())._unsafeUnwrapErr().message).to.contain('was backed up, but may still be stopped')
+    expect(expectErr(await lab.backUp()).message).to.contain('was backed up, but may still be stopped')
   })
 
   it('reports a data directory that holds no database any more', async () => {
     writeServer()
     stub({docker: docker()})
     lab.service = {...lab.service, consistency: 'pause'}
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     for (const name of fs.readdirSync(`${lab.source}/db`)) fs.rmSync(`${lab.source}/db/${name}`, {recursive: true})
 
     await lab.backUp()
@@ -187,9 +187,9 @@ esac`
   it('lets a data directory whose server has never run be deleted without a problem', async () => {
     for (const name of ['base-1/PG_VERSION', 'base-1/global/pg_control', 'notes.txt']) lab.write(name, '15')
 
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     fs.renameSync(`${lab.source}/base-1`, `${lab.source}/base-2`)
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
     expect(problems()).to.deep.equal([])
   })
 
@@ -210,7 +210,7 @@ esac`
     stub({psql: 'echo connection refused >&2; exit 2', pg_dump: 'exit 1', pg_dumpall: 'exit 1'})
     lab.service = {...lab.service, databases: [{engine: 'postgresql', server: '127.0.0.1', port: 1}]}
     await lab.backUp()
-    expect(await succeeded(lab.list())).to.have.length(1)
+    expect(expectOk(await lab.list())).to.have.length(1)
     expect(problems().join()).to.contain('postgresql://127.0.0.1:1 is not protected: the dump failed')
   })
 
@@ -228,7 +228,7 @@ esac`
     writeServer()
     stub({awk: 'exit 127'})
     await lab.backUp()
-    expect(await succeeded(lab.list())).to.have.length(1)
+    expect(expectOk(await lab.list())).to.have.length(1)
     expect(problems().join()).to.contain('cannot search for databases: GNU find, awk, sed or tr is missing')
   })
 
@@ -240,9 +240,7 @@ esac`
     const refused = await checkNotInUse(search, lab.programs)
     user.stdin.end()
     await once(user, 'close')
-    expect(refused._unsafeUnwrapErr().message).to.equal(
-      `SQLite in ${lab.source}/app.db is in use by process ${user.pid}`,
-    )
-    await succeeded(checkNotInUse(search, lab.programs))
+    expect(expectErr(refused).message).to.equal(`SQLite in ${lab.source}/app.db is in use by process ${user.pid}`)
+    expectOk(await checkNotInUse(search, lab.programs))
   })
 })

@@ -3,6 +3,7 @@ import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import {accountFor} from '../../../../../src/autopilot/platforms/databases/load.js'
 import {Shell} from '../../../../../src/autopilot/platforms/databases/shell.js'
 import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 /** Replaces `id` on a host whose login is `$LOGIN_UID`. */
 const ID = `#!/bin/sh
@@ -28,15 +29,15 @@ describe('the account that loads a dump on a host', () => {
   }
 
   it('a dump is loaded as the configured account or that of its engine, whatever the backup names', async () => {
-    expect((await choose(undefined))._unsafeUnwrap()).to.equal('105:110')
-    expect((await choose('70:71'))._unsafeUnwrap()).to.equal('70:71')
-    expect((await choose('70:71', '1000'))._unsafeUnwrap()).to.equal(undefined)
-    expect((await choose('typo'))._unsafeUnwrapErr().message).to.equal('the account typo does not exist on the host')
+    expect(expectOk(await choose(undefined))).to.equal('105:110')
+    expect(expectOk(await choose('70:71'))).to.equal('70:71')
+    expect(expectOk(await choose('70:71', '1000'))).to.equal(undefined)
+    expect(expectErr(await choose('typo')).message).to.equal('the account typo does not exist on the host')
   })
 
   it('a dump is never loaded as root on a host', async () => {
     for (const runAs of ['root', '00:100']) {
-      expect((await choose(runAs))._unsafeUnwrapErr().message).to.contain('as root, because a dump can run commands')
+      expect(expectErr(await choose(runAs)).message).to.contain('as root, because a dump can run commands')
     }
   })
 })

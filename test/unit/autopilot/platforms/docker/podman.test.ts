@@ -8,6 +8,7 @@ import {describeApplication} from '../../../../../src/autopilot/platforms/docker
 import {refusePodman} from '../../../../../src/autopilot/platforms/docker/podman.js'
 import {computer} from '../../../../../src/autopilot/platforms/files/discovery.js'
 import type {HostSetup} from '../../../../../src/autopilot/platforms/host-kind.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 const REFUSAL = 'Podman on this machine is not supported, but its data folders can be backed up'
 const PODMAN = 'echo podman version 5.8.6'
@@ -29,13 +30,13 @@ describe('Podman', () => {
   }
 
   it('a host with only Podman is refused, but not once it has Docker too', async () => {
-    expect((await refusePodman(undefined, hostWith({podman: PODMAN})))._unsafeUnwrapErr().message).to.equal(REFUSAL)
+    expect(expectErr(await refusePodman(undefined, hostWith({podman: PODMAN}))).message).to.equal(REFUSAL)
     expect((await refusePodman(undefined, hostWith({docker: 'echo Docker version 28.5.2'}))).isOk()).to.equal(true)
   })
 
   it('a backup names Podman as the reason why it cannot describe a container', async () => {
     const described = await describeApplication({container: 'web'}, hostWith({docker: PODMAN}))
-    expect(described._unsafeUnwrapErr().message).to.equal(REFUSAL)
+    expect(expectErr(described).message).to.equal(REFUSAL)
   })
 
   it('discovery proposes no Podman containers, and suggests adding their folders', async () => {
@@ -43,7 +44,7 @@ describe('Podman', () => {
     const found = await computer.find('localhost', hostWith({docker: PODMAN}), sinon.stub(), {
       warn,
     } as unknown as HostSetup)
-    expect(found._unsafeUnwrap()).to.deep.equal([])
+    expect(expectOk(found)).to.deep.equal([])
     expect(String(warn.firstCall.firstArg)).to.equal(`${REFUSAL}. Add each folder: homelab autopilot add folder PATH`)
   })
 })

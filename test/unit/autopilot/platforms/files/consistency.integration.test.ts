@@ -17,8 +17,8 @@ import {readConsistently} from '../../../../../src/autopilot/platforms/files/con
 import {payloadOf} from '../../../../../src/autopilot/platforms/files/packing.js'
 import {listedFiles} from '../../../../../src/autopilot/platforms/files/settings.js'
 import type {Failure} from '../../../../../src/domain/failure.js'
-import {failed, succeeded} from '../../../../helpers/autopilot/destination-contract.js'
 import {fileService} from '../../../../helpers/autopilot/file-capture.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 type Contents = Record<string, string>
 
@@ -107,8 +107,8 @@ esac`
     let uploads = 0
     isDirect = []
     announcedPauses = 0
-    const read = await succeeded(
-      readConsistently(files, (offered) => {
+    const read = expectOk(
+      await readConsistently(files, (offered) => {
         isDirect.push(offered.tree !== undefined)
         changes[uploads++]?.()
         return contentsOf(offered, form)
@@ -280,8 +280,8 @@ await whileInterrupted(pause, new Shell(new Programs(process.env)), {}, () => pr
     const host = new Shell(programs, undefined, undefined)
     const pause = {consistency: 'pause', kind: 'containers', targets: ['own'], limitSeconds: 1} as const
     const copyUntilResumed = () => host.run(`until grep -q unpause ${home}/calls; do sleep 0.1; done`)
-    const {message} = await failed(
-      whileInterrupted(pause, host, {onNotResumed: () => expect.fail(), stops}, copyUntilResumed),
+    const {message} = expectErr(
+      await whileInterrupted(pause, host, {onNotResumed: () => expect.fail(), stops}, copyUntilResumed),
     )
     expect(message).to.include('resumed before')
   })

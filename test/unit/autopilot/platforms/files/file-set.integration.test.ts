@@ -3,8 +3,8 @@ import fs from 'node:fs'
 import {expect} from 'chai'
 import type {ListedFile} from '../../../../../src/autopilot/core/drivers/payload.js'
 import {fileSet} from '../../../../../src/autopilot/platforms/files/file-set/file-set.js'
-import {succeeded} from '../../../../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
+import {expectOk} from '../../../../helpers/result.js'
 
 describe('the list of files to back up', () => {
   let lab: FileLab
@@ -23,7 +23,7 @@ describe('the list of files to back up', () => {
   async function list(): Promise<Map<string, ListedFile>> {
     const files = new Map<string, ListedFile>()
     const source = fileSet({root, paths: ['/'], exclude: []}, lab.programs)
-    expect(await succeeded(source.list((file) => files.set(file.path, file)))).to.deep.equal([])
+    expect(expectOk(await source.list((file) => files.set(file.path, file)))).to.deep.equal([])
     return files
   }
 

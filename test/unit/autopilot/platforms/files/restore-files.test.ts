@@ -18,6 +18,7 @@ import {fileRestorer} from '../../../../../src/autopilot/platforms/files/restore
 import {failure, type Failure} from '../../../../../src/domain/failure.js'
 import {pathWithLocalSsh} from '../../../../helpers/autopilot/local-ssh.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 type Entry = Partial<Header> & Pick<Header, 'name'>
 
@@ -94,13 +95,13 @@ describe('file restorer', () => {
     return {
       plan: () => restorer.planRestore(request),
       restore,
-      failure: async (): Promise<RestoreFailure> => (await restore())._unsafeUnwrapErr(),
+      failure: async (): Promise<RestoreFailure> => expectErr(await restore()),
     }
   }
 
   it('restores files to a new folder and leaves the originals alone', async () => {
     const target = path.join(home, 'out')
-    const restored = (await setUp(payloadOf(archive), {target}).restore())._unsafeUnwrap()
+    const restored = expectOk(await setUp(payloadOf(archive), {target}).restore())
     expect(restored).to.include({backup: 'b1', target, summary: `photos: restored b1 to ${target}${photos}`})
     expect([fs.readFileSync(target + cat, 'utf8'), fs.readFileSync(cat, 'utf8')]).to.deep.equal(['old', 'new'])
   })
@@ -132,8 +133,8 @@ describe('file restorer', () => {
     const seen: string[] = []
     const step = async () => (seen.push(fs.readFileSync(cat, 'utf8')), ok())
     const {plan, restore} = setUp(payloadOf(archive), {}, {beforeRestore: step, afterRestore: step})
-    expect((await plan())._unsafeUnwrap().confirmation?.question).to.contain('Overwrite the files of photos')
-    expect((await restore())._unsafeUnwrap()).to.include({target: '/'})
+    expect(expectOk(await plan()).confirmation?.question).to.contain('Overwrite the files of photos')
+    expect(expectOk(await restore())).to.include({target: '/'})
     expect(seen).to.deep.equal(['new', 'new', 'old'])
   })
 
@@ -205,7 +206,7 @@ describe('file restorer', () => {
       {...BACKUP, state: 'unverified', isUnauthenticated: true} as const,
       {...BACKUP, from: 'another computer (attic)'},
     ]) {
-      expect((await setUp({}, {backup}).plan())._unsafeUnwrapErr().kind).to.equal('refused')
+      expect(expectErr(await setUp({}, {backup}).plan()).kind).to.equal('refused')
       expect((await setUp({}, {backup, isNamed: true}).plan()).isOk()).to.equal(true)
     }
   })

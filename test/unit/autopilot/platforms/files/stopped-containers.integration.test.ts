@@ -2,14 +2,14 @@ import fs from 'node:fs'
 import {expect} from 'chai'
 import {StoppedContainers} from '../../../../../src/autopilot/platforms/files/stopped-containers.js'
 import {StopRuns} from '../../../../../src/autopilot/platforms/power.js'
-import {succeeded} from '../../../../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
 import {RUN_OPTIONS} from '../../../../helpers/autopilot/job-lab.js'
+import {expectOk} from '../../../../helpers/result.js'
 
 describe('containers that an interrupted backup left stopped', () => {
   let lab: FileLab
   const starts = () => fs.readFileSync(lab.at('starts'), 'utf8')
-  const backUp = async () => (await succeeded(lab.backUp())).warnings?.join('\n')
+  const backUp = async () => expectOk(await lab.backUp()).warnings?.join('\n')
 
   function installDocker(state: string, start = `echo "$2" >>${lab.at('starts')}`): void {
     const script = `case $1 in ps) echo abc ;; inspect) echo abc /web ${state} ;; start) ${start} ;; esac`

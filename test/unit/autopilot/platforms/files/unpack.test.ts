@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import {expect} from 'chai'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 describe('an archive from a hostile host', () => {
   let lab: FileLab
@@ -16,7 +17,7 @@ describe('an archive from a hostile host', () => {
     fs.writeFileSync(lab.at('bin/tar'), `#!/bin/sh\n${tar}\n`, {mode: 0o755})
     lab.write('photo', 'genuine')
     lab.programs = new Programs({PATH: `${lab.at('bin')}:${path}`})
-    expect((await lab.backUp())._unsafeUnwrapErr().message).to.contain('outside of the paths to back up')
-    expect((await lab.list())._unsafeUnwrap()).to.deep.equal([])
+    expect(expectErr(await lab.backUp()).message).to.contain('outside of the paths to back up')
+    expect(expectOk(await lab.list())).to.deep.equal([])
   })
 })

@@ -1,8 +1,8 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
 import {RestoreRuns} from '../../../../../src/autopilot/backup/restore.js'
-import {failed, succeeded} from '../../../../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 describe('restores into a source whose disk is not mounted', () => {
   let lab: FileLab
@@ -18,7 +18,7 @@ describe('restores into a source whose disk is not mounted', () => {
     lab.backup = {compression: 'gzip'}
     lab.write('cat', 'cat')
     mount(lab.source)
-    id = (await succeeded(lab.backUp())).backup
+    id = expectOk(await lab.backUp()).backup
     fs.renameSync(lab.source, lab.at('disk'))
     fs.mkdirSync(lab.source)
     mount()
@@ -26,19 +26,19 @@ describe('restores into a source whose disk is not mounted', () => {
   afterEach(() => lab.remove())
 
   it('nothing is written below the mount point, also after another backup', async () => {
-    expect((await failed(lab.putBack())).message).to.contain(`not mounted on ${lab.source}`)
+    expect(expectErr(await lab.putBack()).message).to.contain(`not mounted on ${lab.source}`)
     await lab.backUp()
-    expect(String((await failed(lab.restore(id))).hint)).to.contain(`--backup ${id} --in-place --allow-other-disk`)
+    expect(String(expectErr(await lab.restore(id)).hint)).to.contain(`--backup ${id} --in-place --allow-other-disk`)
     expect(fs.readdirSync(lab.source)).to.deep.equal([])
   })
 
   it('the files come back to a new disk on the same mount point', async () => {
     mount(lab.source)
-    expect((await succeeded(lab.putBack())).files).to.equal(1)
+    expect(expectOk(await lab.putBack()).files).to.equal(1)
   })
 
   it('the files come back if the user allows another disk', async () => {
-    const [from] = await succeeded(lab.list())
+    const [from] = expectOk(await lab.list())
     await lab.open().part(RestoreRuns).restore(lab.service, {from: from!, inPlace: true, allowsOtherDisk: true})
     expect(fs.readdirSync(lab.source)).to.deep.equal(['cat'])
   })

@@ -4,9 +4,9 @@ import {ok} from 'neverthrow'
 import {RestoreRuns, type RestoreJob} from '../../../../../src/autopilot/backup/restore.js'
 import {planRestore} from '../../../../../src/autopilot/cli/restore-action.js'
 import {findVersions} from '../../../../../src/autopilot/platforms/files/versions.js'
-import {succeeded} from '../../../../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
 import {plain} from '../../../../helpers/cli/plain.js'
+import {expectOk} from '../../../../helpers/result.js'
 
 describe('versions of one file', () => {
   let lab: FileLab
@@ -21,14 +21,14 @@ describe('versions of one file', () => {
     for (const text of ['draft', 'final', '', '']) {
       lab.write('letter', text)
       lab.write('other', `before backup ${ids.length}`)
-      ids.push((await succeeded(lab.backUp())).backup)
+      ids.push(expectOk(await lab.backUp()).backup)
     }
   })
   afterEach(() => lab.remove())
 
   it('each version is listed once, and the dashboard restores only the chosen file', async () => {
     const autopilot = lab.open()
-    const {versions} = await succeeded(findVersions(autopilot, lab.service, letter))
+    const {versions} = expectOk(await findVersions(autopilot, lab.service, letter))
     expect(versions.map(({backup, sizeBytes}) => [backup.id, sizeBytes])).to.deep.equal([
       [ids[3], 0],
       [ids[1], 5],
@@ -40,7 +40,7 @@ describe('versions of one file', () => {
       home: lab.home,
       restore: (_: unknown, order: RestoreJob) => ok(String(orders.push(order))),
     }
-    const plan = await succeeded(planRestore(autopilot, engine, lab.service, {backup: ids[1]!, path0: letter}, true))
+    const plan = expectOk(await planRestore(autopilot, engine, lab.service, {backup: ids[1]!, path0: letter}, true))
     await plan.begin()
     await autopilot.part(RestoreRuns).restore(lab.service, orders[0]!)
     const contents = [letter, lab.at('source', 'other')].map((file) => fs.readFileSync(file, 'utf8'))
@@ -48,7 +48,7 @@ describe('versions of one file', () => {
   })
 
   it('a restore that changes nothing names the newest backup in which the file differs', async () => {
-    const restored = await succeeded(lab.restorePath('letter'))
+    const restored = expectOk(await lab.restorePath('letter'))
     expect(restored).to.include({unchanged: true})
     expect(plain(restored))
       .property('summary')

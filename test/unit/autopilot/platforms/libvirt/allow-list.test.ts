@@ -1,10 +1,11 @@
 import {expect} from 'chai'
 import {describeElement, forbiddenElements} from '../../../../../src/autopilot/platforms/libvirt/allow-list.js'
 import {parseDomain} from '../../../../../src/autopilot/platforms/libvirt/xml.js'
+import {expectOk} from '../../../../helpers/result.js'
 
 async function forbidden(device: string, isIsolated: boolean): Promise<string[]> {
   const domain = await parseDomain(`<domain type="kvm"><devices>${device}</devices></domain>`)
-  return forbiddenElements(domain._unsafeUnwrap(), {folder: '/vms/test', firmware: [], isIsolated}).map(describeElement)
+  return forbiddenElements(expectOk(domain), {folder: '/vms/test', firmware: [], isIsolated}).map(describeElement)
 }
 
 describe('consoles of restored libvirt guests', () => {

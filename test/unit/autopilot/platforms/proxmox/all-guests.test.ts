@@ -14,6 +14,7 @@ import {serviceNamed} from '../../../../helpers/autopilot/job-lab.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../../../helpers/result.js'
 
 const guest = (vmid: number, name: string | undefined, more: Partial<Guest> = {}): Guest => ({
   vmid,
@@ -45,7 +46,7 @@ describe('the guests of the cluster as services', () => {
     pve.stub(Inventory).isFree.callsFake((vmid) => okAsync(!taken.has(vmid)))
     pve.stub(GuestRepository).config.callsFake(({vmid}) => okAsync((config[vmid] ?? {}) as never))
     pve.stub(TaskListService).list.callsFake(({guest: vmid}) => okAsync({tasks: vmid === '500' ? [{}] : []} as never))
-    const known = (await new AllGuests(autopilot).refresh(ok(pve)))._unsafeUnwrap()
+    const known = expectOk(await new AllGuests(autopilot).refresh(ok(pve)))
     return known.map((knownGuest: KnownGuest) => `${knownGuest.service}${knownGuest.isGone ? ' gone' : ''}`)
   }
 

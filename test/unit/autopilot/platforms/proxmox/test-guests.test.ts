@@ -18,6 +18,7 @@ import {ConsoleService} from '../../../../../src/services/shell/console.js'
 import {ContainerShellService} from '../../../../../src/services/shell/container-shell.js'
 import {TaskListService} from '../../../../../src/services/task/list.js'
 import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 const guest = (vmid: number, tags: readonly string[] = [], more: Partial<Guest> = {}): Guest => ({
   vmid,
@@ -62,13 +63,13 @@ describe('test guests', () => {
     ]
     pve.stub(Inventory).current.callsFake(() => okAsync({nodes: [], storages: [], guests: all}))
     pve.stub(TaskListService).list.callsFake(() => okAsync({tasks: []} as never))
-    const found = (await guests.list((run) => run === '1'))._unsafeUnwrap()
+    const found = expectOk(await guests.list((run) => run === '1'))
     expect(found.map(({vmid}) => vmid)).to.deep.equal([900, 909])
   })
 
   async function restoreAsTest(guests: TestGuests, volume: string) {
-    const plan = (await guests.plan({run: 'r1', name: 'db', volume}))._unsafeUnwrap()
-    return (await plan.restore())._unsafeUnwrap()
+    const plan = expectOk(await guests.plan({run: 'r1', name: 'db', volume}))
+    return expectOk(await plan.restore())
   }
 
   it('a test container falls back to SSH if its console rejects the login', async () => {
@@ -81,8 +82,8 @@ describe('test guests', () => {
       return guests.execute(guest(900, [], {type: 'lxc'}), 'id', 10_000)
     }
 
-    expect((await execute(true))._unsafeUnwrap()).to.equal('pct exec 900 -- /bin/sh -c id')
-    expect((await execute(false))._unsafeUnwrapErr().kind).to.equal('not-supported')
+    expect(expectOk(await execute(true))).to.equal('pct exec 900 -- /bin/sh -c id')
+    expect(expectErr(await execute(false)).kind).to.equal('not-supported')
   })
 
   it('test guests are restored as clones that can be recognized and deleted', async () => {
@@ -153,18 +154,18 @@ describe('test guests', () => {
     expect((await guests.isolate(guest(900))).isOk()).to.equal(true)
     expect(did).to.deep.equal(['remove usb0'])
     const connected = setUp([{net0: 'virtio,bridge=vmbr0'}])
-    const refused = (await connected.guests.isolate(guest(900)))._unsafeUnwrapErr()
+    const refused = expectErr(await connected.guests.isolate(guest(900)))
     expect(refused.details).to.deep.equal({connections: ['net0 is connected to a network']})
     expect(connected.did).to.deep.equal([])
     const kept = setUp([{usb0: 'host=1'}])
     kept.pve.stub(ConfigService).plan.callsFake(() => errAsync(failure('locked', 'busy')))
-    expect((await kept.guests.isolate(guest(900)))._unsafeUnwrapErr().kind).to.equal('locked')
+    expect(expectErr(await kept.guests.isolate(guest(900))).kind).to.equal('locked')
   })
 
   it('a test guest loses its unknown keys, but keeps its meta', async () => {
     const {did, guests} = setUp([{meta: 'uid=a', gpu0: 'x'}, {meta: 'uid=a'}])
     const isolated = await guests.isolate(guest(900, [], {type: 'lxc'}))
-    expect([did, isolated._unsafeUnwrap().removed]).to.deep.equal([['remove gpu0'], ['gpu0']])
+    expect([did, expectOk(isolated).removed]).to.deep.equal([['remove gpu0'], ['gpu0']])
   })
 
   it('an unknown key that cannot be removed must be accepted by name', async () => {
@@ -174,10 +175,10 @@ describe('test guests', () => {
       return guests.isolate(guest(900))
     }
 
-    const refused = (await isolate(['gpu1']))._unsafeUnwrapErr()
+    const refused = expectErr(await isolate(['gpu1']))
     expect(refused.message).to.contain('gpu0 is read-only')
     expect(refused.details?.['unknownKeys']).to.deep.equal(['gpu0'])
-    const {removed, warnings} = (await isolate(['gpu0']))._unsafeUnwrap()
+    const {removed, warnings} = expectOk(await isolate(['gpu0']))
     expect([removed, warnings.length]).to.deep.equal([[], 1])
   })
 
@@ -191,13 +192,13 @@ describe('test guests', () => {
   })) {
     it(`accepting ${key} does not let a test guest keep it`, async () => {
       const {guests} = setUp([{[key]: value}], [key])
-      expect((await guests.isolate(guest(900)))._unsafeUnwrapErr().kind).to.equal('refused')
+      expect(expectErr(await guests.isolate(guest(900))).kind).to.equal('refused')
     })
   }
 
   it('a test guest is not deleted while a disk of somebody else is attached to it', async () => {
     const {did, guests} = setUp([{scsi0: 'lvm:vm-900-disk-0', unused0: 'nas:900/vm-900-disk-0.qcow2'}])
-    expect((await guests.delete(guest(900)))._unsafeUnwrapErr().message).to.contain('nas:900/vm-900-disk-0.qcow2')
+    expect(expectErr(await guests.delete(guest(900))).message).to.contain('nas:900/vm-900-disk-0.qcow2')
     expect(did).to.deep.equal([])
   })
 
@@ -211,8 +212,8 @@ describe('test guests', () => {
     ]) {
       const apply = () => errAsync(failure('task-failed', 'no space', {details, upid: 'ours'}))
       restore.plan.callsFake(() => okAsync(makePlan({preview: {}, apply})) as never)
-      const plan = (await guests.plan({run: 'r1', name: 'db', volume: 'nas:backup/x'}))._unsafeUnwrap()
-      expect((await plan.restore())._unsafeUnwrapErr().message).to.equal('no space')
+      const plan = expectOk(await guests.plan({run: 'r1', name: 'db', volume: 'nas:backup/x'}))
+      expect(expectErr(await plan.restore()).message).to.equal('no space')
     }
 
     expect(did).to.deep.equal(['delete 900'])
@@ -252,16 +253,16 @@ describe('test guests', () => {
     const end = (exitCode: number, stderr = '') =>
       agent.exec.callsFake(() => okAsync({exitCode, stdout: Buffer.from('out'), stderr: Buffer.from(stderr)}) as never)
     end(0)
-    expect((await guests.execute(guest(900), 'true'))._unsafeUnwrap()).to.equal('out')
+    expect(expectOk(await guests.execute(guest(900), 'true'))).to.equal('out')
     expect(agent.exec.firstCall.args.slice(0, 2)).to.deep.equal([
       {...guest(900), status: 'running'},
       {command: ['/bin/sh', '-c', 'true']},
     ])
     end(1, 'a\nb\nc\nd\n')
-    expect((await guests.execute(guest(900), 'false'))._unsafeUnwrapErr().message).to.equal(
+    expect(expectErr(await guests.execute(guest(900), 'false')).message).to.equal(
       'a command in g900 (VM 900) failed: b; c; d',
     )
     end(1)
-    expect((await guests.execute(guest(900), 'false'))._unsafeUnwrapErr().message).to.match(/failed$/)
+    expect(expectErr(await guests.execute(guest(900), 'false')).message).to.match(/failed$/)
   })
 })

@@ -17,6 +17,7 @@ import {SnapshotDeleteService} from '../../../../../src/services/snapshot/delete
 import {SnapshotRollbackService} from '../../../../../src/services/snapshot/rollback.js'
 import {SnapshotService} from '../../../../../src/services/snapshot/snapshots.js'
 import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 import {FakeClock} from '../../../../helpers/time/fake-clock.js'
 
 const guest: Guest = {vmid: 101, name: 'shop', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
@@ -56,16 +57,13 @@ describe('snapshots before updates', () => {
 
   it('an update snapshot is created once per run, and only if configured', async () => {
     const {did, updates} = setUp()
-    expect((await updates.createRollbackPoint(RUN))._unsafeUnwrap()).to.deep.equal({id: NAME, run: RUN, time: 1000})
+    expect(expectOk(await updates.createRollbackPoint(RUN))).to.deep.equal({id: NAME, run: RUN, time: 1000})
     expect(did).to.deep.equal(['find vmid=101', `create ${NAME} no`])
     const known = setUp([snapshot('other'), snapshot(NAME)])
-    expect((await known.updates.createRollbackPoint(RUN))._unsafeUnwrap()?.time).to.equal(Date.UTC(2026, 0, 1))
+    expect(expectOk(await known.updates.createRollbackPoint(RUN))?.time).to.equal(Date.UTC(2026, 0, 1))
     expect(known.did).to.deep.equal(['find vmid=101'])
     const unwanted = setUp([], false)
-    expect([(await unwanted.updates.createRollbackPoint(RUN))._unsafeUnwrap(), unwanted.did]).to.deep.equal([
-      undefined,
-      [],
-    ])
+    expect([expectOk(await unwanted.updates.createRollbackPoint(RUN)), unwanted.did]).to.deep.equal([undefined, []])
   })
 
   it('an incomplete update snapshot is replaced', async () => {
@@ -73,20 +71,20 @@ describe('snapshots before updates', () => {
     await updates.createRollbackPoint(RUN)
     expect(did.slice(1)).to.deep.equal([`delete ${NAME} by force`, `create ${NAME} no`])
     broken.set('delete', failure('locked', 'busy'))
-    expect((await updates.createRollbackPoint(RUN))._unsafeUnwrapErr().kind).to.equal('locked')
+    expect(expectErr(await updates.createRollbackPoint(RUN)).kind).to.equal('locked')
     expect(did.at(-1)).to.equal(`delete ${NAME} by force`)
   })
 
   it('a failed snapshot prevents the update, unless the config file allows it', async () => {
     const {broken, updates} = setUp()
     broken.set('create', failure('refused', 'full', {hint: 'Free up space'}))
-    const failed = (await updates.createRollbackPoint(RUN))._unsafeUnwrapErr()
+    const failed = expectErr(await updates.createRollbackPoint(RUN))
     expect(failed).to.include({
       message: 'shop was not updated, because its snapshot failed: full',
       hint: 'Free up space',
     })
     broken.set('create', failure('refused', 'no', {hint: 'Use LVM', details: {reason: 'storage-feature'}}))
-    expect((await updates.createRollbackPoint(RUN))._unsafeUnwrapErr().hint).to.contain(
+    expect(expectErr(await updates.createRollbackPoint(RUN)).hint).to.contain(
       'Use LVM. To update without a rollback point',
     )
   })
@@ -97,7 +95,7 @@ describe('snapshots before updates', () => {
       ...[snapshot(`homelab-${older}`), snapshot(NAME, {createdAt: '2026-01-02T00:00:00.000Z'})],
       ...[snapshot('mine'), snapshot('homelab-20260103-030405-abcd', {snapState: 'delete'}), snapshot('homelab-x')],
     ])
-    const ways = (await updates.rollbackPoints())._unsafeUnwrap()
+    const ways = expectOk(await updates.rollbackPoints())
     expect(ways.map(({run}) => run)).to.deep.equal([RUN, older])
     await updates.rollBack(ways[0]!)
     await updates.deleteRollbackPoint(ways[1]!)
@@ -116,7 +114,7 @@ describe('programs in a container', () => {
     pve.stub(Inventory).status.returns(okAsync({members: [node]} as never))
     const programs = new Programs({PATH: `${folder}:${process.env['PATH']}`})
     const inside = new GuestPrograms(pve, {programs, ssh: undefined, waitOptions: () => ({deadline: 9})})
-    const failed = (await inside.run({...guest, type: 'lxc'}, ['true']))._unsafeUnwrapErr()
+    const failed = expectErr(await inside.run({...guest, type: 'lxc'}, ['true']))
     expect(failed.message).to.match(/^pct printed more than \d+ bytes$/)
     fs.rmSync(folder, {recursive: true})
   })

@@ -4,20 +4,20 @@ import {expect} from 'chai'
 import {RestoreRuns} from '../../../../../src/autopilot/backup/restore.js'
 import {FolderBrowser} from '../../../../../src/autopilot/restore/browse/folders.js'
 import {findPart} from '../../../../../src/autopilot/restore/browse/listing.js'
-import {failed, succeeded} from '../../../../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
 import {displacedContents} from '../../../../helpers/autopilot/random-trees.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 describe('single files and folders of an archive', () => {
   let lab: FileLab
-  const newest = async () => (await succeeded(lab.list()))[0]!
+  const newest = async () => expectOk(await lab.list())[0]!
 
   beforeEach(async () => {
     lab = await FileLab.create()
     lab.backup = {compression: 'gzip'}
     for (const name of ['cat.jpg', 'trip/1.jpg', 'trip/day/2.jpg']) lab.write(name, 'photo')
 
-    await succeeded(lab.backUp())
+    expectOk(await lab.backUp())
   })
   afterEach(() => lab.remove())
 
@@ -25,7 +25,7 @@ describe('single files and folders of an archive', () => {
     lab.wrap('gzip', `echo read >> ${lab.at('reads')}; exec $real "$@"`)
     lab.write('cat.jpg', 'today')
     const file = path.join(lab.source, 'cat.jpg')
-    expect(await succeeded(lab.restorePath('cat.jpg'))).to.include({path: file, target: file, files: 1, sizeBytes: 5})
+    expect(expectOk(await lab.restorePath('cat.jpg'))).to.include({path: file, target: file, files: 1, sizeBytes: 5})
     expect([fs.readFileSync(file, 'utf8'), fs.readFileSync(lab.at('reads'), 'utf8')]).to.deep.equal(['photo', 'read\n'])
   })
 
@@ -33,7 +33,7 @@ describe('single files and folders of an archive', () => {
     lab.service = {...lab.service, paths: [path.join(lab.source, 'trip')]}
     lab.write('cat.jpg', 'today')
     for (const wanted of [path.join(lab.source, 'cat.jpg'), lab.source]) {
-      expect((await failed(lab.restorePath(wanted))).message).to.contain('outside of the folders of photos')
+      expect(expectErr(await lab.restorePath(wanted)).message).to.contain('outside of the folders of photos')
     }
 
     expect(fs.readFileSync(path.join(lab.source, 'cat.jpg'), 'utf8')).to.equal('today')
@@ -42,8 +42,8 @@ describe('single files and folders of an archive', () => {
   it('a database that is restored in place takes its journals aside with it', async () => {
     for (const name of ['trip-journal', 'cat.jpg-wal', 'cat.jpg-shm', 'dog.jpg']) lab.write(name, 'new')
 
-    await succeeded(lab.restorePath('trip'))
-    await succeeded(lab.restorePath('cat.jpg'))
+    expectOk(await lab.restorePath('trip'))
+    expectOk(await lab.restorePath('cat.jpg'))
     expect(fs.readdirSync(lab.source)).to.have.members(['cat.jpg', 'dog.jpg', 'trip', 'trip-journal'])
     expect(displacedContents(lab.home, 'source')).to.have.members([
       '/cat.jpg: file with photo',
@@ -56,25 +56,25 @@ describe('single files and folders of an archive', () => {
     const {programs} = lab
     lab.write('trip/day/2.jpg', 'today')
     lab.wrap('mv', 'exit 2')
-    await failed(lab.restorePath('trip/day'))
+    expectErr(await lab.restorePath('trip/day'))
     lab.programs = programs
-    await succeeded(lab.restorePath('cat.jpg'))
-    expect((await failed(lab.backUp())).details).to.include({reason: 'restore-open'})
-    await succeeded(lab.restorePath('trip'))
-    await succeeded(lab.backUp())
+    expectOk(await lab.restorePath('cat.jpg'))
+    expect(expectErr(await lab.backUp()).details).to.include({reason: 'restore-open'})
+    expectOk(await lab.restorePath('trip'))
+    expectOk(await lab.backUp())
   })
 
   it('guests refuse to restore one file in place', async () => {
     const [autopilot, from] = [lab.open(), await newest()]
-    const part = await succeeded(findPart(autopilot, lab.service, from, {wanted: 'cat.jpg'}))
+    const part = expectOk(await findPart(autopilot, lab.service, from, {wanted: 'cat.jpg'}))
     for (const type of ['lxc', 'libvirt']) {
       const planned = autopilot.part(RestoreRuns).preview({...lab.service, type}, {from, inPlace: true, part}, true)
-      expect((await failed(planned)).message).to.contain('cannot restore single files of photos in place')
+      expect(expectErr(await planned).message).to.contain('cannot restore single files of photos in place')
     }
   })
 
   it('the file browser starts at the folder of the service, and lists only its direct entries', async () => {
-    const folder = await succeeded(new FolderBrowser().open(lab.open(), lab.service, await newest(), undefined))
+    const folder = expectOk(await new FolderBrowser().open(lab.open(), lab.service, await newest(), undefined))
     expect(folder).to.deep.equal({
       path: lab.source,
       entries: [

@@ -12,6 +12,7 @@ import {pveFor, startCluster, type TestCluster} from '../../../../helpers/proxmo
 import {clientOf} from '../../../../helpers/proxmox/simulator-client.js'
 import {send} from '../../../../helpers/resources/resource-lab.js'
 import {buildWholeCluster, ODD_GUESTS, rawCluster} from '../../../../helpers/resources/whole-cluster.js'
+import {expectOk} from '../../../../helpers/result.js'
 
 const GIB = 2 ** 30
 
@@ -64,7 +65,7 @@ describe('the recovery of a three-node cluster onto one new node', () => {
     await buildWholeCluster(source)
     await send(source, 'PUT /cluster/firewall/options', {enable: 1})
     await send(source, 'PUT /pools', {poolid: 'home', vms: 100, 'allow-move': 1})
-    files = exportFiles((await pveFor(source).service(ExportService).export())._unsafeUnwrap())
+    files = exportFiles(expectOk(await pveFor(source).service(ExportService).export()))
     await source.stop()
   })
   beforeEach(async () => {
@@ -73,17 +74,17 @@ describe('the recovery of a three-node cluster onto one new node', () => {
   afterEach(() => target.stop())
 
   const plan = async (request: Partial<ClusterRequest>) =>
-    (
+    expectOk(
       await planCluster(pveFor(target), {
         exportFiles: files,
         guests: [],
         map: [],
         ssh: async () => ok('yes'),
         ...request,
-      })
-    )._unsafeUnwrap()
+      }),
+    )
   const apply = async (desired: readonly Desired[]) =>
-    (await applyLeniently(pveFor(target), desired, {staged: new Map()}, {deadline: Infinity}))._unsafeUnwrap()
+    expectOk(await applyLeniently(pveFor(target), desired, {staged: new Map()}, {deadline: Infinity}))
   const writes = () => target.requests.filter(({method}) => method !== 'GET')
 
   async function createVm(vmid: number, uuid = vmid): Promise<void> {
@@ -207,7 +208,7 @@ describe('the recovery of a three-node cluster onto one new node', () => {
 
   it('blocks only the guest that needs root if there is no SSH', async () => {
     const request = {exportFiles: new Map(), guests: [vm(100, 'usb0: host=10c4:ea60'), vm(101)], map: []}
-    const {guests} = (await planCluster(pveFor(target), request))._unsafeUnwrap()
+    const {guests} = expectOk(await planCluster(pveFor(target), request))
     expect(guests.map(({state}) => state)).to.eql(['blocked', 'restore'])
     expect(String(guests[0]?.reason?.hint)).to.contain('qmrestore')
   })

@@ -10,6 +10,7 @@ import {planStorages} from '../../../../../src/autopilot/restore/recover/cluster
 import type {TargetNode} from '../../../../../src/autopilot/restore/recover/cluster/target.js'
 import {decodeItem, encodeItem, type Row} from '../../../../../src/domain/resource/firewall/items.js'
 import type {Settings} from '../../../../../src/domain/resource/settings.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 const MANAGEMENT = {type: 'bridge', bridge_ports: 'eno1', cidr: '10.0.0.5/24', gateway: '10.0.0.1'}
 
@@ -48,7 +49,7 @@ describe('the --map flag of a recovery', () => {
   const available = {storage: ['local-zfs', 'local'], bridge: ['vmbr0'], node: ['pve']}
 
   it('accepts a value without its kind if the old name is unambiguous', () => {
-    const map = parseUserMap(['local-lvm=local-zfs', 'node:nas=pve'], old, available)._unsafeUnwrap()
+    const map = expectOk(parseUserMap(['local-lvm=local-zfs', 'node:nas=pve'], old, available))
     expect([...map.storage, ...map.node]).to.eql([
       ['local-lvm', 'local-zfs'],
       ['nas', 'pve'],
@@ -63,7 +64,7 @@ describe('the --map flag of a recovery', () => {
     ['local-lvm=local,local-lvm=local-zfs', 'already mapped to local'],
   ] as const) {
     it(`rejects the mapping ${value}`, () => {
-      expect(parseUserMap([value], old, available)._unsafeUnwrapErr().message).to.contain(message)
+      expect(expectErr(parseUserMap([value], old, available)).message).to.contain(message)
     })
   }
 })

@@ -30,6 +30,7 @@ import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import {auditFacts, backup, hoursAgo} from '../../../../helpers/backup/audit-facts.js'
 import {backupTest} from '../../../../helpers/backup/backup-tests.js'
 import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
+import {expectErr} from '../../../../helpers/result.js'
 import {FakeClock} from '../../../../helpers/time/fake-clock.js'
 
 const GUESTS = [
@@ -154,7 +155,7 @@ describe('the record of backup tests', () => {
     it('says plainly that a service has no backup to test', async () => {
       const {autopilot} = await setUp()
       const tested = await autopilot.part(RestoreTests).test('1', serviceNamed('new'), {signal: autopilot.signal})
-      expect(tested._unsafeUnwrapErr().message).to.equal('skipped: no verified backup of new found')
+      expect(expectErr(tested).message).to.equal('skipped: no verified backup of new found')
     })
 
     it('warns once if a guest stays untested for two periods', async () => {

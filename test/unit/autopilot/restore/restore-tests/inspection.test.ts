@@ -14,7 +14,7 @@ import {
 } from '../../../../../src/autopilot/restore/restore-tests/isolated-project.js'
 import {prepareMounts} from '../../../../../src/autopilot/restore/restore-tests/mounts.js'
 import {recordedServices} from '../../../../../src/autopilot/restore/restore-tests/recorded-services.js'
-import {succeeded} from '../../../../helpers/autopilot/destination-contract.js'
+import {expectOk} from '../../../../helpers/result.js'
 
 describe('isolation of restored containers', () => {
   const service = (name: string, config: TestService['config'] = {}, more: Partial<TestService> = {}): TestService => ({
@@ -153,8 +153,8 @@ describe('isolation of restored containers', () => {
       }
       const warnings: string[] = []
       const recorded = {name: 'web', config: {}, isJob: false, mounts, tmpfs: [], files: []}
-      const [prepared = []] = await succeeded(
-        prepareMounts([recorded], folders, new Programs(process.env), (text) => warnings.push(text)),
+      const [prepared = []] = expectOk(
+        await prepareMounts([recorded], folders, new Programs(process.env), (text) => warnings.push(text)),
       )
       return {warnings, lines: prepared.map(({destination, source}) => `${path.relative(home, source)}:${destination}`)}
     }

@@ -6,6 +6,7 @@ import {JobRepository} from '../../../../../src/repositories/cluster/jobs.js'
 import {TaskRepository} from '../../../../../src/repositories/node/tasks.js'
 import {Inventory} from '../../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
+import {expectErr} from '../../../../helpers/result.js'
 
 const GIB = 1024 ** 3
 
@@ -26,7 +27,7 @@ describe('the time window of a scheduled restore test', () => {
   }
 
   it('postpones a test while a backup runs, with a failure that the daemon retries', async () => {
-    const failed = (await check(GIB, ['pve1']))._unsafeUnwrapErr()
+    const failed = expectErr(await check(GIB, ['pve1']))
     expect(failed).to.include({kind: 'locked', message: 'postponed: a backup is running on pve1'})
     expect(isUnreachableFailure(failed)).to.equal(true)
   })
@@ -36,6 +37,6 @@ describe('the time window of a scheduled restore test', () => {
   })
 
   it('postpones a test that would last until the next job starts', async () => {
-    expect((await check(200 * GIB))._unsafeUnwrapErr().message).to.contain('the job nightly starts')
+    expect(expectErr(await check(200 * GIB)).message).to.contain('the job nightly starts')
   })
 })

@@ -26,6 +26,7 @@ import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import {destinationWith} from '../../../../helpers/autopilot/stub-backups.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 import {FakeClock} from '../../../../helpers/time/fake-clock.js'
 
 const SECOND = 1000
@@ -348,10 +349,10 @@ describe('restore tests', () => {
 
     state.startStep('active', 'active')
     guests = new Map(['over', 'active', 'backup', 'elsewhere'].map((run, at) => [900 + at, run]))
-    expect((await tests().sweep())._unsafeUnwrap().map(({name}) => name)).to.deep.equal(['g900'])
+    expect(expectOk(await tests().sweep()).map(({name}) => name)).to.deep.equal(['g900'])
     expect([...guests.values()]).to.deep.equal(['active', 'backup', 'elsewhere'])
     guests.set(900, 'over')
     replaced = {delete: () => broken('locked')}
-    expect((await tests().sweep())._unsafeUnwrapErr().message).to.equal('locked')
+    expect(expectErr(await tests().sweep()).message).to.equal('locked')
   })
 })

@@ -28,6 +28,7 @@ import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import {dice, type Dice} from '../../../../helpers/placement/random-clusters.js'
 import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
+import {expectOk} from '../../../../helpers/result.js'
 import {scaled} from '../../../../helpers/rounds/scale.js'
 
 const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? scaled({small: 100, full: 1000}))
@@ -200,7 +201,7 @@ describe('surviving backups after a loss', () => {
         `seed ${seed}`,
       ).to.deep.equal(alone.map(({service}) => service.name))
       for (const lost of names) {
-        const found = (await new Survival(autopilot).after(settings.services, lost))._unsafeUnwrap()
+        const found = expectOk(await new Survival(autopilot).after(settings.services, lost))
         const expected = all.map(({itself, service, stored}) => {
           const left = stored
             .filter((replica) => !replica.lost.has(lost))
@@ -251,7 +252,7 @@ describe('surviving backups after a loss', () => {
       const autopilot = new StubAutopilot({settings, database, drivers: EmptyDrivers, connect: async () => ok(pve)})
       store(autopilot, 'photos', {time: 1})
       store(autopilot, 'photos@nas', {time: 2})
-      const [photos] = (await new Survival(autopilot).after(services, lost))._unsafeUnwrap()
+      const [photos] = expectOk(await new Survival(autopilot).after(services, lost))
       return [photos?.isThere, photos?.place]
     }
 
@@ -308,7 +309,7 @@ describe('surviving backups after a loss', () => {
       connect: async () => ok(pve),
     })
     for (const lost of [node, THIS_MACHINE]) {
-      const found = (await new Survival(autopilot).after(services, lost))._unsafeUnwrap()
+      const found = expectOk(await new Survival(autopilot).after(services, lost))
       expect(found.map(({isThere: survives}) => survives)).to.deep.equal([false, false])
     }
   })
@@ -331,9 +332,9 @@ describe('surviving backups after a loss', () => {
     const copies = [{name: 'cloud', prune: true, backup}]
     const autopilot = new StubAutopilot({settings: {...DEFAULTS, copies, services}, database})
     store(autopilot, 'photos@cloud')
-    const left = async (lost: string) => (await new Survival(autopilot).after(services, lost))._unsafeUnwrap()[0]?.place
+    const left = async (lost: string) => expectOk(await new Survival(autopilot).after(services, lost))[0]?.place
     expect(await left(HOME)).to.equal(undefined)
-    const access = (await accessTo(autopilot, copies[0]!))._unsafeUnwrap()
+    const access = expectOk(await accessTo(autopilot, copies[0]!))
     rememberKit(autopilot, {destination: 'cloud', digests: {access: sectionDigest([access])}})
     expect(await left(HOME)).to.equal('cloud')
     fs.writeFileSync(file, '[drive]\ntoken = two\n')
@@ -350,7 +351,7 @@ describe('surviving backups after a loss', () => {
     const autopilot = new StubAutopilot({settings: {...DEFAULTS, copies, services}, database})
     for (const target of ['photos', 'photos@usb']) store(autopilot, target)
 
-    const [left] = (await new Survival(autopilot).after(services, THIS_MACHINE))._unsafeUnwrap()
+    const [left] = expectOk(await new Survival(autopilot).after(services, THIS_MACHINE))
     expect(left).to.deep.equal({
       service: 'photos',
       state: 'problem',
@@ -374,7 +375,7 @@ describe('surviving backups after a loss', () => {
     }
 
     async function survivor(autopilot: StubAutopilot, lost = THIS_MACHINE) {
-      return (await new Survival(autopilot).after(autopilot.settings.services, lost))._unsafeUnwrap()[0]
+      return expectOk(await new Survival(autopilot).after(autopilot.settings.services, lost))[0]
     }
 
     it('a copy on its own disk survives', async () => {
@@ -415,7 +416,7 @@ describe('surviving backups after a loss', () => {
       'SSL_CERT_FILE=nas.pem\nRCLONE_CONFIG=../r.conf\nRESTIC_CACERT=/ca.pem\nAWS_ACCESS_KEY_ID=lab\n',
     ]
     fs.writeFileSync(file, text, {mode: 0o600})
-    const read = variablesOf(file, {file, home: '/', env: {}, timeZone: 'UTC'})()._unsafeUnwrap()
+    const read = expectOk(variablesOf(file, {file, home: '/', env: {}, timeZone: 'UTC'})())
     expect(read).to.deep.equal({
       SSL_CERT_FILE: path.join(folder, 'nas.pem'),
       RCLONE_CONFIG: path.join(path.dirname(folder), 'r.conf'),

@@ -24,6 +24,7 @@ import {systemClock} from '../../../../../src/domain/time/clock.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 import {memoryDrivers, MemoryStorage} from '../../../../helpers/autopilot/memory-drivers.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 const START = Date.UTC(2026, 0, 31)
 const HOUR_MS = 3_600_000
@@ -154,7 +155,7 @@ describe('the daemon', () => {
       await clock.tickAsync(3 * HOUR_MS + 25 * 60_000)
       fs.writeFileSync(path.join(folder, 'paused'), '')
       fs.utimesSync(path.join(folder, 'paused'), new Date(), new Date())
-      expect(paused.start('backup', ['db'], stop.signal)._unsafeUnwrapErr().kind).to.equal('locked')
+      expect(expectErr(paused.start('backup', ['db'], stop.signal)).kind).to.equal('locked')
       await clock.tickAsync(HOUR_MS / 2)
       expect(runs()).to.deep.equal(['backup 31T03:35'])
     } finally {
@@ -232,8 +233,8 @@ describe('the daemon', () => {
   it('only backs up while the state database cannot be used, reports that once, and returns to it', async () => {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-daemon-'))
     const sqlite = await loadSqlite()
-    const database = Database.open(path.join(folder, 'autopilot.db'), sqlite, () => {})._unsafeUnwrap()
-    const other = Database.open(path.join(folder, 'autopilot.db'), sqlite)._unsafeUnwrap()
+    const database = expectOk(Database.open(path.join(folder, 'autopilot.db'), sqlite, () => {}))
+    const other = expectOk(Database.open(path.join(folder, 'autopilot.db'), sqlite))
     state = new AutopilotState(database, () => Date.now(), process.pid)
     void daemon({cooldownMs: 60_000}).run(stop.signal)
     await clock.tickAsync(3.4 * HOUR_MS)
@@ -285,9 +286,9 @@ describe('the daemon', () => {
 
   it('the daemon starts runs that the dashboard requests', async () => {
     const instance = daemon()
-    expect(instance.start('backup', ['photos'], stop.signal)._unsafeUnwrapErr().kind).to.equal('not-found')
-    expect(instance.start('nothing', [], stop.signal)._unsafeUnwrapErr().kind).to.equal('usage')
-    const run = instance.start('update', ['db'], stop.signal)._unsafeUnwrap()
+    expect(expectErr(instance.start('backup', ['photos'], stop.signal)).kind).to.equal('not-found')
+    expect(expectErr(instance.start('nothing', [], stop.signal)).kind).to.equal('usage')
+    const run = expectOk(instance.start('update', ['db'], stop.signal))
     await clock.tickAsync(1)
     expect([runs(), state.steps(run).map(({service}) => service)]).to.deep.equal([['update 31T00:00'], ['db']])
   })
@@ -298,16 +299,12 @@ describe('the daemon', () => {
     const instance = daemon({services: [photos, wiki]})
     const started = (kind: string, ...names: string[]) =>
       instance.start(kind, names, stop.signal).map((run) => state.steps(run).map((step) => step.service))
-    expect(started('backup')._unsafeUnwrap()).to.deep.equal(['photos'])
+    expect(expectOk(started('backup'))).to.deep.equal(['photos'])
     await clock.tickAsync(1)
-    expect(started('update')._unsafeUnwrap()).to.deep.equal(['wiki'])
+    expect(expectOk(started('update'))).to.deep.equal(['wiki'])
     await clock.tickAsync(1)
-    expect(started('backup', 'wiki')._unsafeUnwrap()).to.deep.equal(['wiki'])
-    expect(
-      daemon({services: [photos]})
-        .start('update', [], stop.signal)
-        ._unsafeUnwrapErr().kind,
-    ).to.equal('refused')
+    expect(expectOk(started('backup', 'wiki'))).to.deep.equal(['wiki'])
+    expect(expectErr(daemon({services: [photos]}).start('update', [], stop.signal)).kind).to.equal('refused')
     await clock.tickAsync(1)
     expect(done).to.deep.equal([
       ...['backup 31T00:00', 'backup backup-1769817600000: 0 ok in 0s', 'update 31T00:00'],
@@ -372,7 +369,7 @@ describe('the daemon', () => {
     took = HOUR_MS
     const running = daemon()
     void running.run(stop.signal)
-    running.start('backup', [], stop.signal)._unsafeUnwrap()
+    expectOk(running.start('backup', [], stop.signal))
     await clock.tickAsync(0)
     const result = {...monitored('service', 'db'), state: 'up', since: START, count: 0} as const
     for (const checkedAt of [START, START + 1]) health.add([{...result, checkedAt}], checkedAt, {mayWait: true})

@@ -9,6 +9,7 @@ import {approve} from '../../../../../src/config/project-approval.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
+import {expectOk} from '../../../../helpers/result.js'
 
 describe('a changed config file', () => {
   let home: ConfigFolder
@@ -24,7 +25,7 @@ describe('a changed config file', () => {
       uid: process.getuid?.(),
       unique: () => String(Math.random()),
     } as unknown as AppEnvironment
-    const trust = async () => (await approve(file, digestOf(file), environment))._unsafeUnwrap()
+    const trust = async () => expectOk(await approve(file, digestOf(file), environment))
     fs.writeFileSync(file, 'services: []')
     await trust()
     const settings = {...DEFAULTS, file}

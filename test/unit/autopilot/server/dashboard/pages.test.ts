@@ -24,6 +24,7 @@ import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {MemoryCredentials} from '../../../../helpers/autopilot/memory-credentials.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
+import {expectOk} from '../../../../helpers/result.js'
 import {FakeClock} from '../../../../helpers/time/fake-clock.js'
 
 /** A Saturday. */
@@ -109,7 +110,7 @@ describe('pages of the dashboard', () => {
     const state = new AutopilotState(database, () => time, process.pid)
     const run = `${time}-${kind}`
     state.addRun(run, kind, ['db'])
-    state.startStep(run, 'db')._unsafeUnwrap()
+    expectOk(state.startStep(run, 'db'))
     state.endStep(run, 'db', outcome, {message: 'result', seconds: 5})
   }
 
@@ -246,7 +247,7 @@ describe('pages of the dashboard', () => {
     const {state} = autopilot
     const missing = {files: 0, folders: [], differing: 0, problems: ['the database app.db has missing files']}
     state.addRun('put-back', 'restore', ['db'])
-    state.startStep('put-back', 'db')._unsafeUnwrap()
+    expectOk(state.startStep('put-back', 'db'))
     state.setProgress('put-back', 'db', {inPlace: false, missing: ['/']})
     expect(await get('/runs/put-back')).not.to.match(/Not restored|undefined/)
     state.endStep('put-back', 'db', 'ok', {summary: 'db: no file can be put back', missing})

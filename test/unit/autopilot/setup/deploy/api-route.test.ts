@@ -5,6 +5,7 @@ import type {TrustSetting} from '../../../../../src/config/configuration.js'
 import {NodeInfoRepository} from '../../../../../src/repositories/node/info.js'
 import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
 import {pveFor, startCluster, type TestCluster} from '../../../../helpers/proxmox/cluster.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 const VPN = 'https://pve.vpn.example:8006'
 
@@ -25,12 +26,12 @@ describe('the API addresses of a deployed autopilot', () => {
   const at = (node: number): string => cluster.simulator.urls[`pve${node}`]!
   const find = (endpoint: string, trust: TrustSetting, answering: readonly string[]) =>
     findApiRoute(pveFor(cluster), {endpoints: [endpoint], trust}, {reaches: (url) => okAsync(answering.includes(url))})
-  const route = async (...args: Parameters<typeof find>) => (await find(...args))._unsafeUnwrap()
+  const route = async (...args: Parameters<typeof find>) => expectOk(await find(...args))
 
   /** The simulator's certificates are self-signed, so each is its own CA. */
   async function caOf(node: string): Promise<TrustSetting> {
     const pem = await pveFor(cluster).repository(NodeInfoRepository).servedCertificate(node)
-    return {kind: 'ca', file: folder.write('ca.pem', pem._unsafeUnwrap())}
+    return {kind: 'ca', file: folder.write('ca.pem', expectOk(pem))}
   }
 
   it('a working address keeps its place and fingerprint, and the answering nodes follow', async () => {
@@ -61,7 +62,7 @@ describe('the API addresses of a deployed autopilot', () => {
   })
 
   it('the failure lists all addresses if none answers', async () => {
-    const {message} = (await find(VPN, pin, []))._unsafeUnwrapErr()
+    const {message} = expectErr(await find(VPN, pin, []))
     for (const url of [VPN, at(1), at(2), at(3)]) expect(message).to.include(url)
   })
 })

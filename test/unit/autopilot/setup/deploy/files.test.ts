@@ -3,6 +3,7 @@ import {expect} from 'chai'
 import {filesToDeploy} from '../../../../../src/autopilot/setup/deploy/files.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 describe('the files that deploy copies into the container', () => {
   let folder: ConfigFolder
@@ -13,7 +14,7 @@ describe('the files that deploy copies into the container', () => {
   async function deployed(config: object | string): Promise<string> {
     const file = folder.write('homelab-autopilot.yaml', typeof config === 'string' ? config : JSON.stringify(config))
     const files = await filesToDeploy({...DEFAULTS, file}, folder.environment(), new AbortController().signal)
-    return Buffer.concat(files._unsafeUnwrap().map(({content}) => content)).toString()
+    return Buffer.concat(expectOk(files).map(({content}) => content)).toString()
   }
 
   it("deploy copies the password of a repository, but not that of the cluster's administrator", async () => {
@@ -42,7 +43,7 @@ describe('the files that deploy copies into the container', () => {
     folder.write('plugins.d/kvm', '#!/bin/sh', 0o644)
     const environment = folder.environment({uid: undefined})
     const files = await filesToDeploy({...DEFAULTS, file}, environment, new AbortController().signal)
-    expect(files._unsafeUnwrap().find(({path}) => path === 'plugins.d/kvm')?.isProgram).to.equal(true)
+    expect(expectOk(files).find(({path}) => path === 'plugins.d/kvm')?.isProgram).to.equal(true)
   })
 
   it('deploy refuses a link that would bring the saved logins along', async () => {
@@ -51,7 +52,7 @@ describe('the files that deploy copies into the container', () => {
     fs.mkdirSync(`${folder.path}/services.d`)
     fs.symlinkSync(folder.write('web.yaml', '{}'), `${folder.path}/services.d/web.yaml`)
     const files = await filesToDeploy({...DEFAULTS, file}, folder.environment(), new AbortController().signal)
-    expect(files._unsafeUnwrapErr().message).to.contain('secrets/pve')
+    expect(expectErr(files).message).to.contain('secrets/pve')
   })
 
   it('deploy does not take the log file for a secret', async () => {

@@ -10,6 +10,7 @@ import {failure, type Failure} from '../../../../../src/domain/failure.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import {plain} from '../../../../helpers/cli/plain.js'
+import {expectOk} from '../../../../helpers/result.js'
 import {FakeClock} from '../../../../helpers/time/fake-clock.js'
 import {RULES} from '../../../../helpers/updates/upgrade-trials.js'
 
@@ -83,7 +84,7 @@ describe('node upgrade steps', () => {
 
   const resume = async (run: string) => {
     const options = {parallel: 1, signal, onPhase: (text: string) => void phases.push(text)}
-    const [first] = (await runs().resume(run, options))._unsafeUnwrap().results
+    const [first] = expectOk(await runs().resume(run, options)).results
     return first!.ok ? first!.value : first!.error
   }
 

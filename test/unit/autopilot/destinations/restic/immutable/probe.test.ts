@@ -10,6 +10,7 @@ import {Programs} from '../../../../../../src/autopilot/core/programs/program.js
 import {guardInput} from '../../../../../../src/autopilot/destinations/restic/immutable/input-guard.js'
 import {probeRepository} from '../../../../../../src/autopilot/destinations/restic/immutable/probe.js'
 import {signedHeaders} from '../../../../../../src/autopilot/destinations/restic/immutable/s3.js'
+import {expectErr, expectOk} from '../../../../../helpers/result.js'
 
 const LOGIN = {
   AWS_ACCESS_KEY_ID: 'AKIAIOSFODNN7EXAMPLE',
@@ -84,7 +85,7 @@ describe('the deletion probe of a restic repository', () => {
   })
 
   it('cannot test an rclone remote', async () => {
-    expect((await probeRepository('rclone:cloud:lab', {}))._unsafeUnwrapErr().kind).to.equal('not-supported')
+    expect(expectErr(await probeRepository('rclone:cloud:lab', {})).kind).to.equal('not-supported')
   })
 
   it('signs an S3 request like the example in the documentation of AWS', () => {
@@ -106,7 +107,7 @@ describe('a program with guarded input', () => {
         const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-guard-'))
         const saved = path.join(folder, 'saved')
         const script = 'read -r first; read -r second || echo "$first" >"$0"'
-        const guard = guardInput({command: 'sh', args: ['-c', script, saved]})._unsafeUnwrap()
+        const guard = expectOk(guardInput({command: 'sh', args: ['-c', script, saved]}))
         const {ended, process: child} = new Programs(process.env).start(guard.program)
         if (isConfirmed) guard.confirm()
 

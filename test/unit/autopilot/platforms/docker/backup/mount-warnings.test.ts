@@ -6,12 +6,13 @@ import {
   ignoredExclusions,
 } from '../../../../../../src/autopilot/platforms/docker/backup/mount-warnings.js'
 import type {ApplicationRecord} from '../../../../../../src/autopilot/platforms/docker/backup/record.js'
+import {expectOk} from '../../../../../helpers/result.js'
 
 describe('warnings about mounts', () => {
   const withoutLinks = {run: async () => ok('')} as unknown as Programs
   async function ignored(mount: string, ...exclude: string[]): Promise<string> {
     const warnings = await ignoredExclusions({exclude, excludedMounts: [mount]}, ['/app'], withoutLinks)
-    return warnings._unsafeUnwrap().join('')
+    return expectOk(warnings).join('')
   }
 
   function detached(service: string | undefined, source: string, destination = '/new'): string {

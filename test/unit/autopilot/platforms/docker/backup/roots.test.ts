@@ -14,6 +14,7 @@ import {
   type RestoreLocation,
 } from '../../../../../../src/autopilot/platforms/docker/backup/roots.js'
 import {storage} from '../../../../../../src/autopilot/platforms/unraid/storage.js'
+import {expectErr, expectOk} from '../../../../../helpers/result.js'
 
 const FOLDER = '/srv/app'
 
@@ -141,12 +142,11 @@ describe('the paths that a restore of a Docker service replaces', () => {
 
 describe('application.json', () => {
   const record = recordWith('/data')
-  const problemOf = (changes: object): string =>
-    parseRecord(sortedJson({...record, ...changes}))._unsafeUnwrapErr().message
+  const problemOf = (changes: object): string => expectErr(parseRecord(sortedJson({...record, ...changes}))).message
 
   it('the bytes of a record do not depend on the order of its keys', () => {
     expect(sortedJson({a: 1, b: {c: 2, d: 3}})).to.equal(sortedJson({b: {d: 3, c: 2}, a: 1}))
-    expect(parseRecord(sortedJson(record))._unsafeUnwrap()).to.deep.equal(record)
+    expect(expectOk(parseRecord(sortedJson(record)))).to.deep.equal(record)
   })
 
   it('a record with a path traversal or a name that looks like an option is refused', () => {
@@ -158,6 +158,6 @@ describe('application.json', () => {
   it('a record of another project than the configured one is refused', () => {
     const service = {name: 'app', type: 'docker', backup: true, paths: [], exclude: []}
     expect(checkIdentity({...service, compose: `${FOLDER}/compose.yaml`}, record).isOk()).to.equal(true)
-    expect(checkIdentity({...service, compose: '/opt/app'}, record)._unsafeUnwrapErr().hint).to.contain(FOLDER)
+    expect(expectErr(checkIdentity({...service, compose: '/opt/app'}, record)).hint).to.contain(FOLDER)
   })
 })

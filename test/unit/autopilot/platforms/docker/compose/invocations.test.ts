@@ -7,6 +7,7 @@ import {checkMounts} from '../../../../../../src/autopilot/platforms/docker/comp
 import {labeledInvocations} from '../../../../../../src/autopilot/platforms/docker/compose/invocations.js'
 import type {ComposeProject} from '../../../../../../src/autopilot/platforms/docker/compose/project.js'
 import type {Container} from '../../../../../../src/autopilot/platforms/docker/compose/types.js'
+import {expectOk} from '../../../../../helpers/result.js'
 
 describe('the labels of Compose containers', () => {
   let folder: string
@@ -42,7 +43,7 @@ describe('the labels of Compose containers', () => {
       ([name, value]) => [`com.docker.compose.project.${name}`, value] as const,
     )
     const web = container({project: 'app', service: 'web', labels: Object.fromEntries(entries)})
-    return (await labeledInvocations([web, ...others], undefined, new Programs(process.env)))._unsafeUnwrap()[0]
+    return expectOk(await labeledInvocations([web, ...others], undefined, new Programs(process.env)))[0]
   }
 
   it('resolves the relative paths of Compose 1 from the folder in which they were typed', async () => {

@@ -13,6 +13,7 @@ import {readProject} from '../../../../../../src/autopilot/platforms/docker/comp
 import {withHooks} from '../../../../../../src/autopilot/platforms/files/hooks.js'
 import {kindOf} from '../../../../../../src/autopilot/platforms/service-kinds.js'
 import {capturerOf, fileService, RUN} from '../../../../../helpers/autopilot/file-capture.js'
+import {expectErr, expectOk} from '../../../../../helpers/result.js'
 
 /** A service as `docker compose config` of release 2.26 prints it. */
 const CONFIG = `name: paperless
@@ -88,7 +89,7 @@ describe('a Compose project', () => {
     )
 
   it('knows which images are pulled, and which containers only run once', async () => {
-    const {services} = (await readProject({path: at('project')}, stubs({docker: docker()})))._unsafeUnwrap()
+    const {services} = expectOk(await readProject({path: at('project')}, stubs({docker: docker()})))
     expect(services.map(({image, isJob, isOptional, name}) => [name, image, isJob, isOptional])).to.deep.equal([
       ['web', 'paperless', false, false],
       ['migrate', 'paperless', true, false],
@@ -99,22 +100,22 @@ describe('a Compose project', () => {
 
   it('a project consists of its folder, volumes and mounts, with symbolic links resolved', async () => {
     const programs = stubs({docker: docker()})
-    expect((await paths(programs))._unsafeUnwrap()).to.deep.equal([at('project'), at('media'), at('volume')])
-    expect((await paths(programs, [at('link'), '*.tmp']))._unsafeUnwrap()).to.deep.equal([at('project'), at('volume')])
+    expect(expectOk(await paths(programs))).to.deep.equal([at('project'), at('media'), at('volume')])
+    expect(expectOk(await paths(programs, [at('link'), '*.tmp']))).to.deep.equal([at('project'), at('volume')])
     fs.rmdirSync(at('media'))
-    expect((await paths(programs))._unsafeUnwrapErr().message).to.equal(`${at('link')} not found`)
+    expect(expectErr(await paths(programs)).message).to.equal(`${at('link')} not found`)
   })
 
   it('a project includes the anonymous volumes of its containers', async () => {
     const mounts = [{Type: 'volume', Name: '4f1c', Destination: '/var/lib/postgresql'}]
-    expect((await paths(stubs({docker: docker({}, mounts)})))._unsafeUnwrap()).to.include(at('anonymous'))
+    expect(expectOk(await paths(stubs({docker: docker({}, mounts)})))).to.include(at('anonymous'))
   })
 
   it('a project includes its secret files, wherever they are', async () => {
     fs.writeFileSync(at('password'), 'secret')
     const secrets = `secrets: {db: {name: a, file: '${at('password')}'}, own: {file: '${at('project/gone')}'}, x: {external: true}}`
     fs.appendFileSync(at('config'), secrets)
-    expect((await paths(stubs({docker: docker()})))._unsafeUnwrap()).to.include(at('password'))
+    expect(expectOk(await paths(stubs({docker: docker()})))).to.include(at('password'))
   })
 
   it('a project includes all its Compose files, and folders that only its containers mention', async () => {
@@ -138,19 +139,19 @@ describe('a Compose project', () => {
       'com.docker.compose.project.working_dir': at('project'),
       'com.docker.compose.project.config_files': `${at('project/compose.yml')},${at('prod.yml')}`,
     }
-    const found = (await paths(stubs({docker: docker({}, mounts, labels)})))._unsafeUnwrap()
+    const found = expectOk(await paths(stubs({docker: docker({}, mounts, labels)})))
     expect(found).to.include.members([...Object.keys(texts), 'old'].map((name) => at(name)))
     expect(found).to.have.length(10)
     fs.rmdirSync(at('old'))
     const withoutMount = await paths(stubs({docker: docker({}, mounts, labels)}))
-    expect(withoutMount._unsafeUnwrapErr().message).to.equal(`${at('old')} not found`)
+    expect(expectErr(withoutMount).message).to.equal(`${at('old')} not found`)
   })
 
   it('a project includes volumes that Docker mounts only while they are in use', async () => {
     const bind = docker({Options: {type: 'none', o: 'bind', device: at('device')}})
-    expect((await paths(stubs({docker: bind})))._unsafeUnwrap()).to.include(at('device'))
+    expect(expectOk(await paths(stubs({docker: bind})))).to.include(at('device'))
     const nfs = docker({Options: {type: 'nfs', o: 'addr=nas', device: ':/photos'}})
-    expect((await paths(stubs({docker: nfs})))._unsafeUnwrapErr().message).to.contain('paperless_data is not mounted')
+    expect(expectErr(await paths(stubs({docker: nfs}))).message).to.contain('paperless_data is not mounted')
   })
 
   it('a project is read with docker-compose 1, which does not print its name', async () => {
@@ -162,7 +163,7 @@ describe('a Compose project', () => {
 volumes: {data: {}, there: {external: true, name: photos}}`,
     )
     const programs = stubs({docker: '[ "$1" = ps ]', 'docker-compose': `cat ${at('config')}`})
-    const {name, services} = (await readProject({path: at('project')}, programs))._unsafeUnwrap()
+    const {name, services} = expectOk(await readProject({path: at('project')}, programs))
     expect(name).to.equal('myapp')
     expect(services[0]).to.deep.include({binds: [at('media')], volumes: ['myapp_data', 'photos']})
   })
@@ -179,7 +180,7 @@ volumes: {data: {}, there: {external: true, name: photos}}`,
     const programs = stubs({docker: `case "$*" in compose*config) cat ${at('complaint')} >&2; exit 1 ;; esac`})
     for (const complaint of complaints) {
       fs.writeFileSync(at('complaint'), complaint)
-      const {message} = (await readProject({path: at('project')}, programs))._unsafeUnwrapErr()
+      const {message} = expectErr(await readProject({path: at('project')}, programs))
       expect(message).to.contain(complaint.slice(0, 15)).and.not.contain('hunter2')
     }
   })
@@ -199,12 +200,12 @@ volumes: {data: {}, there: {external: true, name: photos}}`,
   it('a Compose backup fails without Docker and Compose', async () => {
     const without = new Programs({PATH: at('bin')})
     stubs({sh: 'exec /bin/sh "$@"'})
-    expect((await paths(without))._unsafeUnwrapErr().message).to.equal('Docker is not installed on this machine')
+    expect(expectErr(await paths(without)).message).to.equal('Docker is not installed on this machine')
     stubs({docker: '[ "$1" = ps ]'})
-    expect((await paths(without))._unsafeUnwrapErr().message).to.equal('Compose is not installed on this machine')
+    expect(expectErr(await paths(without)).message).to.equal('Compose is not installed on this machine')
     fs.rmdirSync(at('project/inside'))
     fs.rmdirSync(at('project'))
-    expect((await paths(without))._unsafeUnwrapErr().message).to.equal(`${at('project')} not found on this machine`)
+    expect(expectErr(await paths(without)).message).to.equal(`${at('project')} not found on this machine`)
   })
 
   const project = (hooks: Partial<ServiceSettings>): ServiceSettings =>
@@ -216,7 +217,7 @@ volumes: {data: {}, there: {external: true, name: photos}}`,
     const captured = await capturer.capture({run: RUN, earlier: []}, ({tree}) =>
       okAsync({paths: tree?.paths, log: fs.readFileSync(at('log'), 'utf8')}),
     )
-    const {cleanupFailure, value} = captured._unsafeUnwrap()
+    const {cleanupFailure, value} = expectOk(captured)
     expect(value).to.deep.equal({paths: [at('project'), at('media'), at('volume')], log: `${at('project')}\n`})
     expect(cleanupFailure?.message).to.equal('post: sh failed with exit code 1: cannot start')
   })

@@ -7,6 +7,7 @@ import {Programs} from '../../../../../../src/autopilot/core/programs/program.js
 import {INCOMPLETE, skippedFiles} from '../../../../../../src/autopilot/destinations/restic/direct-selection.js'
 import {capturerOf, fileService, RUN} from '../../../../../helpers/autopilot/file-capture.js'
 import {plain} from '../../../../../helpers/cli/plain.js'
+import {expectErr, expectOk} from '../../../../../helpers/result.js'
 
 describe('a source that changes while it is read', () => {
   let home: string
@@ -44,19 +45,19 @@ case $1 in /etc/fstab) echo '${fstab}' ;; /proc/self/mounts) echo '${mounts}' ;;
   for (const name of ['srv/photos', 'srv/photos/2019']) {
     it(`fails the backup if the disk at ${name} is unmounted`, async () => {
       const captured = await capture([unmount(name)], {mounts: disk(name)})
-      expect(captured._unsafeUnwrapErr().message).to.contain(`${at(name)} was unmounted or replaced`)
+      expect(expectErr(captured).message).to.contain(`${at(name)} was unmounted or replaced`)
     })
   }
 
   it('is read again if a folder of photos is moved', async () => {
-    const {components, value: reads} = (await capture([move('srv/photos/2019', 'srv/photos/old')]))._unsafeUnwrap()
+    const {components, value: reads} = expectOk(await capture([move('srv/photos/2019', 'srv/photos/old')]))
     expect([reads, components[0]?.problem]).to.deep.equal([2, undefined])
   })
 
   it('has a problem if a folder is moved during every attempt', async () => {
     const names = ['2019', 'a', 'b', 'c'].map((name) => `srv/photos/${name}`)
     const moves = names.slice(1).map((name, index) => move(names[index]!, name))
-    const {components} = (await capture(moves))._unsafeUnwrap()
+    const {components} = expectOk(await capture(moves))
     expect(components[0]?.problem).to.contain(`${at('srv/photos/b')} was moved during the backup`)
   })
 
@@ -66,13 +67,13 @@ case $1 in /etc/fstab) echo '${fstab}' ;; /proc/self/mounts) echo '${mounts}' ;;
       fs.mkdirSync(at('srv/photos/2020'))
     }
 
-    const {components, value: reads, warnings} = (await capture([replace]))._unsafeUnwrap()
+    const {components, value: reads, warnings} = expectOk(await capture([replace]))
     expect([reads, components[0]?.problem, warnings]).to.deep.equal([1, undefined, []])
   })
 
   it('has a component for each disk inside it, although its path leads through a link', async () => {
     const tables = {mounts: disk('srv/photos/2019'), fstab: disk('srv/photos/2020')}
-    const {components} = (await capture([], {source: 'link/photos', ...tables}))._unsafeUnwrap()
+    const {components} = expectOk(await capture([], {source: 'link/photos', ...tables}))
     expect(plain(components.map(({name, remedy}) => [name, remedy]))).to.deep.equal([
       [at('link/photos'), undefined],
       [at('link/photos/2019'), undefined],
@@ -86,7 +87,7 @@ case $1 in /etc/fstab) echo '${fstab}' ;; /proc/self/mounts) echo '${mounts}' ;;
       .map((item) => JSON.stringify({message_type: 'error', error: {Err: 2}, during: 'archival', item}))
       .join('\n')
     const skippedSince = (time: number) => [
-      ...skippedFiles({code: INCOMPLETE, failure: undefined, stdout: '', stderr}, time)._unsafeUnwrap().keys(),
+      ...expectOk(skippedFiles({code: INCOMPLETE, failure: undefined, stdout: '', stderr}, time)).keys(),
     ]
     const {ctimeMs} = fs.statSync(file)
     expect(skippedSince(ctimeMs - 60_000)).to.deep.equal([])

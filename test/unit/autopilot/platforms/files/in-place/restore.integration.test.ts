@@ -4,13 +4,13 @@ import {expect} from 'chai'
 import {RestoreRuns} from '../../../../../../src/autopilot/backup/restore.js'
 import {excludedBy} from '../../../../../../src/autopilot/platforms/files/in-place/exclusions.js'
 import type {RestoredFiles} from '../../../../../../src/autopilot/platforms/files/restore-files.js'
-import {failed, succeeded} from '../../../../../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../../../../../helpers/autopilot/file-lab.js'
 import {contentsOf, displacedContents} from '../../../../../helpers/autopilot/random-trees.js'
+import {expectErr, expectOk} from '../../../../../helpers/result.js'
 
 describe('restores in place', () => {
   let lab: FileLab
-  const backUp = async (): Promise<string> => (await succeeded(lab.backUp())).backup
+  const backUp = async (): Promise<string> => expectOk(await lab.backUp()).backup
   const names = (folder = lab.source): string[] => contentsOf(folder).map((line) => line.split(':')[0]!)
 
   /** Replaces a program that the machine may not have. */
@@ -34,7 +34,7 @@ describe('restores in place', () => {
     lab.write('cat.jpg', 'CAT')
     lab.write('new/1.jpg', 'new')
     fs.chmodSync(path.join(lab.source, 'dog.jpg'), 0o600)
-    const restored = await succeeded(lab.restore(backup))
+    const restored = expectOk(await lab.restore(backup))
     const [store] = fs.readdirSync(lab.at('.homelab-displaced'))
     const folder = lab.at('.homelab-displaced', store!)
     expect(restored).to.deep.include({displaced: [{folder, files: 2}]})
@@ -45,7 +45,7 @@ describe('restores in place', () => {
     expect([inode(), fs.statSync(lab.at('.homelab-displaced')).mode & 0o777]).to.deep.equal([before, 0o700])
 
     fs.rmSync(folder, {recursive: true})
-    expect((await failed(lab.undo())).message).to.contain(`${folder} no longer exists`)
+    expect(expectErr(await lab.undo()).message).to.contain(`${folder} no longer exists`)
   })
 
   it('the plan counts and names the files that would be replaced or moved aside', async () => {
@@ -53,9 +53,9 @@ describe('restores in place', () => {
     await backUp()
     for (const name of ['cat.jpg', 'new/1.jpg', 'new/2.jpg', 'a.tmp']) lab.write(name, 'edited')
 
-    const [from] = await succeeded(lab.list())
+    const [from] = expectOk(await lab.list())
     const runs = lab.open().part(RestoreRuns)
-    const {text} = await succeeded(runs.preview(lab.service, {from: from!, inPlace: true}, false, true))
+    const {text} = expectOk(await runs.preview(lab.service, {from: from!, inPlace: true}, false, true))
     expect(text.replaceAll(lab.source, '').split('\n').slice(1)).to.deep.equal([
       '1 changed file would be replaced:',
       '  /cat.jpg',
@@ -70,36 +70,36 @@ describe('restores in place', () => {
     const backup = await backUp()
     for (const name of ['new/deep/a.tmp', 'new/deep/b', 'new/c', 'cat.jpg-wal', 'other-wal']) lab.write(name, 'new')
 
-    await succeeded(lab.restore(backup))
+    expectOk(await lab.restore(backup))
     expect(names()).to.have.members(['/cat.jpg', '/dog.jpg', '/new/deep/a.tmp', '/other-wal'])
   })
 
   it('backups, the key, the state and displaced files stay, and displaced files are never backed up', async () => {
     const inner = await backUp()
     lab.write('cat.jpg', 'today')
-    await succeeded(lab.restore(inner))
+    expectOk(await lab.restore(inner))
     lab.service = {...lab.service, paths: [lab.home], exclude: [lab.at('state')]}
     const outer = await backUp()
     lab.service = {...lab.service, exclude: []}
     const before = contentsOf(lab.home)
-    expect(await succeeded(lab.restore(outer))).not.to.have.property('displaced')
+    expect(expectOk(await lab.restore(outer))).not.to.have.property('displaced')
     expect(contentsOf(lab.home)).to.deep.equal(before)
-    const copy = await succeeded(lab.extract(outer))
+    const copy = expectOk(await lab.extract(outer))
     expect(names(copy + lab.home)).to.deep.equal(['/source/cat.jpg', '/source/dog.jpg'])
   })
 
   describe('destinations among the files, under a path that the config file does not name', () => {
     const ARCHIVE = 'films/2026-01-31T03-30-00Z-20260131-033000-k3f9.json'
-    const stored = async (backup: string) => names((await succeeded(lab.extract(backup))) + lab.source)
+    const stored = async (backup: string) => names(expectOk(await lab.extract(backup)) + lab.source)
 
     it('a destination on the host of a service is neither backed up nor moved aside', async () => {
       fake('ssh', 'for line; do :; done; exec sh -c "$line"')
       lab.service = {...lab.service, host: {destination: 'nas'}}
       lab.backup = {...lab.backup, root: path.join(lab.source, 'share [1]')}
       const first = await backUp()
-      const second = await succeeded(lab.backUp())
+      const second = expectOk(await lab.backUp())
       expect(second).not.to.have.any.keys('leftOut', 'warnings')
-      expect(await succeeded(lab.restore(first))).not.to.have.property('displaced')
+      expect(expectOk(await lab.restore(first))).not.to.have.property('displaced')
       expect(await stored(second.backup)).to.deep.equal(['/cat.jpg', '/dog.jpg'])
     })
 
@@ -107,11 +107,11 @@ describe('restores in place', () => {
       const backup = await backUp()
       for (const name of ['.homelab-backups', ARCHIVE, '../other']) lab.write(`new/first/${name}`, 'x')
 
-      await succeeded(lab.restore(backup))
+      expectOk(await lab.restore(backup))
       for (const name of ['.homelab-backups', ARCHIVE]) lab.write(`second/${name}`, 'x')
 
       expect(names()).to.include(`/new/first/${ARCHIVE}`).and.not.include('/new/other')
-      await succeeded(lab.undo())
+      expectOk(await lab.undo())
       expect(names()).to.include.members([`/new/first/${ARCHIVE}`, `/second/${ARCHIVE}`, '/new/other'])
     })
 
@@ -121,13 +121,13 @@ describe('restores in place', () => {
       }
 
       lab.write('usb/letter', 'x')
-      const {backup, leftOut} = await succeeded(lab.backUp())
+      const {backup, leftOut} = expectOk(await lab.backUp())
       expect(leftOut?.map(({name}) => name)).to.deep.equal([path.join(lab.source, 'usb/letter')])
       expect(await stored(backup)).to.deep.equal(['/cat.jpg', '/dog.jpg'])
-      expect(await succeeded(lab.restore(backup))).not.to.have.property('displaced')
+      expect(expectOk(await lab.restore(backup))).not.to.have.property('displaced')
 
       lab.service = {...lab.service, exclude: ['us?']}
-      expect(await succeeded(lab.backUp())).not.to.have.property('leftOut')
+      expect(expectOk(await lab.backUp())).not.to.have.property('leftOut')
     })
   })
 
@@ -139,7 +139,7 @@ describe('restores in place', () => {
     fs.mkdirSync(lab.at('added'))
     fs.writeFileSync(lab.at('added/file'), 'new')
     lab.service = {...lab.service, paths: [lab.source, lab.at('added')]}
-    await succeeded(lab.restore(backup))
+    expectOk(await lab.restore(backup))
     expect([...names(), ...names(lab.at('added'))]).to.deep.equal(['/cat.jpg', '/dog.jpg', '/trip/1.jpg', '/file'])
   })
 
@@ -148,7 +148,7 @@ describe('restores in place', () => {
     fs.mkdirSync(lab.at('victim'))
     fs.symlinkSync(lab.at('victim'), lab.at('.homelab-displaced'))
     lab.write('cat.jpg', 'today')
-    const {displaced} = (await succeeded(lab.restore(backup))) as unknown as RestoredFiles
+    const {displaced} = expectOk(await lab.restore(backup)) as unknown as RestoredFiles
     expect(path.dirname(displaced![0]!.folder)).to.equal(path.join(lab.source, '.homelab-displaced'))
     expect(fs.readdirSync(lab.at('victim'))).to.deep.equal([])
   })
@@ -159,13 +159,13 @@ describe('restores in place', () => {
     lab.write('cat.jpg', 'today')
     fake('systemctl', `echo "$1 $(cat ${lab.source}/cat.jpg)" >>${lab.at('log')}`)
     lab.wrap('stat', '[ "$1" = -f ] && echo 100 0 0 4096 || exec $real "$@"')
-    expect((await failed(lab.restore(backup))).kind).to.equal('no-capacity')
+    expect(expectErr(await lab.restore(backup)).kind).to.equal('no-capacity')
     fs.rmSync(lab.at('bin/stat'))
-    await succeeded(lab.restore(backup))
-    await succeeded(lab.undo())
+    expectOk(await lab.restore(backup))
+    expectOk(await lab.undo())
     expect(fs.readFileSync(lab.at('log'), 'utf8')).to.equal('stop today\nstart cat\nstop cat\nstart today\n')
     expect(displacedContents(lab.home, 'source')).to.deep.equal(['/cat.jpg: file with cat'])
-    expect((await failed(lab.undo())).kind).to.equal('not-found')
+    expect(expectErr(await lab.undo()).kind).to.equal('not-found')
   })
 
   it('patterns keep the same files during a restore that they exclude from a backup', () => {

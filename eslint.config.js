@@ -265,6 +265,7 @@ export default defineConfig(
       ],
       'house/no-command-in-text': 'error',
       'house/no-cycles': 'error',
+      complexity: ['error', 42],
       'no-console': 'error',
       'no-restricted-globals': [
         'error',

@@ -6,20 +6,27 @@ import {dictionary} from '../../../domain/dictionary.js'
 import {isFailedRestore, repairAdvice} from '../../../domain/restore-test/recorded.js'
 import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {formatTimeWithZone} from '../../../domain/time/format.js'
-import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {HealthState, Health} from '../../core/settings/health.js'
 import {monitored, serviceOf} from '../../core/settings/monitored.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {copyTargets, isInCluster, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
-import {isPlaceholder, type StoredFinding, type Receipt, type Condition} from '../../core/state/catalog-records.js'
+import {copyTargets, isInCluster} from '../../core/settings/target.js'
+import {isPlaceholder, type StoredFinding, type Condition} from '../../core/state/catalog-records.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
 import {hasDeclaredStop} from '../../monitoring/stops.js'
 import {channelWarnings} from '../../notifications/channel-failures.js'
-import {auditedGuest, makesBackups, type AuditedGuest} from './audited.js'
+import type {AuditedGuest} from './audited.js'
+import {
+  findingsAbout,
+  readBackupFacts,
+  stepProblem,
+  type BackupFacts,
+  type CopyStatus,
+  type Evidence,
+} from './backup-facts.js'
 import {adviceFor, ALL_SERVICES, countsAsProblem, noticeExpiry} from './findings.js'
 import {untestedDumps} from './load-history.js'
-import {ageSecondsOf, targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
+import {ageSecondsOf, type CatalogView} from './target-status.js'
 import {
   hasPassed,
   isObsoleteSkip,
@@ -30,13 +37,6 @@ import {
 } from './test-outcome.js'
 import {lastChange, rejectedUpdate, unstartedUpdate} from './update-status.js'
 import {problemOf} from './verdict.js'
-
-/** One piece of evidence for the status of a backup: what was observed, at which destination, and when. */
-interface Evidence {
-  readonly what: string
-  readonly where?: string
-  readonly at: string
-}
 
 export interface ServiceStatus {
   readonly name: string
@@ -94,18 +94,6 @@ export interface ServiceStatus {
   readonly copies?: readonly CopyStatus[]
 }
 
-/** The status of a service's newest backup copy at one destination. */
-export interface CopyStatus {
-  readonly place: string
-  readonly state: Condition
-  /** Time of the backup that was copied. */
-  readonly createdAt?: string
-  readonly ageSeconds?: number
-  /** Set if the copy counts as ok while its destination is offline as planned, such as an unplugged USB disk. */
-  readonly offline?: true
-  readonly problem?: string
-}
-
 /** An unacknowledged problem or notice, as `--json` and the dashboard show it. */
 export interface FindingStatus extends Pick<
   StoredFinding,
@@ -121,6 +109,17 @@ export interface FindingStatus extends Pick<
   readonly holdExpiresAt?: string
 }
 
+/** What is read once for all services. */
+interface Records {
+  readonly now: number
+  readonly checked: ReadonlyMap<string, Health>
+  readonly updates: ReturnType<AutopilotState['updates']>
+  readonly findings: readonly StoredFinding[]
+  readonly tests: Parameters<typeof testHistory>[2]
+  readonly certificates: readonly Health[]
+  readonly alertWarnings: readonly Prose[]
+}
+
 /** The reason to show for a state of the backup, if the service has no other `problem`. */
 export const BACKUP_PROBLEMS = dictionary<string>({missing: 'no backup yet', stale: 'the last backup is too old'})
 
@@ -133,96 +132,141 @@ export function serviceStatus(
   checked: ReadonlyMap<string, Health> = new Map(),
 ): ServiceStatus[] {
   const {catalog, settings, state} = view
-  const updates = state.updates()
-  const allFindings = catalog.openFindings()
-  const recorded = view.testRecord?.list()
-  const certificates = [...checked.values()].filter(({kind}) => kind === 'certificate')
-  const alertWarnings = nonEmpty(channelWarnings(state, settings.channels))
-  return settings.services.map((service) => {
-    const {name, type} = service
-    const isBackedUp = service.backup || service.isGone === true
-    const primary = primaryTarget(settings, service)
-    const stored = targetStatus(view, primary, now)
-    const targets = service.backup ? copyTargets(settings, [service]) : []
-    const copied = targets.map((target) => ({target, status: targetStatus(view, target, now)}))
-    const copies = copied.map(({status, target}) => copyStatus(state, target, status))
-    const findings = findingsAbout(allFindings, service, targets)
-    const audited = auditedGuest(view, service)
-    const isOwn = !service.backup || makesBackups(view, service)
-    const backup = isOwn ? backupState(service, stored) : auditedState(audited, stored, findings)
-    const savedAt = isOwn ? stored.newest?.time : Math.max(stored.newest?.time ?? 0, audited.savedAt ?? 0) || undefined
-    const unsaved = service.backup ? addedPaths(service, stored.newest) : []
-    const excluded = stored.newest?.components?.filter(({isIntended, leftOut}) => leftOut && !isIntended) ?? []
-    const {health, healthState, outside} = healthOf(state, service, checked)
-    const ownCertificates = certificates.filter((certificate) => serviceOf(certificate) === name)
-    const {current, latest} = testHistory(view, service, recorded)
-    const isTestFailed = current?.result === 'failed' && !service.isGone && !isIgnoredTest(current, audited)
-    const isDatedAhead =
-      isOwn && backup === 'unverified' && stored.newest !== undefined && stored.ageSeconds === undefined
-    const update = service.isGone ? {} : unstartedUpdate(state, name, health)
-    const rejected = service.update && !service.isGone ? rejectedUpdate(state, name) : undefined
-
-    const problems = [
-      interruptedRestore(state, name),
-      health?.state === 'maintenance' ? undefined : health?.problem,
-      stepProblem(failedStep(state, service, isOwn ? 0 : savedAt)),
-      update.problem,
-      isTestFailed ? testProblem(name, current) : undefined,
-      backup === 'damaged' || isDatedAhead ? stored.reason : undefined,
-      findings.find(countsAsProblem)?.message,
-      // The findings are only a cache. They may be newer than the newest backup that still exists.
-      service.backup && stored.newest ? problemOf(stored.newest) : undefined,
-      audited.problem,
-      isOwn && audited.doubt === undefined ? missedBackup(state, service, savedAt) : undefined,
-      unsaved[0] && `${unsaved[0].name} has not been backed up yet`,
-      backup === 'missing' ? lostPrimary(copies) : undefined,
-      copies.find((copy) => copy.state !== 'ok' && copy.state !== 'unverified')?.problem,
-      outside?.state === 'down' ? `not reachable from outside: ${outside.problem}` : undefined,
-    ].filter((problem) => problem !== undefined)
-    const isUnscanned = isOwn && backup === 'unverified' && !isDatedAhead
-    const unchecked = isUnscanned ? (stored.reason ?? 'they were not scanned yet') : audited.doubt
-    const backupDoubt = unchecked && `cannot check its backups: ${unchecked}`
-    const doubt = backupDoubt ?? copies.find((copy) => copy.state === 'unverified')?.problem
-    const mayWait = !isOwn || findings.some(({audit}) => audit?.code === 'first-backup-pending')
-    const isProblem = problems.length > 0 || (backup === 'missing' && !mayWait) || backup === 'stale'
-
-    return {
-      name,
-      type,
-      state: isProblem ? 'problem' : stateWithoutProblem(backup, doubt),
-      backup,
-      evidence: [
-        ...(isBackedUp ? evidenceOf(view, primary, stored) : []),
-        ...copied.flatMap(({status, target}) => evidenceOf(view, target, status)),
-        ...(health ? [{what: `health checks: ${health.state}`, at: iso(health.checkedAt)}] : []),
-      ],
-      ...testStatus(current, latest, savedAt),
-      ...defined({
-        leftOut: nonEmpty([...excluded, ...unsaved]),
-        warnings: nonEmpty(stored.newest?.warnings ?? []),
-        findings: nonEmpty(findings.map((finding) => findingStatus(finding))),
-        backupTime: savedAt === undefined ? undefined : iso(savedAt),
-        backupAgeSeconds: ageSecondsOf(savedAt, now),
-        sizeBytes: stored.newest && isPlaceholder(stored.newest) ? undefined : stored.newest?.sizeBytes,
-        updates: updates.get(name)?.filter((update) => update.state === undefined).length,
-        updateWarning: service.update && (update.warning ?? rejected),
-        notLoadTested: service.backup ? nonEmpty(untestedDumps(state, name, stored.newest)) : undefined,
-        health: healthState,
-        checkedAt: health && iso(health.checkedAt),
-        certificateWarnings: nonEmpty(compact(ownCertificates.map(({problem}) => problem))),
-        alertWarnings,
-        guest: service.guestName,
-        problem: problems[0] ?? doubt,
-        backupDoubt: problems.length > 0 ? backupDoubt : undefined,
-        copies: nonEmpty(copies),
-      }),
-    }
-  })
+  const records = {
+    now,
+    checked,
+    updates: state.updates(),
+    findings: catalog.openFindings(),
+    tests: view.testRecord?.list(),
+    certificates: [...checked.values()].filter(({kind}) => kind === 'certificate'),
+    alertWarnings: channelWarnings(state, settings.channels),
+  }
+  return settings.services.map((service) => statusOf(view, service, records))
 }
 
-function stateWithoutProblem(backup: ServiceStatus['backup'], doubt: string | undefined): ServiceStatus['state'] {
+function statusOf(view: TestView, service: ServiceSettings, records: Records): ServiceStatus {
+  const {state} = view
+  const {name, type} = service
+  const facts = readBackupFacts(view, service, records.findings, records.now)
+  const {health, healthState, outside} = healthOf(state, service, records.checked)
+  const certificates = records.certificates.filter((certificate) => serviceOf(certificate) === name)
+  const {current, latest} = testHistory(view, service, records.tests)
+  const update = readUpdateFacts(state, service, health)
+
+  // The most urgent comes first.
+  const problems = compact([
+    interruptedRestore(state, name),
+    health?.state !== 'maintenance' && health?.problem,
+    stepProblem(failedStep(state, service, facts.isOwn ? 0 : facts.savedAt)),
+    update.problem,
+    failedTest(service, current, facts),
+    ...backupProblems(state, service, facts),
+    outside?.state === 'down' && `not reachable from outside: ${outside.problem}`,
+  ])
+  const backupDoubt = whyUnchecked(facts)
+  const doubt = backupDoubt ?? facts.copies.find((copy) => copy.state === 'unverified')?.problem
+
+  return {
+    name,
+    type,
+    state: decideState(facts, problems, doubt),
+    backup: facts.backup,
+    evidence: compact([
+      ...facts.evidence,
+      health && {what: `health checks: ${health.state}`, at: iso(health.checkedAt)},
+    ]),
+    ...testStatus(current, latest, facts.savedAt),
+    ...backupDetails(facts, records.now),
+    ...defined({
+      updates: records.updates.get(name)?.filter((found) => found.state === undefined).length,
+      updateWarning: update.warning,
+      notLoadTested: service.backup ? nonEmpty(untestedDumps(state, name, facts.stored.newest)) : undefined,
+      health: healthState,
+      checkedAt: health && iso(health.checkedAt),
+      certificateWarnings: nonEmpty(compact(certificates.map(({problem}) => problem))),
+      alertWarnings: nonEmpty(records.alertWarnings),
+      guest: service.guestName,
+      problem: problems[0] ?? doubt,
+      backupDoubt: problems.length > 0 ? backupDoubt : undefined,
+      copies: nonEmpty(facts.copies),
+    }),
+  }
+}
+
+/** The rule of docs/concepts/what-ok-means.md. */
+function decideState(
+  facts: BackupFacts,
+  problems: readonly Prose[],
+  doubt: string | undefined,
+): ServiceStatus['state'] {
+  if (problems.length > 0 || facts.backup === 'stale') return 'problem'
+  if (facts.backup === 'missing' && !mayWaitForFirstBackup(facts)) return 'problem'
   if (doubt !== undefined) return 'unknown'
-  return backup === 'missing' ? 'pending' : 'ok'
+  return facts.backup === 'missing' ? 'pending' : 'ok'
+}
+
+function mayWaitForFirstBackup({findings, isOwn}: BackupFacts): boolean {
+  return !isOwn || findings.some(({audit}) => audit?.code === 'first-backup-pending')
+}
+
+/** Returns what is wrong with the backups and copies of a service, the most urgent first. */
+function backupProblems(state: AutopilotState, service: ServiceSettings, facts: BackupFacts): Prose[] {
+  const {audited, backup, copies, findings, isOwn, savedAt, stored, unsaved} = facts
+  return compact([
+    (backup === 'damaged' || isDatedAhead(facts)) && stored.reason,
+    findings.find(countsAsProblem)?.message,
+    // The findings are only a cache. They may be newer than the newest backup that still exists.
+    service.backup && stored.newest && problemOf(stored.newest),
+    audited.problem,
+    isOwn && audited.doubt === undefined && missedBackup(state, service, savedAt),
+    unsaved[0] && `${unsaved[0].name} has not been backed up yet`,
+    backup === 'missing' && lostPrimary(copies),
+    copies.find((copy) => copy.state !== 'ok' && copy.state !== 'unverified')?.problem,
+  ])
+}
+
+function isDatedAhead({backup, isOwn, stored}: BackupFacts): boolean {
+  return isOwn && backup === 'unverified' && stored.newest !== undefined && stored.ageSeconds === undefined
+}
+
+function whyUnchecked(facts: BackupFacts): string | undefined {
+  const {audited, backup, isOwn, stored} = facts
+  const isUnscanned = isOwn && backup === 'unverified' && !isDatedAhead(facts)
+  const reason = isUnscanned ? (stored.reason ?? 'they were not scanned yet') : audited.doubt
+  return reason && `cannot check its backups: ${reason}`
+}
+
+function failedTest(
+  {isGone, name}: ServiceSettings,
+  test: ServiceTest | undefined,
+  {audited}: BackupFacts,
+): Prose | undefined {
+  if (test?.result !== 'failed' || isGone || isIgnoredTest(test, audited)) return undefined
+  return testProblem(name, test)
+}
+
+function readUpdateFacts(
+  state: AutopilotState,
+  service: ServiceSettings,
+  health: Health | undefined,
+): {readonly problem?: Prose | undefined; readonly warning?: string | undefined} {
+  if (service.isGone) return {}
+
+  const {problem, warning} = unstartedUpdate(state, service.name, health)
+  return {problem, warning: service.update && (warning ?? rejectedUpdate(state, service.name))}
+}
+
+function backupDetails({findings, savedAt, stored, unsaved}: BackupFacts, now: number): Partial<ServiceStatus> {
+  const {newest} = stored
+  const excluded = newest?.components?.filter(({isIntended, leftOut}) => leftOut && !isIntended) ?? []
+  return defined({
+    leftOut: nonEmpty([...excluded, ...unsaved]),
+    warnings: nonEmpty(newest?.warnings ?? []),
+    findings: nonEmpty(findings.map((finding) => findingStatus(finding))),
+    backupTime: savedAt === undefined ? undefined : iso(savedAt),
+    backupAgeSeconds: ageSecondsOf(savedAt, now),
+    sizeBytes: newest && isPlaceholder(newest) ? undefined : newest?.sizeBytes,
+  })
 }
 
 /** Returns the results that still count for a service and its external URL, and the health state to show. */
@@ -387,118 +431,8 @@ function lostPrimary(copies: readonly CopyStatus[]): Prose | undefined {
   return prose`the primary destination has no backups of this service; copies exist only in ${places.join(', ')}. Connect or replace the primary destination, then run: ${homelab`autopilot backup run`}`
 }
 
-function stepProblem(step: ServiceStep | undefined): string | undefined {
-  if (step === undefined) return undefined
-  return step.state === 'done' ? String(step.result?.message) : `run ${step.run} has not finished`
-}
-
-function backupState({backup, isGone}: ServiceSettings, {state}: TargetStatus): ServiceStatus['backup'] {
-  if (!isGone) return backup ? state : 'off'
-  // The guest was deleted, so do not report its backups as overdue or missing. It cannot be backed up any more, and the
-  // user may have removed its backups on purpose.
-  return state === 'ok' || state === 'stale' || state === 'missing' ? 'gone' : state
-}
-
-/** The backup state of a guest that the autopilot only watches. Its scans add damage, which shows only on reading. */
-function auditedState(audited: AuditedGuest, stored: TargetStatus, findings: readonly StoredFinding[]): Condition {
-  if (stored.state === 'damaged') return 'damaged'
-  if (stored.state === 'stale' && findings.some(({severity}) => severity === 'problem')) return 'stale'
-  if (audited.doubt !== undefined) return 'unverified'
-  return audited.savedAt === undefined ? 'missing' : 'ok'
-}
-
 function isIgnoredTest({backup}: ServiceTest, {ignoredTest}: AuditedGuest): boolean {
   return backup !== undefined && backup.volume === ignoredTest
-}
-
-function copyStatus(records: AutopilotState, {destination, name}: BackupTarget, status: TargetStatus): CopyStatus {
-  const {ageSeconds, newest, state} = status
-  const place = destination.name
-  const last = records.lastStep(name, 'copy')
-  const failed = last !== undefined && last.state === 'done' && last.outcome !== 'ok' ? stepProblem(last) : undefined
-  const reason = status.reason ?? (destination.isSynced ? 'check the sync job on its backup server' : failed)
-  const summaries = {
-    damaged: `${place} has a damaged copy`,
-    missing: `${place} has no copy`,
-    stale: `${place} has only an old copy of the backup`,
-    unverified: `the state and age of the backup copies in ${place} are unknown`,
-  }
-  const problem = state === 'ok' ? undefined : [summaries[state], reason].filter(Boolean).join(': ')
-  const isOffline = state === 'ok' && status.evidence.some(({kind}) => kind === 'scan-failed')
-  const createdAt = newest && iso(newest.time)
-  return {place, state, ...defined({createdAt, ageSeconds, problem}), ...(isOffline && {offline: true})}
-}
-
-function findingsAbout(
-  findings: readonly StoredFinding[],
-  service: ServiceSettings,
-  copies: readonly BackupTarget[],
-): StoredFinding[] {
-  return findings.flatMap((finding): StoredFinding[] => {
-    if (finding.guestDisk !== undefined) return finding.guestDisk.service === service.name ? [finding] : []
-    if (!service.backup) return []
-    if (finding.audit === undefined) return concernsService(finding, service, copies) ? [finding] : []
-
-    // A failed job is only a warning for a guest that has been backed up since.
-    const faults = finding.audit.faults.filter((fault) => fault.service === service.name)
-    const severity = faults.some((fault) => fault.severity === 'problem') ? 'problem' : 'warning'
-    return faults.length === 0 ? [] : [{...finding, severity}]
-  })
-}
-
-function concernsService(
-  {destination, code, service, subject}: StoredFinding,
-  settings: ServiceSettings,
-  copies: readonly BackupTarget[],
-): boolean {
-  const {name} = settings
-  // Proxmox guests are not stored in the backup folder.
-  if (code === 'low-space' && destination === undefined) return !isInCluster(settings)
-  // A permission problem lists the affected services in `subject`, one per line. An empty list means that all services
-  // are affected.
-  if (code === 'not-restorable' || (code === 'access-missing' && subject !== '')) {
-    return subject.split('\n').includes(name)
-  }
-
-  // Ignore problems with a destination that has been removed from the config file.
-  const isConfigured = destination === undefined || copies.some((target) => target.destination.name === destination)
-  return isConfigured && (service === name || service === ALL_SERVICES)
-}
-
-/** Returns the paths that were added to the config file after the newest backup. */
-function addedPaths({name, paths}: ServiceSettings, newest: Receipt | undefined): Component[] {
-  const components = newest?.components ?? []
-  if (components.every(({leftOut}) => leftOut !== undefined)) return []
-  return paths
-    .filter((path) => !components.some((component) => isWithin(path, component.name)))
-    .map((path) => ({
-      name: path,
-      leftOut: 'the path was added after the last backup',
-      remedy: homelab`autopilot backup run ${name}`,
-    }))
-}
-
-/**
- * Returns the evidence for the status of a service's latest backup at one destination, such as when it was last listed
- * and verified.
- */
-function evidenceOf({catalog}: CatalogView, target: BackupTarget, {evidence, newest}: TargetStatus): Evidence[] {
-  const {address, seenAt} = catalog.scan(target) ?? {}
-  const noun = target.destination.isPrimary ? 'backup' : 'copy'
-  const where = defined({where: address})
-  if (evidence.length === 0) return seenAt === undefined ? [] : [{what: `no ${noun}`, ...where, at: iso(seenAt)}]
-
-  return evidence
-    .filter(({kind}) => kind !== 'scan-failed')
-    .map((observation) => {
-      const at = iso(observation.at)
-      if (observation.kind === 'scanned') {
-        return {what: newest ? `${noun} ${newest.id}` : `no intact ${noun}`, ...where, at}
-      }
-
-      if (observation.kind === 'damaged') return {what: `read failed: ${observation.message}`, ...where, at}
-      return {what: `${noun} was ${observation.kind}`, ...where, at}
-    })
 }
 
 function nonEmpty<T>(items: readonly T[]): readonly T[] | undefined {

@@ -1,5 +1,6 @@
 import type {Prose} from '../../../../domain/text/advice.js'
-import {backupVerdict, copyVerdict, type CopyStatus} from '../../../backup/catalog/status.js'
+import type {CopyStatus} from '../../../backup/catalog/backup-facts.js'
+import {backupVerdict, copyVerdict} from '../../../backup/catalog/status.js'
 import type {ServiceRow} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {ServiceView} from '../data/service-views.js'

@@ -17,10 +17,7 @@ import {expectErr, expectOk} from '../helpers/result.js'
 
 describeAsRoot('Docker applications as they were started', () => {
   const docker = new TestDocker()
-  const programs = new Programs(docker.environment, undefined, false, undefined, undefined, undefined, {
-    folder: docker.at('state'),
-    results: new Map(),
-  })
+  const programs = new Programs(docker.environment, {memory: {folder: docker.at('state'), results: new Map()}})
   const autopilot = new StubAutopilot({programs})
   const at = (name: string): string => docker.at(name)
   const volume = (name: string): string => at(`data-root/volumes/${name}/_data`)

@@ -203,7 +203,7 @@ export abstract class AutopilotCommand extends BaseCommand {
 
   /** Runs programs before there is a config file. */
   protected get programs(): Programs {
-    return new Programs(programEnvironment(this.runtime.env), this.signal)
+    return new Programs(programEnvironment(this.runtime.env), {signal: this.signal})
   }
 
   /** Checks that this machine can make backups of files. Call it before saving a setting that relies on that. */
@@ -374,16 +374,13 @@ export abstract class AutopilotCommand extends BaseCommand {
     if (simulator.isOk()) trackTrial(catalogDatabase, onHosts, simulator.value, timing.now())
 
     const onWarning = (text: Prose): void => void this.warning(text)
-    const programs = new Programs(
-      programEnvironment(this.runtime.env, settings.environment),
-      this.signal,
-      false,
-      settings.programMs,
-      undefined,
+    const programs = new Programs(programEnvironment(this.runtime.env, settings.environment), {
+      signal: this.signal,
+      timeoutMs: settings.programMs,
       simulation,
-      {folder: await this.stateFolder(settings), results: new Map()},
+      memory: {folder: await this.stateFolder(settings), results: new Map()},
       onWarning,
-    )
+    })
     const {lastWork} = this.interruption
     this.interruption.lastWork = async () => void (await Promise.all([lastWork(), programs.finished()]))
     const catalog = new Catalog(catalogDatabase, () => timing.now())

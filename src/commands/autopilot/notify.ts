@@ -127,7 +127,7 @@ export default class AutopilotNotify extends AutopilotCommand {
     }
 
     const {environment} = await this.fileSettings()
-    const programs = new Programs(programEnvironment(this.runtime.env, environment), this.signal)
+    const programs = new Programs(programEnvironment(this.runtime.env, environment), {signal: this.signal})
     this.unwrap(await sendTestMessage(channel, programs))
     const autopilot = await this.open()
     autopilot.part(Outbox).reportChannel(channel)

@@ -151,55 +151,50 @@ interface ProgramMemory {
   readonly results: Map<string, unknown>
 }
 
+interface ProgramsOptions {
+  /** Ends the running programs when it aborts. */
+  readonly signal?: AbortSignal | undefined
+  /** True if only `signal` ends the programs, together with their child processes. */
+  readonly isLimited?: boolean
+  /** The default time limit for programs, from the `program_timeout` setting. The `within()` method overrides it. */
+  readonly timeoutMs?: number | undefined
+  /** The time limit set by the `within` method, in ms. It is also enforced on remote hosts. */
+  readonly limitMs?: number | undefined
+  /** Returns the simulated hosts if the cluster is a simulator, in which case no program may use real SSH. */
+  readonly simulation?: () => SimulatedHosts | undefined
+  /** Cache for program results. If absent, nothing is cached. */
+  readonly memory?: ProgramMemory
+  /** Told about what a failed cleanup has left on a host. */
+  readonly onWarning?: (text: string) => void
+}
+
 /** Runs external programs on this machine, or on other hosts over SSH. */
 export class Programs {
+  readonly simulation: () => SimulatedHosts | undefined
+  readonly memory: ProgramsOptions['memory']
+  readonly onWarning: ProgramsOptions['onWarning']
   readonly #last = new Set<Promise<unknown>>()
 
   constructor(
     private readonly environment: Readonly<Record<string, string | undefined>>,
-    private readonly signal?: AbortSignal,
-    private readonly isLimited = false,
-    /** The default time limit for programs, from the `program_timeout` setting. The `within()` method overrides it. */
-    private readonly timeoutMs = DEFAULT_TIMEOUT_MS,
-    /** The time limit set by the `within` method, in ms. It is also enforced on remote hosts. */
-    private readonly limitMs?: number,
-    /** Returns the simulated hosts if the cluster is a simulator, in which case no program may use real SSH. */
-    readonly simulation: () => SimulatedHosts | undefined = () => undefined,
-    /** Cache for program results. If absent, nothing is cached. */
-    readonly memory?: ProgramMemory,
-    /** Told about what a failed cleanup has left on a host. */
-    readonly onWarning?: (text: string) => void,
-  ) {}
+    private readonly options: ProgramsOptions = {},
+  ) {
+    this.simulation = options.simulation ?? (() => undefined)
+    this.memory = options.memory
+    this.onWarning = options.onWarning
+  }
 
   /**
    * Returns a program runner that sends remote commands to the simulator, if one is in use. The `simulation` callback
    * provides the simulator.
    */
   withSimulation(simulation: Programs['simulation']): Programs {
-    return new Programs(
-      this.environment,
-      this.signal,
-      this.isLimited,
-      this.timeoutMs,
-      this.limitMs,
-      simulation,
-      this.memory,
-      this.onWarning,
-    )
+    return this.with({simulation})
   }
 
   /** Returns a program runner whose programs keep running after an interruption such as Ctrl-C. */
   uninterruptible(): Programs {
-    return new Programs(
-      this.environment,
-      undefined,
-      false,
-      this.timeoutMs,
-      undefined,
-      this.simulation,
-      this.memory,
-      this.onWarning,
-    )
+    return this.with({signal: undefined, isLimited: false, limitMs: undefined})
   }
 
   /**
@@ -207,39 +202,20 @@ export class Programs {
    * processes.
    */
   async within<T>(limitMs: number, work: (programs: Programs, signal: AbortSignal) => PromiseLike<T>): Promise<T> {
-    return withTimeLimit(
-      limitMs,
-      (end) =>
-        work(
-          new Programs(
-            this.environment,
-            end,
-            true,
-            this.timeoutMs,
-            limitMs,
-            this.simulation,
-            this.memory,
-            this.onWarning,
-          ),
-          end,
-        ),
-      this.signal,
-    )
+    const limited = (signal: AbortSignal) => work(this.with({signal, isLimited: true, limitMs}), signal)
+    return withTimeLimit(limitMs, limited, this.options.signal)
   }
 
   /** Runs `work` without a time limit. `work` can call `cancel` to kill the external programs that it has started. */
   async cancellable<T>(work: (programs: Programs, cancel: () => void) => PromiseLike<T>): Promise<T> {
     const cancelled = new AbortController()
     const cancel = (): void => cancelled.abort()
-    const {environment, memory, signal, simulation, timeoutMs} = this
+    const {signal} = this.options
     if (signal?.aborted === true) cancel()
 
     signal?.addEventListener('abort', cancel)
     try {
-      return await work(
-        new Programs(environment, cancelled.signal, true, timeoutMs, undefined, simulation, memory, this.onWarning),
-        cancel,
-      )
+      return await work(this.with({signal: cancelled.signal, isLimited: true, limitMs: undefined}), cancel)
     } finally {
       signal?.removeEventListener('abort', cancel)
     }
@@ -271,9 +247,13 @@ export class Programs {
     return {...running, ended: running.ended.then((end) => ({...end, stderr: refusal.message, refusal}))}
   }
 
+  private with(changes: ProgramsOptions): Programs {
+    return new Programs(this.environment, {...this.options, ...changes})
+  }
+
   #spawn(program: Program, hasFixedLimit: boolean): Running {
     const {args, cause: pattern, command, cwd, env, host, stallMs, withoutTerminal = false} = program
-    const {isLimited, limitMs, signal} = this
+    const {isLimited = false, limitMs, signal, timeoutMs = DEFAULT_TIMEOUT_MS} = this.options
     const [file, words] =
       host === undefined ? [command, args] : ['ssh', sshArguments(host, [command, ...args], limitMs)]
     // Mark a local program with a unique environment variable. Its child processes inherit the variable, so they can be
@@ -317,7 +297,7 @@ export class Programs {
     const ownBytes = (): number =>
       stallMs === undefined ? pipedBytes(child.stdin) + pipedBytes(stdout) : (usageOf(child)?.bytes ?? 0)
     const movedBytes = (): number => (hasFixedLimit ? 0 : ownBytes() + (transfer?.movedBytes ?? 0))
-    const limit = isLimited ? undefined : new ProgramTimeout(child, this.timeoutMs, movedBytes)
+    const limit = isLimited ? undefined : new ProgramTimeout(child, timeoutMs, movedBytes)
     const stall =
       stallMs === undefined
         ? undefined

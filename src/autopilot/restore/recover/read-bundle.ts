@@ -88,7 +88,7 @@ export async function accessFrom(
   const password = found.value
   if (!isRemote && (password !== undefined || !needsPassword(folder))) return ok({folder, ...defined({password})})
   if (password !== undefined) {
-    const programs = new Programs(programEnvironment(env), signal)
+    const programs = new Programs(programEnvironment(env), {signal})
     const variables = await variablesFromShell(from, storageVariables(env), programs)
     return ok({repository: from, password, ...portableVariables(from, variables)})
   }

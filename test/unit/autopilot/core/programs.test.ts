@@ -26,7 +26,7 @@ describe('programs', () => {
 
   it('a stopped program may clean up before it is killed', async () => {
     const script = `trap 'echo tidy >"$0/left"; exit 1' TERM; : >"$0/ready"; while :; do sleep 0.05; done`
-    const ran = new Programs(process.env, undefined, false, 50).run({command: 'sh', args: ['-c', script, folder.path]})
+    const ran = new Programs(process.env, {timeoutMs: 50}).run({command: 'sh', args: ['-c', script, folder.path]})
     blockUntilExists(`${folder.path}/ready`)
     expect(expectErr(await ran).message).to.equal('sh timed out')
     expect(folder.read('left')).to.equal('tidy\n')
@@ -36,7 +36,7 @@ describe('programs', () => {
     const interruption = new AbortController()
     const script = `trap 'echo INT; exit' INT; test $$ = "$(cut -d' ' -f6 /proc/$$/stat)" && echo own || echo shared
       while :; do sleep 0.05; done`
-    const programs = new Programs(process.env, interruption.signal)
+    const programs = new Programs(process.env, {signal: interruption.signal})
     const {process: child} = programs.start({command: 'sh', args: ['-c', script], withoutTerminal: true})
     let output = ''
     for await (const text of child.stdout) {

@@ -183,7 +183,7 @@ describe('progress of transfers', () => {
 
 describe('program_timeout', () => {
   const TIMEOUT_MS = 800
-  const programs = new Programs(process.env, undefined, false, TIMEOUT_MS)
+  const programs = new Programs(process.env, {timeoutMs: TIMEOUT_MS})
   const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
   it('counts the output of a program without help from the runtime, and without consuming it', async () => {

@@ -188,7 +188,7 @@ describe('probe', () => {
     const tidying = setInterval(runInNewContext('gc') as () => void, 5)
     close.push(() => clearInterval(tidying))
     const check = {type: 'http', url: `http://127.0.0.1:${port}`, timeoutMs: 200} as const
-    const stoppable = new Programs(process.env, new AbortController().signal)
+    const stoppable = new Programs(process.env, {signal: new AbortController().signal})
     expect(await probe(check, stoppable)).to.equal('no answer within 0.2 s')
   })
 
@@ -199,7 +199,7 @@ describe('probe', () => {
     const stop = new AbortController()
     const checked = probe(
       {type: 'command', command: ['sh', '-c', line, folder], timeoutMs: 600_000},
-      new Programs(process.env, stop.signal),
+      new Programs(process.env, {signal: stop.signal}),
     )
     while (!fs.existsSync(`${folder}/child`)) await new Promise(setImmediate)
     stop.abort()

@@ -225,7 +225,7 @@ volumes: {data: {}, there: {external: true, name: photos}}`,
   it('the post hook restarts a project if the backup is interrupted', async () => {
     const interrupted = new AbortController()
     const read = new EventEmitter()
-    const programs = new Programs(process.env, interrupted.signal)
+    const programs = new Programs(process.env, {signal: interrupted.signal})
     const service = project({pre: 'touch stopped', post: 'sleep 0.05; rm stopped; touch started'})
     const done = withHooks(service, kindOf(service).layout!, programs, () => {
       expect(fs.readdirSync(at('project'))).to.include('stopped')

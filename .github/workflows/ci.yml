@@ -40,7 +40,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        script: [lint, 'test:integration', 'test:live']
+        script: [lint, 'test:live']
     steps:
       - uses: actions/checkout@v5
         with:
@@ -50,9 +50,29 @@ jobs:
           node-version: 24
           cache: npm
       - run: npm ci
-      - if: matrix.script == 'test:integration'
-        run: sudo apt-get update && sudo apt-get install -y bzip2 xz-utils zstd
       - run: npm run ${{ matrix.script }}
+
+  integration:
+    name: npm run test:integration (${{ matrix.shard }})
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1/3, 2/3, 3/3]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          cache: npm
+      - run: npm ci
+      - run: sudo apt-get update && sudo apt-get install -y bzip2 xz-utils zstd
+      - run: npm run test:integration
+        env:
+          SHARD: ${{ matrix.shard }}
 
   laptop:
     name: npm test and the binary (${{ matrix.os }})

@@ -46,6 +46,18 @@ const buildImage = (script) => spawnSync(`scripts/test/${script}`, {cwd: ROOT, s
 const containing = (text, files) =>
   files.filter((file) => fs.readFileSync(path.join(ROOT, file), 'utf8').includes(text))
 
+/** With `SHARD=2/3`, returns every third file, starting with the second. */
+function shard(files) {
+  const {SHARD = '1/1'} = process.env
+  const [part, parts] = SHARD.split('/').map(Number)
+  if (!/^\d+\/\d+$/.test(SHARD) || part < 1 || part > parts) {
+    console.error(`Cannot use SHARD=${SHARD}. For the second of three parts, write SHARD=2/3.`)
+    process.exit(2)
+  }
+
+  return files.filter((_, index) => index % parts === part - 1)
+}
+
 function systemTests(args) {
   return installPrograms() && mocha(args, {env: {PATH: quickRestic.searchPath()}, isolated: true, jobs: SYSTEM_JOBS})
 }
@@ -63,7 +75,7 @@ const SUITES = {
     return hasPassed
   },
   project: () => mocha(filesOf('project'), {jobs: 1}),
-  integration: () => mocha(filesOf('integration')),
+  integration: () => mocha(shard(filesOf('integration'))),
   smoke: () => systemTests(['--fgrep', SMOKE_TAG, ...containing(SMOKE_TAG, filesOf('system'))]),
 
   // The usual configuration loads the network guard, which allows only loopback.

@@ -143,7 +143,7 @@ export function plannedTogether<P extends object, D extends TaskResult>(
 class Change<T, P extends object, D extends TaskResult> {
   readonly #planned = new Map<T, PlannedTarget<T, P, D>>()
   readonly #results = new Map<T, TargetResult<D>>()
-  readonly #seconds = new Map<D, number>()
+  private readonly seconds = new Map<D, number>()
 
   constructor(
     private readonly command: BaseCommand,
@@ -256,7 +256,7 @@ class Change<T, P extends object, D extends TaskResult> {
     if (known === undefined) await this.warn(plan)
     return plan
       .asyncAndThen((value) => this.apply(value, target))
-      .andTee((done) => this.#seconds.set(done, this.command.elapsedSeconds))
+      .andTee((done) => this.seconds.set(done, this.command.elapsedSeconds))
   }
 
   private apply(plan: Plan<P, D>, target: T): ResultAsync<D, Failure> {
@@ -269,7 +269,7 @@ class Change<T, P extends object, D extends TaskResult> {
   }
 
   private doneText(done: D): Prose {
-    return this.text.done(done, this.#seconds.get(done) ?? 0)
+    return this.text.done(done, this.seconds.get(done) ?? 0)
   }
 
   private async applyToOne(target: T): Promise<D> {

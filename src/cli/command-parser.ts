@@ -82,7 +82,7 @@ export class CommandParser {
     private readonly hooks: Hooks,
   ) {}
 
-  get #id(): string {
+  private get id(): string {
     return this.command.commandWords.join(':')
   }
 
@@ -91,7 +91,7 @@ export class CommandParser {
     argv: string[],
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
     const allFlags = {...input.baseFlags, ...input.flags} as Interfaces.FlagInput
-    const misplaced = misplacedFlag(this.#id, argv, allFlags)
+    const misplaced = misplacedFlag(this.id, argv, allFlags)
     if (misplaced !== undefined) {
       // The `-c` of `sh -c` is not a context.
       this.command.hints = new Hints(this.command.runtime.platform, typedContext(misplaced.ownWords))
@@ -99,7 +99,7 @@ export class CommandParser {
     }
 
     const ignoredYes = ignoredYesFlag(input)
-    const parsed = await this.#parseWithFields<F, B, A>(
+    const parsed = await this.parseWithFields<F, B, A>(
       {
         ...input,
         // The line above copies only the class's own static members, not inherited ones.
@@ -114,7 +114,7 @@ export class CommandParser {
 
     settleFlags(parsed.flags, allFlags)
     const flags = pickCommonFlags(parsed)
-    if (flags.json && flags.output !== undefined && flags.output !== 'json' && this.#flagWasTyped('output')) {
+    if (flags.json && flags.output !== undefined && flags.output !== 'json' && this.flagWasTyped('output')) {
       this.command.fail('usage', `--json cannot be used with --output ${flags.output}`, {hint: 'omit one of them'})
     }
 
@@ -133,7 +133,7 @@ export class CommandParser {
   }
 
   /** Accepts `--json a,b` in list, show and status commands. Others would report a wrong field only after making their change. */
-  async #parseWithFields<F extends Values, B extends Values, A extends Values>(
+  private async parseWithFields<F extends Values, B extends Values, A extends Values>(
     input: Interfaces.Input<F, B, A>,
     argv: string[],
     surplus?: string,
@@ -145,17 +145,17 @@ export class CommandParser {
     const withValue = booleanWithValue(line.argv, flags)
     if (withValue !== undefined) {
       const {valueOfBoolean} = await import('./usage-errors.js')
-      this.command.fail(valueOfBoolean(withValue, this.#commandLine()))
+      this.command.fail(valueOfBoolean(withValue, this.commandLine()))
     }
 
-    return this.#parseOrAsk<F, B, A>(input, line.argv).catch((error: Error & {args?: string[]}) => {
+    return this.parseOrAsk<F, B, A>(input, line.argv).catch((error: Error & {args?: string[]}) => {
       const rejected = error.constructor.name === 'UnexpectedArgsError' ? (error.args ?? []) : []
       if (!hasFields || line.fields !== undefined || surplus !== undefined || rejected.length !== 1) throw error
-      return this.#parseWithFields<F, B, A>(input, argv, rejected[0])
+      return this.parseWithFields<F, B, A>(input, argv, rejected[0])
     })
   }
 
-  async #parseOrAsk<F extends Values, B extends Values, A extends Values>(
+  private async parseOrAsk<F extends Values, B extends Values, A extends Values>(
     input: Interfaces.Input<F, B, A>,
     argv: string[],
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
@@ -203,16 +203,16 @@ export class CommandParser {
 
   /** Returns the failure for an error that ended the command. Those of oclif's parser become usage failures. */
   async failureFor(error: unknown): Promise<Failure> {
-    const cause = error instanceof CommandError ? error.failure : await this.#usageFailure(error)
-    return withSeparatorHint(cause, this.#id, this.command.argv, this.command.runtime.platform)
+    const cause = error instanceof CommandError ? error.failure : await this.usageFailure(error)
+    return withSeparatorHint(cause, this.id, this.command.argv, this.command.runtime.platform)
   }
 
-  async #usageFailure(error: unknown): Promise<Failure> {
+  private async usageFailure(error: unknown): Promise<Failure> {
     const {failureFromError} = await import('./usage-errors.js')
-    return failureFromError(error, this.#commandLine())
+    return failureFromError(error, this.commandLine())
   }
 
-  #commandLine(): CommandLine {
+  private commandLine(): CommandLine {
     const flags = Object.entries({...this.definition.flags, ...this.definition.baseFlags}).flatMap(([name, flag]) =>
       flag.type === 'boolean' && flag.allowNo === true ? [name, `no-${name}`] : [name],
     )
@@ -224,7 +224,7 @@ export class CommandParser {
     }
   }
 
-  #flagWasTyped(name: string): boolean {
+  private flagWasTyped(name: string): boolean {
     return this.command.argv.some(
       (word) => word === `--${name}` || word.startsWith(`--${name}=`) || /^-[qvny]*o/.test(word),
     )

@@ -51,7 +51,7 @@ export class Printer {
   async printResult(result: object): Promise<void> {
     if (this.parser.flags) this.command.progress.stop()
 
-    await this.#printWarnings()
+    await this.printWarnings()
     if (this.resultErrors.length > 0 && (this.command.format !== 'table' || !isOutputMerged(this.command.runtime))) {
       for (const failed of this.resultErrors) await this.command.printError(failed)
     }
@@ -97,7 +97,7 @@ export class Printer {
     }
   }
 
-  async #printWarnings(): Promise<void> {
+  private async printWarnings(): Promise<void> {
     for (const text of this.warnings.splice(0)) await this.warn(text)
   }
 
@@ -111,8 +111,8 @@ export class Printer {
   async printFailure(failed: Failure, error: Error): Promise<void> {
     if (this.parser.flags) this.command.progress.stop()
 
-    await this.#printWarnings()
-    if (this.parser.flags?.debug ?? this.command.argv.includes('--debug')) this.#trace(error)
+    await this.printWarnings()
+    if (this.parser.flags?.debug ?? this.command.argv.includes('--debug')) this.trace(error)
 
     const withDocument = this.parser.flags
       ? this.command.format === 'json' && this.parser.flags.jq === undefined
@@ -120,7 +120,7 @@ export class Printer {
     await this.command.printError(failed, withDocument)
   }
 
-  #trace(error: unknown): void {
+  private trace(error: unknown): void {
     if (!(error instanceof Error)) return
 
     const {cause} = error

@@ -56,7 +56,7 @@ export class Session {
   #settings: ResultAsync<ContextSettings, Failure> | undefined
   #connection: Promise<Connection> | undefined
   #pve: Promise<Pve> | undefined
-  readonly #storageWatch = new StorageWatch()
+  private readonly storageWatch = new StorageWatch()
   readonly connectionNotes = new ConnectionNotes((text) => this.command.progress.note(text))
 
   constructor(
@@ -89,7 +89,7 @@ export class Session {
     const onAnswer = () => this.part?.watch.answered()
     const isOneOfSeveral = this.part !== undefined
     const caller = {aroundWrite, debug, isOneOfSeveral, onAnswer, onSlowAnswer, prompt, runtime, signal, environment}
-    return connect(context, {...caller, storageWatch: this.#storageWatch}).map((connection) => {
+    return connect(context, {...caller, storageWatch: this.storageWatch}).map((connection) => {
       this.command.onClose(() => connection.close())
       this.part?.watch.start()
       return connection
@@ -110,14 +110,14 @@ export class Session {
   }
 
   recording(): Promise<Recording> {
-    return (this.#recording ??= this.#record())
+    return (this.#recording ??= this.record())
   }
 
   /**
    * Starts the record of this command for `history` and `undo`. The history module is loaded on the first write
    * request.
    */
-  async #record(): Promise<Recording> {
+  private async record(): Promise<Recording> {
     const {Recording} = await import('./history/recording.js')
     const command = this.command.commandWords.join(' ').replace(/^proxmox /, '')
     const startedAt = new Date(this.command.runtime.now()).toISOString()

@@ -26,22 +26,22 @@ export function forgetTickets(context: string, environment: AppEnvironment): voi
  * @param key `CONTEXT-HASH`, where the hash identifies the address and the user
  */
 export class SavedTicket {
-  readonly #file: string
+  private readonly file: string
 
   constructor(
     key: string,
     private readonly environment: AppEnvironment,
   ) {
-    this.#file = path.join(ticketFolder(environment), `${key}.json`)
+    this.file = path.join(ticketFolder(environment), `${key}.json`)
   }
 
   /** Returns undefined if there is no valid ticket, or if other users can read or write the file. */
   load(now: number): Secret | undefined {
     try {
       const {uid} = this.environment
-      if (guardFile(this.#file, uid).length + guardSecretFile(this.#file, uid).length > 0) return undefined
+      if (guardFile(this.file, uid).length + guardSecretFile(this.file, uid).length > 0) return undefined
 
-      const {at, ticket} = JSON.parse(fs.readFileSync(this.#file, 'utf8')) as {at: number; ticket: string}
+      const {at, ticket} = JSON.parse(fs.readFileSync(this.file, 'utf8')) as {at: number; ticket: string}
       return now >= at && now - at < MAX_AGE_MS ? new Secret(ticket) : undefined
     } catch {
       return undefined
@@ -52,12 +52,12 @@ export class SavedTicket {
   save(ticket: Secret | undefined, now: number): void {
     try {
       if (ticket === undefined) {
-        fs.rmSync(this.#file, {force: true})
+        fs.rmSync(this.file, {force: true})
         return
       }
 
-      fs.mkdirSync(path.dirname(this.#file), {mode: 0o700, recursive: true})
-      replaceFile(this.#file, JSON.stringify({at: now, ticket: ticket.reveal()}), this.environment.unique())
+      fs.mkdirSync(path.dirname(this.file), {mode: 0o700, recursive: true})
+      replaceFile(this.file, JSON.stringify({at: now, ticket: ticket.reveal()}), this.environment.unique())
     } catch {
       // Without a saved ticket, the next command prompts for the password.
     }

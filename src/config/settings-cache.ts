@@ -20,29 +20,29 @@ const MAX_ENTRIES = 8
  * cached; errors are ignored.
  */
 export class SettingsCache {
-  readonly #file: string
+  private readonly file: string
 
   constructor(
     stateFolder: string,
     private readonly user: Pick<AppEnvironment, 'uid' | 'unique'>,
   ) {
-    this.#file = path.join(stateFolder, 'configuration.json')
+    this.file = path.join(stateFolder, 'configuration.json')
   }
 
   get(file: string, stamp: string): FileSettings | undefined {
-    const entry = this.#load()[file]
+    const entry = this.load()[file]
     return entry?.stamp === stamp ? entry.settings : undefined
   }
 
   put(file: string, stamp: string, settings: FileSettings): void {
     if (holdsSecret(settings)) return
 
-    const {[file]: _old, ...others} = this.#load()
+    const {[file]: _old, ...others} = this.load()
     const kept = Object.entries(others).slice(0, MAX_ENTRIES - 1)
     try {
-      fs.mkdirSync(path.dirname(this.#file), {mode: 0o700, recursive: true})
+      fs.mkdirSync(path.dirname(this.file), {mode: 0o700, recursive: true})
       replaceFile(
-        this.#file,
+        this.file,
         JSON.stringify(Object.fromEntries([[file, {stamp, settings}], ...kept])),
         this.user.unique(),
       )
@@ -51,12 +51,12 @@ export class SettingsCache {
     }
   }
 
-  #load(): Entries {
+  private load(): Entries {
     try {
       // The cache decides which commands run and where credentials are sent, so it is protected like the configuration itself.
-      return guardFile(this.#file, this.user.uid).length > 0
+      return guardFile(this.file, this.user.uid).length > 0
         ? {}
-        : (JSON.parse(fs.readFileSync(this.#file, 'utf8')) as Entries)
+        : (JSON.parse(fs.readFileSync(this.file, 'utf8')) as Entries)
     } catch {
       return {}
     }

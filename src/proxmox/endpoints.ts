@@ -25,13 +25,13 @@ export interface EndpointInfo {
  */
 export class EndpointList {
   readonly #settings: ConnectionSettings
-  readonly #memory: EndpointCache | undefined
-  readonly #configured: readonly {url: string; pin?: string}[]
-  #nodes: Record<string, LearnedNode> = {}
-  #pins: Record<string, string> = {}
-  #failed: Record<string, number> = {}
+  private readonly memory: EndpointCache | undefined
+  private readonly configured: readonly {url: string; pin?: string}[]
+  private nodes: Record<string, LearnedNode> = {}
+  private pins: Record<string, string> = {}
+  private failed: Record<string, number> = {}
   #current: string | undefined
-  #saved: string
+  private saved: string
 
   constructor(
     settings: ConnectionSettings,
@@ -39,30 +39,30 @@ export class EndpointList {
     memory?: EndpointCache,
   ) {
     this.#settings = settings
-    this.#memory = memory
-    this.#configured = settings.endpoints.map((given) => {
+    this.memory = memory
+    this.configured = settings.endpoints.map((given) => {
       const {url, fingerprint} = typeof given === 'string' ? {url: given} : given
       const pin = fingerprint === undefined ? undefined : (normalizeFingerprint(fingerprint) ?? fingerprint)
       return {url: normalizeEndpoint(url) ?? url, ...(pin !== undefined && {pin})}
     })
     const known = memory?.load()
-    if (known && known.anchor === this.#anchor) {
-      this.#nodes = {...known.nodes}
-      this.#pins = {...known.pins}
-      this.#failed = {...known.failed}
+    if (known && known.anchor === this.anchor) {
+      this.nodes = {...known.nodes}
+      this.pins = {...known.pins}
+      this.failed = {...known.failed}
     }
 
-    this.#saved = JSON.stringify(this.knowledge())
+    this.saved = JSON.stringify(this.knowledge())
   }
 
   /** The endpoint that answered last. */
   get current(): EndpointInfo | undefined {
-    return this.#current === undefined ? undefined : this.#info(this.#current)
+    return this.#current === undefined ? undefined : this.info(this.#current)
   }
 
   /** All endpoints, in the order they would be tried now. */
   list(): readonly EndpointInfo[] {
-    return this.order().map((url) => this.#info(url))
+    return this.order().map((url) => this.info(url))
   }
 
   /**
@@ -70,10 +70,10 @@ export class EndpointList {
    * Endpoints that failed in the last few minutes go to the end.
    */
   order(): readonly string[] {
-    const urls = [...this.#configured.map((endpoint) => endpoint.url), ...this.#learned()]
+    const urls = [...this.configured.map((endpoint) => endpoint.url), ...this.learned()]
     const rank = (url: string): number => {
       if (url === this.#current) return 0
-      return this.#failedLately(url) ? 2 : 1
+      return this.failedLately(url) ? 2 : 1
     }
 
     return [...new Set(urls)].sort((a, b) => rank(a) - rank(b))
@@ -81,24 +81,24 @@ export class EndpointList {
 
   /** How to verify the certificate at this address before anything is sent. */
   requiredTrust(url: string): EndpointTrust {
-    const index = this.#configured.findIndex((endpoint) => endpoint.url === url)
-    const own = this.#configured[index]?.pin
+    const index = this.configured.findIndex((endpoint) => endpoint.url === url)
+    const own = this.configured[index]?.pin
     if (own !== undefined) return {kind: 'pin', fingerprint: own}
 
     const {trust} = this.#settings
     if (trust.kind !== 'pin') {
       // A certificate need not list a learned address, so prefer the fingerprint that the cluster reported.
-      const pin = index === -1 ? this.#nodePin(url) : undefined
+      const pin = index === -1 ? this.nodePin(url) : undefined
       return pin === undefined ? trust : {kind: 'pin', fingerprint: pin}
     }
 
     const {fingerprint, others = []} = trust
-    if (index === 0 && others.length === 0) return {kind: 'pin', fingerprint: this.#anchor ?? fingerprint}
+    if (index === 0 && others.length === 0) return {kind: 'pin', fingerprint: this.anchor ?? fingerprint}
 
-    const pin = this.#nodePin(url) ?? this.#pins[url]
+    const pin = this.nodePin(url) ?? this.pins[url]
     if (pin !== undefined) return {kind: 'pin', fingerprint: pin}
 
-    const cluster = Object.values(this.#nodes).map((node) => node.fingerprint)
+    const cluster = Object.values(this.nodes).map((node) => node.fingerprint)
     return {
       kind: 'any-of',
       fingerprints: [fingerprint, ...others, ...cluster].map((text) => normalizeFingerprint(text ?? '') ?? ''),
@@ -111,20 +111,20 @@ export class EndpointList {
     return (
       trust.kind === 'pin' &&
       (trust.others ?? []).length === 0 &&
-      this.#configured.some(({pin, url}, index) => index > 0 && pin === undefined && this.#pins[url] === undefined) &&
-      Object.values(this.#nodes).every(({fingerprint}) => fingerprint === undefined)
+      this.configured.some(({pin, url}, index) => index > 0 && pin === undefined && this.pins[url] === undefined) &&
+      Object.values(this.nodes).every(({fingerprint}) => fingerprint === undefined)
     )
   }
 
   /** Records that an endpoint accepted the connection, and that the endpoints tried before it failed. */
   answered(url: string, failedBefore: readonly string[], fingerprint: string | undefined): void {
     this.#current = url
-    delete this.#failed[url]
-    for (const failed of failedBefore) this.#failed[failed] = this.clock.now()
+    delete this.failed[url]
+    for (const failed of failedBefore) this.failed[failed] = this.clock.now()
     // From now on, only this fingerprint is accepted for the endpoint, and no longer those of other nodes.
-    if (fingerprint !== undefined && this.requiredTrust(url).kind === 'any-of') this.#pins[url] = fingerprint
+    if (fingerprint !== undefined && this.requiredTrust(url).kind === 'any-of') this.pins[url] = fingerprint
 
-    this.#save()
+    this.save()
   }
 
   /** Records that the endpoint no longer accepts connections, so that the next request tries another one first. */
@@ -135,69 +135,69 @@ export class EndpointList {
   /** Learns the addresses from a response to `GET /cluster/status`. The response lists all members, so other nodes are forgotten. */
   harvestStatus(data: unknown, via: string): void {
     const through = hostAndPort(via)
-    this.#keepOnly(rows(data).flatMap(({name, type}) => (type === 'node' && typeof name === 'string' ? [name] : [])))
+    this.keepOnly(rows(data).flatMap(({name, type}) => (type === 'node' && typeof name === 'string' ? [name] : [])))
     for (const row of rows(data)) {
       if (row.type !== 'node' || typeof row.name !== 'string' || typeof row.ip !== 'string') continue
       // Behind a tunnel, the node addresses that the cluster reports are unreachable.
       if (isLoopback(through.host) && !isLoopback(row.ip)) continue
 
       const endpoint = nodeEndpoint(row.ip, via)
-      if (endpoint !== undefined) this.#nodes[row.name] = {...this.#nodes[row.name], endpoint}
+      if (endpoint !== undefined) this.nodes[row.name] = {...this.nodes[row.name], endpoint}
     }
 
-    this.#save()
+    this.save()
   }
 
   /** Learns the fingerprints from a response to `GET /nodes`. The response lists all members, so other nodes are forgotten. */
   harvestNodes(data: unknown): void {
-    this.#keepOnly(rows(data).flatMap(({node}) => (typeof node === 'string' ? [node] : [])))
+    this.keepOnly(rows(data).flatMap(({node}) => (typeof node === 'string' ? [node] : [])))
     for (const row of rows(data)) {
       if (typeof row.node !== 'string' || typeof row.ssl_fingerprint !== 'string') continue
 
       const fingerprint = normalizeFingerprint(row.ssl_fingerprint)
       if (fingerprint === undefined) continue
 
-      const before = this.#nodes[row.node]?.fingerprint
+      const before = this.nodes[row.node]?.fingerprint
       if (before !== undefined && before !== fingerprint) {
         // The cluster reports a new certificate for this node, so the old fingerprint is no longer valid.
-        for (const [url, pin] of Object.entries(this.#pins)) if (pin === before) delete this.#pins[url]
+        for (const [url, pin] of Object.entries(this.pins)) if (pin === before) delete this.pins[url]
       }
 
-      this.#nodes[row.node] = {...this.#nodes[row.node], fingerprint}
+      this.nodes[row.node] = {...this.nodes[row.node], fingerprint}
     }
 
-    this.#save()
+    this.save()
   }
 
   /** Forgets nodes that have left the cluster, so that no credentials are sent to them. */
-  #keepOnly(members: readonly string[]): void {
+  private keepOnly(members: readonly string[]): void {
     if (members.length === 0) return
 
-    for (const [name, {endpoint, fingerprint}] of Object.entries(this.#nodes)) {
+    for (const [name, {endpoint, fingerprint}] of Object.entries(this.nodes)) {
       if (members.includes(name)) continue
 
-      delete this.#nodes[name]
-      if (endpoint !== undefined) delete this.#failed[endpoint]
+      delete this.nodes[name]
+      if (endpoint !== undefined) delete this.failed[endpoint]
 
-      for (const [url, pin] of Object.entries(this.#pins)) if (pin === fingerprint) delete this.#pins[url]
+      for (const [url, pin] of Object.entries(this.pins)) if (pin === fingerprint) delete this.pins[url]
     }
   }
 
-  #failedLately(url: string): boolean {
-    const age = this.clock.now() - (this.#failed[url] ?? Number.NEGATIVE_INFINITY)
+  private failedLately(url: string): boolean {
+    const age = this.clock.now() - (this.failed[url] ?? Number.NEGATIVE_INFINITY)
     return age >= 0 && age < TRY_AGAIN_MS
   }
 
-  get #anchor(): string | undefined {
+  private get anchor(): string | undefined {
     const {trust} = this.#settings
     return trust.kind === 'pin' ? (normalizeFingerprint(trust.fingerprint) ?? trust.fingerprint) : undefined
   }
 
   /** Addresses reported by the cluster, if their certificate can be checked. */
-  #learned(): string[] {
-    const nodes = Object.values(this.#nodes)
-    const configured = new Set(this.#configured.map((endpoint) => endpoint.url))
-    const pins = this.#configured
+  private learned(): string[] {
+    const nodes = Object.values(this.nodes)
+    const configured = new Set(this.configured.map((endpoint) => endpoint.url))
+    const pins = this.configured
       .map((endpoint) => this.requiredTrust(endpoint.url))
       .map((trust) => (trust.kind === 'pin' ? trust.fingerprint : ''))
     return nodes.flatMap(({endpoint, fingerprint}) => {
@@ -210,22 +210,22 @@ export class EndpointList {
     })
   }
 
-  #nodePin(url: string): string | undefined {
-    return Object.values(this.#nodes).find((node) => node.endpoint === url && node.fingerprint !== undefined)
+  private nodePin(url: string): string | undefined {
+    return Object.values(this.nodes).find((node) => node.endpoint === url && node.fingerprint !== undefined)
       ?.fingerprint
   }
 
-  #info(url: string): EndpointInfo {
+  private info(url: string): EndpointInfo {
     const trust = this.requiredTrust(url)
     const fingerprint = trust.kind === 'pin' ? trust.fingerprint : undefined
     const node =
-      Object.entries(this.#nodes).find(([, known]) => known.endpoint === url)?.[0] ??
+      Object.entries(this.nodes).find(([, known]) => known.endpoint === url)?.[0] ??
       (fingerprint === undefined
         ? undefined
-        : Object.entries(this.#nodes).find(([, known]) => known.fingerprint === fingerprint)?.[0])
+        : Object.entries(this.nodes).find(([, known]) => known.fingerprint === fingerprint)?.[0])
     return {
       url,
-      learned: !this.#configured.some((endpoint) => endpoint.url === url),
+      learned: !this.configured.some((endpoint) => endpoint.url === url),
       ...(node !== undefined && {node}),
       ...(fingerprint !== undefined && {fingerprint}),
     }
@@ -233,18 +233,18 @@ export class EndpointList {
 
   /** The addresses and fingerprints that were learned from the cluster. */
   knowledge(): LearnedEndpoints {
-    const anchor = this.#anchor
-    return {...(anchor !== undefined && {anchor}), nodes: this.#nodes, pins: this.#pins, failed: this.#failed}
+    const anchor = this.anchor
+    return {...(anchor !== undefined && {anchor}), nodes: this.nodes, pins: this.pins, failed: this.failed}
   }
 
-  #save(): void {
-    if (!this.#memory) return
+  private save(): void {
+    if (!this.memory) return
 
     const text = JSON.stringify(this.knowledge())
-    if (text === this.#saved) return
+    if (text === this.saved) return
 
-    this.#saved = text
-    this.#memory.save(this.knowledge())
+    this.saved = text
+    this.memory.save(this.knowledge())
   }
 }
 

@@ -11,7 +11,7 @@ const CODED_FORMATS = dictionary<Dictionary<PropertySchema>>({'pve-startup-order
 
 /** The parameters of one or more API methods, and the meaning of their values. */
 export class ParameterSet {
-  readonly #properties: Dictionary<PropertySchema>
+  private readonly properties: Dictionary<PropertySchema>
 
   /**
    * Collects the parameters of several API methods.
@@ -27,21 +27,21 @@ export class ParameterSet {
         return (schema.find(method, path) ?? schema.match(method, path)?.method)?.parameters
       })
       .filter((parameters) => parameters !== undefined)
-    this.#properties = dictionary(Object.assign({}, ...found.map(propertiesOf)) as Dictionary<PropertySchema>)
+    this.properties = dictionary(Object.assign({}, ...found.map(propertiesOf)) as Dictionary<PropertySchema>)
   }
 
   /** Describes a parameter. `net3` is found under `net[n]`. */
   get(key: string): PropertySchema | undefined {
-    return this.#properties[key] ?? this.#properties[key.replace(/\d+$/, '[n]')]
+    return this.properties[key] ?? this.properties[key.replace(/\d+$/, '[n]')]
   }
 
   /** Numbered parameters are named like `net[n]`. */
   names(): string[] {
-    return Object.keys(this.#properties)
+    return Object.keys(this.properties)
   }
 
   required(): string[] {
-    return Object.keys(this.#properties).filter((key) => this.#properties[key]?.optional !== 1)
+    return Object.keys(this.properties).filter((key) => this.properties[key]?.optional !== 1)
   }
 
   /** Sorts a list whose order means nothing, so that exports have stable bytes. Other values are returned unchanged. */
@@ -72,15 +72,15 @@ export class ParameterSet {
     if (text === '') return ''
     if (type === 'boolean') return normalBoolean(text)
     if (type === 'integer' || type === 'number') return Number.isNaN(Number(text)) ? text : String(Number(text))
-    if (typeof format !== 'string') return format === undefined ? text : this.#propertyString(format, text)
+    if (typeof format !== 'string') return format === undefined ? text : this.propertyString(format, text)
     if (format === 'mac-addr') return text.toUpperCase()
     if (format.endsWith('-list')) return (UNORDERED.test(format) ? sorted(splitList(text)) : splitList(text)).join(',')
 
     const parts = dictionary(this.schema.formats)[format] ?? CODED_FORMATS[format]
-    return parts === undefined ? text : this.#propertyString(parts, text)
+    return parts === undefined ? text : this.propertyString(parts, text)
   }
 
-  #propertyString(format: Dictionary<PropertySchema>, text: string): string {
+  private propertyString(format: Dictionary<PropertySchema>, text: string): string {
     const parts = dictionary(format)
     const defaultKey = Object.keys(parts).find((key) => parts[key]?.default_key === 1) ?? ''
     const values = new Map<string, string>()

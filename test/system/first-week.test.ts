@@ -56,21 +56,21 @@ class Phone {
 /** A new user, who can type only the commands that a screen has shown. */
 class User {
   /** The text of all terminals, alerts and pages so far. The README names the first command. */
-  #seen = fs.readFileSync('README.md', 'utf8').match(/homelab autopilot init/)![0]
-  readonly #terminals: PtySession[] = []
+  private seen = fs.readFileSync('README.md', 'utf8').match(/homelab autopilot init/)![0]
+  private readonly terminals: PtySession[] = []
 
   constructor(private readonly env: Readonly<Record<string, string>>) {}
 
   reads(text: string): void {
-    this.#seen += `\n${text}`
+    this.seen += `\n${text}`
   }
 
   /** Starts a command in a new terminal, and answers its prompts. */
   async starts(command: string, answers: readonly Answer[] = []): Promise<PtySession> {
-    const shown = this.#terminals.map(({output}) => stripVTControlCharacters(output))
-    expect([this.#seen, ...shown].join('\n')).to.contain(command)
+    const shown = this.terminals.map(({output}) => stripVTControlCharacters(output))
+    expect([this.seen, ...shown].join('\n')).to.contain(command)
     const terminal = new PtySession(`cd && exec ${command}`, this.env, {cols: 80, rows: 60})
-    this.#terminals.push(terminal)
+    this.terminals.push(terminal)
     for (const [prompt, keys = ''] of answers) {
       // A prompt accepts keys once it has placed the cursor.
       await terminal.sees(new RegExp(`\\?(?:\\u001B\\[\\d+m| )*${prompt}[^]*?\\u001B\\[\\d+G`))
@@ -90,13 +90,13 @@ class User {
   }
 
   async lastScreen(): Promise<string> {
-    return (await this.#terminals.at(-1)?.screen())?.text ?? ''
+    return (await this.terminals.at(-1)?.screen())?.text ?? ''
   }
 
   async closesTerminals(): Promise<void> {
-    for (const terminal of this.#terminals) terminal.type('\u0003')
+    for (const terminal of this.terminals) terminal.type('\u0003')
 
-    await Promise.all(this.#terminals.map(({exited}) => exited))
+    await Promise.all(this.terminals.map(({exited}) => exited))
   }
 }
 

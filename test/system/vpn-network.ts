@@ -18,7 +18,7 @@ net.createServer(relay).listen(443, () => net.createServer(relay).listen(8006, (
 /** Three network namespaces. The laptop reaches only the node's VPN address, and only the node reaches the LAN. */
 export class VpnNetwork {
   readonly folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-vpn-'))
-  readonly #cleanups: (() => unknown)[] = []
+  private readonly cleanups: (() => unknown)[] = []
 
   at(name: string): string {
     return path.join(this.folder, name)
@@ -37,7 +37,7 @@ export class VpnNetwork {
   async start(api: URL): Promise<void> {
     for (const machine of MACHINES) {
       execFileSync('ip', ['netns', 'add', namespaceOf(machine)])
-      this.#cleanups.push(() => execFileSync('ip', ['netns', 'delete', namespaceOf(machine)]))
+      this.cleanups.push(() => execFileSync('ip', ['netns', 'delete', namespaceOf(machine)]))
       this.ip(machine, 'link set lo up')
     }
 
@@ -48,7 +48,7 @@ export class VpnNetwork {
       pipeline(client, net.connect(Number(api.port), api.hostname), client, () => {}),
     )
     await once(relay.listen(this.at('api')), 'listening')
-    this.#cleanups.push(() => relay.close())
+    this.cleanups.push(() => relay.close())
     await this.serve('node', process.execPath, '-e', RELAY, this.at('api'))
   }
 
@@ -74,7 +74,7 @@ export class VpnNetwork {
   }
 
   async stop(): Promise<void> {
-    for (const cleanup of this.#cleanups.toReversed()) await cleanup()
+    for (const cleanup of this.cleanups.toReversed()) await cleanup()
 
     fs.rmSync(this.folder, {recursive: true, maxRetries: 10})
   }
@@ -95,7 +95,7 @@ export class VpnNetwork {
       return exited
     }
 
-    this.#cleanups.push(stop)
+    this.cleanups.push(stop)
     expect(String(await once(server.stderr, 'data'))).to.include('listening')
     return stop
   }

@@ -61,15 +61,15 @@ interface ScanResult {
  * once for all guests.
  */
 export class ScanBatch {
-  readonly #before: ReadonlyMap<string, readonly Replica[]>
-  readonly #startedAt: number
+  private readonly before: ReadonlyMap<string, readonly Replica[]>
+  private readonly startedAt: number
 
   constructor(
     private readonly autopilot: Autopilot,
     targets: readonly BackupTarget[],
   ) {
-    this.#before = new Map(targets.map((target) => [target.name, autopilot.catalog.replicas(target)]))
-    this.#startedAt = autopilot.timing.now()
+    this.before = new Map(targets.map((target) => [target.name, autopilot.catalog.replicas(target)]))
+    this.startedAt = autopilot.timing.now()
   }
 
   /**
@@ -77,8 +77,8 @@ export class ScanBatch {
    * undefined if that list is missing or too old.
    */
   replicasBefore({name}: BackupTarget): readonly Replica[] | undefined {
-    const isCurrent = Math.abs(this.autopilot.timing.now() - this.#startedAt) < MAX_BATCH_AGE_MS
-    return isCurrent ? this.#before.get(name) : undefined
+    const isCurrent = Math.abs(this.autopilot.timing.now() - this.startedAt) < MAX_BATCH_AGE_MS
+    return isCurrent ? this.before.get(name) : undefined
   }
 }
 

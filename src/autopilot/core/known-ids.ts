@@ -17,24 +17,24 @@ type Contents = z.infer<typeof fileSchema>
  * reading or writing the file are ignored.
  */
 export class KnownIds<T> {
-  readonly #stored: StoredValue<T>
+  private readonly stored: StoredValue<T>
 
   constructor(
     private readonly name: string,
     private readonly schema: z.ZodMiniType<T>,
   ) {
-    this.#stored = new StoredValue(name)
+    this.stored = new StoredValue(name)
   }
 
   get({installation, state}: Autopilot, key: string): T | undefined {
     return (
-      this.#stored.get(state, key) ?? this.schema.safeParse(read(installation.destinationsFile)[this.name]?.[key]).data
+      this.stored.get(state, key) ?? this.schema.safeParse(read(installation.destinationsFile)[this.name]?.[key]).data
     )
   }
 
   /** Stores a value. An unchanged value causes no disk write, and a read-only run never writes the file. */
   set({installation: {destinationsFile, folderUse}, state}: Autopilot, key: string, value: T): void {
-    this.#stored.set(state, key, value)
+    this.stored.set(state, key, value)
     if (destinationsFile === undefined || folderUse === 'read') return
 
     const contents = read(destinationsFile)

@@ -37,7 +37,7 @@ const HOUR_MS = 3_600_000
 const MIN_FORECAST_USAGE = 0.5
 
 export class ClusterHealth extends Service {
-  readonly #forecasts = new Map<string, Pick<GrowingStorage, 'daysLeft' | 'history'> & {readonly at: number}>()
+  private readonly forecasts = new Map<string, Pick<GrowingStorage, 'daysLeft' | 'history'> & {readonly at: number}>()
 
   /**
    * Reads the nodes, guests, storages and quorum of the cluster. Passes on the failure of any API request, such as
@@ -90,12 +90,12 @@ export class ClusterHealth extends Service {
 
     const key = `${node}/${storage}`
     const now = this.clock.now()
-    let known = this.#forecasts.get(key)
+    let known = this.forecasts.get(key)
     if (known === undefined || now - known.at >= HOUR_MS) {
       const read = await this.pve.repository(NodeStorageRepository).history(node, storage)
       const history = read.unwrapOr([])
       known = {at: now, history, ...defined({daysLeft: daysUntilFull(history, totalBytes)})}
-      this.#forecasts.set(key, known)
+      this.forecasts.set(key, known)
     }
 
     const {at: _, ...forecast} = known

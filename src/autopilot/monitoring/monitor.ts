@@ -466,7 +466,7 @@ const isAbout = (subject: Monitored, service: string): boolean => serviceOf(subj
 
 /** Caches a result that several health checks share, such as the cluster's state. */
 class Cache<T> {
-  #last: {readonly at: number; readonly value: PromiseLike<T>} | undefined
+  private last: {readonly at: number; readonly value: PromiseLike<T>} | undefined
 
   constructor(
     private readonly read: () => PromiseLike<T>,
@@ -475,9 +475,9 @@ class Cache<T> {
 
   async get(maxAgeMs: number): Promise<{readonly value: T; readonly at: number; readonly isNew: boolean}> {
     const now = this.clock.now()
-    const isNew = this.#last === undefined || Math.abs(now - this.#last.at) >= maxAgeMs
-    const last = isNew || this.#last === undefined ? {at: now, value: this.read()} : this.#last
-    this.#last = last
+    const isNew = this.last === undefined || Math.abs(now - this.last.at) >= maxAgeMs
+    const last = isNew || this.last === undefined ? {at: now, value: this.read()} : this.last
+    this.last = last
     return {value: await last.value, at: last.at, isNew}
   }
 }

@@ -107,19 +107,19 @@ type Sample = readonly [Labels, number | undefined]
  * homelab_backup_timestamp_seconds`.
  */
 export class Metrics {
-  readonly #process = new Registry()
+  private readonly process = new Registry()
 
   constructor(
     private readonly autopilot: Autopilot,
     private readonly facts: Facts,
     private readonly cluster: ClusterCache,
   ) {
-    collectDefaultMetrics({register: this.#process})
-    for (const name of MISNAMED) this.#process.removeSingleMetric(name)
+    collectDefaultMetrics({register: this.process})
+    for (const name of MISNAMED) this.process.removeSingleMetric(name)
   }
 
   get contentType(): string {
-    return this.#process.contentType
+    return this.process.contentType
   }
 
   async text(): Promise<string> {
@@ -134,7 +134,7 @@ export class Metrics {
       for (const {labels, value} of known) gauge.set(labels, value)
     }
 
-    return Registry.merge([registry, this.#process]).metrics()
+    return Registry.merge([registry, this.process]).metrics()
   }
 
   private async samples(): Promise<Readonly<Record<GaugeName, readonly Sample[]>>> {

@@ -24,7 +24,7 @@ const savedClaim = z.object({
 
 /** Stores each claim in its own file, so that concurrent runs need no lock. */
 export class ClaimFiles implements Claims {
-  readonly #folder: string
+  private readonly folder: string
 
   constructor(
     private readonly environment: AppEnvironment,
@@ -34,31 +34,31 @@ export class ClaimFiles implements Claims {
     const key = createHash('sha256')
       .update([os.hostname(), ...endpoints.toSorted()].join('\n'))
       .digest('hex')
-    this.#folder = path.join(stateFolder(environment), 'test-guests', key.slice(0, 12))
+    this.folder = path.join(stateFolder(environment), 'test-guests', key.slice(0, 12))
   }
 
   add(claim: Claim): Result<void, Failure> {
-    const file = this.#fileOf(claim)
+    const file = this.fileOf(claim)
     return writing(file, () => {
-      fs.mkdirSync(this.#folder, {mode: 0o700, recursive: true})
+      fs.mkdirSync(this.folder, {mode: 0o700, recursive: true})
       replaceFile(file, JSON.stringify({...claim, process: processIdentity(process.pid)}), this.environment.unique())
     })
   }
 
   remove(claim: Claim): void {
-    fs.rmSync(this.#fileOf(claim), {force: true})
+    fs.rmSync(this.fileOf(claim), {force: true})
   }
 
   abandoned(): Claim[] {
-    const names = fs.existsSync(this.#folder) ? fs.readdirSync(this.#folder) : []
+    const names = fs.existsSync(this.folder) ? fs.readdirSync(this.folder) : []
     return names
       .filter((name) => name.endsWith('.json'))
-      .map((name) => readChecked(path.join(this.#folder, name), savedClaim).unwrapOr(undefined))
+      .map((name) => readChecked(path.join(this.folder, name), savedClaim).unwrapOr(undefined))
       .filter((claim) => claim !== undefined)
       .filter((claim) => !isAlive(claim.process))
   }
 
-  #fileOf({run, vmid}: Claim): string {
-    return path.join(this.#folder, `${run}-${vmid}.json`)
+  private fileOf({run, vmid}: Claim): string {
+    return path.join(this.folder, `${run}-${vmid}.json`)
   }
 }

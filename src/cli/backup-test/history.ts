@@ -46,23 +46,23 @@ interface Entry {
  * that is unknown, contexts that share an endpoint share their tests.
  */
 export class TestFiles implements TestRecord {
-  readonly #folder: string
-  readonly #clusterFile: string
+  private readonly folder: string
+  private readonly clusterFile: string
 
   constructor(
     private readonly environment: AppEnvironment,
     private readonly endpoints: readonly string[],
   ) {
-    this.#folder = path.join(stateFolder(environment), 'backup-tests')
-    this.#clusterFile = path.join(this.#folder, `cluster-${hashOf(endpoints.join(' '))}`)
+    this.folder = path.join(stateFolder(environment), 'backup-tests')
+    this.clusterFile = path.join(this.folder, `cluster-${hashOf(endpoints.join(' '))}`)
   }
 
   setCluster(id: string): void {
-    if (id === this.#cluster()) return
+    if (id === this.cluster()) return
 
     try {
-      fs.mkdirSync(this.#folder, {recursive: true, mode: 0o700})
-      replaceFile(this.#clusterFile, id, this.environment.unique())
+      fs.mkdirSync(this.folder, {recursive: true, mode: 0o700})
+      replaceFile(this.clusterFile, id, this.environment.unique())
     } catch {
       // `add` warns about an unusable folder.
     }
@@ -73,45 +73,45 @@ export class TestFiles implements TestRecord {
     if (complete.backup?.uploaded) return undefined
 
     const test = {...complete, reason: complete.reason.slice(0, MAX_REASON_LENGTH)}
-    const text = `${JSON.stringify({cluster: this.#cluster(), endpoints: this.endpoints, test})}\n`
-    const file = path.join(this.#folder, `${test.vmid}-${hashOf(text)}.json`)
+    const text = `${JSON.stringify({cluster: this.cluster(), endpoints: this.endpoints, test})}\n`
+    const file = path.join(this.folder, `${test.vmid}-${hashOf(text)}.json`)
     try {
-      fs.mkdirSync(this.#folder, {recursive: true, mode: 0o700})
+      fs.mkdirSync(this.folder, {recursive: true, mode: 0o700})
       replaceFile(file, text, this.environment.unique())
       if (screenshot !== undefined) fs.writeFileSync(pictureOf(file), screenshot, {mode: 0o600})
 
-      prune(this.#entries(`${test.vmid}-`))
+      prune(this.entries(`${test.vmid}-`))
       return undefined
     } catch (error) {
-      return `cannot save the results of the test in ${this.#folder}: ${(error as Error).message}`
+      return `cannot save the results of the test in ${this.folder}: ${(error as Error).message}`
     }
   }
 
   list(): BackupTest[] {
-    return this.#entries().map(({test}) => test)
+    return this.entries().map(({test}) => test)
   }
 
   screenshotFile({testedAt, vmid}: RecordedTest): string | undefined {
-    const entry = this.#entries(`${vmid}-`).find(({test}) => test.testedAt === testedAt)
+    const entry = this.entries(`${vmid}-`).find(({test}) => test.testedAt === testedAt)
     return entry !== undefined && fs.existsSync(pictureOf(entry.file)) ? pictureOf(entry.file) : undefined
   }
 
-  #cluster(): string | undefined {
+  private cluster(): string | undefined {
     try {
-      return fs.readFileSync(this.#clusterFile, 'utf8')
+      return fs.readFileSync(this.clusterFile, 'utf8')
     } catch {
       return undefined
     }
   }
 
   /** Returns the readable files of this cluster, latest test first. */
-  #entries(prefix = ''): Entry[] {
-    const cluster = this.#cluster()
+  private entries(prefix = ''): Entry[] {
+    const cluster = this.cluster()
     try {
       return fs
-        .readdirSync(this.#folder)
+        .readdirSync(this.folder)
         .filter((name) => name.startsWith(prefix) && name.endsWith('.json'))
-        .map((name) => readEntry(path.join(this.#folder, name), cluster, this.endpoints))
+        .map((name) => readEntry(path.join(this.folder, name), cluster, this.endpoints))
         .filter((entry) => entry !== undefined)
         .sort((a, b) => Date.parse(b.test.testedAt) - Date.parse(a.test.testedAt))
     } catch {

@@ -63,52 +63,52 @@ interface Server {
  */
 export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   protected async login(url: string, flags: LoginCommandFlags): Promise<LoggedIn> {
-    this.#checkFlags(flags)
+    this.checkFlags(flags)
     const endpoint = await this.unwrap(endpointOf(url))
     const contexts = ownContextsAt(await this.unwrap(this.configuration()), endpoint)
     const current = this.globals.context ?? (await this.currentName())
     const repeated = repeatedContext(contexts, flags, {current, endpoint})
     const newName = flags.name ?? contextNameOf(endpoint)
     // Report a name conflict before the first question.
-    if (repeated === undefined) await this.#contextToReplace(newName, endpoint)
+    if (repeated === undefined) await this.contextToReplace(newName, endpoint)
 
     const renewable = contexts.filter(({trust}) => isDeepStrictEqual(trust, repeated?.trust))
-    const server = {endpoint, trust: await this.#trust(endpoint, {contexts, renewable}, flags)}
+    const server = {endpoint, trust: await this.trust(endpoint, {contexts, renewable}, flags)}
     const loggingIn =
       repeated === undefined
-        ? this.#newLogin(newName, server, flags)
-        : this.#repeatLogin({repeated, renewable, newName}, server, flags)
-    return loggingIn.finally(() => this.#warnAboutOutdated(server))
+        ? this.newLogin(newName, server, flags)
+        : this.repeatLogin({repeated, renewable, newName}, server, flags)
+    return loggingIn.finally(() => this.warnAboutOutdated(server))
   }
 
   /**
    * Logs in again to an existing context.
    * @param renewable the contexts that trusted the same certificate as the repeated one
    */
-  async #repeatLogin(
+  private async repeatLogin(
     {newName, renewable, repeated}: {newName: string; renewable: ContextSettings[]; repeated: ContextSettings},
     server: Server,
     flags: LoginCommandFlags,
   ): Promise<LoggedIn> {
-    await this.#renewFingerprint([repeated], server)
+    await this.renewFingerprint([repeated], server)
 
     // Without a renewal, the user of a password logs in again to change it, or to get a token.
     const isKeepable = repeated.login?.kind === 'token' || isOutdated(repeated, server)
     const hasNewSecret = !wasTyped(flags)
     const replacesSecret = hasNewSecret && flags.user === undefined
-    const saved = isKeepable && !replacesSecret ? await this.#testSaved(repeated, server) : undefined
-    if (saved === undefined) return this.#newLogin(repeated.name, server, flags)
+    const saved = isKeepable && !replacesSecret ? await this.testSaved(repeated, server) : undefined
+    if (saved === undefined) return this.newLogin(repeated.name, server, flags)
 
     // Another server can answer at the same address, as through an SSH tunnel. This one has accepted the saved login,
     // so it is the server of the other contexts too.
     const others = renewable.filter((context) => context !== repeated)
-    await this.#renewFingerprint(others, server)
+    await this.renewFingerprint(others, server)
     const needsPassword = hasNewSecret || choosesRole(flags)
-    return needsPassword ? this.#newLogin(newName, server, flags, saved) : this.#keep(saved, server, flags)
+    return needsPassword ? this.newLogin(newName, server, flags, saved) : this.keep(saved, server, flags)
   }
 
   /** Saves a confirmed fingerprint in those of the contexts that are pinned. */
-  async #renewFingerprint(contexts: readonly ContextSettings[], server: Server): Promise<void> {
+  private async renewFingerprint(contexts: readonly ContextSettings[], server: Server): Promise<void> {
     const {endpoint, trust} = server
     if (trust.kind !== 'pin') return
 
@@ -117,13 +117,13 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
 
     for (const name of names) this.note(`renewed the fingerprint of context ${name}`)
 
-    await this.#adviseDeployments(names)
+    await this.adviseDeployments(names)
     for (const context of contexts.filter(({endpoints}) => endpoints[0] !== endpoint)) {
       pinFallback(context, {endpoint, fingerprint: trust.fingerprint}, this.environment)
     }
   }
 
-  async #warnAboutOutdated(server: Server): Promise<void> {
+  private async warnAboutOutdated(server: Server): Promise<void> {
     const {contexts = {}} = (await this.configuration()).unwrapOr(undefined) ?? {}
     for (const {file, name, project} of Object.values(contexts).filter((context) => isOutdated(context, server))) {
       const remedy = project
@@ -136,7 +136,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   }
 
   /** A deployed autopilot has its own copy of the fingerprint, and cannot reach the cluster with the old one. */
-  async #adviseDeployments(renewed: readonly string[]): Promise<void> {
+  private async adviseDeployments(renewed: readonly string[]): Promise<void> {
     for (const {context, file, name} of deploymentsUsing(this.environment, renewed).unwrapOr([])) {
       const contextFlag = context === undefined ? [] : ['-c', context]
       await this.warning(
@@ -146,7 +146,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   }
 
   /** Tests a context's saved login. Returns undefined if it is missing, unreadable or rejected. */
-  async #testSaved({login, name}: ContextSettings, {endpoint, trust}: Server): Promise<LoggedIn | undefined> {
+  private async testSaved({login, name}: ContextSettings, {endpoint, trust}: Server): Promise<LoggedIn | undefined> {
     if (login === undefined) return undefined
 
     const checked = await this.tryConnection(provisionalContext(name, endpoint, trust, login)).andThen((connection) => {
@@ -159,7 +159,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     }
 
     const {access, connection, version} = this.unwrap(checked)
-    await this.#learn(connection)
+    await this.learn(connection)
     return {
       context: name,
       current: name === (await this.currentName()),
@@ -174,7 +174,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   }
 
   /** Keeps a working login. Its context may still change from a CA to a fingerprint, or the other way. */
-  async #keep(saved: LoggedIn, {endpoint, trust}: Server, flags: LoginCommandFlags): Promise<LoggedIn> {
+  private async keep(saved: LoggedIn, {endpoint, trust}: Server, flags: LoginCommandFlags): Promise<LoggedIn> {
     const {endpoints, name} = await this.storedContext(saved.context)
     if (trust.kind !== 'system' && endpoints[0] === endpoint) {
       await this.unwrap(setTrust(this.environment, [name], trust))
@@ -185,7 +185,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   }
 
   /** @param saved a working login, which is kept if its token has the requested user and role */
-  async #newLogin(name: string, server: Server, flags: LoginCommandFlags, saved?: LoggedIn): Promise<LoggedIn> {
+  private async newLogin(name: string, server: Server, flags: LoginCommandFlags, saved?: LoggedIn): Promise<LoggedIn> {
     const {endpoint, trust} = server
     const {prompt, runtime} = this
     const given = await this.unwrap(loginFrom(flags, {prompt, runtime}))
@@ -197,18 +197,18 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
       await this.warning('this login has no permissions; a token with privilege separation needs its own')
     }
 
-    await this.#learn(connection)
+    await this.learn(connection)
     if (given.kind === 'password' && saved?.tokenId?.startsWith(`${given.username}!`)) {
       const isSame = !choosesRole(flags) || (await this.unwrap(access.hasOnlyRole(saved.tokenId, flags.role)))
-      if (isSame) return this.#keep(saved, server, flags)
+      if (isSame) return this.keep(saved, server, flags)
     }
 
-    const replaced = await this.#contextToReplace(name, endpoint)
+    const replaced = await this.contextToReplace(name, endpoint)
     const ownEndpoints = replaced === undefined || replaced.project ? [] : replaced.endpoints
-    const token = given.kind === 'password' ? await this.#offerToken(given.username, access, flags) : undefined
+    const token = given.kind === 'password' ? await this.offerToken(given.username, access, flags) : undefined
     const login: NewLogin = token ?? withoutTypedPassword(given, flags)
     const stored = await this.unwrap(
-      this.#save(
+      this.save(
         {
           name,
           endpoints: [...new Set([endpoint, ...ownEndpoints])],
@@ -243,7 +243,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   }
 
   /** Saves a context. The secret of a replaced token is kept in another file, but only if saving succeeds. */
-  #save(
+  private save(
     context: NewContext & {readonly login: NewLogin},
     replaced: ContextSettings | undefined,
     use: boolean,
@@ -275,7 +275,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     return prose`logged in to ${loggedIn.url} (Proxmox VE ${loggedIn.version}) as ${who}${secret}${expiry}\ncontext ${loggedIn.context} ${outcome}${use}`
   }
 
-  #checkFlags(flags: LoginCommandFlags): void {
+  private checkFlags(flags: LoginCommandFlags): void {
     if (flags.name !== undefined && !/^[A-Za-z0-9][\w.-]*$/.test(flags.name)) {
       this.fail('usage', `--name: invalid context name "${flags.name}"`, {
         hint: 'use letters, digits, dot, dash and underscore',
@@ -295,7 +295,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   }
 
   /** Existing contexts are only replaced if they belong to the same cluster. */
-  async #contextToReplace(name: string, endpoint: string): Promise<ContextSettings | undefined> {
+  private async contextToReplace(name: string, endpoint: string): Promise<ContextSettings | undefined> {
     const {contexts} = await this.unwrap(this.configuration())
     const existing = Object.hasOwn(contexts, name) ? contexts[name] : undefined
     if (existing === undefined || existing.endpoints.includes(endpoint)) return existing
@@ -308,7 +308,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     )
   }
 
-  #trust(url: string, known: KnownContexts, flags: LoginCommandFlags): Promise<TrustSetting> {
+  private trust(url: string, known: KnownContexts, flags: LoginCommandFlags): Promise<TrustSetting> {
     const caFile = flags['ca-file']
     return this.unwrap(
       decideTrust({
@@ -330,7 +330,11 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     )
   }
 
-  async #offerToken(username: string, access: AccessService, flags: LoginCommandFlags): Promise<NewToken | undefined> {
+  private async offerToken(
+    username: string,
+    access: AccessService,
+    flags: LoginCommandFlags,
+  ): Promise<NewToken | undefined> {
     const requested =
       flags['create-token'] ?? (flags.role !== undefined || flags['token-name'] !== undefined ? true : undefined)
     if (requested === false) return undefined
@@ -357,7 +361,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     return {kind: 'token', id, secret: {kind: 'value', value: secret}}
   }
 
-  async #learn(connection: Connection): Promise<void> {
+  private async learn(connection: Connection): Promise<void> {
     const learned = await connection.learnEndpoints()
     if (learned.isErr()) this.detail('cannot read the addresses of the other nodes; using only this one')
   }

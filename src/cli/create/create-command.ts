@@ -51,7 +51,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
   declare readonly resultType: CreatedGuest | ExistingGuest
 
   /** What to suggest once the guest is created, such as `vm ssh`. */
-  #nextCommand: Advice | undefined
+  private nextCommand: Advice | undefined
 
   /**
    * Asks questions only if the command line has no source for the guest, and no file or class that could provide one.
@@ -156,9 +156,9 @@ export abstract class GuestCreateCommand extends BaseCommand {
       ...(flags['allow-duplicate'] && {nameKey: 'vmid'}),
     })
 
-    if (this.#nextCommand !== undefined && !several) {
+    if (this.nextCommand !== undefined && !several) {
       await this.printNow(result)
-      this.note(prose`next: ${this.#nextCommand}`)
+      this.note(prose`next: ${this.nextCommand}`)
     }
 
     return result
@@ -239,7 +239,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
       if (guest.changed && needsAgent) options.onWarning?.(`${guestNameOrId(guest)} ${NO_ADDRESS}`)
       if (guest.changed && next !== undefined) {
         const target = flags['allow-duplicate'] ? guest.vmid : guestNameOrId(guest)
-        this.#nextCommand ??= homelab`proxmox ${commandTopic(guest.type)} ${next} ${target}`
+        this.nextCommand ??= homelab`proxmox ${commandTopic(guest.type)} ${next} ${target}`
       }
 
       return {...guest, ...defined({address})}

@@ -108,7 +108,7 @@ export function outcomeText(outcome: WatchdogOutcome): string {
 }
 
 class Watchdog {
-  #answer: Answer | undefined
+  private answer: Answer | undefined
 
   constructor(
     private readonly job: Job,
@@ -133,7 +133,7 @@ class Watchdog {
     await stopKeepAlive?.()
     const outcome: WatchdogOutcome =
       order.type === 'undo'
-        ? await undoChange(pve, job, order.reason, this.#answer)
+        ? await undoChange(pve, job, order.reason, this.answer)
         : {type: order.type === 'keep' ? 'kept' : 'unchanged'}
     this.log(outcomeText(outcome))
     for (const unsubscribe of subscriptions) unsubscribe()
@@ -153,7 +153,7 @@ class Watchdog {
       const order = await Promise.race([receive(), stopped, silence])
       clearTimeout(timer)
       if (order === undefined) return {type: 'undo', reason: 'the command ended without a confirmation'}
-      if (order.type === 'made' || order.type === 'stopped') this.#answer = order.type
+      if (order.type === 'made' || order.type === 'stopped') this.answer = order.type
       else if (order.type !== 'wait') return order
     }
   }

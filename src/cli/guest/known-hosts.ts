@@ -13,14 +13,14 @@ import type {HostKeys} from '../../services/guest/host-keys.js'
  * lock. Methods fail with `unexpected` if the folder cannot be used.
  */
 export class KnownHosts {
-  readonly #folder: string
+  private readonly folder: string
 
   /** @param endpoints the first one identifies the cluster, because a server could claim the name of another */
   constructor(
     environment: AppEnvironment,
     private readonly endpoints: readonly string[],
   ) {
-    this.#folder = path.join(stateFolder(environment), 'known_hosts.d')
+    this.folder = path.join(stateFolder(environment), 'known_hosts.d')
   }
 
   /** Records that this machine has created a guest, which allows ssh to accept its first key. */
@@ -47,26 +47,26 @@ export class KnownHosts {
         fs.appendFileSync(file, '', {mode: 0o600})
       }
 
-      return {alias, folder: this.#folder, file, hasKey}
+      return {alias, folder: this.folder, file, hasKey}
     })
   }
 
   private locate({id, vmid}: GuestInstance): {alias: string; file: string; marker: string} {
     const digest = createHash('sha256').update(`${this.endpoints[0]} ${id}`).digest('hex')
     const alias = `homelab-${vmid}-${digest.slice(0, 24)}`
-    const file = path.join(this.#folder, alias)
+    const file = path.join(this.folder, alias)
     return {alias, file, marker: `${file}.created`}
   }
 
   private write(file: string, text: string): void {
-    fs.mkdirSync(this.#folder, {recursive: true, mode: 0o700})
+    fs.mkdirSync(this.folder, {recursive: true, mode: 0o700})
     replaceFile(file, text, randomUUID())
   }
 
   private attempt<T>(action: () => T): Result<T, Failure> {
     return Result.fromThrowable(action, (error) => {
       const {code = 'unknown error'} = error as NodeJS.ErrnoException
-      return failure('unexpected', `cannot store SSH host keys in ${this.#folder} (${code})`)
+      return failure('unexpected', `cannot store SSH host keys in ${this.folder} (${code})`)
     })()
   }
 }

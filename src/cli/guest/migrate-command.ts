@@ -77,7 +77,7 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
 
   protected readonly verb = 'move'
   protected readonly past = 'moved'
-  #places: ReadonlyMap<number, Result<AlternativeNode, Failure>> = new Map()
+  private places: ReadonlyMap<number, Result<AlternativeNode, Failure>> = new Map()
 
   protected override get ask(): AskWhen {
     return 'selection'
@@ -99,7 +99,7 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
 
   protected async plan(guest: Guest, flags: MigrateFlags) {
     const service = await this.use(MigrateService)
-    const place: Result<{readonly node: string}, Failure> = this.#places.get(guest.vmid) ?? ok({node: flags.to})
+    const place: Result<{readonly node: string}, Failure> = this.places.get(guest.vmid) ?? ok({node: flags.to})
     return place.asyncAndThen(({node}) => service.plan(guest, requestFrom(flags, node)))
   }
 
@@ -113,7 +113,7 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
 
     const placements = await this.use(PlacementService)
     const policy = policyOf(flags, await this.settings())
-    this.#places = await this.unwrap(
+    this.places = await this.unwrap(
       placements.bestOtherNodes(guests, ({status, type}) => ({
         ...policy,
         // Local disks of stopped guests and of containers are always copied; only online migrations need the flag.
@@ -121,7 +121,7 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
       })),
     )
     for (const guest of guests) {
-      const place = this.#places.get(guest.vmid)
+      const place = this.places.get(guest.vmid)
       if (place?.isOk() === true) this.note(`${guestLabel(guest)}: to ${place.value.node} (${place.value.reason})`)
     }
   }

@@ -27,19 +27,19 @@ const CREATES_GUEST = /\/nodes\/[^/]+\/(?:qemu|lxc)(?:\/\d+\/clone)?$/
  */
 export class Recording {
   readonly #recorder: Recorder
-  readonly #store: HistoryStore
-  readonly #knownHosts: KnownHosts
-  #id: number | undefined
-  #saved: readonly RecordedChange[] = []
-  #problem: string | undefined
+  private readonly store: HistoryStore
+  private readonly knownHosts: KnownHosts
+  private id: number | undefined
+  private saved: readonly RecordedChange[] = []
+  private problem: string | undefined
 
   constructor(
     private readonly pve: Pve,
     private readonly about: Omit<HistoryRecord, 'changes' | 'id'>,
     environment: AppEnvironment,
   ) {
-    this.#store = new HistoryStore(environment)
-    this.#knownHosts = new KnownHosts(environment, about.endpoints)
+    this.store = new HistoryStore(environment)
+    this.knownHosts = new KnownHosts(environment, about.endpoints)
     this.#recorder = new Recorder(pve, (changes) => this.save(changes))
   }
 
@@ -73,36 +73,36 @@ export class Recording {
       await this.#recorder.finish(isInterrupted ? new Pve(used, clock, externalNetwork) : this.pve)
       if (isInterrupted) used.close()
     })
-    const id = this.#id
-    if (id !== undefined && this.#saved.length === 0) this.attempt(() => this.#store.remove(id))
-    return this.#saved.length === 0 ? undefined : this.#problem
+    const id = this.id
+    if (id !== undefined && this.saved.length === 0) this.attempt(() => this.store.remove(id))
+    return this.saved.length === 0 ? undefined : this.problem
   }
 
   /** Runs before the request, whose reply may be lost. If the request fails, no guest matches the record. */
   private markCreated({description, newid, vmid}: Params = {}): void {
     const instance = markedInstance(Number(newid ?? vmid), description)
     if (instance !== undefined) {
-      ignoreFailure(this.#knownHosts.markCreated(instance), 'ssh then asks about the host key')
+      ignoreFailure(this.knownHosts.markCreated(instance), 'ssh then asks about the host key')
     }
   }
 
   private save(changes: readonly RecordedChange[]): void {
-    if (JSON.stringify(changes) === JSON.stringify(this.#saved)) return
+    if (JSON.stringify(changes) === JSON.stringify(this.saved)) return
 
-    this.#saved = changes
+    this.saved = changes
     this.attempt(() => {
-      this.#id ??= this.#store.reserve()
-      this.#store.write({id: this.#id, ...this.about, changes})
+      this.id ??= this.store.reserve()
+      this.store.write({id: this.id, ...this.about, changes})
     })
   }
 
   private attempt(write: () => void): void {
     try {
       write()
-      this.#problem = undefined
+      this.problem = undefined
     } catch (error) {
       const {code = 'unknown error'} = error as NodeJS.ErrnoException
-      this.#problem = `cannot write the history in ${this.#store.folder} (${code}), so this change cannot be undone`
+      this.problem = `cannot write the history in ${this.store.folder} (${code}), so this change cannot be undone`
     }
   }
 }

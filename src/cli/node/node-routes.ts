@@ -35,14 +35,14 @@ class FoundRoutes {
 
 /** Decides how the client reaches a node over SSH: at its own address, at the login's, or through the login's node. */
 export class NodeRoutes {
-  readonly #ssh: Ssh
+  private readonly ssh: Ssh
 
   constructor(
     private readonly runtime: Runtime,
     private readonly pve: Pve,
     private readonly settings: SshSettings = {},
   ) {
-    this.#ssh = new Ssh(runtime, pve)
+    this.ssh = new Ssh(runtime, pve)
   }
 
   /**
@@ -80,7 +80,7 @@ export class NodeRoutes {
     if (!mayBeNode || host === direct.host || configuredHost(this.settings, node) !== undefined) return ok(direct)
 
     // Only the TCP connection is tested, so a wrong host key or a refused login never leads to another address.
-    const endpoint = await this.#ssh.endpointOf(direct, {})
+    const endpoint = await this.ssh.endpointOf(direct, {})
     if (endpoint === undefined) return ok(direct)
 
     const network = this.pve.service(ProbeService)
@@ -93,7 +93,7 @@ export class NodeRoutes {
 
   /** Accepts the login's host only if it has the node's name. */
   private async identified(node: string, target: NodeTarget, cause: string): Promise<Result<NodeTarget, Failure>> {
-    const obstacle = await shellObstacle(node, shellOver(pipeTo(this.#ssh, target)))
+    const obstacle = await shellObstacle(node, shellOver(pipeTo(this.ssh, target)))
     if (obstacle === undefined) return ok(target)
 
     const orJump = this.settings.jump === true ? '' : `, or connect through ${target.host}: ssh: {jump: true}`

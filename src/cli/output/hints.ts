@@ -43,7 +43,7 @@ export class Hints {
 
   /** Adapts the commands for this computer. Those for other machines stay unchanged. */
   adapt(text: Prose): Prose {
-    return typeof text === 'string' ? text : mapCommands(text, (line) => this.#adaptLine(line))
+    return typeof text === 'string' ? text : mapCommands(text, (line) => this.adaptLine(line))
   }
 
   /** Adapts the advice in a result or a failure, at any depth. Permission failures use `forGrants`. */
@@ -57,18 +57,18 @@ export class Hints {
     return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, hints.inFields(field)])) as T
   }
 
-  #adaptLine(line: CommandLine): CommandLine {
+  private adaptLine(line: CommandLine): CommandLine {
     if (line.place.kind !== 'this-computer' || 'isAdapted' in line) return line
 
     const commands = line.commands.map((command) =>
-      mapOwnCommands(command, (words) => this.#withContext(this.options.change?.(words) ?? words)),
+      mapOwnCommands(command, (words) => this.withContext(this.options.change?.(words) ?? words)),
     )
     const adapted: AdaptedLine = {...line, commands, isAdapted: true}
     if (this.platform !== 'win32') return adapted
     return {...adapted, commands: commands.map(withoutUnixPrograms), shell: 'powershell'}
   }
 
-  #withContext(command: Command): Command {
+  private withContext(command: Command): Command {
     const {context} = this
     const end = command.includes('--') ? command.indexOf('--') : command.length
     const words = command.slice(1, end).filter((word) => typeof word === 'string')
@@ -80,10 +80,10 @@ export class Hints {
       return words.includes('--name') ? command : command.toSpliced(3, 0, '--name', context)
     }
 
-    return this.#usesContext(topic, verb) ? command.toSpliced(1, 0, '-c', context) : command
+    return this.usesContext(topic, verb) ? command.toSpliced(1, 0, '-c', context) : command
   }
 
-  #usesContext(topic: string, verb: string | undefined): boolean {
+  private usesContext(topic: string, verb: string | undefined): boolean {
     if (topic === 'config') return verb === 'show'
     // The other autopilot commands get their server from their config file.
     if (topic === 'autopilot') return verb === 'init' || verb === 'deploy' || this.options.overridesAutopilot === true

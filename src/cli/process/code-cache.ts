@@ -22,31 +22,31 @@ export function cacheCode(): void {
 }
 
 export class CodeCache {
-  readonly #readable: boolean
-  readonly #scripts = new Map<string, vm.Script>()
-  #complete = true
+  private readonly readable: boolean
+  private readonly scripts = new Map<string, vm.Script>()
+  private complete = true
 
   constructor(private readonly folder: string) {
-    this.#readable = path.isAbsolute(folder) && isPrivate(folder)
+    this.readable = path.isAbsolute(folder) && isPrivate(folder)
   }
 
   run(module: NodeJS.Module, filename: string): void {
-    const script = this.#compile(filename)
+    const script = this.compile(filename)
     const wrapped = script.runInThisContext() as Wrapped
     wrapped(module.exports, Module.createRequire(filename), module, filename, path.dirname(filename))
   }
 
-  #compile(filename: string): vm.Script {
+  private compile(filename: string): vm.Script {
     // The build writes only ASCII characters, and a hash of the content into the first line. Native dependencies have neither.
     const source = fs.readFileSync(filename, 'latin1')
     const hash = /^\/\/(\w+)\n/.exec(source)?.[1]
     if (hash === undefined) return new vm.Script(Module.wrap(fs.readFileSync(filename, 'utf8')), {filename})
 
     const name = `${hash}-${process.version}-${process.arch}`
-    const cachedData = this.#readable ? attempt(() => fs.readFileSync(path.join(this.folder, name))) : undefined
+    const cachedData = this.readable ? attempt(() => fs.readFileSync(path.join(this.folder, name))) : undefined
     const script = new vm.Script(Module.wrap(source), {filename, ...(cachedData && {cachedData})})
-    this.#complete &&= script.cachedDataRejected === false
-    this.#scripts.set(name, script)
+    this.complete &&= script.cachedDataRejected === false
+    this.scripts.set(name, script)
     return script
   }
 
@@ -55,11 +55,11 @@ export class CodeCache {
    * of the cached files. If the disk is full or read-only, the next start compiles everything again.
    */
   write(): void {
-    if (!this.#complete && path.isAbsolute(this.folder)) attempt(() => this.#writeAll())
+    if (!this.complete && path.isAbsolute(this.folder)) attempt(() => this.writeAll())
   }
 
   /** Files are written completely before they are renamed, because V8 does not notice damaged ones. */
-  #writeAll(): void {
+  private writeAll(): void {
     fs.mkdirSync(this.folder, {mode: 0o700, recursive: true})
     if (!isPrivate(this.folder)) return
 
@@ -68,7 +68,7 @@ export class CodeCache {
     fs.writeFileSync(path.join(this.folder, 'CACHEDIR.TAG'), 'Signature: 8a477f597d28d172789f06886806bc55')
     const fresh = fs.mkdtempSync(path.join(this.folder, 'new-'))
     try {
-      for (const [name, script] of this.#scripts) {
+      for (const [name, script] of this.scripts) {
         fs.writeFileSync(path.join(fresh, name), script.createCachedData(), {flush: true, mode: 0o600})
         fs.renameSync(path.join(fresh, name), path.join(this.folder, name))
       }

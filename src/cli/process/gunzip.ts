@@ -15,24 +15,24 @@ const OUTPUT_BYTES = 256 * 1024
 
 /** A stream whose next bytes can be inspected before they are consumed. */
 class Input {
-  #pending: Buffer = Buffer.alloc(0)
+  private pending: Buffer = Buffer.alloc(0)
 
   constructor(private readonly chunks: AsyncIterator<Uint8Array>) {}
 
   /** Returns at least `count` bytes, or fewer at the end of the stream. */
   async peek(count: number): Promise<Buffer> {
-    while (this.#pending.length < count) {
+    while (this.pending.length < count) {
       const next = await this.chunks.next()
       if (next.done === true) break
 
-      this.#pending = Buffer.concat([this.#pending, next.value])
+      this.pending = Buffer.concat([this.pending, next.value])
     }
 
-    return this.#pending
+    return this.pending
   }
 
   skip(count: number): void {
-    this.#pending = this.#pending.subarray(count)
+    this.pending = this.pending.subarray(count)
   }
 }
 

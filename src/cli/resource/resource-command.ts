@@ -20,7 +20,7 @@ export abstract class ResourceCommand extends UndoableCommand {
   static override baseFlags = UndoableCommand.baseFlags
 
   /** True after `--yes`, which also switches off confirm-or-revert. */
-  #isAgreed = false
+  private isAgreed = false
 
   /** Reads and validates the files, before any request is sent. */
   protected async load(
@@ -50,7 +50,7 @@ export abstract class ResourceCommand extends UndoableCommand {
     const {environment, signal} = this
     return {
       staged: stagedRecords(environment, (await this.settings()).endpoints),
-      guard: (changes, run) => (this.#isAgreed ? run() : new ResultAsync(this.guard(changes, run))),
+      guard: (changes, run) => (this.isAgreed ? run() : new ResultAsync(this.guard(changes, run))),
       readSecret: (reference, desired) => readSecret(reference, desired, environment, signal),
       guestRequest: (desired, password) =>
         ResultAsync.fromSafePromise(Promise.all([import('./create-guest.js'), this.settings()])).andThen(
@@ -86,7 +86,7 @@ export abstract class ResourceCommand extends UndoableCommand {
     flags: ChangeFlags & {readonly restart?: boolean},
     verb: string,
   ): Promise<object> {
-    this.#isAgreed = flags.yes === true
+    this.isAgreed = flags.yes === true
     const text = planText(plan.preview.resources, flags.restart)
     if (flags['dry-run'] === true) {
       return this.present({dryRun: true, ...plan.preview}, planView(text, plan.preview.resources))

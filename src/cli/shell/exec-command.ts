@@ -66,7 +66,7 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
     }),
   }
 
-  #hasSeveralGuests = false
+  private hasSeveralGuests = false
   /** The input that each of several guests gets. */
   protected sharedInput: Uint8Array | undefined
 
@@ -83,8 +83,8 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
     }
 
     const {all, selector: selectors = []} = flags
-    this.#hasSeveralGuests = all || selectors.length > 0 || names.length > 1
-    if (this.#hasSeveralGuests && flags.tty === true) {
+    this.hasSeveralGuests = all || selectors.length > 0 || names.length > 1
+    if (this.hasSeveralGuests && flags.tty === true) {
       this.fail('usage', 'several guests cannot share a terminal', {
         hint: 'Run the command once for each guest',
       })
@@ -94,7 +94,7 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
     const guests = await this.unwrap(service.select(this.guestType, {names, selectors, all}))
     const command = flags.shell ? ['/bin/sh', '-c', words.join(' ')] : words
     const [guest] = guests
-    if (this.#hasSeveralGuests || guest === undefined) return this.runInAll(guests, command, flags)
+    if (this.hasSeveralGuests || guest === undefined) return this.runInAll(guests, command, flags)
 
     const end = await this.unwrap(this.execute(guest, command, flags))
     this.endWith(shellExitCode(end))
@@ -163,7 +163,7 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
 
   /** True if the output of the command is printed directly; other formats include it in a document. */
   protected get printsBytes(): boolean {
-    return this.format === 'table' && !this.#hasSeveralGuests
+    return this.format === 'table' && !this.hasSeveralGuests
   }
 
   /** Reads stdin if it is passed on, and one byte more than allowed to detect larger input. Tells the user if the command waits for input. */

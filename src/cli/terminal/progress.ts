@@ -67,18 +67,18 @@ class SilentProgress implements Progress {
 /** Progress in logs and pipes: one line for each step, and no percentages. Steps are held back while the command may still be quick. */
 class ScriptProgress implements Progress {
   /** Parallel tasks report their steps in turns, so comparing with the last step is not enough. */
-  readonly #seen = new Set<string>()
-  readonly #held: string[] = []
-  readonly #dueMs: number
-  #timer: NodeJS.Timeout | undefined
-  #startedMs: number | undefined
-  #lastStep = {text: '', atMs: 0}
+  private readonly seen = new Set<string>()
+  private readonly held: string[] = []
+  private readonly dueMs: number
+  private timer: NodeJS.Timeout | undefined
+  private startedMs: number | undefined
+  private lastStep = {text: '', atMs: 0}
 
   constructor(
     private readonly runtime: Runtime,
     private readonly options: ProgressOptions,
   ) {
-    this.#dueMs = runtime.now() + Number(runtime.env['HOMELAB_STEP_DELAY_MS'] ?? QUICK_COMMAND_MS)
+    this.dueMs = runtime.now() + Number(runtime.env['HOMELAB_STEP_DELAY_MS'] ?? QUICK_COMMAND_MS)
   }
 
   start(text: string): void {
@@ -86,17 +86,17 @@ class ScriptProgress implements Progress {
   }
 
   showElapsed(): void {
-    this.#startedMs = this.runtime.now()
+    this.startedMs = this.runtime.now()
   }
 
   update(text: string): void {
-    if (this.#seen.has(text) || this.options.hasOwnLog) return
+    if (this.seen.has(text) || this.options.hasOwnLog) return
 
-    this.#seen.add(text)
-    this.#hold(text)
+    this.seen.add(text)
+    this.hold(text)
     // A long step may be the last one, so its line cannot wait for the next update.
-    this.#timer ??= setInterval(() => this.#tick(), 1000).unref()
-    this.#printIfDue()
+    this.timer ??= setInterval(() => this.tick(), 1000).unref()
+    this.printIfDue()
   }
 
   details(): void {}
@@ -106,30 +106,30 @@ class ScriptProgress implements Progress {
   }
 
   stop(): void {
-    clearInterval(this.#timer)
-    this.#timer = undefined
-    this.#startedMs = undefined
-    this.#seen.clear()
-    this.#held.length = 0
+    clearInterval(this.timer)
+    this.timer = undefined
+    this.startedMs = undefined
+    this.seen.clear()
+    this.held.length = 0
   }
 
-  #hold(text: string): void {
+  private hold(text: string): void {
     const atMs = this.runtime.now()
-    this.#lastStep = {text, atMs}
-    this.#held.push(withElapsed(text, this.#startedMs, atMs))
+    this.lastStep = {text, atMs}
+    this.held.push(withElapsed(text, this.startedMs, atMs))
   }
 
-  #tick(): void {
-    const {atMs, text} = this.#lastStep
-    if (this.#startedMs !== undefined && this.runtime.now() - atMs >= REPEAT_STEP_MS) this.#hold(text)
+  private tick(): void {
+    const {atMs, text} = this.lastStep
+    if (this.startedMs !== undefined && this.runtime.now() - atMs >= REPEAT_STEP_MS) this.hold(text)
 
-    this.#printIfDue()
+    this.printIfDue()
   }
 
-  #printIfDue(): void {
-    if (!this.options.verbose && this.runtime.now() < this.#dueMs) return
+  private printIfDue(): void {
+    if (!this.options.verbose && this.runtime.now() < this.dueMs) return
 
-    for (const text of this.#held.splice(0)) writeNote(this.runtime, printable(text))
+    for (const text of this.held.splice(0)) writeNote(this.runtime, printable(text))
   }
 }
 
@@ -137,74 +137,74 @@ type Spinner = import('ora').Ora
 
 /** Loads ora when the first step starts. */
 class TerminalProgress implements Progress {
-  #spinner: Spinner | undefined
-  #loading = false
-  #text: string | undefined
+  private spinner: Spinner | undefined
+  private loading = false
+  private text: string | undefined
   #details: readonly string[] = []
-  #timer: NodeJS.Timeout | undefined
-  #startedMs: number | undefined
+  private timer: NodeJS.Timeout | undefined
+  private startedMs: number | undefined
 
   constructor(private readonly runtime: Runtime) {}
 
   start(step: string): void {
     const text = printable(step)
-    this.#text = text
-    if (this.#spinner) this.#spinner.start(this.#frame())
-    else this.#load()
+    this.text = text
+    if (this.spinner) this.spinner.start(this.frame())
+    else this.load()
   }
 
   showElapsed(): void {
-    this.#startedMs = this.runtime.now()
-    this.#timer ??= setInterval(() => this.#redraw(), 1000).unref()
+    this.startedMs = this.runtime.now()
+    this.timer ??= setInterval(() => this.redraw(), 1000).unref()
   }
 
   update(step: string, fraction?: number, detail?: string): void {
     const text = printable(detail === undefined ? step : `${step}: ${detail}`)
-    this.#text = fraction === undefined ? text : `${text} ${Math.floor(fraction * 100)}%`
-    if (!this.#spinner) this.#load()
-    else if (this.#spinner.isSpinning) this.#spinner.text = this.#frame()
-    else this.#spinner.start(this.#frame())
+    this.text = fraction === undefined ? text : `${text} ${Math.floor(fraction * 100)}%`
+    if (!this.spinner) this.load()
+    else if (this.spinner.isSpinning) this.spinner.text = this.frame()
+    else this.spinner.start(this.frame())
   }
 
   details(lines: readonly string[]): void {
     this.#details = lines
-    this.#redraw()
+    this.redraw()
   }
 
   note(text: Prose): void {
-    const running = this.#spinner?.isSpinning ?? false
-    this.#spinner?.stop()
+    const running = this.spinner?.isSpinning ?? false
+    this.spinner?.stop()
     writeNote(this.runtime, text)
-    if (running) this.#spinner?.start()
+    if (running) this.spinner?.start()
   }
 
   stop(): void {
-    clearInterval(this.#timer)
-    this.#timer = undefined
-    this.#startedMs = undefined
-    this.#text = undefined
-    this.#spinner?.stop()
+    clearInterval(this.timer)
+    this.timer = undefined
+    this.startedMs = undefined
+    this.text = undefined
+    this.spinner?.stop()
   }
 
-  #redraw(): void {
-    if (this.#spinner?.isSpinning) this.#spinner.text = this.#frame()
+  private redraw(): void {
+    if (this.spinner?.isSpinning) this.spinner.text = this.frame()
   }
 
-  #frame(): string {
+  private frame(): string {
     const width = (this.runtime.stderr.columns ?? 80) - 1
-    const step = withElapsed(this.#text ?? '', this.#startedMs, this.runtime.now())
+    const step = withElapsed(this.text ?? '', this.startedMs, this.runtime.now())
     return [step, ...this.#details.map((line) => truncate(printable(line), width))].join('\n')
   }
 
-  #load(): void {
-    if (this.#loading) return
+  private load(): void {
+    if (this.loading) return
 
-    this.#loading = true
+    this.loading = true
     void import('ora').then(({default: ora}) => {
       const color = wantsColor(this.runtime.stderr, this.runtime.env)
       // discardStdin off: ora would otherwise swallow Ctrl-C handling and typed-ahead input.
-      this.#spinner = ora({discardStdin: false, isEnabled: true, ...(color ? {} : {color: false as never})})
-      if (this.#text !== undefined) this.#spinner.start(this.#frame())
+      this.spinner = ora({discardStdin: false, isEnabled: true, ...(color ? {} : {color: false as never})})
+      if (this.text !== undefined) this.spinner.start(this.frame())
     })
   }
 }

@@ -54,9 +54,9 @@ export function waitOptionsFrom(
 
 /** Reports a lost connection and its recovery once, however many requests are affected. */
 export class ConnectionNotes {
-  readonly #unanswered = new Set<string | symbol>()
+  private readonly unanswered = new Set<string | symbol>()
   /** The message for the next reply; set while the connection is reported as lost. */
-  #recovery: string | undefined
+  private recovery: string | undefined
 
   constructor(private readonly say: (text: string) => void) {}
 
@@ -65,8 +65,8 @@ export class ConnectionNotes {
    * @param lost the failure, or undefined after a reply
    */
   notify(wait: string, lost: Failure | undefined): void {
-    if (lost === undefined) this.#answered(wait)
-    else this.#missing(wait, `connection lost, reconnecting: ${lost.message}`, 'connection restored')
+    if (lost === undefined) this.answered(wait)
+    else this.missing(wait, `connection lost, reconnecting: ${lost.message}`, 'connection restored')
   }
 
   /**
@@ -75,30 +75,30 @@ export class ConnectionNotes {
    */
   slow(seconds: number): (answered: boolean) => void {
     const request = Symbol('request')
-    this.#missing(
+    this.missing(
       request,
       `no response from the server for ${seconds} seconds, still waiting`,
       'the server is responding again',
     )
     return (answered) => {
-      if (answered) this.#answered(request)
-      else this.#unanswered.delete(request)
+      if (answered) this.answered(request)
+      else this.unanswered.delete(request)
     }
   }
 
-  #missing(what: string | symbol, text: string, recovery: string): void {
-    this.#unanswered.add(what)
-    if (this.#recovery !== undefined) return
+  private missing(what: string | symbol, text: string, recovery: string): void {
+    this.unanswered.add(what)
+    if (this.recovery !== undefined) return
 
-    this.#recovery = recovery
+    this.recovery = recovery
     this.say(text)
   }
 
-  #answered(what: string | symbol): void {
-    this.#unanswered.delete(what)
-    if (this.#recovery === undefined || this.#unanswered.size > 0) return
+  private answered(what: string | symbol): void {
+    this.unanswered.delete(what)
+    if (this.recovery === undefined || this.unanswered.size > 0) return
 
-    this.say(this.#recovery)
-    this.#recovery = undefined
+    this.say(this.recovery)
+    this.recovery = undefined
   }
 }

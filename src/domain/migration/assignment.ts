@@ -145,8 +145,8 @@ function totalFreeMemory(board: ClusterCapacity): number {
 class Search {
   /** True if the search ended because of its budget. */
   exhausted = false
-  readonly #places = new Map<MoveUnit, number>()
-  readonly #dropped: MoveUnit[] = []
+  private readonly places = new Map<MoveUnit, number>()
+  private readonly dropped: MoveUnit[] = []
 
   constructor(
     private readonly board: ClusterCapacity,
@@ -154,13 +154,13 @@ class Search {
   ) {}
 
   find(units: readonly MoveUnit[], drops: number): Draft | undefined {
-    const found = this.#descend(units, drops)
-    const draft = found ? {places: new Map(this.#places), dropped: [...this.#dropped]} : undefined
-    for (const [unit, node] of this.#places) this.board.undoArrive(unit, node)
+    const found = this.descend(units, drops)
+    const draft = found ? {places: new Map(this.places), dropped: [...this.dropped]} : undefined
+    for (const [unit, node] of this.places) this.board.undoArrive(unit, node)
     return draft
   }
 
-  #descend(rest: readonly MoveUnit[], drops: number): boolean {
+  private descend(rest: readonly MoveUnit[], drops: number): boolean {
     const {board} = this
     if (rest.length === 0) return true
     if (board.steps > this.end) {
@@ -183,20 +183,20 @@ class Search {
     const others = rest.filter((other) => other !== unit)
     for (const node of [...nodes].sort((a, b) => board.freeMemory(a) - board.freeMemory(b) || a - b)) {
       board.arrive(unit, node)
-      this.#places.set(unit, node)
-      if (this.#descend(others, drops)) return true
+      this.places.set(unit, node)
+      if (this.descend(others, drops)) return true
 
       board.undoArrive(unit, node)
-      this.#places.delete(unit)
+      this.places.delete(unit)
       if (this.exhausted) return false
     }
 
     if (drops === 0) return false
 
-    this.#dropped.push(unit)
-    if (this.#descend(others, drops - 1)) return true
+    this.dropped.push(unit)
+    if (this.descend(others, drops - 1)) return true
 
-    this.#dropped.pop()
+    this.dropped.pop()
     return false
   }
 }

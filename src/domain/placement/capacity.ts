@@ -34,13 +34,13 @@ export class ClusterCapacity {
   readonly nodes: readonly string[]
   readonly index: PlaceIndex
   steps = 0
-  readonly #number: ReadonlyMap<string, number>
+  private readonly number: ReadonlyMap<string, number>
   readonly #load: number[]
   readonly #ceiling: readonly (number | undefined)[]
-  readonly #room: Map<string, number>[]
-  readonly #negatives: {readonly name: string; readonly vmids: ReadonlySet<number>}[]
-  readonly #apartAt: number[][]
-  readonly #where: Map<number, number>
+  private readonly room: Map<string, number>[]
+  private readonly negatives: {readonly name: string; readonly vmids: ReadonlySet<number>}[]
+  private readonly apartAt: number[][]
+  private readonly where: Map<number, number>
 
   constructor(
     facts: PlacementFacts,
@@ -50,25 +50,25 @@ export class ClusterCapacity {
     this.index = new PlaceIndex(facts)
     const nodes = [...facts.nodes].sort((a, b) => naturalOrder(a.node, b.node))
     this.nodes = nodes.map(({node}) => node)
-    this.#number = new Map(this.nodes.map((node, number) => [node, number]))
-    this.#where = new Map(facts.guests.map(({node, vmid}) => [vmid, this.nodeIndex(node)]))
+    this.number = new Map(this.nodes.map((node, number) => [node, number]))
+    this.where = new Map(facts.guests.map(({node, vmid}) => [vmid, this.nodeIndex(node)]))
     this.#load = nodes.map(({memoryUsedBytes = 0}) => memoryUsedBytes)
     this.#ceiling = nodes.map(({memoryBytes, memoryUsedBytes}) =>
       memoryBytes === undefined || memoryUsedBytes === undefined ? undefined : memoryBytes * policy.memoryCeiling,
     )
-    this.#room = nodes.map(() => new Map())
+    this.room = nodes.map(() => new Map())
     for (const {node, storage, totalBytes, usedBytes} of facts.storages) {
-      const at = this.#number.get(node)
+      const at = this.number.get(node)
       if (at !== undefined && totalBytes !== undefined && usedBytes !== undefined) {
-        this.#room[at]?.set(storage, totalBytes - usedBytes)
+        this.room[at]?.set(storage, totalBytes - usedBytes)
       }
     }
 
-    this.#negatives = facts.rules.resourceAffinities.filter(({affinity}) => affinity === 'negative')
-    this.#apartAt = this.#negatives.map(({vmids}) => {
+    this.negatives = facts.rules.resourceAffinities.filter(({affinity}) => affinity === 'negative')
+    this.apartAt = this.negatives.map(({vmids}) => {
       const counts = nodes.map(() => 0)
       for (const vmid of vmids) {
-        const at = this.#at(vmid)
+        const at = this.at(vmid)
         if (at >= 0) counts[at] = (counts[at] ?? 0) + 1
       }
 
@@ -81,16 +81,16 @@ export class ClusterCapacity {
   }
 
   nodeIndex(node: string): number {
-    return this.#number.get(node) ?? -1
+    return this.number.get(node) ?? -1
   }
 
-  #at(vmid: number): number {
-    return this.#where.get(vmid) ?? -1
+  private at(vmid: number): number {
+    return this.where.get(vmid) ?? -1
   }
 
   /** The guest's node at this point of the plan. */
   whereIs(vmid: number): string | undefined {
-    return this.nodes[this.#at(vmid)]
+    return this.nodes[this.at(vmid)]
   }
 
   /** Memory in use on a node at this point of the plan, in bytes. */
@@ -119,12 +119,12 @@ export class ClusterCapacity {
   unit(guests: readonly PlacementGuest[], stays: readonly PlacementGuest[] = []): MoveUnit {
     const sorted = [...guests].sort((a, b) => a.vmid - b.vmid)
     const apart = sorted.flatMap(({vmid}) =>
-      this.#negatives.flatMap(({vmids}, number) => (vmids.has(vmid) ? [number] : [])),
+      this.negatives.flatMap(({vmids}, number) => (vmids.has(vmid) ? [number] : [])),
     )
     const [clash] = apart.filter((number, at) => apart.indexOf(number) !== at)
     const homes = [...new Set(stays.map(({node}) => node))].sort(naturalOrder)
     const out = this.nodes.map((node) => {
-      if (clash !== undefined) return `HA rule ${this.#negatives[clash]?.name} separates these guests`
+      if (clash !== undefined) return `HA rule ${this.negatives[clash]?.name} separates these guests`
       if (homes.length > 0 && !homes.includes(node)) {
         return `HA keeps it together with ${stays.map((guest) => guestLabel(guest)).join(', ')} on ${homes.join(', ')}`
       }
@@ -168,7 +168,7 @@ export class ClusterCapacity {
 
   fits(unit: MoveUnit, node: number): boolean {
     this.steps++
-    return unit.out[node] === undefined && this.#lack(unit, node) === 'none'
+    return unit.out[node] === undefined && this.lack(unit, node) === 'none'
   }
 
   /** Why a unit cannot move to a node now; undefined if it can. */
@@ -176,7 +176,7 @@ export class ClusterCapacity {
     const out = unit.out[node]
     if (out !== undefined) return out
 
-    const lack = this.#lack(unit, node)
+    const lack = this.lack(unit, node)
     if (lack === 'none') return undefined
     if (lack === 'blind') return 'its memory is not visible to this user'
     if (lack === 'memory') {
@@ -184,56 +184,56 @@ export class ClusterCapacity {
     }
 
     if (lack === 'room') {
-      const [storage, bytes] = [...(unit.copies[node] ?? [])].find(([name, need]) => this.#free(node, name) < need) ?? [
+      const [storage, bytes] = [...(unit.copies[node] ?? [])].find(([name, need]) => this.free(node, name) < need) ?? [
         '',
         0,
       ]
-      return `storage ${storage} has ${formatSize(Math.max(0, this.#free(node, storage)))} free, ${formatSize(bytes)} needed`
+      return `storage ${storage} has ${formatSize(Math.max(0, this.free(node, storage)))} free, ${formatSize(bytes)} needed`
     }
 
     const own = new Set(unit.guests.map(({vmid}) => vmid))
-    const {name, vmids} = this.#negatives[lack] ?? {name: '', vmids: new Set<number>()}
-    const rival = this.guests.find(({vmid}) => vmids.has(vmid) && !own.has(vmid) && this.#where.get(vmid) === node)
+    const {name, vmids} = this.negatives[lack] ?? {name: '', vmids: new Set<number>()}
+    const rival = this.guests.find(({vmid}) => vmids.has(vmid) && !own.has(vmid) && this.where.get(vmid) === node)
     return `HA rule ${name} keeps it separate from ${rival === undefined ? 'another moving guest' : guestLabel(rival)}`
   }
 
   /** True if only memory prevents a unit from moving to a node. */
   lacksMemory(unit: MoveUnit, node: number): boolean {
-    return unit.out[node] === undefined && this.#lack(unit, node) === 'memory'
+    return unit.out[node] === undefined && this.lack(unit, node) === 'memory'
   }
 
   /** Starts a move: until `settle`, the unit uses memory on both nodes. */
   arrive(unit: MoveUnit, node: number): void {
-    this.#count(unit, node, 1)
+    this.count(unit, node, 1)
     for (const [storage, bytes] of unit.copies[node] ?? []) {
-      this.#room[node]?.set(storage, this.#free(node, storage) - bytes)
+      this.room[node]?.set(storage, this.free(node, storage) - bytes)
     }
   }
 
   /** Undoes `arrive`. */
   undoArrive(unit: MoveUnit, node: number): void {
-    this.#count(unit, node, -1)
+    this.count(unit, node, -1)
     for (const [storage, bytes] of unit.copies[node] ?? []) {
-      this.#room[node]?.set(storage, this.#free(node, storage) + bytes)
+      this.room[node]?.set(storage, this.free(node, storage) + bytes)
     }
   }
 
   /** Completes a move: the guests have left their old node. */
   settle(unit: MoveUnit, node: number): void {
     for (const {vmid, ...guest} of unit.guests) {
-      const from = this.#at(vmid)
+      const from = this.at(vmid)
       if (from === node || from < 0) continue
 
       this.#load[from] = (this.#load[from] ?? 0) - runningMemory(guest)
-      for (const [number, {vmids}] of this.#negatives.entries()) if (vmids.has(vmid)) this.#bump(number, from, -1)
+      for (const [number, {vmids}] of this.negatives.entries()) if (vmids.has(vmid)) this.bump(number, from, -1)
 
-      this.#where.set(vmid, node)
+      this.where.set(vmid, node)
     }
   }
 
   /** Moves a unit completely. Returns a function that undoes this. */
   carry(unit: MoveUnit, node: number): () => void {
-    const from = unit.guests.map(({vmid}) => this.#at(vmid))
+    const from = unit.guests.map(({vmid}) => this.at(vmid))
     this.arrive(unit, node)
     this.settle(unit, node)
     return () => {
@@ -242,9 +242,9 @@ export class ClusterCapacity {
         if (home === node || home < 0) continue
 
         this.#load[home] = (this.#load[home] ?? 0) + runningMemory(guest)
-        for (const [number, {vmids}] of this.#negatives.entries()) if (vmids.has(vmid)) this.#bump(number, home, 1)
+        for (const [number, {vmids}] of this.negatives.entries()) if (vmids.has(vmid)) this.bump(number, home, 1)
 
-        this.#where.set(vmid, home)
+        this.where.set(vmid, home)
       }
 
       this.undoArrive(unit, node)
@@ -262,59 +262,59 @@ export class ClusterCapacity {
     const name = this.nodes[node] ?? ''
     const {cpus, cpuUsage} = this.index.node(name) ?? {}
     const memory = this.totalMemory(node)
-    const here = this.#where.get(guest.vmid) === node
+    const here = this.where.get(guest.vmid) === node
     const more = here ? 0 : unit.memoryBytes
     const busy = here ? 0 : unit.guests.reduce((sum, guest) => sum + (guest.cpus ?? 0) * (guest.cpuUsage ?? 0), 0)
-    const likes = this.#likes(guest)
+    const likes = this.likes(guest)
     const preference = guest.ha === undefined ? undefined : haPreference(guest.vmid, name, this.index.facts.rules)
     return calculateScore({
       ...(memory !== undefined && {memory: freeShare(this.load(node) + more, memory)}),
       ...(cpus !== undefined && cpuUsage !== undefined && {cpu: freeShare(cpuUsage * cpus + busy, cpus)}),
       ...(likes !== undefined && {
-        spread: 1 - likes.filter((vmid) => this.#where.get(vmid) === node).length / likes.length,
+        spread: 1 - likes.filter((vmid) => this.where.get(vmid) === node).length / likes.length,
       }),
       ...(preference !== undefined && {affinity: preference}),
       // A new guest has no node that it could stay on.
-      ...((this.#where.get(guest.vmid) ?? -1) >= 0 && {stay: here ? 1 : 0}),
+      ...((this.where.get(guest.vmid) ?? -1) >= 0 && {stay: here ? 1 : 0}),
     })
   }
 
-  readonly #likesOf = new Map<number, readonly number[] | undefined>()
+  private readonly likesOf = new Map<number, readonly number[] | undefined>()
 
-  #likes(guest: PlacementGuest): readonly number[] | undefined {
-    if (!this.#likesOf.has(guest.vmid)) {
-      this.#likesOf.set(
+  private likes(guest: PlacementGuest): readonly number[] | undefined {
+    if (!this.likesOf.has(guest.vmid)) {
+      this.likesOf.set(
         guest.vmid,
         findSimilarGuests(guest, this.guests)?.guests.map(({vmid}) => vmid),
       )
     }
 
-    return this.#likesOf.get(guest.vmid)
+    return this.likesOf.get(guest.vmid)
   }
 
-  #free(node: number, storage: string): number {
-    return this.#room[node]?.get(storage) ?? Number.POSITIVE_INFINITY
+  private free(node: number, storage: string): number {
+    return this.room[node]?.get(storage) ?? Number.POSITIVE_INFINITY
   }
 
-  #lack(unit: MoveUnit, node: number): number | 'blind' | 'memory' | 'none' | 'room' {
+  private lack(unit: MoveUnit, node: number): number | 'blind' | 'memory' | 'none' | 'room' {
     if (unit.memoryBytes > 0) {
       if (this.#ceiling[node] === undefined) return 'blind'
       if (this.freeMemory(node) < unit.memoryBytes) return 'memory'
     }
 
-    for (const [storage, bytes] of unit.copies[node] ?? []) if (this.#free(node, storage) < bytes) return 'room'
+    for (const [storage, bytes] of unit.copies[node] ?? []) if (this.free(node, storage) < bytes) return 'room'
 
-    for (const number of unit.apart) if ((this.#apartAt[number]?.[node] ?? 0) > 0) return number
+    for (const number of unit.apart) if ((this.apartAt[number]?.[node] ?? 0) > 0) return number
     return 'none'
   }
 
-  #count(unit: MoveUnit, node: number, sign: 1 | -1): void {
+  private count(unit: MoveUnit, node: number, sign: 1 | -1): void {
     this.#load[node] = (this.#load[node] ?? 0) + sign * unit.memoryBytes
-    for (const number of unit.apart) this.#bump(number, node, sign)
+    for (const number of unit.apart) this.bump(number, node, sign)
   }
 
-  #bump(number: number, node: number, by: number): void {
-    const counts = this.#apartAt[number]
+  private bump(number: number, node: number, by: number): void {
+    const counts = this.apartAt[number]
     if (counts !== undefined) counts[node] = (counts[node] ?? 0) + by
   }
 }

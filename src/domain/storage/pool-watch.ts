@@ -38,7 +38,7 @@ export class PoolWatch {
   hasFilled = false
   /** The last reading; infinite before the first. */
   freeBytes = Infinity
-  #peakBytes = 0
+  private peakBytes = 0
 
   /**
    * @param maxBytes the most that the task writes; 0 if that is unknown
@@ -52,19 +52,19 @@ export class PoolWatch {
   /** Records a reading. */
   add(freeBytes: number): void {
     this.freeBytes = freeBytes
-    this.#peakBytes = Math.max(this.#peakBytes, freeBytes)
+    this.peakBytes = Math.max(this.peakBytes, freeBytes)
     // A restore in place may begin in a full pool, because it deletes the old disks before it writes.
-    this.hasFilled ||= freeBytes === 0 && this.#peakBytes >= NOISE_BYTES
+    this.hasFilled ||= freeBytes === 0 && this.peakBytes >= NOISE_BYTES
   }
 
   /** True if the readings do not show that the data fits. */
   get mayNotFit(): boolean {
-    return this.freeBytes !== Infinity && (this.maxBytes || Infinity) > this.#peakBytes
+    return this.freeBytes !== Infinity && (this.maxBytes || Infinity) > this.peakBytes
   }
 
   /** True if the task is worth a warning when nothing watches it. Disks of an unknown size are usually small images. */
   get isTight(): boolean {
-    return this.mayNotFit && (this.maxBytes > 0 || this.#peakBytes < USUAL_IMAGE_BYTES)
+    return this.mayNotFit && (this.maxBytes > 0 || this.peakBytes < USUAL_IMAGE_BYTES)
   }
 
   get isStoppable(): boolean {

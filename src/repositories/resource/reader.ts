@@ -18,20 +18,20 @@ export class ReleaseSchema {
   readonly release: string
   /** False for servers newer than all complete descriptions, whose unknown parameters may be valid. */
   readonly isExact: boolean
-  readonly #schema: Schema
-  readonly #sets = new Map<string, ParameterSet>()
+  private readonly schema: Schema
+  private readonly sets = new Map<string, ParameterSet>()
 
   /** @param version of the server, e.g. `9.2.11` */
   constructor(private readonly version: string) {
     this.release = releaseOfVersion(version)
     this.isExact = isDescribed(version)
-    this.#schema = loadSchema(schemaVersionFor(version))
+    this.schema = loadSchema(schemaVersionFor(version))
   }
 
   /** @param methods e.g. `PUT /storage/{storage}` */
   parameters(...methods: readonly string[]): ParameterSet {
-    const known = this.#sets.get(methods.join()) ?? new ParameterSet(this.#schema, methods)
-    this.#sets.set(methods.join(), known)
+    const known = this.sets.get(methods.join()) ?? new ParameterSet(this.schema, methods)
+    this.sets.set(methods.join(), known)
     return known
   }
 
@@ -52,7 +52,7 @@ export class ReleaseSchema {
   }
 
   private objections({method, parameters, path}: EntryRequest): [string, string][] {
-    const found = this.#schema.match(method.toUpperCase(), path.replaceAll('%2F', '/'))
+    const found = this.schema.match(method.toUpperCase(), path.replaceAll('%2F', '/'))
     if (found === undefined) return []
 
     // Only the server knows its custom CPU models, so any name is accepted.

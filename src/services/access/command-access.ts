@@ -88,7 +88,7 @@ export class CommandAccess extends Service {
     const seedStorage = paths.find((path) => path.startsWith('/storage/'))?.split('/')[2]
     return this.steps(async function* () {
       const needed = yield* this.needed([line], seedStorage)
-      const guests = yield* this.#guestPaths(line)
+      const guests = yield* this.guestPaths(line)
       const placed = needed.flatMap(({path: top, privileges}) => {
         const chosen = paths.filter((path) => path.startsWith(`${top}/`))
         const named = chosen.length === 0 && top === '/vms' ? guests : chosen
@@ -154,7 +154,7 @@ export class CommandAccess extends Service {
     return this.access.permissions(path).map((permissions) => Object.keys(permissions[path] ?? {}))
   }
 
-  #guestPaths({words}: CommandLine): ResultAsync<readonly string[], Failure> {
+  private guestPaths({words}: CommandLine): ResultAsync<readonly string[], Failure> {
     return this.cluster
       .resources('vm')
       .map(({guests}) => words.flatMap((word) => findGuestsByName(guests, word).map(({vmid}) => `/vms/${vmid}`)))

@@ -33,7 +33,7 @@ const MAX_LOGS = {single: 3, several: 16}
 
 /** Reads the facts that all guests share, for one audit. A failed request becomes a skipped check. */
 export class ClusterFactsReader {
-  readonly #skipped: SkippedCheck[] = []
+  private readonly skipped: SkippedCheck[] = []
 
   constructor(
     private readonly pve: Pve,
@@ -45,21 +45,21 @@ export class ClusterFactsReader {
   async read(): Promise<ClusterFacts> {
     const {permissions, pve, requests, resources} = this
     const [jobs, storages, notifications, status] = await Promise.all([
-      this.#attempt('backup jobs', 'Sys.Audit on /', pve.repository(JobRepository).list()),
-      this.#attempt('storage settings', 'Datastore.Audit on /storage', pve.repository(StorageRepository).list()),
-      this.#attempt(
+      this.attempt('backup jobs', 'Sys.Audit on /', pve.repository(JobRepository).list()),
+      this.attempt('storage settings', 'Datastore.Audit on /storage', pve.repository(StorageRepository).list()),
+      this.attempt(
         NOTIFICATIONS_CHECK,
         'Mapping.Audit on /mapping/notifications',
         pve.repository(NotificationRepository).setup(),
       ),
-      this.#attempt('node addresses', 'Sys.Audit on /', pve.repository(Inventory).status()),
+      this.attempt('node addresses', 'Sys.Audit on /', pve.repository(Inventory).status()),
     ])
     const nodes = new Map<string, NodeFacts>()
     await Promise.all(
       resources.nodes.map(async (node) => {
         const address = status?.members.find((member) => member.node === node.node)?.ip
         nodes.set(node.node, {
-          ...(await this.#node(node, jobs ?? [])),
+          ...(await this.node(node, jobs ?? [])),
           ...defined({address, rootBytes: node.diskBytes}),
         })
       }),
@@ -71,21 +71,21 @@ export class ClusterFactsReader {
       .service(BackupInventoryService)
       .survey({...resources, nodes: answering}, {permissions, timeoutMs: requests.timeoutMs})
     for (const {node, reason, storage} of unseen) {
-      this.#skipped.push({check: `backups on ${storage} of ${node}`, reason})
+      this.skipped.push({check: `backups on ${storage} of ${node}`, reason})
     }
 
-    const seesAllGuests = this.#require('guests that are hidden from this login', '/vms', 'VM.Audit')
-    const seesAllStorages = this.#require('storages that are hidden from this login', '/storage', 'Datastore.Audit')
+    const seesAllGuests = this.require('guests that are hidden from this login', '/vms', 'VM.Audit')
+    const seesAllStorages = this.require('storages that are hidden from this login', '/storage', 'Datastore.Audit')
     const limited = new Set(backups.filter(({detailsHidden}) => detailsHidden).map(({storage}) => storage))
     for (const storage of limited) {
       const privileges = ['VM.Backup on /vms', `Datastore.AllocateSpace on /storage/${storage}`]
-      this.#lacks(`owner, disks, size, verification and key of the backups on ${storage}`, privileges)
+      this.lacks(`owner, disks, size, verification and key of the backups on ${storage}`, privileges)
     }
 
-    const auditedJobs = jobs && (await Promise.all(jobs.map((job) => this.#withDefaults(job, storages ?? [], nodes))))
+    const auditedJobs = jobs && (await Promise.all(jobs.map((job) => this.withDefaults(job, storages ?? [], nodes))))
     const sleeping = auditedJobs?.filter((job) => isAsleep(job, {nodes, storages: storages ?? []}))
     for (const storage of new Set(sleeping?.map((job) => job.storage))) {
-      this.#skipped.push({
+      this.skipped.push({
         check: `backups on ${storage}`,
         reason: 'the storage is disabled, so only the log of the last run was read',
       })
@@ -93,7 +93,7 @@ export class ClusterFactsReader {
 
     const hasDisabled = storages?.some(({content, enabled}) => !enabled && content.includes('backup'))
     const hasUnlisted = unseen.some(({node}) => nodes.get(node)?.isOnline)
-    const recentRuns = hasDisabled || hasUnlisted ? await this.#recentRuns(nodes) : undefined
+    const recentRuns = hasDisabled || hasUnlisted ? await this.recentRuns(nodes) : undefined
     return defined({
       nowMs: pve.serverClock.now(),
       guests: resources.guests,
@@ -107,34 +107,34 @@ export class ClusterFactsReader {
       recentRuns,
       backups,
       notifications,
-      skipped: this.#skipped.toSorted((a, b) => a.check.localeCompare(b.check, 'en')),
+      skipped: this.skipped.toSorted((a, b) => a.check.localeCompare(b.check, 'en')),
     })
   }
 
-  async #node({node, status}: ClusterNode, jobs: readonly BackupJob[]): Promise<NodeFacts> {
+  private async node({node, status}: ClusterNode, jobs: readonly BackupJob[]): Promise<NodeFacts> {
     const check = `backup runs on ${node}`
     if (status === 'offline') {
-      this.#skipped.push({check, reason: 'the node is offline'})
+      this.skipped.push({check, reason: 'the node is offline'})
       return {isOnline: false}
     }
 
     const local = jobsOnNode(jobs, node, this.resources.guests)
     const history = await this.requests.send(node, () => this.pve.service(JobHistoryService).read(node, local))
     if (history.isErr()) {
-      this.#skip(check, `Sys.Audit on /nodes/${node}`, history.error)
+      this.skip(check, `Sys.Audit on /nodes/${node}`, history.error)
       return {isOnline: !isOutcomeUnknown(history.error) && history.error.kind !== 'node-offline'}
     }
 
     for (const [id, runs] of history.value.runs) {
       if (runs.some(({log, state}) => log === undefined && state !== 'running')) {
-        this.#skipped.push({check: `the last run of job ${id} on ${node}`, reason: 'its log cannot be read'})
+        this.skipped.push({check: `the last run of job ${id} on ${node}`, reason: 'its log cannot be read'})
       }
     }
 
     return {isOnline: true, history: history.value}
   }
 
-  #recentRuns(nodes: ReadonlyMap<string, NodeFacts>): Promise<BackupTask[]> {
+  private recentRuns(nodes: ReadonlyMap<string, NodeFacts>): Promise<BackupTask[]> {
     const service = this.pve.service(JobHistoryService)
     const tasks = [...nodes.values()].flatMap(({history}) => {
       const backups = history?.tasks.filter(({type}) => type === 'vzdump') ?? []
@@ -151,7 +151,7 @@ export class ClusterFactsReader {
   }
 
   /** A job takes the settings that it lacks from the node's `vzdump.conf` and from the storage. */
-  async #withDefaults(
+  private async withDefaults(
     job: BackupJob,
     storages: readonly StorageDefinition[],
     nodes: ReadonlyMap<string, NodeFacts>,
@@ -176,28 +176,28 @@ export class ClusterFactsReader {
     }
   }
 
-  async #attempt<T>(
+  private async attempt<T>(
     check: string,
     privilege: string,
     request: PromiseLike<Result<T, Failure>>,
   ): Promise<T | undefined> {
     const result = await within(request, this.requests.timeoutMs)
-    if (result.isErr()) this.#skip(check, privilege, result.error)
+    if (result.isErr()) this.skip(check, privilege, result.error)
     return result.unwrapOr(undefined)
   }
 
-  #require(check: string, path: string, privilege: string): boolean {
+  private require(check: string, path: string, privilege: string): boolean {
     const isGranted = hasPrivilege(this.permissions, `${path}/*`, privilege)
-    if (!isGranted) this.#lacks(check, [`${privilege} on ${path}`])
+    if (!isGranted) this.lacks(check, [`${privilege} on ${path}`])
     return isGranted
   }
 
-  #skip(check: string, privilege: string, {kind, message}: Failure): void {
-    if (kind === 'permission') this.#lacks(check, [privilege])
-    else this.#skipped.push({check, reason: message})
+  private skip(check: string, privilege: string, {kind, message}: Failure): void {
+    if (kind === 'permission') this.lacks(check, [privilege])
+    else this.skipped.push({check, reason: message})
   }
 
-  #lacks(check: string, privileges: readonly string[]): void {
-    this.#skipped.push({check, reason: `needs ${privileges.join(' and ')}`, privileges})
+  private lacks(check: string, privileges: readonly string[]): void {
+    this.skipped.push({check, reason: `needs ${privileges.join(' and ')}`, privileges})
   }
 }

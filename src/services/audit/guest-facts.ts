@@ -29,14 +29,14 @@ const MAX_SEARCHED = 24
 
 /** Reads the facts of single guests. That usually takes two requests: the current and the last saved configuration. */
 export class GuestFactsReader {
-  readonly #isFromElsewhere: (backup: Backup) => boolean
+  private readonly isFromElsewhere: (backup: Backup) => boolean
 
   constructor(
     private readonly pve: Pve,
     private readonly requests: AuditRequests,
     private readonly facts: ClusterFacts,
   ) {
-    this.#isFromElsewhere = madeElsewhere(facts)
+    this.isFromElsewhere = madeElsewhere(facts)
   }
 
   async read(guest: Guest): Promise<GuestFacts> {
@@ -63,19 +63,19 @@ export class GuestFactsReader {
       guest,
       config,
       controllers: controllers.unwrapOr([]),
-      ...(await this.#sortByOwner(guest, config, backups)),
+      ...(await this.sortByOwner(guest, config, backups)),
     }
   }
 
   /** Reading every backup would take minutes. This reads the newest on each storage in use, and one suspicious older one. */
-  async #sortByOwner(
+  private async sortByOwner(
     guest: Guest,
     config: GuestConfig,
     listed: readonly Backup[],
   ): Promise<Pick<GuestFacts, 'backups' | 'foreign'>> {
     const {createdMs, deletedMs} = lifetimeOf(guest, config, this.facts)
     const foreign = new Set(
-      await this.#ofEarlierGuests(
+      await this.ofEarlierGuests(
         guest,
         config,
         listed.filter((backup) => timeOf(backup) < createdMs),
@@ -83,7 +83,7 @@ export class GuestFactsReader {
     )
     const inspected = new Map<Backup, InspectedBackup>()
     const inspect = async (backup: Backup): Promise<InspectedBackup> => {
-      const result = inspected.get(backup) ?? (await this.#inspect(backup, guest))
+      const result = inspected.get(backup) ?? (await this.inspect(backup, guest))
       inspected.set(backup, result)
       if (result.saved !== undefined && !isSameGuest(guest.type, config, result.saved)) foreign.add(backup)
       return result
@@ -102,7 +102,7 @@ export class GuestFactsReader {
 
     const older = candidates.filter((backup) => !inspected.has(backup))
     const suspect =
-      older.find((backup) => timeOf(backup) < deletedMs || this.#isFromElsewhere(backup)) ??
+      older.find((backup) => timeOf(backup) < deletedMs || this.isFromElsewhere(backup)) ??
       older.find(({notes}) => notes !== candidates[0]?.notes)
     if (suspect !== undefined && foreign.size === 0) await inspect(suspect)
 
@@ -114,15 +114,19 @@ export class GuestFactsReader {
   }
 
   /** Backups from before a guest's creation are another guest's, unless their uid says otherwise: a restore replaces the creation time. */
-  async #ofEarlierGuests(guest: Guest, config: GuestConfig, early: readonly Backup[]): Promise<readonly Backup[]> {
+  private async ofEarlierGuests(
+    guest: Guest,
+    config: GuestConfig,
+    early: readonly Backup[],
+  ): Promise<readonly Backup[]> {
     const newest = early.find((backup) => isUsable(backup))
     if (newest === undefined || uidOf(config) === undefined) return early
 
-    const {saved = {}} = await this.#inspect(newest, guest)
+    const {saved = {}} = await this.inspect(newest, guest)
     return haveSameUid(config, saved) === true ? [] : early
   }
 
-  async #inspect(backup: Backup, guest: Guest): Promise<InspectedBackup> {
+  private async inspect(backup: Backup, guest: Guest): Promise<InspectedBackup> {
     if (backup.detailsHidden) return backup
 
     // Asking the guest's own node spreads the work over the cluster.

@@ -91,16 +91,16 @@ interface RestoreProgress {
 
 /** One run of `backup test`. */
 export class BackupTestService extends Service {
-  readonly #run: string
-  readonly #testGuests: TestGuests
+  private readonly run: string
+  private readonly testGuests: TestGuests
 
   constructor(
     pve: Pve,
     private readonly options: BackupTestOptions,
   ) {
     super(pve)
-    this.#run = options.run ?? Math.floor(this.clock.random() * 2 ** 48).toString(16)
-    this.#testGuests = new TestGuests(pve, {vmids: TEST_VMIDS, ...options}, options)
+    this.run = options.run ?? Math.floor(this.clock.random() * 2 ** 48).toString(16)
+    this.testGuests = new TestGuests(pve, {vmids: TEST_VMIDS, ...options}, options)
   }
 
   /** Deletes the test guests of killed runs of this machine, and returns their VMIDs. Failures are warnings. */
@@ -166,8 +166,8 @@ export class BackupTestService extends Service {
     const {bandwidthKib, bootTimeoutMs, full, keep, pool} = this.options
     const {shared, sizeBytes, verified, volume} = backup.value
     const earlier = currentTest(this.options.earlierTests?.filter((test) => test.vmid === guest.vmid) ?? [])
-    const planned = await this.#testGuests.plan({
-      run: this.#run,
+    const planned = await this.testGuests.plan({
+      run: this.run,
       name: guestNameOrId(guest),
       volume,
       places: shared ? {} : {node: backup.value.node},
@@ -238,7 +238,7 @@ export class BackupTestService extends Service {
     const guest: Guest = {vmid, name, type, node, status: 'stopped', template: false, tags: []}
     const hasBooted = hasBootedBefore(this.options.earlierTests ?? [], describe(subject))
     const options = {...this.options, hasBootedBefore: hasBooted, onIsolated, originalAnswers, waitOptions}
-    const trial = new Trial(this.pve, this.#testGuests, plan, guest, options)
+    const trial = new Trial(this.pve, this.testGuests, plan, guest, options)
     const verdict = await trial.run()
     if (restore.conflict !== undefined) {
       claims.remove(claim)
@@ -289,7 +289,7 @@ export class BackupTestService extends Service {
     const {route, type} = planned.value.prepared
     const {login} = await this.pve.connection.session()
     const user = route.via === 'ssh' ? 'root@pam' : (login?.name.split('!')[0] ?? '')
-    const claim = {run: this.#run, vmid, type, node, user, claimedMs: this.pve.serverClock.now()}
+    const claim = {run: this.run, vmid, type, node, user, claimedMs: this.pve.serverClock.now()}
     return this.options.claims.add(claim).map(() => ({claim, plan: planned.value}))
   }
 

@@ -72,7 +72,7 @@ export class RestoreCompletion extends Service {
 
       const unattached: VolumeFate[] = []
       for (const volume of detached) {
-        const reason = volume.reason ?? (await this.#attach(prepared, guest, config, volume))
+        const reason = volume.reason ?? (await this.attach(prepared, guest, config, volume))
         if (reason !== undefined) unattached.push({...volume, reason})
       }
 
@@ -104,7 +104,7 @@ export class RestoreCompletion extends Service {
   }
 
   /** Attaches a volume in its slot, or returns why that is not possible. */
-  async #attach(
+  private async attach(
     {request: {ssh}}: PreparedRestore,
     guest: Guest,
     config: Config,

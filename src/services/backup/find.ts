@@ -202,14 +202,14 @@ export class BackupInventoryService extends Service {
       const picked = pickBackup(candidates, reference).mapErr((failed) =>
         failed.kind === 'not-found' ? {...failed, isDefinite} : failed,
       )
-      if (picked.isOk()) await this.#reportUnseen(picked.value, unseen, resources, places)
+      if (picked.isOk()) await this.reportUnseen(picked.value, unseen, resources, places)
       if (picked.isOk() || owner === undefined || candidates.length > 0) return picked
-      return this.#withPredecessor(picked.error, reference.guest, resources, places)
+      return this.withPredecessor(picked.error, reference.guest, resources, places)
     })
   }
 
   /** Names the storages that may hold a better match. `acceptSkipped` has already named the skipped ones. */
-  async #reportUnseen(
+  private async reportUnseen(
     chosen: Backup,
     unseen: readonly UnlistedStorage[],
     resources: ClusterResources,
@@ -219,14 +219,18 @@ export class BackupInventoryService extends Service {
     if (onUnseen === undefined) return
 
     const failed = unseen.filter(({isSkipped}) => !isSkipped)
-    const hidden = await this.#hidingStorages(chosen, resources, places)
+    const hidden = await this.hidingStorages(chosen, resources, places)
     for (const warning of new Set([...failed, ...hidden].map(unlistedWarning))) await onUnseen(warning)
 
     for (const storage of await this.disabledStorages()) await onUnseen(disabledWarning(storage))
   }
 
   /** The storages that may hide newer backups from this login. Proxmox VE leaves those out without an error. */
-  async #hidingStorages(chosen: Backup, resources: ClusterResources, places: BackupPlaces): Promise<UnlistedStorage[]> {
+  private async hidingStorages(
+    chosen: Backup,
+    resources: ClusterResources,
+    places: BackupPlaces,
+  ): Promise<UnlistedStorage[]> {
     const permissions = await this.pve.repository(AccessRepository).permissions().unwrapOr(undefined)
     const placed = backupStoragesToList(resources, places)
     if (permissions === undefined || placed.isErr()) return []
@@ -239,7 +243,7 @@ export class BackupInventoryService extends Service {
   }
 
   /** Points to the backups of a deleted guest with the same name, which a rebuilt guest hides. */
-  async #withPredecessor(
+  private async withPredecessor(
     missing: Failure,
     name: string,
     resources: ClusterResources,

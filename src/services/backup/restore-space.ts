@@ -75,7 +75,7 @@ export function restoreWrites(prepared: PreparedRestore): TaskWrites {
  * (docs/guides/cluster/snapshots-and-backups.md, "If space is tight").
  */
 export class RestoreSpaceCheck extends Service {
-  #size: Promise<DataSize | undefined> | undefined
+  private size: Promise<DataSize | undefined> | undefined
 
   /** @param replaced the volumes that Proxmox VE deletes before it writes the data */
   constructor(
@@ -108,7 +108,7 @@ export class RestoreSpaceCheck extends Service {
       const takesAll = Object.keys(plan.moves).length > 0 && storage === plan.parameters['storage']
       const diskBytes = takesAll ? totalBytes(this.restore) : bytes
       const others = states.filter((other) => other !== state)
-      const verdict = await this.#judge({...state, freeBytes: state.freeBytes, node, diskBytes, others})
+      const verdict = await this.judge({...state, freeBytes: state.freeBytes, node, diskBytes, others})
       if (verdict.isErr()) return err(verdict.error)
 
       const {reserveBytes = 0, risk, writtenBytes} = verdict.value
@@ -119,7 +119,7 @@ export class RestoreSpaceCheck extends Service {
     return ok({mayFill: warnings.length > 0, volumes, warnings})
   }
 
-  async #judge(pool: Pool): Promise<Result<Verdict, Failure>> {
+  private async judge(pool: Pool): Promise<Result<Verdict, Failure>> {
     const {kind, plan, request, type} = this.restore
     const {diskBytes, freeBytes, node} = pool
     const isTest = request.isIsolatedLater === true
@@ -129,7 +129,7 @@ export class RestoreSpaceCheck extends Service {
     }
 
     const isFull = pool.type === 'lvmthin' && pool.active && freeBytes === 0
-    if (type === 'lxc' && isFull) return err(this.#fullPoolRefusal(pool))
+    if (type === 'lxc' && isFull) return err(this.fullPoolRefusal(pool))
 
     if (kind !== 'in-place') {
       // The choice of the node refuses disks that cannot be allocated.
@@ -138,11 +138,11 @@ export class RestoreSpaceCheck extends Service {
         .reservationShortage(pool, node, type === 'qemu' ? diskBytes : 0)
       if (isThick(pool) || reserved !== undefined) return ok({})
     } else if (isThick(pool)) {
-      const full = insufficientSpace({...pool, freeBytes: freeBytes + this.#maxFreedBytes(pool)}, node, diskBytes)
+      const full = insufficientSpace({...pool, freeBytes: freeBytes + this.maxFreedBytes(pool)}, node, diskBytes)
       return full === undefined || isPuttingBack(this.restore) ? ok({}) : err(full)
     }
 
-    if (this.#cannotFormat(pool)) {
+    if (this.cannotFormat(pool)) {
       const state = `storage "${pool.storage}" has ${formatSize(freeBytes)} free on node ${node}`
       const needed = `about ${formatSize(formattingBytes(diskBytes))} before the old ones are deleted`
       return fail('no-capacity', `${state}, but formatting the new volumes takes ${needed}`, {
@@ -151,18 +151,18 @@ export class RestoreSpaceCheck extends Service {
       })
     }
 
-    const size = await (this.#size ??= this.#readSize())
+    const size = await (this.size ??= this.readSize())
     const bytesPerStorage = plan.storages.map(({bytes = 0}) => bytes)
     const volumeBytes = plan.storages.find(({storage}) => storage === pool.storage)?.volumeBytes
     const need = size && dataNeed(size, {type, storageType: pool.type, diskBytes, volumeBytes, bytesPerStorage})
-    if (isTest) return this.#judgeTest(pool, need)
-    if (size && need && this.#isRefused(pool, need)) return err(this.#refusal(pool, need, size))
-    if (kind === 'in-place' || isPuttingBack(this.restore)) return ok(this.#judgeReplacement(pool, need))
-    return ok(this.#judgeNewGuest(pool, need))
+    if (isTest) return this.judgeTest(pool, need)
+    if (size && need && this.isRefused(pool, need)) return err(this.refusal(pool, need, size))
+    if (kind === 'in-place' || isPuttingBack(this.restore)) return ok(this.judgeReplacement(pool, need))
+    return ok(this.judgeNewGuest(pool, need))
   }
 
   /** Nothing overrides this: the task would fail, delete the container that it replaces, and leave its volumes. */
-  #fullPoolRefusal(pool: Pool): Failure {
+  private fullPoolRefusal(pool: Pool): Failure {
     const {backup, request, target, volumes} = this.restore
     const {freeBytes, node, storage} = pool
     const message = `storage "${storage}" on node ${node} is full, so no volume can be created for the container`
@@ -170,7 +170,7 @@ export class RestoreSpaceCheck extends Service {
 
     const discardsState = target !== undefined && backup.safetyCopy === true && !request.safetyCopy
     const holdsAll = volumes.every(({fate, unsaved}) => fate === 'kept' || (fate === 'replaced' && !unsaved))
-    const freesSpace = this.#replacedOn(pool).length > 0
+    const freesSpace = this.replacedOn(pool).length > 0
     if (!discardsState || !holdsAll || !freesSpace) {
       return failure('no-capacity', message, {hint: NO_SPACE_HINT, details})
     }
@@ -180,7 +180,7 @@ export class RestoreSpaceCheck extends Service {
   }
 
   /** A container that is restored in place gets its new file systems while its old volumes still exist. */
-  #cannotFormat(pool: Pool): boolean {
+  private cannotFormat(pool: Pool): boolean {
     const {kind, request, type} = this.restore
     if (kind !== 'in-place' || type !== 'lxc' || pool.type !== 'lvmthin') return false
     if (request.overcommit === true || isPuttingBack(this.restore)) return false
@@ -188,31 +188,31 @@ export class RestoreSpaceCheck extends Service {
     return pool.freeBytes < formattingBytes(pool.diskBytes)
   }
 
-  #readSize(): Promise<DataSize | undefined> {
+  private readSize(): Promise<DataSize | undefined> {
     const {backup, resources} = this.restore
     const online = resources.nodes.filter(({status}) => status === 'online').map(({node}) => node)
     return readDataSize(this.pve, backup, backup.shared ? online : [backup.node])
   }
 
-  #isRefused(pool: Pool, need: DataNeed): boolean {
+  private isRefused(pool: Pool, need: DataNeed): boolean {
     const {overcommit, recovery} = this.restore.request
     if (overcommit === true || isPuttingBack(this.restore)) return false
 
     // After a disaster, a guess must not keep a guest from coming back.
     const bytes = recovery === undefined ? need.bytes : need.minBytes
-    return bytes > pool.freeBytes + this.#maxFreedBytes(pool)
+    return bytes > pool.freeBytes + this.maxFreedBytes(pool)
   }
 
-  #judgeNewGuest(pool: Pool, need: DataNeed | undefined): Verdict {
+  private judgeNewGuest(pool: Pool, need: DataNeed | undefined): Verdict {
     const {request, resources} = this.restore
     const reserveBytes = stopReserve(resources.nodes, pool.node)
     if (need === undefined) {
       const isStoppable = request.overcommit !== true && pool.freeBytes > reserveBytes
-      return isStoppable ? {reserveBytes} : {risk: this.#riskText(pool, need)}
+      return isStoppable ? {reserveBytes} : {risk: this.riskText(pool, need)}
     }
 
     const fits = need.bytes <= pool.freeBytes
-    const risk = this.#riskText(pool, need)
+    const risk = this.riskText(pool, need)
     if (need.isKnown) return fits ? {writtenBytes: need.bytes} : {risk}
 
     // A restore that is expected to reach the reserve would be stopped although it fits.
@@ -222,32 +222,32 @@ export class RestoreSpaceCheck extends Service {
   }
 
   /** A restore that replaces a guest is never stopped, because the old disks are gone by then. */
-  #judgeReplacement(pool: Pool, need: DataNeed | undefined): Verdict {
+  private judgeReplacement(pool: Pool, need: DataNeed | undefined): Verdict {
     // Proxmox VE knows only the use of a running container's root volume.
-    const hasRoot = this.#replacedOn(pool).some(({key}) => key === 'rootfs')
+    const hasRoot = this.replacedOn(pool).some(({key}) => key === 'rootfs')
     const usedBytes = hasRoot ? (this.restore.target?.diskUsedBytes ?? 0) : 0
-    if (need === undefined || need.bytes > pool.freeBytes + usedBytes) return {risk: this.#riskText(pool, need)}
+    if (need === undefined || need.bytes > pool.freeBytes + usedBytes) return {risk: this.riskText(pool, need)}
     return need.isKnown ? {writtenBytes: need.bytes} : {}
   }
 
-  #judgeTest(pool: Pool, need: DataNeed | undefined): Result<Verdict, Failure> {
+  private judgeTest(pool: Pool, need: DataNeed | undefined): Result<Verdict, Failure> {
     const cacheBytes = need?.isKnown === true ? 0 : stopReserve(this.restore.resources.nodes, pool.node)
     const reserveBytes = Math.max(testReserve(pool), cacheBytes)
     const neededBytes = (need?.bytes ?? maxData(this.restore, pool)) + reserveBytes
     if (neededBytes <= pool.freeBytes) return ok({reserveBytes})
 
     const needs = `the data and a reserve need ${amountText(neededBytes, need?.isKnown === true)}`
-    return fail('no-capacity', `${this.#freeText(pool)}, but ${needs}`, {details: {reason: 'storage-full'}})
+    return fail('no-capacity', `${this.freeText(pool)}, but ${needs}`, {details: {reason: 'storage-full'}})
   }
 
-  #refusal(pool: Pool, need: DataNeed, size: DataSize): Failure {
+  private refusal(pool: Pool, need: DataNeed, size: DataSize): Failure {
     const {freeBytes, node, storage} = pool
     const other = pool.others.find((state) => hasSpace(this.restore, state, size))
-    const shortage = `${this.#freeText(pool)}, but the data needs ${amountText(need.bytes, need.isKnown)}`
+    const shortage = `${this.freeText(pool)}, but the data needs ${amountText(need.bytes, need.isKnown)}`
     const message = other === undefined ? shortage : `${shortage}; storage "${other.storage}" has enough space`
 
     // A full pool cannot allocate a volume.
-    const canOverride = freeBytes + this.#maxFreedBytes(pool) > 0
+    const canOverride = freeBytes + this.maxFreedBytes(pool) > 0
     const advice = `Free up space, or choose another storage with --storage ${other?.storage ?? 'NAME'}`
     return failure('no-capacity', message, {
       hint: canOverride ? `${advice}. ${RESTORE_ANYWAY}, add --overcommit` : 'Free up space, or choose another storage',
@@ -262,26 +262,26 @@ export class RestoreSpaceCheck extends Service {
     })
   }
 
-  #riskText(pool: Pool, need: DataNeed | undefined): string {
+  private riskText(pool: Pool, need: DataNeed | undefined): string {
     const data = need === undefined ? 'has an unknown size' : `needs ${amountText(need.bytes, need.isKnown)}`
-    return `${this.#freeText(pool)}, and may fill up: the data ${data}`
+    return `${this.freeText(pool)}, and may fill up: the data ${data}`
   }
 
-  #freeText(pool: Pool): string {
-    const freedBytes = this.#maxFreedBytes(pool)
+  private freeText(pool: Pool): string {
+    const freedBytes = this.maxFreedBytes(pool)
     const freed = freedBytes === 0 ? '' : ` plus at most ${formatSize(freedBytes)} from the old disks`
     return `storage "${pool.storage}" has ${formatSize(pool.freeBytes)} free on node ${pool.node}${freed}`
   }
 
   /** An upper limit, because LVM-thin and ZFS do not list how much space a volume takes. */
-  #maxFreedBytes(pool: Pool): number {
+  private maxFreedBytes(pool: Pool): number {
     // A container volume without a size limit has the size 0.
-    const sizes = this.#replacedOn(pool).map(({sizeBytes}) => (sizeBytes === 0 ? Infinity : (sizeBytes ?? 0)))
+    const sizes = this.replacedOn(pool).map(({sizeBytes}) => (sizeBytes === 0 ? Infinity : (sizeBytes ?? 0)))
     const diskBytes = sizes.reduce((sum, bytes) => sum + bytes, 0)
     return Math.min(pool.usedBytes ?? Infinity, diskBytes)
   }
 
-  #replacedOn({storage}: Pool): DeletedVolume[] {
+  private replacedOn({storage}: Pool): DeletedVolume[] {
     return this.replaced.filter(({volume}) => parseStorageId(volume) === storage)
   }
 }

@@ -70,7 +70,7 @@ export class ContainerSourceService extends Service {
   private readonly files = this.pve.service(VolumeFileService)
   private readonly volumes = this.pve.service(VolumeFinder)
   private readonly templates = this.pve.repository(TemplateRepository)
-  readonly #releases = this.pve.service(ReleaseGate)
+  private readonly releases = this.pve.service(ReleaseGate)
   private readonly arrivals = this.pve.service(FileTransfers)
 
   /** Finds the requested template. Sends only GET requests. */
@@ -212,7 +212,7 @@ export class ContainerSourceService extends Service {
     const requested = node ?? resources.nodes.find(({status}) => status === 'online')?.node ?? ''
 
     return this.steps(async function* () {
-      yield* requireOci(this.#releases)
+      yield* requireOci(this.releases)
 
       const tags = yield* this.templates.ociTags(requested, repository)
       const tag = yield* requireTag(reference, tags)

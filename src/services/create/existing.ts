@@ -126,19 +126,19 @@ export class ExistingGuests extends Service {
    */
   plan(type: GuestType, expected: Expected, options: WaitOptions): ResultAsync<ExistingPlan | undefined, Failure> {
     return this.steps<ExistingPlan | undefined>(async function* () {
-      const listed = yield* await this.#find(type, expected, options)
+      const listed = yield* await this.find(type, expected, options)
       if (listed === undefined) return ok(undefined)
 
       // A clone moves to its node and joins its pool when its task ends, which may have been after the list was read.
       const mayBeOutdated =
         listed.lock !== undefined || listed.pool !== (expected.settings?.creation.pool ?? listed.pool)
       const located = mayBeOutdated ? yield* locateGuest(this.cluster, listed) : listed
-      const status = yield* this.#checkUnlocked(located)
+      const status = yield* this.checkUnlocked(located)
       const guest = {...located, status}
 
       const config = yield* this.guests.config(guest)
       const mark = readOrigin(config['description'], guest.vmid)?.unfinished
-      return mark === undefined ? this.#keep(guest, config, expected) : this.resume(guest, mark, expected, config)
+      return mark === undefined ? this.keep(guest, config, expected) : this.resume(guest, mark, expected, config)
     })
   }
 
@@ -161,7 +161,7 @@ export class ExistingGuests extends Service {
     )
   }
 
-  #keep(guest: Guest, config: Config, {settings, start, waitFor}: Expected): ResultAsync<ExistingPlan, Failure> {
+  private keep(guest: Guest, config: Config, {settings, start, waitFor}: Expected): ResultAsync<ExistingPlan, Failure> {
     const compared = compare(guest, config, settings)
     const {warnings = []} = compared
     const found = {...guestChange(guest, guest.status, false), ...compared}
@@ -216,12 +216,12 @@ export class ExistingGuests extends Service {
         resumed: true,
         ...(notes.length > 0 && {notes}),
       }
-      const apply = (options: ApplyOptions) => new ResultAsync(this.#complete(guest, mark, finish, expected, options))
+      const apply = (options: ApplyOptions) => new ResultAsync(this.complete(guest, mark, finish, expected, options))
       return ok(makePlan({preview, apply}))
     })
   }
 
-  async #complete(
+  private async complete(
     found: Guest,
     mark: Unfinished,
     finish: Finish,
@@ -264,7 +264,7 @@ export class ExistingGuests extends Service {
     })
   }
 
-  async #find(
+  private async find(
     type: GuestType,
     {acceptsTemplate, allowDuplicate, name, vmid}: Expected,
     options: WaitOptions,
@@ -320,7 +320,7 @@ export class ExistingGuests extends Service {
   }
 
   /** Status of the guest. Fails if it is still locked by its creation. */
-  #checkUnlocked(guest: Guest): ResultAsync<Guest['status'], Failure> {
+  private checkUnlocked(guest: Guest): ResultAsync<Guest['status'], Failure> {
     return this.guests.current(guest).andThen(({lock, status}) => {
       if (lock !== 'clone' && lock !== 'create') return ok(status as Guest['status'])
 

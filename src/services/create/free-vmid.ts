@@ -19,7 +19,7 @@ interface VmidRequest {
 /** Chooses VMIDs for new guests. They cannot be reserved, so a VMID is only certain when the guest exists. */
 export class VmidPicker extends Service {
   /** VMIDs already picked in this run, so that parallel creations never get the same VMID. */
-  readonly #given = new Set<number>()
+  private readonly given = new Set<number>()
 
   /** Reserves VMIDs for other guests of this run, so that they are not picked. */
   reserve(vmids: readonly number[]): void {
@@ -31,7 +31,7 @@ export class VmidPicker extends Service {
     requests: readonly VmidRequest[],
     guests: readonly Pick<Guest, 'vmid'>[],
   ): Promise<Result<number[], Failure>> {
-    const used = new Set([...this.#given, ...compact([...guests, ...requests].map(({vmid}) => vmid))])
+    const used = new Set([...this.given, ...compact([...guests, ...requests].map(({vmid}) => vmid))])
     const vmids: number[] = []
     let next: number | undefined
     for (const {span, vmid} of requests) {
@@ -65,7 +65,7 @@ export class VmidPicker extends Service {
 
     const suggested = await this.cluster.nextId()
     if (suggested.isErr()) return suggested
-    if (lost.size === 0 && !this.#given.has(suggested.value)) return ok(this.give(suggested.value))
+    if (lost.size === 0 && !this.given.has(suggested.value)) return ok(this.give(suggested.value))
 
     const [resources, range] = await Promise.all([this.cluster.resources('vm'), this.cluster.vmidRange()])
     // Without the privilege to read the range, only the server's suggestion is certain to be valid.
@@ -91,7 +91,7 @@ export class VmidPicker extends Service {
     if (resources.isErr()) return err(resources.error)
 
     const used = resources.value.guests.map(({vmid}) => vmid)
-    const lowest = freeVmid(span, new Set([...used, ...lost, ...this.#given]))
+    const lowest = freeVmid(span, new Set([...used, ...lost, ...this.given]))
     if (lowest !== undefined) return ok(this.choose(lowest, lost, used, span.last + 1))
     return fail('no-capacity', `no VMID from ${span.first} to ${span.last} is free`, {
       hint: 'Choose one with --vmid, or extend the range in the configuration (vmids)',
@@ -100,7 +100,7 @@ export class VmidPicker extends Service {
   }
 
   private choose(lowest: number, lost: ReadonlySet<number>, used: readonly number[], upper: number): number {
-    const taken = new Set([...used, ...lost, ...this.#given])
+    const taken = new Set([...used, ...lost, ...this.given])
     let next = lowest
     while (taken.has(next) && next + 1 < upper) next++
     return this.give(chooseVmid(next, lost.size, taken, {lower: next, upper}, () => this.clock.random()))
@@ -108,7 +108,7 @@ export class VmidPicker extends Service {
 
   /** Marks a VMID as chosen, before another guest of this run can choose it. */
   private give(vmid: number): number {
-    this.#given.add(vmid)
+    this.given.add(vmid)
     return vmid
   }
 

@@ -39,7 +39,7 @@ interface Placed {
 /** Adds disks to guests: new ones, existing volumes, and copies of others. */
 export class DiskPlaceService extends Service {
   private readonly changes = this.pve.service(DeviceChanges)
-  readonly #storages = this.pve.service(StorageCheck)
+  private readonly storages = this.pve.service(StorageCheck)
   private readonly releases = this.pve.service(ReleaseGate)
 
   /** @param ssh adds a folder or device of the node, which is reserved for root@pam */
@@ -51,13 +51,13 @@ export class DiskPlaceService extends Service {
         const spec = yield* readRequestedDisk(guest, settings, desired)
 
         const held = spec.source.kind === 'volume' ? diskWithVolume(type, settings, spec.source.volume) : undefined
-        if (held !== undefined && !held.unused) return this.#planForAttached(target, held, spec, desired)
+        if (held !== undefined && !held.unused) return this.planForAttached(target, held, spec, desired)
 
         const kept = yield* diskToKeep(target, spec, desired)
-        if (kept !== undefined) return this.#planForAttached(target, kept, spec, desired)
+        if (kept !== undefined) return this.planForAttached(target, kept, spec, desired)
 
-        const placed = yield* this.#check(target, spec, desired)
-        return this.withRootRoute(target, this.#planned(target, placed, desired), ssh)
+        const placed = yield* this.check(target, spec, desired)
+        return this.withRootRoute(target, this.planned(target, placed, desired), ssh)
       }),
     )
   }
@@ -91,7 +91,7 @@ export class DiskPlaceService extends Service {
     })
   }
 
-  #planForAttached(
+  private planForAttached(
     {guest}: DeviceTarget,
     held: GuestDisk,
     spec: DiskSpec,
@@ -114,7 +114,7 @@ export class DiskPlaceService extends Service {
   }
 
   /** Chooses the slot and the storage, and checks that the source exists. */
-  #check(target: DeviceTarget, spec: DiskSpec, desired: RequestedDisk): ResultAsync<Placed, Failure> {
+  private check(target: DeviceTarget, spec: DiskSpec, desired: RequestedDisk): ResultAsync<Placed, Failure> {
     const {guest} = target
     const {node, type} = guest
     const content = type === 'qemu' ? 'images' : 'rootdir'
@@ -125,31 +125,31 @@ export class DiskPlaceService extends Service {
       if (source.kind === 'volume') {
         if (source.volume.startsWith('/')) return slotFor(target, spec, desired)
 
-        const found = yield* this.#storages.volume(node, source.volume)
+        const found = yield* this.storages.volume(node, source.volume)
         const volume = yield* checkAttachable(target, found)
         const slot = yield* slotFor(target, withMedia(spec, volume), desired, volume)
         return ok({...slot, ...defined({sizeBytes: volume.sizeBytes})})
       }
 
       const slot = yield* slotFor(target, spec, desired)
-      const {storage, warnings} = yield* this.#storageFor(target, spec.storage ?? desired.storage)
+      const {storage, warnings} = yield* this.storageFor(target, spec.storage ?? desired.storage)
       const placed = {...slot, storage, warnings}
       if (source.kind === 'new') {
         const {sizeBytes} = source
-        const space = yield* this.#storages.requireForEmptyDisk({...requirements, storage, bytes: sizeBytes})
+        const space = yield* this.storages.requireForEmptyDisk({...requirements, storage, bytes: sizeBytes})
         return ok({...placed, state: space.state, sizeBytes, warnings: [...warnings, ...space.warnings]})
       }
 
-      yield* this.#importable(source.from, desired.workingStorage)
-      const volume = yield* this.#storages.volume(node, source.from)
+      yield* this.importable(source.from, desired.workingStorage)
+      const volume = yield* this.storages.volume(node, source.from)
       const {sizeBytes} = yield* checkImportable(guestNoun(type), volume)
-      const state = yield* this.#storages.require({...requirements, storage, bytes: sizeBytes ?? 0})
+      const state = yield* this.storages.require({...requirements, storage, bytes: sizeBytes ?? 0})
       return ok({...placed, state, ...defined({sizeBytes})})
     })
   }
 
   /** The requested storage, that of the guest's first disk, or the node's default. */
-  #storageFor(
+  private storageFor(
     target: DeviceTarget,
     requested: string | undefined,
   ): ResultAsync<{storage: string; warnings: string[]}, Failure> {
@@ -170,7 +170,7 @@ export class DiskPlaceService extends Service {
    * Refuses imports that the release does not support: `import-from` needs 7.2, storages for imported files 8.2, and a separate
    * working storage 8.4.
    */
-  #importable(from: string, workingStorage: string | undefined): ResultAsync<void, Failure> {
+  private importable(from: string, workingStorage: string | undefined): ResultAsync<void, Failure> {
     return this.releases
       .require('importing a volume as a disk', '7.2', 'On the node: qm importdisk')
       .andThen(() =>
@@ -183,7 +183,7 @@ export class DiskPlaceService extends Service {
       )
   }
 
-  #planned(target: DeviceTarget, placed: Placed, desired: RequestedDisk): PlannedChange {
+  private planned(target: DeviceTarget, placed: Placed, desired: RequestedDisk): PlannedChange {
     const {key, sizeBytes, spec, state, storage, warnings = []} = placed
     const {guest} = target
     const {type} = guest

@@ -42,8 +42,8 @@ interface DiskMove {
 /** Lists, enlarges and moves the disks of VMs and containers. */
 export class DiskService extends Service {
   private readonly changes = this.pve.service(DeviceChanges)
-  readonly #guards = this.pve.service(DiskGuards)
-  readonly #volumeUse = this.pve.service(VolumeUseService)
+  private readonly guards = this.pve.service(DiskGuards)
+  private readonly volumeUse = this.pve.service(VolumeUseService)
   private readonly storages = this.pve.service(StorageCheck)
 
   /**
@@ -111,7 +111,7 @@ export class DiskService extends Service {
           commands: [guestCommand(type, 'resize', [guest.vmid, key, size])],
           send: () => this.changes.devices.resize(guest, key, size, settings.digest),
           finish: (resized) =>
-            this.#updatePendingSize(resized, key).map(({settings: now}) => ({
+            this.updatePendingSize(resized, key).map(({settings: now}) => ({
               previousSizeBytes,
               ...defined({disk: diskAt(type, now, key)}),
             })),
@@ -124,7 +124,7 @@ export class DiskService extends Service {
    * Copies a disk's size into its pending change, or the restart would bring the old size back into the configuration.
    * Never fails: the disk has grown, and an error would invite a second resize.
    */
-  #updatePendingSize(target: DeviceTarget, key: string): ResultAsync<DeviceTarget, never> {
+  private updatePendingSize(target: DeviceTarget, key: string): ResultAsync<DeviceTarget, never> {
     const {guest, settings} = target
     const disk = diskAt(guest.type, settings, key)
     if (disk?.sizeBytes === undefined || !hasStalePendingSize(disk)) return okAsync(target)
@@ -162,8 +162,8 @@ export class DiskService extends Service {
         // The pending value would attach the old volume again at the next start.
         if (disk.pending === 'add' || disk.next?.volume === disk.volume) return refusePending(guest, what)
 
-        if (type === 'lxc') yield* this.#guards.stopped(guest, what)
-        if (deleteSource) yield* this.#guards.notInSnapshots(guest, disk, what)
+        if (type === 'lxc') yield* this.guards.stopped(guest, what)
+        if (deleteSource) yield* this.guards.notInSnapshots(guest, disk, what)
 
         const state = yield* this.storages.require({
           node: guest.node,
@@ -172,7 +172,7 @@ export class DiskService extends Service {
           bytes: disk.sizeBytes ?? 0,
           overcommit,
         })
-        const warnings = yield* this.#volumeUse.requireExclusive(guest, deleteSource ? [disk] : [], what)
+        const warnings = yield* this.volumeUse.requireExclusive(guest, deleteSource ? [disk] : [], what)
 
         const requested = format ?? (type === 'qemu' && disk.kind !== 'tpm' ? defaultDiskFormat(state.type) : undefined)
         const options = {storage, deleteSource, ...defined({format: requested, digest: settings.digest})}

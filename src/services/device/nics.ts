@@ -70,7 +70,7 @@ export class NicService extends Service {
         yield* checkUnlocked(target, 'add a NIC')
         const key = slot ?? (yield* freeNic(target.guest, target.settings))
         const net = yield* completed(target, spec.value)
-        return this.#planSet(target, 'add', key, net)
+        return this.planSet(target, 'add', key, net)
       }),
     )
   }
@@ -91,7 +91,7 @@ export class NicService extends Service {
           return ok({action: 'set', key, facts: {nic, ...defined({restartNeeded})}})
         }
 
-        const planned = yield* this.#planSet(target, 'set', key, net, Object.hasOwn(changes, 'bridge'))
+        const planned = yield* this.planSet(target, 'set', key, net, Object.hasOwn(changes, 'bridge'))
         const reconnects = nic.linkDown && net.get('link_down') !== '1'
         const isHostManaged = net.get('host-managed') === '1' || isApplicationContainer(settings.now)
         if (!reconnects || !isHostManaged || (yield* this.guests.status(guest)) !== 'running') return ok(planned)
@@ -118,7 +118,7 @@ export class NicService extends Service {
     )
   }
 
-  #planSet(
+  private planSet(
     {guest: {node, type}}: DeviceTarget,
     action: 'add' | 'set',
     key: string,

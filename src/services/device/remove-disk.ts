@@ -31,8 +31,8 @@ import {DiskGuards} from './disks.js'
 /** Detaches disks, deletes them, and reassigns them to other guests. */
 export class DiskReleaseService extends Service {
   private readonly changes = this.pve.service(DeviceChanges)
-  readonly #guards = this.pve.service(DiskGuards)
-  readonly #volumeUse = this.pve.service(VolumeUseService)
+  private readonly guards = this.pve.service(DiskGuards)
+  private readonly volumeUse = this.pve.service(VolumeUseService)
   private readonly storages = this.pve.service(StorageCheck)
 
   /** Detaches a disk. Its volume is kept as `unusedN`. */
@@ -68,12 +68,12 @@ export class DiskReleaseService extends Service {
         // Deleting a container's mount point needs two requests: the first detaches it, which is only possible while the
         // container is stopped.
         const twice = type === 'lxc' && !disk.unused && disk.kind !== 'bind'
-        if (twice) yield* this.#guards.stopped(guest, what)
+        if (twice) yield* this.guards.stopped(guest, what)
 
-        yield* this.#guards.notInSnapshots(guest, disk, what)
+        yield* this.guards.notInSnapshots(guest, disk, what)
         // Proxmox VE only detaches a volume that belongs to another guest.
         const deleted = ownerOf(disk.volume) === guest.vmid ? [disk] : []
-        const warnings = yield* this.#volumeUse.requireExclusive(guest, deleted, what)
+        const warnings = yield* this.volumeUse.requireExclusive(guest, deleted, what)
 
         const values = {delete: key, ...(type === 'qemu' && {force: true})}
         return ok({
@@ -84,7 +84,7 @@ export class DiskReleaseService extends Service {
           set: values,
           commands: twice ? [setCommand(guest, {delete: 'unusedN'})] : [],
           finish: (now: DeviceTarget) =>
-            (twice ? this.#removeUnused(now, disk) : okAsync(now)).andThen((after) => this.#removed(after, disk)),
+            (twice ? this.removeUnused(now, disk) : okAsync(now)).andThen((after) => this.removed(after, disk)),
         })
       }),
     )
@@ -110,10 +110,10 @@ export class DiskReleaseService extends Service {
         yield* checkPair(target, receiver, what)
         const place = yield* slotForReassignedDisk(receiver.guest, receiver.settings, disk, slot)
 
-        if (!disk.unused) yield* this.#guards.stopped(guest, what)
+        if (!disk.unused) yield* this.guards.stopped(guest, what)
 
-        yield* this.#guards.notInSnapshots(guest, disk, what)
-        const warnings = yield* this.#volumeUse.requireExclusive(guest, [disk], what)
+        yield* this.guards.notInSnapshots(guest, disk, what)
+        const warnings = yield* this.volumeUse.requireExclusive(guest, [disk], what)
 
         const {name, vmid} = receiver.guest
         const to = {vmid, ...defined({name}), key: place}
@@ -144,7 +144,7 @@ export class DiskReleaseService extends Service {
     )
   }
 
-  #removeUnused({guest, settings}: DeviceTarget, disk: GuestDisk): ResultAsync<DeviceTarget, Failure> {
+  private removeUnused({guest, settings}: DeviceTarget, disk: GuestDisk): ResultAsync<DeviceTarget, Failure> {
     const kept = diskWithVolume('lxc', settings, disk.volume)
     if (kept === undefined || !kept.unused) return okAsync({guest, settings})
 
@@ -153,7 +153,7 @@ export class DiskReleaseService extends Service {
   }
 
   /** The result of a removal: pending, kept because a snapshot or another guest needs the volume, or deleted. */
-  #removed({guest, settings}: DeviceTarget, disk: GuestDisk): ResultAsync<DeviceFacts, Failure> {
+  private removed({guest, settings}: DeviceTarget, disk: GuestDisk): ResultAsync<DeviceFacts, Failure> {
     const {key, storage, volume} = disk
     const left = diskAt(guest.type, settings, key)
     if (left !== undefined) return okAsync({disk: left, volume, restartNeeded: true})

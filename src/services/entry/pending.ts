@@ -31,7 +31,7 @@ const UNRESPONSIVE_MS = 60_000
 export class PendingService extends Service {
   private readonly pending = this.pve.repository(PendingRepository)
   private readonly nodes = this.pve.repository(NodeRepository)
-  readonly #tasks = this.pve.service(TaskService)
+  private readonly tasks = this.pve.service(TaskService)
 
   /**
    * The changes that will be applied.
@@ -56,18 +56,18 @@ export class PendingService extends Service {
     let heard = awakeTime(this.clock)
     return this.steps(async function* () {
       const upid = yield* this.pending.apply(pending, node)
-      let task = yield* this.#tasks.wait(upid, what, waitOptions, {
+      let task = yield* this.tasks.wait(upid, what, waitOptions, {
         onPoll: async (silent) => {
           if (!silent) heard = awakeTime(this.clock)
           return awakeTime(this.clock) - heard > UNRESPONSIVE_MS ? unreachableAfterReload(node, upid) : undefined
         },
       })
       if (task.outcome === 'failed') {
-        task = yield* this.#tasks.waitOk(upid, what, waitOptions).mapErr((cause) => withReloadHint(cause, node))
+        task = yield* this.tasks.waitOk(upid, what, waitOptions).mapErr((cause) => withReloadHint(cause, node))
       }
 
       const reloaded =
-        pending === 'sdn' ? checkSdnReloads(this.pve, upid, waitOptions) : this.#answers(node, upid, waitOptions)
+        pending === 'sdn' ? checkSdnReloads(this.pve, upid, waitOptions) : this.answers(node, upid, waitOptions)
       yield* reloaded.mapErr((cause) => (cause.kind === 'task-failed' ? withReloadHint(cause, node) : cause))
       return ok({task})
     })
@@ -89,7 +89,7 @@ export class PendingService extends Service {
     })
   }
 
-  #answers(node: string, upid: string, waitOptions: WaitOptions): ResultAsync<void, Failure> {
+  private answers(node: string, upid: string, waitOptions: WaitOptions): ResultAsync<void, Failure> {
     let answer: Result<void, Failure> = ok(undefined)
     const poll = async (): Promise<Result<void, Failure> | undefined> => {
       answer = (await this.nodes.status(node)).map(() => undefined)

@@ -47,7 +47,7 @@ export interface TransferredFile extends VolumeFile {
 export class FileTransfers extends Service {
   private readonly storages = this.pve.repository(NodeStorageRepository)
   private readonly tasks = this.pve.service(TaskService)
-  readonly #downloads = new Map<string, Promise<Result<TransferredFile, Failure>>>()
+  private readonly downloads = new Map<string, Promise<Result<TransferredFile, Failure>>>()
 
   /** The best storage that already has the file, so that a repeated command makes no second copy; or else the best one. */
   async choosePlace(content: FileContent, name: string, places: FilePlaces): Promise<FilePlace> {
@@ -87,8 +87,8 @@ export class FileTransfers extends Service {
   download(download: Download, options: ApplyOptions): ResultAsync<TransferredFile, Failure> {
     const {content, name, place} = download
     const key = `${place.shared ? '' : place.node} ${volumeId(content, place, name)}`
-    const running = this.#downloads.get(key) ?? this.runDownload(download, options)
-    this.#downloads.set(key, running)
+    const running = this.downloads.get(key) ?? this.runDownload(download, options)
+    this.downloads.set(key, running)
     return new ResultAsync(running)
   }
 

@@ -33,8 +33,8 @@ export type ImageOnNode = (node: string) => Result<ResolvedImage, Failure>
 /** Finds the volumes of images that are given by file name, local path or URL, and transfers the missing ones. */
 export class ImageResolver extends Service {
   /** The VMs of one command share the work for an image. */
-  readonly #names = new Map<string, ResultAsync<string, Failure>>()
-  readonly #transfers = new Map<string, ResultAsync<TaskResult, Failure>>()
+  private readonly names = new Map<string, ResultAsync<string, Failure>>()
+  private readonly transfers = new Map<string, ResultAsync<TaskResult, Failure>>()
 
   /** Changes nothing. Fails with `not-found` for an unknown file name, and otherwise like `ImageReader`. */
   async resolve(image: UnresolvedImage, resources: ClusterResources): Promise<Result<ImageOnNode, Failure>> {
@@ -45,7 +45,7 @@ export class ImageResolver extends Service {
     if (image.kind === 'name') return findByName(image, files).mapErr((failed) => unread[0] ?? failed)
 
     const {content, storage} = image
-    const named = await cached(this.#names, JSON.stringify(image), () => this.storedName(image, files))
+    const named = await cached(this.names, JSON.stringify(image), () => this.storedName(image, files))
     return named.map((name): ImageOnNode => (node) => {
       const stored = files.filter((file) => file.name === name && file.nodes.includes(node))
       const existing = stored.find((file) => storage === undefined || file.storage === storage)
@@ -54,7 +54,7 @@ export class ImageResolver extends Service {
         const volume = volumeId(content, place, name)
         const key = place.shared ? volume : `${node} ${volume}`
         const transfer = (options: ApplyOptions) =>
-          cached(this.#transfers, key, () => this.transfer(image, name, place, {...options, detach: false}))
+          cached(this.transfers, key, () => this.transfer(image, name, place, {...options, detach: false}))
         return {image, volume, transfer}
       })
     })

@@ -221,10 +221,10 @@ export class ConfigService extends Service {
       ])
 
       let delta = deltaOf(reading, merged, waiting)
-      delta = yield* this.#checkName(delta, request.allowDuplicate ?? false)
-      delta = yield* this.#checkDeletedVolumes(delta)
-      delta = await this.#withObjections(delta, request)
-      delta = yield* this.#withRootChange(delta, request)
+      delta = yield* this.checkName(delta, request.allowDuplicate ?? false)
+      delta = yield* this.checkDeletedVolumes(delta)
+      delta = await this.withObjections(delta, request)
+      delta = yield* this.withRootChange(delta, request)
 
       const {changes, root} = delta
       const warnings = [...(delta.warnings ?? []), ...backupWarnings(reading, request)]
@@ -236,15 +236,15 @@ export class ConfigService extends Service {
         warnings,
         apply: (options) =>
           root === undefined
-            ? retryIfLocked(() => this.#execute(delta, options), isGuestLockTimeout)
-            : this.#executeWithRoot(delta, root, options),
+            ? retryIfLocked(() => this.execute(delta, options), isGuestLockTimeout)
+            : this.executeWithRoot(delta, root, options),
       })
       return ok({...plan, reading})
     })
   }
 
   /** Moves the options that the API would refuse from `update` to `root`. */
-  #withRootChange(delta: ConfigDelta, {ssh}: ConfigRequest): ResultAsync<ConfigDelta, Failure> {
+  private withRootChange(delta: ConfigDelta, {ssh}: ConfigRequest): ResultAsync<ConfigDelta, Failure> {
     const {pve} = this
     const {guest, values} = delta.reading
     const {delete: deleted, digest: _digest, ...options} = delta.update
@@ -262,7 +262,7 @@ export class ConfigService extends Service {
   }
 
   /** Root's options come first, because others may refer to them, as a boot order does. */
-  #executeWithRoot(
+  private executeWithRoot(
     delta: ConfigDelta,
     root: NonNullable<ConfigDelta['root']>,
     options: ApplyOptions,
@@ -277,7 +277,7 @@ export class ConfigService extends Service {
 
       return this.read(guest)
         .map((now) => ({...delta, reading: now, update: {...update, ...defined({digest: now.digest})}}))
-        .andThen((rest) => retryIfLocked(() => this.#execute(rest, options), isGuestLockTimeout))
+        .andThen((rest) => retryIfLocked(() => this.execute(rest, options), isGuestLockTimeout))
         .mapErr((failed) => ({
           ...failed,
           message: `changed ${rootKeys(root).join(', ')}, but the other options failed: ${failed.message}`,
@@ -286,7 +286,7 @@ export class ConfigService extends Service {
   }
 
   /** Warns about values that a newer server may reject. An unknown key that the guest already has is evidently valid. */
-  async #withObjections(delta: ConfigDelta, {set}: ConfigRequest): Promise<ConfigDelta> {
+  private async withObjections(delta: ConfigDelta, {set}: ConfigRequest): Promise<ConfigDelta> {
     const {guest, values} = delta.reading
     const isChecked = (key: string) =>
       key in delta.update && (values[key] === undefined || configKind(guest.type, key) !== undefined)
@@ -299,7 +299,7 @@ export class ConfigService extends Service {
   }
 
   /** Removing `unusedN` deletes its volume, so no other guest may use it. */
-  #checkDeletedVolumes(delta: ConfigDelta): ResultAsync<ConfigDelta, Failure> {
+  private checkDeletedVolumes(delta: ConfigDelta): ResultAsync<ConfigDelta, Failure> {
     const {guest, values} = delta.reading
     const keys = delta.changes
       .filter(({after, key}) => after === undefined && key.startsWith('unused'))
@@ -313,7 +313,7 @@ export class ConfigService extends Service {
   }
 
   /** Refuses a new name that would not identify this guest alone. */
-  #checkName(delta: ConfigDelta, allowDuplicate: boolean): ResultAsync<ConfigDelta, Failure> {
+  private checkName(delta: ConfigDelta, allowDuplicate: boolean): ResultAsync<ConfigDelta, Failure> {
     const {type, vmid} = delta.reading.guest
     const after = delta.changes.find(({key}) => key === nameKey(type))?.after
     if (after === undefined) return okAsync(delta)
@@ -327,7 +327,7 @@ export class ConfigService extends Service {
     })
   }
 
-  async #execute(plan: ConfigDelta, waitOptions: ApplyOptions): Promise<Result<ConfigChange, Failure>> {
+  private async execute(plan: ConfigDelta, waitOptions: ApplyOptions): Promise<Result<ConfigChange, Failure>> {
     const {reading, changes} = plan
     if (changes.length === 0) return ok({...guestChange(reading.guest, reading.guest.status, false), changes: []})
 

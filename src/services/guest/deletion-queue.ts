@@ -16,7 +16,7 @@ type Deletion = Promise<string | undefined>
  * that cannot get it within ten seconds deletes the VM but leaves its disk.
  */
 export class DeletionQueue extends Service {
-  readonly #lastByStorage = new Map<string, Deletion>()
+  private readonly lastByStorage = new Map<string, Deletion>()
 
   /**
    * Calls `remove` after the earlier deletions on the shared storages of these volumes. Fails with `timeout` or
@@ -28,7 +28,7 @@ export class DeletionQueue extends Service {
     remove: () => PromiseLike<Result<T, Failure>>,
   ): Promise<Result<T, Failure>> {
     const storages = new Set(compact(volumes.map(({volume}) => parseStorageId(volume))))
-    const earlier = new Map([...this.#lastByStorage].filter(([storage]) => storages.has(storage)))
+    const earlier = new Map([...this.lastByStorage].filter(([storage]) => storages.has(storage)))
     const removed = Promise.resolve(this.waitFor(earlier, options)).then<Result<T, Failure>>((waited) =>
       waited.isErr() ? err(waited.error) : remove(),
     )
@@ -36,7 +36,7 @@ export class DeletionQueue extends Service {
       (result) => (options.detach === true && result.isOk() ? result.value?.upid : undefined),
       () => undefined,
     )
-    for (const storage of storages) this.#lastByStorage.set(storage, deletion)
+    for (const storage of storages) this.lastByStorage.set(storage, deletion)
     return removed
   }
 

@@ -8,8 +8,8 @@ const NOTE_AFTER_MS = 2 * 60_000
 
 /** Tells the user once per wait that a guest agent may be missing, which Proxmox VE cannot tell from a slow boot. */
 export class SilentAgentNote {
-  #silentSince: number | undefined
-  #isShown = false
+  private silentSince: number | undefined
+  private isShown = false
 
   constructor(
     private readonly guest: GuestRef,
@@ -20,10 +20,10 @@ export class SilentAgentNote {
   /** Records the result of one poll. */
   record(isSilent: boolean): void {
     const now = awakeTime(this.clock)
-    this.#silentSince = isSilent ? (this.#silentSince ?? now) : undefined
-    if (this.#isShown || this.#silentSince === undefined || now - this.#silentSince < NOTE_AFTER_MS) return
+    this.silentSince = isSilent ? (this.silentSince ?? now) : undefined
+    if (this.isShown || this.silentSince === undefined || now - this.silentSince < NOTE_AFTER_MS) return
 
-    this.#isShown = true
+    this.isShown = true
     this.options.onNote?.(
       prose`the guest agent of ${guestLabel(this.guest)} has not answered for two minutes, and may not be installed. Install qemu-guest-agent in the guest, or use a template that has it: ${homelab`proxmox template build`}`,
     )

@@ -133,7 +133,7 @@ export class SshWaitService extends Service {
     request: SshWaitRequest,
     signal: AbortSignal,
   ): Promise<Prose | undefined> {
-    const port = await this.#probe(address, request, signal)
+    const port = await this.probe(address, request, signal)
     if (signal.aborted) return undefined
     if (port.isErr()) return joinProse([port.error.message, port.error.hint], '\n')
     if (port.value === undefined || port.value.ok) return undefined
@@ -143,7 +143,7 @@ export class SshWaitService extends Service {
       : undefined
   }
 
-  async #probe(
+  private async probe(
     address: string,
     request: SshWaitRequest,
     signal: AbortSignal | undefined,
@@ -169,7 +169,7 @@ export class SshWaitService extends Service {
       if (first === undefined) return ok({text: 'an IP address', isAgentSilent: false})
 
       const isSilent = insteadOf !== undefined && isAgentSilent(insteadOf)
-      const probed = await this.#probe(first.address, request, options.signal)
+      const probed = await this.probe(first.address, request, options.signal)
       // The jump host may only need a password or the confirmation of its key, which the real connection can ask for.
       const port = request.jumpProbe === undefined ? yield* probed : probed.unwrapOr(undefined)
       const isOverdue = guest.type === 'lxc' && uptimeSeconds >= CONTAINER_SSHD_SECONDS && !request.untilDeadline

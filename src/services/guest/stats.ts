@@ -41,12 +41,12 @@ export class StatsService extends Service {
     return this.steps(async function* () {
       const now = yield* this.guests.current(guest)
       const hour = now.status === 'stopped' ? [] : yield* this.guests.history(guest, 'hour')
-      const history = yield* this.#historyOf(guest, span, hour, now)
+      const history = yield* this.historyOf(guest, span, hour, now)
       return ok(statsOf(guest, now, ratesIn(hour), span, history))
     })
   }
 
-  #historyOf(
+  private historyOf(
     guest: Guest,
     span: HistorySpan | undefined,
     hour: readonly UsagePoint[],

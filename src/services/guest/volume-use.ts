@@ -42,7 +42,7 @@ export class VolumeUseService extends Service {
   references(guest: Guest): ResultAsync<VolumeReference[], Failure> {
     const snapshots = this.pve.repository(SnapshotRepository)
     return this.steps(async function* () {
-      const references = yield* this.#configured(guest)
+      const references = yield* this.configured(guest)
       const set = yield* snapshots.list(guest)
       for (const {name} of set.snapshots) {
         const config = await snapshots.config(guest, name)
@@ -59,7 +59,7 @@ export class VolumeUseService extends Service {
     })
   }
 
-  #configured(guest: Guest): ResultAsync<VolumeReference[], Failure> {
+  private configured(guest: Guest): ResultAsync<VolumeReference[], Failure> {
     const configs = this.pve.repository(ConfigRepository)
     return configs.settings(guest).map((settings) => referencesIn(guest.type, settings))
   }
@@ -73,7 +73,7 @@ export class VolumeUseService extends Service {
     const read = (guest: Guest) =>
       volumesFor(guest).some((volume) => ownerOf(volume) !== undefined)
         ? this.references(guest)
-        : this.#configured(guest)
+        : this.configured(guest)
     const results = await fanOut(
       guests,
       (guest) => guestLabel(guest),

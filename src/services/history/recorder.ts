@@ -48,7 +48,7 @@ interface Watch extends Scope {
 export class Recorder {
   readonly #watches = new Map<string, Watch>()
   readonly #changes = new Map<string, RecordedChange>()
-  readonly #settling = new Set<Promise<void>>()
+  private readonly settling = new Set<Promise<void>>()
   #lastPrepared: Promise<void> = Promise.resolve()
 
   /** @param save called with the whole record before a write is sent, so that it survives a crash, and when results are known */
@@ -128,11 +128,11 @@ export class Recorder {
   private async settle(watches: readonly Watch[], pve: Pve): Promise<void> {
     for (const watch of watches) {
       this.#watches.delete(scopeKey(watch))
-      const settling = this.readResult(watch, pve).finally(() => this.#settling.delete(settling))
-      this.#settling.add(settling)
+      const settling = this.readResult(watch, pve).finally(() => this.settling.delete(settling))
+      this.settling.add(settling)
     }
 
-    await Promise.all(this.#settling)
+    await Promise.all(this.settling)
   }
 
   private async readResult(watch: Watch, pve: Pve): Promise<void> {

@@ -64,11 +64,11 @@ export class OvaTransferService extends Service {
         this.cluster.resources(undefined, 'all'),
         this.pve.service(ImportSourceService).list(target.node),
       ] as const)
-      return this.#planAmong(named, target, sources, resources)
+      return this.planAmong(named, target, sources, resources)
     })
   }
 
-  async #planAmong(
+  private async planAmong(
     ova: HashedOva | ImageUrl,
     target: TransferTarget,
     sources: readonly ImportSource[],

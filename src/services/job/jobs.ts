@@ -128,11 +128,11 @@ export class BackupJobService extends Service {
       const [job, resources] = yield* ResultAsync.combine([this.find(id), this.cluster.current(namedIn(request))])
       const plan = yield* this.plan(id, job, request, resources)
       const {keepRules} = request
-      if (keepRules === undefined) return this.#guarded(job, plan)
+      if (keepRules === undefined) return this.guarded(job, plan)
 
       // An inherited policy depends on the other changes, such as a new storage.
       const keep = withRules(yield* this.retention.policyOf(changedJob(job, plan.preview)), keepRules)
-      return this.#guarded(job, yield* this.plan(id, job, {...request, keep}, resources))
+      return this.guarded(job, yield* this.plan(id, job, {...request, keep}, resources))
     })
   }
 
@@ -150,7 +150,7 @@ export class BackupJobService extends Service {
     )
   }
 
-  #guarded(before: BackupJob, plan: JobPlan): ResultAsync<JobPlan, Failure> {
+  private guarded(before: BackupJob, plan: JobPlan): ResultAsync<JobPlan, Failure> {
     return this.retention.jobLosses(before, changedJob(before, plan.preview)).map((losses) => {
       const warnings = [...plan.warnings, ...losses]
       const preview = {...plan.preview, warnings}
@@ -186,9 +186,9 @@ export class BackupJobService extends Service {
     otherJobs: readonly BackupJob[] = [],
   ): ResultAsync<JobPlan, Failure> {
     return this.steps(async function* () {
-      yield* this.#gate(request)
+      yield* this.gate(request)
       const settings = yield* optionsFrom(request, before, resources)
-      const nextRuns = yield* this.#runsOf(settings.schedule)
+      const nextRuns = yield* this.runsOf(settings.schedule)
 
       // The server only accepts a notes template and protection together with a storage.
       const {notesTemplate, protected: isProtected} = settings
@@ -219,7 +219,7 @@ export class BackupJobService extends Service {
     })
   }
 
-  #gate({fleecing, notificationMode}: JobRequest): ResultAsync<void, Failure> {
+  private gate({fleecing, notificationMode}: JobRequest): ResultAsync<void, Failure> {
     const gates: ResultAsync<void, Failure>[] = []
     if (fleecing !== undefined) gates.push(this.releases.require('fleecing', '8.2', 'Omit --fleecing'))
     if (notificationMode !== undefined) {
@@ -233,7 +233,7 @@ export class BackupJobService extends Service {
    * The next runs of a schedule. It is parsed locally for better error messages, then evaluated by the server, whose
    * clock triggers the job.
    */
-  #runsOf(schedule: string | undefined): ResultAsync<string[], Failure> {
+  private runsOf(schedule: string | undefined): ResultAsync<string[], Failure> {
     if (schedule === undefined) return okAsync([])
 
     const event = parseCalendarEvent(schedule)

@@ -40,7 +40,7 @@ interface MoveSettings {
 /** Moves, starts and shuts down guests. Each step is recorded in the journal first, and all preconditions are checked again. */
 export class JournalledMoves extends Service {
   /** Guests that are being moved, by VMID. */
-  readonly #coming = new Map<number, Pick<JournalledMove, 'memoryBytes' | 'to'>>()
+  private readonly coming = new Map<number, Pick<JournalledMove, 'memoryBytes' | 'to'>>()
 
   private readonly mover = this.pve.service(MigrateService)
   private readonly powers = this.pve.service(PowerService)
@@ -81,9 +81,9 @@ export class JournalledMoves extends Service {
       })
     }
 
-    this.#coming.set(request.vmid, request)
+    this.coming.set(request.vmid, request)
     const done = await this.send(guest, request)
-    this.#coming.delete(request.vmid)
+    this.coming.delete(request.vmid)
     return done
   }
 
@@ -95,7 +95,7 @@ export class JournalledMoves extends Service {
     const listedVmids = new Set(
       guests.filter((guest) => guest.node === node && takesMemory(guest)).map(({vmid}) => vmid),
     )
-    return [...this.#coming].reduce(
+    return [...this.coming].reduce(
       (sum, [vmid, {memoryBytes, to}]) => sum + (to === node && !listedVmids.has(vmid) ? memoryBytes : 0),
       0,
     )

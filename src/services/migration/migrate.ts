@@ -110,12 +110,12 @@ export class MigrateService extends Service {
       const running = status !== 'stopped'
       if (now.node === request.target) return ok({guest: now, running, check: NOTHING})
 
-      const check = yield* this.#checkOf(now, running)
+      const check = yield* this.checkOf(now, running)
       const refusal =
-        this.#refusalOf(now, {...check, running}, request) ?? (yield* this.#haRefusal(now, resources, request))
+        this.refusalOf(now, {...check, running}, request) ?? (yield* this.haRefusal(now, resources, request))
       if (refusal !== undefined) return ok({guest: now, running, check, refusal})
 
-      const copies = yield* this.#checkCopies(now, {...check, running}, resources, request)
+      const copies = yield* this.checkCopies(now, {...check, running}, resources, request)
       return ok({guest: now, running, check, ...copies})
     })
   }
@@ -264,7 +264,7 @@ export class MigrateService extends Service {
     })
   }
 
-  #checkOf(guest: Guest, running: boolean): ResultAsync<MigrationCheck, Failure> {
+  private checkOf(guest: Guest, running: boolean): ResultAsync<MigrationCheck, Failure> {
     if (guest.type === 'qemu') return this.migrations.check(guest)
     return this.releases
       .release()
@@ -279,7 +279,7 @@ export class MigrateService extends Service {
    * Lists the volumes to copy. Refuses what Proxmox VE only reports after the migration has started: volumes that cannot
    * be copied with their snapshots, directories of the node, full storages.
    */
-  #checkCopies(
+  private checkCopies(
     guest: Guest,
     {localDisks, running}: MigrationCheck,
     {guests, nodes, storages}: ClusterResources,
@@ -329,7 +329,7 @@ export class MigrateService extends Service {
   }
 
   /** The failure for an HA rule that would move the guest back later; undefined if there is none, or if the login may not see the rules. */
-  #haRefusal(
+  private haRefusal(
     guest: Guest,
     resources: ClusterResources,
     {target}: MoveRequest,
@@ -348,7 +348,7 @@ export class MigrateService extends Service {
       .orElse(() => okAsync(undefined))
   }
 
-  #refusalOf(guest: Guest, check: MigrationCheck, request: MoveRequest): Failure | undefined {
+  private refusalOf(guest: Guest, check: MigrationCheck, request: MoveRequest): Failure | undefined {
     if (guest.lock !== undefined) {
       return failure('locked', `${guestLabel(guest)} is locked (${guest.lock})`, {
         hint: prose`To see why: ${homelab`proxmox ${commandTopic(guest.type)} unlock ${guest.vmid} --dry-run`}`,

@@ -39,7 +39,7 @@ export interface AlternativeNode {
 
 /** Explains where guests can run. Sends only GET requests. */
 export class PlacementService extends Service {
-  readonly #finder = this.pve.service(GuestService)
+  private readonly finder = this.pve.service(GuestService)
   private readonly facts = this.pve.service(PlacementFactsService)
 
   /**
@@ -48,7 +48,7 @@ export class PlacementService extends Service {
    */
   explain(nameOrId: string, policy: PlacementPolicy, named?: string): ResultAsync<GuestPlacement, Failure> {
     return this.steps(async function* () {
-      const {vmid} = yield* this.#finder.find(undefined, nameOrId)
+      const {vmid} = yield* this.finder.find(undefined, nameOrId)
       const resources = yield* this.cluster.resources(undefined, 'all')
       const facts = yield* this.facts.complete(resources, (guest) => guest.vmid === vmid)
 

@@ -37,7 +37,7 @@ export class PlacementFactsService extends Service {
   private readonly nodes = this.pve.repository(NodeRepository)
   private readonly ha = this.pve.repository(HaRepository)
   private readonly mappings = this.pve.repository(MappingRepository)
-  readonly #releases = this.pve.service(ReleaseGate)
+  private readonly releases = this.pve.service(ReleaseGate)
   private readonly limit = new NodeLimit()
 
   /**
@@ -59,15 +59,15 @@ export class PlacementFactsService extends Service {
     const chosen = resources.guests.filter((guest) => online.has(guest.node) && concerned(guest))
 
     return this.steps(async function* () {
-      const ha = yield* this.#haFacts(resources)
+      const ha = yield* this.haFacts(resources)
       const [configs, bridges, replicas] = yield* ResultAsync.combine([
-        this.#configs(withTied(chosen, resources, ha.rules)),
-        this.#bridges(online, chosen),
+        this.configs(withTied(chosen, resources, ha.rules)),
+        this.bridges(online, chosen),
         this.replicaNodes(chosen, resources),
       ])
 
       const needs = [...configs].map(([vmid, config]) => parseNeeds(vmid, config, resources))
-      const mappings = yield* this.#mappingsFor(needs)
+      const mappings = yield* this.mappingsFor(needs)
 
       return ok(assembleFacts(resources, ha, configs, bridges, mappings, replicas))
     })
@@ -95,7 +95,7 @@ export class PlacementFactsService extends Service {
       })
   }
 
-  #haFacts({guests, nodes}: ClusterResources): ResultAsync<HaFacts, Failure> {
+  private haFacts({guests, nodes}: ClusterResources): ResultAsync<HaFacts, Failure> {
     const nodeNames = nodes.map(({node}) => node)
     const members = this.ha
       .members()
@@ -110,24 +110,24 @@ export class PlacementFactsService extends Service {
       const known = yield* members
       if (known.length === 0) return ok({rules: NO_HA_RULES, members: new Map()})
 
-      const release = yield* this.#releases.release()
+      const release = yield* this.releases.release()
       const hasRules = compareReleases(release, '9.0') >= 0
-      if (!hasRules) return this.#groupFacts(known)
+      if (!hasRules) return this.groupFacts(known)
 
       const rules = await this.ha.rules()
-      if (rules.isErr()) return hasHaGroups(rules.error) ? this.#groupFacts(known) : err(rules.error)
+      if (rules.isErr()) return hasHaGroups(rules.error) ? this.groupFacts(known) : err(rules.error)
 
       return ok({rules: withPositiveAffinities(rules.value, nodeNames), members: managedResources(known)})
     })
   }
 
   /** HA groups, which exist before 9.0, and after an upgrade until the cluster has migrated them to rules. */
-  #groupFacts(known: readonly HaMember[]): ResultAsync<HaFacts, Failure> {
+  private groupFacts(known: readonly HaMember[]): ResultAsync<HaFacts, Failure> {
     return this.ha.groups().map((groups) => fromGroups(known, groups))
   }
 
   /** Configurations by VMID, without deleted guests and those that cannot be read. */
-  #configs(guests: readonly Guest[]): ResultAsync<Map<number, Record<string, unknown>>, Failure> {
+  private configs(guests: readonly Guest[]): ResultAsync<Map<number, Record<string, unknown>>, Failure> {
     const reads = guests.map((guest) =>
       this.limit.run(guest.node, () =>
         followingMigration(this.cluster, guest, (located) => this.guests.config(located)).map(
@@ -144,7 +144,10 @@ export class PlacementFactsService extends Service {
   }
 
   /** Bridges of each node that responds. Not needed if no guest moves. */
-  #bridges(nodes: ReadonlySet<string>, guests: readonly Guest[]): ResultAsync<Map<string, Set<string>>, Failure> {
+  private bridges(
+    nodes: ReadonlySet<string>,
+    guests: readonly Guest[],
+  ): ResultAsync<Map<string, Set<string>>, Failure> {
     if (guests.length === 0) return okAsync(new Map())
 
     const reads = [...nodes].map((node) =>
@@ -158,7 +161,7 @@ export class PlacementFactsService extends Service {
     )
   }
 
-  #mappingsFor(needs: readonly GuestNeeds[]): ResultAsync<Mappings, Failure> {
+  private mappingsFor(needs: readonly GuestNeeds[]): ResultAsync<Mappings, Failure> {
     const kinds = [...new Set(needs.flatMap(({devices}) => devices.map(({kind}) => kind)))].sort()
     return ResultAsync.combine(kinds.map((kind) => this.mappings.list(kind).map((list) => [kind, list] as const))).map(
       (lists) => new Map(lists),

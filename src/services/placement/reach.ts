@@ -49,8 +49,8 @@ export type WithWarnings<P> = P & {readonly warnings: readonly string[]}
 
 /** Checks the CPU level, bridges, mapped devices and free space for new guests, starting with the best node. */
 export class ReachCheck extends Service {
-  readonly #bridges = new Map<string, ResultAsync<string[], Failure>>()
-  readonly #cpuFlags = new Map<string, Promise<string[]>>()
+  private readonly bridges = new Map<string, ResultAsync<string[], Failure>>()
+  private readonly cpuFlags = new Map<string, Promise<string[]>>()
   readonly #mappings = new Map<DeviceNeed['kind'], ResultAsync<ResourceMapping[], Failure>>()
 
   private readonly nodes = this.pve.repository(NodeRepository)
@@ -170,8 +170,8 @@ export class ReachCheck extends Service {
   async lackOfCpuLevel(node: string, level: CpuLevel | undefined): Promise<string | undefined> {
     if (level === undefined) return undefined
 
-    const known = this.#cpuFlags.get(node) ?? this.nodes.cpuFlags(node).unwrapOr<string[]>([])
-    this.#cpuFlags.set(node, known)
+    const known = this.cpuFlags.get(node) ?? this.nodes.cpuFlags(node).unwrapOr<string[]>([])
+    this.cpuFlags.set(node, known)
     const nodeFlags = await known
     const missing = level.flags.filter((flag) => !nodeFlags.includes(flag))
     if (nodeFlags.length === 0 || missing.length === 0) return undefined
@@ -206,8 +206,8 @@ export class ReachCheck extends Service {
   }
 
   private listBridges(node: string): ResultAsync<string[], Failure> {
-    const known = this.#bridges.get(node) ?? this.nodes.bridges(node).orElse(() => okAsync<string[], Failure>([]))
-    this.#bridges.set(node, known)
+    const known = this.bridges.get(node) ?? this.nodes.bridges(node).orElse(() => okAsync<string[], Failure>([]))
+    this.bridges.set(node, known)
     return known
   }
 

@@ -64,7 +64,7 @@ export class ConsoleService extends Service {
       if (status === 'stopped') return err(notRunning(guest))
       if (guest.type === 'lxc') return this.consoles.openGuest(guest)
 
-      const port = yield* this.#serialOf(guest, serial)
+      const port = yield* this.serialOf(guest, serial)
       if ('refusal' in port) return err(port.refusal)
       return this.consoles.openGuest(guest, port.name)
     })
@@ -232,7 +232,7 @@ export class ConsoleService extends Service {
       : failure('authentication', message, {...extras, ...seeLog(upid)})
   }
 
-  #serialOf(vm: Guest, requested: string | undefined): ResultAsync<Serial, Failure> {
+  private serialOf(vm: Guest, requested: string | undefined): ResultAsync<Serial, Failure> {
     return this.guests.config(vm, {current: true}).andThen((config) => {
       const found = serialPortIn(config, requested)
       if (found !== undefined) return okAsync<Serial, Failure>({name: found})

@@ -62,7 +62,7 @@ export class SnapshotService extends Service {
     return this.steps(async function* () {
       const {guest, set} = yield* this.of(listed)
       const snapshot = yield* findSnapshotByName(guest, set, name)
-      const config = readConfig(guest.type, yield* this.#config(guest, name))
+      const config = readConfig(guest.type, yield* this.config(guest, name))
 
       const children = set.snapshots.filter(({parent}) => parent === name).map((child) => child.name)
       return ok({guest, snapshot, children, isParentOfCurrent: set.parent === name, config})
@@ -80,19 +80,19 @@ export class SnapshotService extends Service {
         if (name !== CURRENT) yield* findSnapshotByName(guest, set, name)
       }
 
-      return ResultAsync.combine([this.#comparable(guest, left), this.#comparable(guest, right)] as const)
+      return ResultAsync.combine([this.comparable(guest, left), this.comparable(guest, right)] as const)
     })
   }
 
-  #comparable(guest: Guest, name: string): ResultAsync<ConfigValues, Failure> {
-    return this.#config(guest, name).map((fields) =>
+  private comparable(guest: Guest, name: string): ResultAsync<ConfigValues, Failure> {
+    return this.config(guest, name).map((fields) =>
       Object.fromEntries(
         Object.entries(readConfigWithSecrets(guest.type, fields)).filter(([key]) => !SNAPSHOT_METADATA_KEYS.has(key)),
       ),
     )
   }
 
-  #config(guest: Guest, name: string): ResultAsync<Readonly<Record<string, unknown>>, Failure> {
+  private config(guest: Guest, name: string): ResultAsync<Readonly<Record<string, unknown>>, Failure> {
     return name === CURRENT ? this.guests.config(guest) : this.snapshots.config(guest, name)
   }
 }

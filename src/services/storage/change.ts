@@ -93,8 +93,8 @@ export class StorageChangeService extends Service {
     return this.steps(async function* () {
       const checked = yield* checkNewStorage(request)
       const {storage, type, values} = checked
-      yield* this.#supportsType(type)
-      yield* this.#supported(values)
+      yield* this.supportsType(type)
+      yield* this.supported(values)
 
       const [definitions, resources] = yield* ResultAsync.combine([
         this.definitions.list(),
@@ -117,7 +117,7 @@ export class StorageChangeService extends Service {
           },
         ],
         apply: ({signal}) =>
-          (changes ? this.#add(checked, secrets) : okAsync(undefined))
+          (changes ? this.add(checked, secrets) : okAsync(undefined))
             .andThen(() => this.storages.show(storage, {parallel, ...defined({signal})}))
             .map((report) => ({...report, changed: changes})),
       })
@@ -148,7 +148,7 @@ export class StorageChangeService extends Service {
         ...this.planSetting(change, preview, secrets, parallel),
         commands: [{node: definition.nodes?.[0] ?? 'any node', command}],
         before: definition,
-        warnings: [...(await this.#objections(name, values).unwrapOr([])), ...losses],
+        warnings: [...(await this.objections(name, values).unwrapOr([])), ...losses],
         destructive: losses.length > 0,
       })
     })
@@ -168,7 +168,7 @@ export class StorageChangeService extends Service {
   }
 
   /** Warnings about the values that the bundled schema rejects. The server decides about them. */
-  #objections(storage: string, values: StorageValues): ResultAsync<string[], Failure> {
+  private objections(storage: string, values: StorageValues): ResultAsync<string[], Failure> {
     const sent = Object.entries(values).map(
       ([option, value]) => [option, String(typeof value === 'boolean' ? Number(value) : value)] as const,
     )
@@ -223,7 +223,7 @@ export class StorageChangeService extends Service {
       const requested = {values: {...values, ...extendedLists(definition, add)}, remove}
       const checked = yield* possibleChange(definition, requested, isDescribed)
       yield* membersFrom(checked['nodes'], resources)
-      yield* this.#supported(checked)
+      yield* this.supported(checked)
 
       return ok({
         definition,
@@ -235,7 +235,7 @@ export class StorageChangeService extends Service {
     })
   }
 
-  #add({storage, type, values}: NewStorage, secrets: StorageSecrets): ResultAsync<void, Failure> {
+  private add({storage, type, values}: NewStorage, secrets: StorageSecrets): ResultAsync<void, Failure> {
     return this.steps(async function* () {
       const hidden = yield* secrets.read()
       const added = await retryIfLost(() => this.definitions.add(storage, type, {...values, ...hidden}))
@@ -248,12 +248,12 @@ export class StorageChangeService extends Service {
     })
   }
 
-  #supportsType(type: string): ResultAsync<void, Failure> {
+  private supportsType(type: string): ResultAsync<void, Failure> {
     const since = storageTypeOf(type)?.since
     return since === undefined ? okAsync(undefined) : this.releases.require(`a storage of type ${type}`, since)
   }
 
-  #supported(values: StorageValues): ResultAsync<void, Failure> {
+  private supported(values: StorageValues): ResultAsync<void, Failure> {
     const gates = compact(Object.keys(values).map((option) => releaseOf(option)))
     if (/(?:^|,)import(?:,|$)/.test(String(values['content'] ?? ''))) {
       gates.push({what: 'content "import"', since: '8.3'})

@@ -44,7 +44,7 @@ export class StorageCheck extends Service {
     return this.steps(async function* () {
       const states = yield* listed
       const state = states.find(({enabled, storage}) => storage === name && enabled)
-      if (state === undefined) return this.#missing(requirements, states)
+      if (state === undefined) return this.missing(requirements, states)
 
       const {bytes = 0, isFullVmDisk = content === 'images'} = requirements
       const shortage = await this.reservationShortage(state, node, isFullVmDisk ? bytes : 0)
@@ -109,7 +109,7 @@ export class StorageCheck extends Service {
     return this.storages.volumes(node, storage, {vmid}, access)
   }
 
-  #missing({content, node, storage}: SpaceNeed, states: readonly StorageState[]): ResultAsync<never, Failure> {
+  private missing({content, node, storage}: SpaceNeed, states: readonly StorageState[]): ResultAsync<never, Failure> {
     return this.cluster
       .resources('storage')
       .map(({storages}) => storages)

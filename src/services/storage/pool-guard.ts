@@ -58,11 +58,11 @@ export const NO_SPACE_HINT = prose`Free up space, or choose another storage. See
  * (docs/proxmox/backups.md, "Restoring to a thin pool").
  */
 export class PoolGuard extends Service {
-  readonly #pools = new Map<string, PoolWatch>()
-  readonly #warnings = new Set<string>()
-  #nextReadMs = 0
+  private readonly pools = new Map<string, PoolWatch>()
+  private readonly warnings = new Set<string>()
+  private nextReadMs = 0
   /** Why the task was stopped. */
-  #shortage: {readonly storage: string; readonly freeBytes: number} | undefined
+  private shortage: {readonly storage: string; readonly freeBytes: number} | undefined
 
   constructor(
     pve: Pve,
@@ -74,7 +74,7 @@ export class PoolGuard extends Service {
 
     for (const [storage, volumes] of groupBy(writes.volumes, (volume) => volume.storage)) {
       const maxBytes = volumes.reduce((sum, {bytes = 0, writtenBytes = bytes}) => sum + writtenBytes, 0)
-      this.#pools.set(storage, new PoolWatch(maxBytes, volumes[0]?.reserveBytes))
+      this.pools.set(storage, new PoolWatch(maxBytes, volumes[0]?.reserveBytes))
     }
   }
 
@@ -88,23 +88,23 @@ export class PoolGuard extends Service {
     const {volumes} = this.writes
     const storages = volumes === 'unknown' ? [] : volumes.map(({storage}) => storage)
     const cleanup = this.pve.service(KilledTaskCleanup)
-    return this.#watch(upid, what).mapErr((failed) => cleanup.after(failed, {vmid, storages}))
+    return this.watch(upid, what).mapErr((failed) => cleanup.after(failed, {vmid, storages}))
   }
 
-  #watch(upid: string, what: string): ResultAsync<TaskReport, Failure> {
+  private watch(upid: string, what: string): ResultAsync<TaskReport, Failure> {
     return this.steps(async function* () {
       const ended = await this.pve.service(TaskService).waitOk(upid, what, this.options, {
         whileRunning: async () => {
-          if (this.clock.now() >= this.#nextReadMs) await this.#read()
+          if (this.clock.now() >= this.nextReadMs) await this.read()
 
-          await this.#chooseReserves()
-          await this.#stopIfNeeded(upid)
-          return Math.max(0, this.#nextReadMs - this.clock.now())
+          await this.chooseReserves()
+          await this.stopIfNeeded(upid)
+          return Math.max(0, this.nextReadMs - this.clock.now())
         },
       })
       const failed = ended.isErr() ? ended.error : undefined
       if (failed !== undefined && !hasTaskEnded(failed)) {
-        if (this.writes.isStoppedByCaller === true || !this.#warnUnwatched()) return err(failed)
+        if (this.writes.isStoppedByCaller === true || !this.warnUnwatched()) return err(failed)
 
         // Waiting again would report OK for a task that fills the pool.
         const hint = prose`The task is still running. To stop it: ${homelab`proxmox task stop ${upid}`}`
@@ -114,75 +114,73 @@ export class PoolGuard extends Service {
 
       const filled = await this.checkAfter(what, failed)
       if (filled !== undefined) return err({...filled, upid})
-      return ok(yield* ended.mapErr((cause) => this.#stoppedFailure(what, cause)))
+      return ok(yield* ended.mapErr((cause) => this.stoppedFailure(what, cause)))
     })
   }
 
   /** For a task that the command does not follow: warns if its disks may not fit. */
   async leaveUnwatched(): Promise<void> {
-    await this.#read()
-    this.#warnUnwatched()
+    await this.read()
+    this.warnUnwatched()
   }
 
-  async #read(): Promise<void> {
+  private async read(): Promise<void> {
     const {node, type, volumes} = this.writes
-    this.#nextReadMs = Infinity
-    if (volumes !== 'unknown' && this.#pools.size === 0) return
+    this.nextReadMs = Infinity
+    if (volumes !== 'unknown' && this.pools.size === 0) return
 
     const content = type === 'qemu' ? 'images' : 'rootdir'
     const states = await this.pve.repository(NodeStorageRepository).list(node, [content]).unwrapOr([])
     for (const state of states) {
       if (isThick(state)) {
-        this.#pools.delete(state.storage)
-      } else if (volumes === 'unknown' && !this.#pools.has(state.storage)) {
-        this.#pools.set(state.storage, new PoolWatch(0, 0))
+        this.pools.delete(state.storage)
+      } else if (volumes === 'unknown' && !this.pools.has(state.storage)) {
+        this.pools.set(state.storage, new PoolWatch(0, 0))
       }
     }
 
     const now = this.clock.now()
-    for (const [storage, pool] of this.#pools) {
+    for (const [storage, pool] of this.pools) {
       // An inactive storage reports 0 for all figures.
       const {freeBytes, totalBytes = 0} = states.find((state) => state.storage === storage) ?? {}
       if (freeBytes !== undefined && totalBytes > 0) {
         pool.add(freeBytes)
       } else if (volumes !== 'unknown' && this.options.signal?.aborted !== true) {
-        this.#warn(
-          `could not read the free space of ${this.#label(storage)} during the task. Check that it is not full`,
-        )
+        this.warn(`could not read the free space of ${this.label(storage)} during the task. Check that it is not full`)
       }
 
       const intervalMs = pool.isStoppable ? INTERVAL_MS.stoppable : INTERVAL_MS.other
-      this.#nextReadMs = Math.min(this.#nextReadMs, now + intervalMs)
+      this.nextReadMs = Math.min(this.nextReadMs, now + intervalMs)
     }
   }
 
   /** Decides whether a task without a size can be stopped. Inside the reserve, it would be stopped at once. */
-  async #chooseReserves(): Promise<void> {
-    for (const [storage, pool] of this.#pools) {
+  private async chooseReserves(): Promise<void> {
+    for (const [storage, pool] of this.pools) {
       if (pool.reserveBytes !== undefined || !pool.mayNotFit) continue
 
       const {nodes} = await this.cluster.resources('node').unwrapOr({nodes: []})
       const reserveBytes = stopReserve(nodes, this.writes.node)
       pool.reserveBytes = pool.freeBytes > reserveBytes ? reserveBytes : 0
       if (pool.reserveBytes === 0) {
-        const state = `${this.#label(storage)} has only ${formatSize(pool.freeBytes)} free`
-        this.#warn(`${state}, so the task cannot be stopped in time. ${POOL_RISK}`)
+        const state = `${this.label(storage)} has only ${formatSize(pool.freeBytes)} free`
+        this.warn(`${state}, so the task cannot be stopped in time. ${POOL_RISK}`)
       }
     }
   }
 
-  async #stopIfNeeded(upid: string): Promise<void> {
-    const found = [...this.#pools].find(([, pool]) => pool.needsStop)
-    if (found === undefined || this.#shortage !== undefined) return
+  private async stopIfNeeded(upid: string): Promise<void> {
+    const found = [...this.pools].find(([, pool]) => pool.needsStop)
+    if (found === undefined || this.shortage !== undefined) return
 
     const [storage, {freeBytes}] = found
     const stopped = await readUpid(upid).asyncAndThen((task) => this.taskList.stop(task))
     if (stopped.isOk()) {
-      this.#shortage = {storage, freeBytes}
+      this.shortage = {storage, freeBytes}
     } else {
-      const text = `${this.#label(storage)} is almost full, but the task cannot be stopped: ${stopped.error.message}`
+      const text = `${this.label(storage)} is almost full, but the task cannot be stopped: ${stopped.error.message}`
       // Warnings are printed when the command ends, which is too late for this one.
-      this.#warn(text, this.options.onNote)
+      this.warn(text, this.options.onNote)
     }
   }
 
@@ -191,18 +189,18 @@ export class PoolGuard extends Service {
    * @param failed the failure of the task itself
    */
   async checkAfter(what: string, failed?: Failure): Promise<Failure | undefined> {
-    await this.#read()
-    for (const [storage, {freeBytes, hasFilled}] of this.#pools) {
+    await this.read()
+    for (const [storage, {freeBytes, hasFilled}] of this.pools) {
       // A task that fails in a pool that was already full could not allocate its volumes.
       const isFull = freeBytes === 0 && failed === undefined && this.writes.volumes !== 'unknown'
       if (!isFull && !hasFilled) continue
 
-      const cause = `${this.#label(storage)} ran out of space`
+      const cause = `${this.label(storage)} ran out of space`
       const others = 'Other guests on that storage may have lost writes'
       // A failed task has deleted its volumes, so the guest can still be rolled back.
       if (freeBytes > 0 && failed !== undefined) {
-        this.#warn(`${cause}. ${others}`)
-        this.#shortage ??= {storage, freeBytes: 0}
+        this.warn(`${cause}. ${others}`)
+        this.shortage ??= {storage, freeBytes: 0}
         continue
       }
 
@@ -217,38 +215,38 @@ export class PoolGuard extends Service {
   }
 
   /** Replaces the error of a stopped task. Its log is dropped, because a cut stream reads like a damaged backup. */
-  #stoppedFailure(what: string, failed: Failure): Failure {
-    if (this.#shortage === undefined) return failed
+  private stoppedFailure(what: string, failed: Failure): Failure {
+    if (this.shortage === undefined) return failed
 
-    const {freeBytes, storage} = this.#shortage
+    const {freeBytes, storage} = this.shortage
     const {details, taskLog: _log, ...rest} = failed
     return {
       ...rest,
       kind: 'no-capacity',
-      message: `${what} was stopped: ${this.#label(storage)} had only ${formatSize(freeBytes)} free`,
+      message: `${what} was stopped: ${this.label(storage)} had only ${formatSize(freeBytes)} free`,
       hint: NO_SPACE_HINT,
       details: {...details, reason: 'storage-full', storage, freeBytes},
     }
   }
 
   /** Returns whether any pool is at risk. */
-  #warnUnwatched(): boolean {
-    const tight = [...this.#pools].filter(([, {isTight}]) => isTight)
+  private warnUnwatched(): boolean {
+    const tight = [...this.pools].filter(([, {isTight}]) => isTight)
     for (const [storage, {freeBytes}] of tight) {
-      const state = `${this.#label(storage)} has ${formatSize(freeBytes)} free`
-      this.#warn(`${state}, and is not watched while the task continues. ${POOL_RISK}`)
+      const state = `${this.label(storage)} has ${formatSize(freeBytes)} free`
+      this.warn(`${state}, and is not watched while the task continues. ${POOL_RISK}`)
     }
 
     return tight.length > 0
   }
 
-  #warn(text: string, show = this.options.onWarning): void {
-    if (!this.#warnings.has(text)) show?.(text)
+  private warn(text: string, show = this.options.onWarning): void {
+    if (!this.warnings.has(text)) show?.(text)
 
-    this.#warnings.add(text)
+    this.warnings.add(text)
   }
 
-  #label(storage: string): string {
+  private label(storage: string): string {
     return `storage "${storage}" on ${this.writes.node}`
   }
 }

@@ -77,18 +77,18 @@ export class TaskService extends Service {
     return this.steps(async function* () {
       const upid = yield* readUpid(upidText)
       const wait = {upid, what, waitOptions, observer, startedMs: this.clock.now()}
-      const reportProgress = this.#progressReporter(wait)
+      const reportProgress = this.progressReporter(wait)
       reportStart(wait)
 
       for (let attempt = 0; ; attempt++) {
-        await this.#pause(wait, attempt)
+        await this.pause(wait, attempt)
 
         // After a timeout, the task is polled once more, because it may just have ended.
         const waitFailure = checkDeadline(waitOptions, this.clock, what, upidText)
         if (waitFailure?.kind === 'interrupted') return err(waitFailure)
 
-        const exitStatus = yield* await this.#pollExitStatus(wait)
-        if (exitStatus !== undefined) return ok(await this.#reportEnd(wait, exitStatus))
+        const exitStatus = yield* await this.pollExitStatus(wait)
+        if (exitStatus !== undefined) return ok(await this.reportEnd(wait, exitStatus))
         if (waitFailure !== undefined) return err(waitFailure)
 
         await reportProgress(attempt)
@@ -186,12 +186,12 @@ export class TaskService extends Service {
 
       const changed = state === 'running'
       const preview = {upid: upidText, changed, state, ...defined({exitStatus})}
-      const apply = (options: ApplyOptions) => this.#stop(upid, preview, options)
+      const apply = (options: ApplyOptions) => this.stop(upid, preview, options)
       return ok(makePlan<StopPreview, StoppedTask>({preview, changes: changed, apply}))
     })
   }
 
-  #stop(upid: Upid, preview: StopPreview, options: ApplyOptions): ResultAsync<StoppedTask, Failure> {
+  private stop(upid: Upid, preview: StopPreview, options: ApplyOptions): ResultAsync<StoppedTask, Failure> {
     return this.steps<StoppedTask>(async function* () {
       if (!preview.changed) return ok(preview)
 
@@ -204,7 +204,7 @@ export class TaskService extends Service {
   }
 
   /** Sleeps until the next poll is due. */
-  async #pause({observer, startedMs, waitOptions}: Wait, attempt: number): Promise<void> {
+  private async pause({observer, startedMs, waitOptions}: Wait, attempt: number): Promise<void> {
     const allowedMs = (await observer.whileRunning?.()) ?? Infinity
     const remainingMs = Math.max(0, waitOptions.deadline - awakeTime(this.clock))
     const usualMs = this.pauseMs(waitOptions, attempt, startedMs)
@@ -212,7 +212,12 @@ export class TaskService extends Service {
   }
 
   /** Returns undefined while the task is running, or its node does not respond. */
-  async #pollExitStatus({observer, upid, waitOptions, what}: Wait): Promise<Result<string | undefined, Failure>> {
+  private async pollExitStatus({
+    observer,
+    upid,
+    waitOptions,
+    what,
+  }: Wait): Promise<Result<string | undefined, Failure>> {
     const status = await this.taskList.status(upid)
     reportAnswer(waitOptions, upid.upid, status)
     if (status.isErr() && !TRANSIENT_FAILURES.has(status.error.kind)) {
@@ -234,7 +239,7 @@ export class TaskService extends Service {
   }
 
   /** Announces the end of a task, and returns its report with the warnings in its log. */
-  async #reportEnd({startedMs, upid, waitOptions, what}: Wait, exitStatus: string): Promise<TaskReport> {
+  private async reportEnd({startedMs, upid, waitOptions, what}: Wait, exitStatus: string): Promise<TaskReport> {
     waitOptions.onTask?.(undefined)
     const durationSeconds = Math.round((this.clock.now() - startedMs) / 100) / 10
     const report = {upid: upid.upid, outcome: parseOutcome(exitStatus), exitStatus, durationSeconds}
@@ -249,7 +254,7 @@ export class TaskService extends Service {
   }
 
   /** Returns a function that reads the new log lines when they are due, and reports them and their progress. */
-  #progressReporter({observer, upid, waitOptions, what}: Wait): (attempt: number) => Promise<void> {
+  private progressReporter({observer, upid, waitOptions, what}: Wait): (attempt: number) => Promise<void> {
     const {onLog, onStep, pollIntervalMs = LOG_INTERVAL_MS, stepsOnly} = waitOptions
     const {parseProgress = (log) => latestProgress(what, log)} = observer
     const showsPercent = onStep !== undefined && !stepsOnly

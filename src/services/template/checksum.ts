@@ -9,7 +9,7 @@ import {Service} from '../service.js'
 
 /** Reads the checksums that publishers provide with their images. Each list is downloaded only once. */
 export class PublishedChecksums extends Service {
-  readonly #lists = new Map<string, PromiseLike<Result<string, Failure>>>()
+  private readonly lists = new Map<string, PromiseLike<Result<string, Failure>>>()
 
   /**
    * The current checksum of an image.
@@ -19,8 +19,8 @@ export class PublishedChecksums extends Service {
     if (checksum.kind === 'value') return ok(checksum.checksum)
 
     const list = checksum.url
-    const fetched = this.#lists.get(list) ?? this.download(list, signal)
-    this.#lists.set(list, fetched)
+    const fetched = this.lists.get(list) ?? this.download(list, signal)
+    this.lists.set(list, fetched)
     const text = await fetched
     if (text.isErr()) {
       const hint = prose`To set the checksum yourself: ${homelab`proxmox template build ${name} --checksum sha256:HASH`}`

@@ -104,9 +104,9 @@ export interface MadeTemplate {
 /** Builds templates from images: download, VM, first boot, conversion. If a step fails, everything is removed again. */
 export class TemplateMaker extends Service {
   /** VMs whose images were downloaded for a build. */
-  readonly #downloaded: NumberedGuest[] = []
+  private readonly downloaded: NumberedGuest[] = []
   /** Builds take turns if they would boot with the same static address. */
-  #turn: Promise<unknown> = Promise.resolve()
+  private turn: Promise<unknown> = Promise.resolve()
   private readonly finisher = this.pve.service(GuestFinishService)
   private readonly templates = this.pve.service(TemplateService)
   private readonly storages = this.pve.repository(NodeStorageRepository)
@@ -166,8 +166,8 @@ export class TemplateMaker extends Service {
   }
 
   private inTurn(build: () => ResultAsync<MadeTemplate, Failure>): ResultAsync<MadeTemplate, Failure> {
-    const built = this.#turn.then(build)
-    this.#turn = built
+    const built = this.turn.then(build)
+    this.turn = built
     return new ResultAsync(built)
   }
 
@@ -175,7 +175,7 @@ export class TemplateMaker extends Service {
     const {order, storage, vm} = placed
     const {builder, conflicts = () => true, name} = order
     const {clock, finisher, pve} = this
-    const downloaded = this.#downloaded
+    const downloaded = this.downloaded
     const convert = (guest: FreshGuest, waitOptions: WaitOptions) => this.convert(guest, storage, waitOptions)
     return safeTry(async function* () {
       const abandoned = yield* removeAbandonedBuilds(pve, {builder, conflicts, name}, options)
@@ -232,7 +232,7 @@ export class TemplateMaker extends Service {
   async deleteImages(options: WaitOptions): Promise<Prose[]> {
     const {files, storages} = this
     const warnings: Prose[] = []
-    for (const {node, source} of this.#downloaded.splice(0)) {
+    for (const {node, source} of this.downloaded.splice(0)) {
       if (source.kind !== 'image') continue
       if (options.signal?.aborted === true) {
         warnings.push(

@@ -1,4 +1,5 @@
-import type {PropertyRecord} from '../kernel/state.js'
+// The empty export makes this file a module, so that it extends the state instead of declaring it.
+export {}
 
 declare module '../kernel/state.js' {
   interface State {

@@ -35,7 +35,7 @@ export class FileLab {
   timing: Timing = {...systemClock, random: Math.random}
   /** Without it, restic stores the files of another host as a tar stream. */
   cacheFolder: string | undefined
-  #restores = 0
+  private restores = 0
 
   private constructor(private database: Database) {
     fs.mkdirSync(this.source)
@@ -141,7 +141,7 @@ export class FileLab {
 
   /** Restores a backup to a new folder, and returns that folder. */
   extract(id: string): ResultAsync<string, Failure> {
-    const target = this.at(`restored-${++this.#restores}`)
+    const target = this.at(`restored-${++this.restores}`)
     return this.restore(id, target).map(() => target)
   }
 

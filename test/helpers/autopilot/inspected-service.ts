@@ -50,7 +50,7 @@ export class InspectedService {
   readonly opened: StoredFinding[] = []
   backups: {receipt: Receipt; files: FileEntry[]}[] = []
   #nights = 0
-  #writes = 0
+  private writes = 0
 
   constructor(private readonly options: Options = {}) {
     this.configuredPaths = options.paths ?? ['/srv']
@@ -60,9 +60,9 @@ export class InspectedService {
 
   /** Writes new contents, an hour before the next backup. No two writes get the same modification time. */
   write(path: string, sizeBytes = 4000, ageDays = 0): void {
-    this.#writes++
-    const modifiedAt = (START + (this.#nights - ageDays) * DAY_MS + this.#writes) / 1000 - 3600
-    this.files.set(path, {path, type: 'file', sizeBytes, modifiedAt, sha256: `contents ${this.#writes}`})
+    this.writes++
+    const modifiedAt = (START + (this.#nights - ageDays) * DAY_MS + this.writes) / 1000 - 3600
+    this.files.set(path, {path, type: 'file', sizeBytes, modifiedAt, sha256: `contents ${this.writes}`})
   }
 
   /** Imports photos that are a year old. */
@@ -71,7 +71,7 @@ export class InspectedService {
   }
 
   corrupt(path: string): void {
-    this.files.set(path, {...this.files.get(path)!, sha256: `noise ${++this.#writes}`})
+    this.files.set(path, {...this.files.get(path)!, sha256: `noise ${++this.writes}`})
   }
 
   move(from: string, to: string): void {

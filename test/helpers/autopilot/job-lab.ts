@@ -55,7 +55,7 @@ export class JobLab {
   readonly primary = new MemoryStorage('nas')
   readonly usb = new MemoryStorage('usb')
   readonly received: {readonly channel: string; readonly message: Message}[] = []
-  readonly #sources = new Map<string, MemorySource>()
+  private readonly sources = new Map<string, MemorySource>()
   send: Send = async (channel, message) => {
     this.received.push({channel, message})
     return ok()
@@ -120,14 +120,14 @@ export class JobLab {
   }
 
   source(name = 'db'): MemorySource {
-    const source = this.#sources.get(name) ?? new MemorySource()
-    this.#sources.set(name, source)
+    const source = this.sources.get(name) ?? new MemorySource()
+    this.sources.set(name, source)
     return source
   }
 
   /** @param name `db`, or `db@usb` for its copies */
   target(name = 'db'): BackupTarget {
-    return this.#targets().find((target) => target.name === name)!
+    return this.targets().find((target) => target.name === name)!
   }
 
   get state(): AutopilotState {
@@ -168,7 +168,7 @@ export class JobLab {
 
   /** Scans all destinations, as the daemon does, and returns the status of the first service. */
   async scan(budgetBytes?: number): Promise<ServiceStatus> {
-    await refreshTargets(this.autopilot, this.#targets(), budgetBytes)
+    await refreshTargets(this.autopilot, this.targets(), budgetBytes)
     return this.status()
   }
 
@@ -207,7 +207,7 @@ export class JobLab {
       .map(({event, service, text}) => `${event} ${service}: ${text}`)
   }
 
-  #targets(): BackupTarget[] {
+  private targets(): BackupTarget[] {
     return this.settings.services.flatMap((service) => targetsOf(this.settings, service))
   }
 }

@@ -40,11 +40,11 @@ type Named = Pick<TrialService, 'name'>
 /** An installation with a manual clock. Its methods call the same jobs as the commands, each with a new `Autopilot`. */
 export class TrialHome {
   readonly folder = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-trial-')))
-  readonly #ssh = fakeSsh()
+  private readonly ssh = fakeSsh()
   /** The source contents, by service and second. */
-  readonly #truth = new Map<string, Contents>()
+  private readonly truth = new Map<string, Contents>()
   #autopilot: Autopilot | undefined
-  #database: Database | undefined
+  private database: Database | undefined
   now = Date.now() - 30 * DAY_MS
 
   constructor(readonly backend: string) {
@@ -63,7 +63,7 @@ export class TrialHome {
 
   /** Puts a program before the real one, which is `$real` in the script. */
   program(folder: 'bin' | 'faulty', name: string, script: string): void {
-    const others = [...(folder === 'faulty' ? [this.at('bin')] : []), this.#ssh.env.PATH]
+    const others = [...(folder === 'faulty' ? [this.at('bin')] : []), this.ssh.env.PATH]
     const real = `real=$(PATH='${others.join(':')}' command -v ${name})`
     fs.writeFileSync(this.at(folder, name), `#!/bin/bash\n${real}\n${script}\n`, {mode: 0o755})
   }
@@ -90,7 +90,7 @@ export class TrialHome {
       {...environment, unique: () => randomUUID(), uid: process.getuid?.(), version: '0'},
       {file, signal, timeZone: 'UTC', onUnapproved: () => {}},
     )
-    this.#database = expectOk(Database.open(this.at('state/autopilot.db'), await loadSqlite()))
+    this.database = expectOk(Database.open(this.at('state/autopilot.db'), await loadSqlite()))
     const now = (): number => this.now
     const parsed = expectOk(loaded)
     this.#autopilot = new Autopilot({
@@ -99,17 +99,17 @@ export class TrialHome {
       signal,
       keyFile: this.at('state', 'key'),
       cacheFolder: this.at('cache', 'autopilot'),
-      catalog: new Catalog(this.#database, now),
+      catalog: new Catalog(this.database, now),
       ...WIRING,
       timing: {now, random: Math.random, sleep: systemClock.sleep},
       programs: new Programs({
         HOME: this.folder,
         XDG_CACHE_HOME: this.at('cache'),
-        ...this.#ssh.env,
-        PATH: `${this.at('faulty')}:${this.at('bin')}:${this.#ssh.env.PATH}`,
+        ...this.ssh.env,
+        PATH: `${this.at('faulty')}:${this.at('bin')}:${this.ssh.env.PATH}`,
       }),
-      state: new AutopilotState(this.#database, now, process.pid),
-      health: new HealthRecords(this.#database),
+      state: new AutopilotState(this.database, now, process.pid),
+      health: new HealthRecords(this.database),
       connect: async () => (pve === undefined ? fail('unreachable', 'no cluster') : ok(pve)),
       login: async () => 'root@pam',
       ssh: async () => undefined,
@@ -124,12 +124,12 @@ export class TrialHome {
 
   /** Records today's source contents. */
   remember(service: TrialService): void {
-    this.#truth.set(`${service.name} ${secondOf(this.now)}`, contentsOf(service))
+    this.truth.set(`${service.name} ${secondOf(this.now)}`, contentsOf(service))
   }
 
   /** Returns the files that were remembered last. */
   remembered({name}: Named): Contents {
-    return [...this.#truth].findLast(([key]) => key.startsWith(`${name} `))![1]
+    return [...this.truth].findLast(([key]) => key.startsWith(`${name} `))![1]
   }
 
   /** Does what `backup run` does, and returns the errors, warnings and notices for each service. */
@@ -189,7 +189,7 @@ export class TrialHome {
   async lies(service: TrialService, backups?: readonly Backup[]): Promise<string[]> {
     const wrong: string[] = []
     for (const backup of backups ?? (await this.good(service))) {
-      const expected = this.#truth.get(`${service.name} ${secondOf(backup.time)}`) ?? new Map()
+      const expected = this.truth.get(`${service.name} ${secondOf(backup.time)}`) ?? new Map()
       const restored = await this.restore(service, backup)
       const found = typeof restored === 'string' ? [restored] : differences(expected, restored)
       if (found.length > 0) wrong.push(`${backup.id}: ${found.slice(0, 3).join(', ')}`)
@@ -251,8 +251,8 @@ export class TrialHome {
   }
 
   remove(): void {
-    this.#database?.close()
-    this.#ssh.remove()
+    this.database?.close()
+    this.ssh.remove()
     removeFolder(this.folder)
   }
 }

@@ -48,7 +48,7 @@ export class Killed extends Error {}
 /** A process that dies just before or after its nth side effect. */
 export class Mortal {
   acts = 0
-  #dead = false
+  private dead = false
 
   constructor(
     private readonly diesAt: number,
@@ -56,17 +56,17 @@ export class Mortal {
   ) {}
 
   read<T>(see: () => T): T {
-    if (this.#dead) throw new Killed()
+    if (this.dead) throw new Killed()
     return see()
   }
 
   act<T>(change: () => T): T {
-    if (this.#dead) throw new Killed()
+    if (this.dead) throw new Killed()
 
     this.acts++
     if (this.acts !== this.diesAt) return change()
 
-    this.#dead = true
+    this.dead = true
     if (this.after) change()
 
     throw new Killed()
@@ -82,8 +82,8 @@ export class DrainLab {
   quorate = true
   readonly offline = new Set<string>()
   journal: string | undefined
-  readonly #tasks = new Map<string, LabTask>()
-  #serial = 0
+  private readonly tasks = new Map<string, LabTask>()
+  private serial = 0
 
   constructor(
     readonly nodes: ReadonlyMap<string, number>,
@@ -106,7 +106,7 @@ export class DrainLab {
   }
 
   private pass(): void {
-    for (const task of this.#tasks.values()) {
+    for (const task of this.tasks.values()) {
       if (task.over || task.endsAt > this.clock.now()) continue
 
       task.over = true
@@ -115,13 +115,13 @@ export class DrainLab {
   }
 
   private task(type: string, guest: LabGuest, end: () => void): string {
-    const number = (++this.#serial).toString(16).toUpperCase().padStart(8, '0')
+    const number = (++this.serial).toString(16).toUpperCase().padStart(8, '0')
     const start = Math.floor(this.clock.now() / 1000)
       .toString(16)
       .toUpperCase()
     const upid = `UPID:${guest.node}:${number}:${number}:${start}:${type}:${guest.vmid}:root@pam:`
     const endsAt = this.clock.now() + 500 + this.random() * 8000
-    this.#tasks.set(upid, {upid, vmid: guest.vmid, type, node: guest.node, endsAt, end, over: false})
+    this.tasks.set(upid, {upid, vmid: guest.vmid, type, node: guest.node, endsAt, end, over: false})
     return upid
   }
 
@@ -255,7 +255,7 @@ export class DrainLab {
         mortal.read(() => {
           this.pass()
           return okAsync(
-            [...this.#tasks.values()].map(({node, over, type, upid, vmid}) => ({
+            [...this.tasks.values()].map(({node, over, type, upid, vmid}) => ({
               upid,
               node,
               type,
@@ -269,7 +269,7 @@ export class DrainLab {
       status: ({upid}: Upid) =>
         mortal.read(() => {
           this.pass()
-          const running = this.#tasks.get(upid)?.over === false
+          const running = this.tasks.get(upid)?.over === false
           return okAsync({running, ...(!running && {exitStatus: 'OK'}), startedAt: new Date(0)})
         }),
       log: () => mortal.read(() => okAsync([])),
@@ -305,7 +305,7 @@ export class DrainLab {
           }),
       }),
       policy: PLACEMENT_POLICY,
-      run: String(++this.#serial),
+      run: String(++this.serial),
     }
     return {drains: new DrainService(pve, settings), returns: new ReturnService(pve, settings)}
   }

@@ -42,9 +42,9 @@ export class TestDocker {
   readonly environment
   /** False on the classic image store, which is also the fallback if there is no current Docker. */
   readonly usesContainerd: boolean
-  #daemon: ChildProcess | undefined
-  #registry: ChildProcess | undefined
-  #port = 0
+  private daemon: ChildProcess | undefined
+  private registry: ChildProcess | undefined
+  private port = 0
 
   /** @param generation `classic` takes the machine's own Docker and Compose, with the classic image store */
   constructor(private readonly generation: 'classic' | 'current' = 'current') {
@@ -64,14 +64,14 @@ export class TestDocker {
 
   /** @param launcher a command that runs the daemon, for example in another mount namespace */
   async start([launcher, ...words]: readonly [string, ...string[]] = ['env']): Promise<void> {
-    if (this.generation === 'current') this.#linkPlugins()
+    if (this.generation === 'current') this.linkPlugins()
 
     const store = this.usesContainerd ? '--feature=containerd-snapshotter' : '--storage-driver=vfs'
     const options = ['--iptables=false', '--ip6tables=false', '--bridge=none', store]
     const places = ['data-root', 'exec-root', 'pidfile'].map((name) => `--${name}=${this.at(name)}`)
     const log = fs.openSync(this.at('log'), 'a')
     const stdio = ['ignore', log, log] as const
-    this.#daemon = spawn(
+    this.daemon = spawn(
       launcher,
       [...words, 'dockerd', ...options, ...places, `--host=${this.environment.DOCKER_HOST}`],
       {
@@ -79,17 +79,17 @@ export class TestDocker {
         stdio: [...stdio],
       },
     )
-    this.#port = await freePort()
+    this.port = await freePort()
     const storage = `{filesystem: {rootdirectory: ${this.at('registry')}}}`
     fs.writeFileSync(
       this.at('registry.yml'),
-      `{version: 0.1, storage: ${storage}, http: {addr: "127.0.0.1:${this.#port}"}}`,
+      `{version: 0.1, storage: ${storage}, http: {addr: "127.0.0.1:${this.port}"}}`,
     )
-    this.#registry = spawn('docker-registry', ['serve', this.at('registry.yml')], {stdio: [...stdio]})
-    this.#makeRoot()
+    this.registry = spawn('docker-registry', ['serve', this.at('registry.yml')], {stdio: [...stdio]})
+    this.makeRoot()
     for (;;) {
-      if (fs.existsSync(this.at('socket')) && (await answers(this.#port))) return
-      if (this.#daemon.exitCode !== null || this.#registry.exitCode !== null) {
+      if (fs.existsSync(this.at('socket')) && (await answers(this.port))) return
+      if (this.daemon.exitCode !== null || this.registry.exitCode !== null) {
         throw new Error(fs.readFileSync(this.at('log'), 'utf8').slice(-2000))
       }
 
@@ -103,13 +103,13 @@ export class TestDocker {
       const containers = this.run('docker', 'ps', '--all', '--quiet').split('\n').filter(Boolean)
       if (containers.length > 0) this.run('docker', 'rm', '--force', ...containers)
     } finally {
-      await ended(this.#daemon)
+      await ended(this.daemon)
       removeFolder(this.folder)
     }
   }
 
   stopRegistry(): Promise<void> {
-    return ended(this.#registry)
+    return ended(this.registry)
   }
 
   run(command: string, ...args: readonly string[]): string {
@@ -122,12 +122,12 @@ export class TestDocker {
 
   /** The name of an image in the registry, for Compose files. */
   image(name: string): string {
-    return `127.0.0.1:${this.#port}/${name}`
+    return `127.0.0.1:${this.port}/${name}`
   }
 
   /** Publishes an image under the registry's second host name, so that the local tag stays unchanged. */
   publish(name: string, {health, runs, version}: TestImage): void {
-    const registryTag = `localhost:${this.#port}/${name}`
+    const registryTag = `localhost:${this.port}/${name}`
     const changes = [
       'ENTRYPOINT ["/busybox", "sh", "-c"]',
       `CMD ${JSON.stringify([runs])}`,
@@ -150,7 +150,7 @@ export class TestDocker {
     fs.rmSync(this.at(`registry/docker/registry/v2/repositories/${name}`), {recursive: true, maxRetries: 10})
   }
 
-  #linkPlugins(): void {
+  private linkPlugins(): void {
     if (!this.usesContainerd) process.stderr.write("There is no current Docker, so this test uses the machine's.\n")
 
     fs.mkdirSync(this.at('config/cli-plugins'), {recursive: true})
@@ -162,7 +162,7 @@ export class TestDocker {
   }
 
   /** busybox, with its libraries where it is not static. */
-  #makeRoot(): void {
+  private makeRoot(): void {
     const script = `program=$(command -v busybox) && mkdir root && cp "$program" root/busybox
       for library in $(ldd "$program" | grep -o '/[^ ]*'); do cp --parents "$library" root; done
       tar --create --file root.tar --directory root .`

@@ -18,8 +18,8 @@ export interface Observed {
 
 /** Finds the privileges that a command needs by rerunning it with fewer and fewer. */
 export class NeededPrivileges {
-  readonly #checked = new Set<Grant>()
-  #allowed: ReadonlySet<Grant> | undefined
+  private readonly checked = new Set<Grant>()
+  private allowed: ReadonlySet<Grant> | undefined
 
   constructor(private readonly cluster: TestCluster) {
     const {access} = cluster.simulator.world
@@ -29,10 +29,10 @@ export class NeededPrivileges {
       if (user !== cluster.simulator.tokenId || path === undefined) return granted
 
       const grant = (privilege: string): Grant => `${/^\/[^/]*/.exec(path)![0]} ${privilege}`
-      const isAllowed = (privilege: string): boolean => this.#allowed?.has(grant(privilege)) ?? true
+      const isAllowed = (privilege: string): boolean => this.allowed?.has(grant(privilege)) ?? true
       const left = new Map([...granted].filter(([privilege]) => isAllowed(privilege)))
       left.has = (privilege) => {
-        if (granted.has(privilege)) this.#checked.add(grant(privilege))
+        if (granted.has(privilege)) this.checked.add(grant(privilege))
         return granted.has(privilege) && isAllowed(privilege)
       }
 
@@ -45,22 +45,22 @@ export class NeededPrivileges {
 
   /** Runs a command with all privileges. */
   async observe(run: () => Promise<Performance>): Promise<Observed> {
-    await this.#tasksEnd()
+    await this.tasksEnd()
     const restore = keepState(this.cluster)
-    this.#checked.clear()
+    this.checked.clear()
     const outcome = await run()
-    const checked = [...this.#checked].toSorted()
+    const checked = [...this.checked].toSorted()
     return {
       outcome,
       checked,
       needed: async () => {
-        await this.#tasksEnd()
+        await this.tasksEnd()
         const restoreLast = keepState(this.cluster)
         const again = async (allowed?: ReadonlySet<Grant>): Promise<Performance> => {
           restore()
-          this.#allowed = allowed
+          this.allowed = allowed
           const performance = await run()
-          this.#allowed = undefined
+          this.allowed = undefined
           return performance
         }
 
@@ -68,7 +68,7 @@ export class NeededPrivileges {
         const whole = await again()
         const isRepeatable = whole.changes.length > 0 === outcome.changes.length > 0
         const needed = isRepeatable
-          ? await this.#smallest(checked, async (allowed) => effectOf(await again(allowed)) === effectOf(whole))
+          ? await this.smallest(checked, async (allowed) => effectOf(await again(allowed)) === effectOf(whole))
           : undefined
         restoreLast()
         return needed
@@ -76,7 +76,7 @@ export class NeededPrivileges {
     }
   }
 
-  async #smallest(
+  private async smallest(
     checked: readonly Grant[],
     isEnough: (grants: ReadonlySet<Grant>) => Promise<boolean>,
   ): Promise<readonly Grant[] | undefined> {
@@ -87,10 +87,10 @@ export class NeededPrivileges {
     ): Promise<readonly Grant[] | undefined> => {
       const all = new Set(grants)
       for (;;) {
-        this.#checked.clear()
+        this.checked.clear()
         if (await isEnough(all)) return [...all]
 
-        const more = [...this.#checked].filter((grant) => !all.has(grant) && isWanted(grant))
+        const more = [...this.checked].filter((grant) => !all.has(grant) && isWanted(grant))
         if (more.length === 0) return undefined
 
         for (const grant of more) all.add(grant)
@@ -115,7 +115,7 @@ export class NeededPrivileges {
   }
 
   /** Waits for tasks, because a state with running tasks cannot be restored. Console tasks keep running. */
-  async #tasksEnd(): Promise<void> {
+  private async tasksEnd(): Promise<void> {
     const {simulator} = this.cluster
     for (let turn = 0; turn < 100 && simulator.world.tasks['running'].size > 0; turn++) {
       await simulator.advance(1)

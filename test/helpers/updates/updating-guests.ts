@@ -26,8 +26,8 @@ esac
  */
 export class UpdatingGuests {
   readonly folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-guests-'))
-  readonly #server: http.Server
-  readonly #running = new Set<Promise<unknown>>()
+  private readonly server: http.Server
+  private readonly running = new Set<Promise<unknown>>()
 
   private constructor() {
     fs.mkdirSync(path.join(this.folder, 'bin'))
@@ -51,7 +51,7 @@ DISK='${this.folder}'/$vmid PATH='${this.folder}/bin':$PATH exec sh -c "$script"
       fs.writeFileSync(path.join(this.folder, 'bin', name), text, {mode: 0o755})
     }
 
-    this.#server = http.createServer((request, response) => {
+    this.server = http.createServer((request, response) => {
       response.statusCode = this.works(Number(request.url?.slice(1))) ? 200 : 503
       response.end()
     })
@@ -59,7 +59,7 @@ DISK='${this.folder}'/$vmid PATH='${this.folder}/bin':$PATH exec sh -c "$script"
 
   static async start(): Promise<UpdatingGuests> {
     const guests = new UpdatingGuests()
-    await new Promise<void>((resolve) => guests.#server.listen(0, '127.0.0.1', resolve))
+    await new Promise<void>((resolve) => guests.server.listen(0, '127.0.0.1', resolve))
     return guests
   }
 
@@ -68,7 +68,7 @@ DISK='${this.folder}'/$vmid PATH='${this.folder}/bin':$PATH exec sh -c "$script"
   }
 
   url(vmid: number): string {
-    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}/${vmid}`
+    return `http://127.0.0.1:${(this.server.address() as AddressInfo).port}/${vmid}`
   }
 
   /** A guest whose shop works. @param postinst what installing its next version does, in `sh` */
@@ -111,8 +111,8 @@ DISK='${this.folder}'/$vmid PATH='${this.folder}/bin':$PATH exec sh -c "$script"
       child.stdout.on('data', (part: Buffer) => void stdout.push(part))
       child.stderr.on('data', (part: Buffer) => void stderr.push(part))
       const ended = new Promise<number>((resolve) => void child.on('close', (code) => resolve(code ?? 1)))
-      this.#running.add(ended)
-      void ended.then(() => this.#running.delete(ended))
+      this.running.add(ended)
+      void ended.then(() => this.running.delete(ended))
       return {
         ended: ended.then((exitcode) => ({exitcode, stdout: Buffer.concat(stdout), stderr: Buffer.concat(stderr)})),
       }
@@ -121,7 +121,7 @@ DISK='${this.folder}'/$vmid PATH='${this.folder}/bin':$PATH exec sh -c "$script"
 
   /** Waits for guest programs, which run in real time, except for those that hang. */
   async settle(): Promise<void> {
-    if (this.#running.size > 0) await Promise.race([Promise.all(this.#running), sleep(20)])
+    if (this.running.size > 0) await Promise.race([Promise.all(this.running), sleep(20)])
   }
 
   /** Disks follow the snapshots of the simulator. */
@@ -142,7 +142,7 @@ DISK='${this.folder}'/$vmid PATH='${this.folder}/bin':$PATH exec sh -c "$script"
   }
 
   stop(): void {
-    this.#server.close()
+    this.server.close()
     fs.rmSync(this.folder, {recursive: true, force: true, maxRetries: 10})
   }
 

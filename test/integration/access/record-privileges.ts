@@ -59,8 +59,8 @@ export async function recordPrivileges(
 }
 
 class Recorder {
-  readonly #found = new Map<string, RecordedUse & {readonly changes: boolean}>()
-  readonly #answers = new Map<string, readonly string[]>()
+  private readonly found = new Map<string, RecordedUse & {readonly changes: boolean}>()
+  private readonly answers = new Map<string, readonly string[]>()
 
   constructor(
     private readonly privileges: NeededPrivileges,
@@ -69,26 +69,26 @@ class Recorder {
 
   async perform({command, options}: CommandLine, run: Parameters<Perform>[1]): ReturnType<Perform> {
     const key = [command, ...options.toSorted()].join(' ')
-    if (this.#found.get(key)?.changes === true || options.some((option) => NOT_CARRIED_OUT.has(option))) return run()
+    if (this.found.get(key)?.changes === true || options.some((option) => NOT_CARRIED_OUT.has(option))) return run()
 
     const {checked, needed, outcome} = await this.privileges.observe(run)
     const changes = outcome.changes.length > 0
     const isEmpty = !changes && /^(\[\])?$/.test(outcome.stdout.trim())
     const isDone = outcome.exitCode === 0 || (outcome.exitCode === 1 && command.endsWith(' diff'))
-    if (!isDone || isEmpty || (!changes && this.#found.has(key))) return outcome
+    if (!isDone || isEmpty || (!changes && this.found.has(key))) return outcome
 
     // Runs of a command with the same changes and privilege checks need the same privileges.
     const question = `${command} ${changes} ${checked.join()}`
-    const grants = this.#answers.get(question) ?? (await needed())
+    const grants = this.answers.get(question) ?? (await needed())
     if (grants === undefined) return outcome
 
-    this.#answers.set(question, grants)
-    this.#found.set(key, {command, options, grants, changes})
+    this.answers.set(question, grants)
+    this.found.set(key, {command, options, grants, changes})
     return outcome
   }
 
   usesOf(command: string): readonly RecordedUse[] {
-    const all = [...this.#found.values()].filter((use) => use.command === command)
+    const all = [...this.found.values()].filter((use) => use.command === command)
     const known = this.commands.find(({id}) => id.replaceAll(':', ' ') === command)
     // A run that had nothing to change understates the needed privileges.
     const isChange = 'dry-run' in (known?.flags ?? {}) || all.some(({changes}) => changes)

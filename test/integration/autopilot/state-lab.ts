@@ -51,7 +51,7 @@ const FIXTURE: Fixture = {
 
 /** Three guests that a Proxmox job or the autopilot backs up to `nas` every night. Commands use the simulator's time. */
 export class StateLab {
-  readonly #folder = new ConfigFolder()
+  private readonly folder = new ConfigFolder()
 
   private constructor(
     private readonly cluster: TestCluster,
@@ -69,15 +69,15 @@ export class StateLab {
   /** Schedules the backups, and makes the first ones. */
   async setUp(more: object = {}): Promise<void> {
     const settings = {
-      timezone: await this.#timeZone(),
+      timezone: await this.timeZone(),
       guests: 'all',
       backup: {storage: 'nas', schedule: SCHEDULE, retention: {keep_daily: 7}},
       ...more,
     }
-    this.#folder.write('homelab-autopilot.yaml', JSON.stringify(settings))
+    this.folder.write('homelab-autopilot.yaml', JSON.stringify(settings))
     // The history must not depend on the time or the weekday at which the test runs.
-    await this.#advanceTo('mon 12:00')
-    await this.#advanceTo('wed 12:00')
+    await this.advanceTo('mon 12:00')
+    await this.advanceTo('wed 12:00')
     if (this.owner === 'job') await this.addJob('nas')
 
     await this.night()
@@ -86,7 +86,7 @@ export class StateLab {
 
   async stop(): Promise<void> {
     await this.cluster.stop()
-    this.#folder.remove()
+    this.folder.remove()
   }
 
   run(...argv: string[]) {
@@ -99,8 +99,8 @@ export class StateLab {
     }
 
     return this.cluster.run([...argv, '--json'], {
-      configDir: this.#folder.path,
-      runtime: {now: () => this.#now(), sleep},
+      configDir: this.folder.path,
+      runtime: {now: () => this.now(), sleep},
     })
   }
 
@@ -117,7 +117,7 @@ export class StateLab {
 
   /** Lets the next backups run, and two more hours pass. */
   async night(): Promise<void> {
-    await this.#advanceTo(SCHEDULE)
+    await this.advanceTo(SCHEDULE)
     await this.settle()
     if (this.owner === 'autopilot') await this.run('autopilot', 'backup', 'run', '--poll-interval', '9s')
 
@@ -156,17 +156,17 @@ export class StateLab {
     }
   }
 
-  #now(): number {
+  private now(): number {
     return Math.floor(this.simulator.world.clock.nowMs())
   }
 
-  async #timeZone(): Promise<string> {
+  private async timeZone(): Promise<string> {
     return (await clientOf(this.simulator).ask('GET', '/nodes/pve1/time')).data.timezone
   }
 
-  async #advanceTo(schedule: string): Promise<void> {
-    const due = nextDue({schedule}, this.#now(), await this.#timeZone())!
-    await this.simulator.advance((due - this.#now()) / 1000 + 1)
+  private async advanceTo(schedule: string): Promise<void> {
+    const due = nextDue({schedule}, this.now(), await this.timeZone())!
+    await this.simulator.advance((due - this.now()) / 1000 + 1)
   }
 }
 

@@ -35,7 +35,7 @@ export class EsxiProxy {
   locksFrozenDisks = false
   /** Stores uploads with holes. ESXi does not, but a test with a huge disk would fill the machine otherwise. */
   savesSpace = false
-  readonly #errors: Error[] = []
+  private readonly errors: Error[] = []
 
   private constructor(
     private readonly simulator: Simulator,
@@ -45,8 +45,8 @@ export class EsxiProxy {
     this.host = new HostModel(simulator)
     this.sdk = new Sdk(this.host)
     server.on('request', (request, response) => {
-      this.#serve(request, response).catch((error: NodeJS.ErrnoException) => {
-        if (!/^(?:ECONNRESET|EPIPE|ERR_STREAM_)/.test(error.code ?? '')) this.#errors.push(error)
+      this.serve(request, response).catch((error: NodeJS.ErrnoException) => {
+        if (!/^(?:ECONNRESET|EPIPE|ERR_STREAM_)/.test(error.code ?? '')) this.errors.push(error)
 
         response.destroy()
       })
@@ -82,7 +82,7 @@ export class EsxiProxy {
     this.locksFrozenDisks = false
     this.sdk.conditions = {}
     this.requests.length = 0
-    const [error] = this.#errors.splice(0)
+    const [error] = this.errors.splice(0)
     if (error !== undefined) throw error
   }
 
@@ -92,7 +92,7 @@ export class EsxiProxy {
     this.reset()
   }
 
-  async #serve(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
+  private async serve(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
     const url = new URL(request.url!, 'https://esxi')
     const isSoap = url.pathname === '/sdk'
     const file = `[${url.searchParams.get('dsName')}] ${decodeURIComponent(url.pathname.replace('/folder/', ''))}`
@@ -116,18 +116,18 @@ export class EsxiProxy {
     const local = this.host.localPath(file)
     if (!this.sdk.sessions.has(cookie)) return void response.writeHead(401).end()
     if (!fs.existsSync(path.dirname(local))) return void response.writeHead(404).end()
-    if (this.#isLocked(local)) return void response.writeHead(500).end()
+    if (this.isLocked(local)) return void response.writeHead(500).end()
     if (method === 'PUT' && this.savesSpace) return storeSparse(request, local).then(() => void response.end())
-    return this.#forward(request, response, mishap)
+    return this.forward(request, response, mishap)
   }
 
-  #isLocked(file: string): boolean {
+  private isLocked(file: string): boolean {
     const running = [...this.host.vms.values()].filter(({isRunning}) => isRunning)
     const tops = running.flatMap((vm) => vm.slots.map((slot) => vm.disk(slot)))
     return tops.flatMap((top) => (this.locksFrozenDisks ? top.chain : top)).some(({dataFile}) => dataFile === file)
   }
 
-  async #forward(request: http.IncomingMessage, response: http.ServerResponse, mishap: Mishap | undefined) {
+  private async forward(request: http.IncomingMessage, response: http.ServerResponse, mishap: Mishap | undefined) {
     const {method, url} = request
     const headers = {...request.headers}
     if (mishap === 'ignore-range') delete headers.range

@@ -35,7 +35,7 @@ export class Sdk {
   conditions: Conditions = {}
   /** The cookies of the sessions that have not ended. */
   readonly sessions = new Set<string>()
-  readonly #tasks = new Map<string, Task>()
+  private readonly tasks = new Map<string, Task>()
 
   constructor(private readonly host: HostModel) {}
 
@@ -50,31 +50,31 @@ export class Sdk {
   async answer(method: string, body: string, cookie: string): Promise<Reply> {
     const {conditions, host} = this
     const [id = ''] = elements(body, '_this')
-    const vm = this.#owner(id)
+    const vm = this.owner(id)
     if (this.sessions.has(cookie)) {
       if (conditions.hasFreeLicense && !READS.test(method)) return faultReply('RestrictedVersion')
       if (method === 'ShutdownGuest' && vm?.hasTools === false) return faultReply('ToolsUnavailable')
 
-      const task = this.#tasks.get(elements(body, 'obj')[0] ?? '')
-      if (task !== undefined) return this.#poll(task, elements(body, 'obj')[0]!)
+      const task = this.tasks.get(elements(body, 'obj')[0] ?? '')
+      if (task !== undefined) return this.poll(task, elements(body, 'obj')[0]!)
 
-      const run = this.#ownTask(method, body, vm)
-      if (run !== undefined) return this.#start(method, vm, run)
+      const run = this.ownTask(method, body, vm)
+      if (run !== undefined) return this.start(method, vm, run)
     }
 
     const reply = await host.simulator.post(body, cookie)
     if (reply.status !== 200) return reply
     if (method === 'Login') this.sessions.add(reply.cookie!)
     if (method === 'Logout') this.sessions.delete(cookie)
-    if (vm !== undefined) await this.#record(method, vm, id)
-    return {...reply, body: reply.body.replaceAll(/<objects>.*?<\/objects>/gs, (object) => this.#correct(object, body))}
+    if (vm !== undefined) await this.record(method, vm, id)
+    return {...reply, body: reply.body.replaceAll(/<objects>.*?<\/objects>/gs, (object) => this.correct(object, body))}
   }
 
-  #owner(id: string): HostVm | undefined {
+  private owner(id: string): HostVm | undefined {
     return [...this.host.vms.values()].find((vm) => vm.id === id || vm.snapshots.some((snapshot) => snapshot.id === id))
   }
 
-  async #record(method: string, vm: HostVm, id: string): Promise<void> {
+  private async record(method: string, vm: HostVm, id: string): Promise<void> {
     if (/^(?:Power|ShutdownGuest)/.test(method)) vm.isRunning = method === 'PowerOnVM_Task'
     if (method === 'UnregisterVM') this.host.vms.delete(id)
     if (method === 'RemoveSnapshot_Task') vm.thaw(id)
@@ -86,7 +86,7 @@ export class Sdk {
   }
 
   /** Returns the work for a task that the simulator would get wrong. */
-  #ownTask(method: string, body: string, vm: HostVm | undefined): Task['run'] | undefined {
+  private ownTask(method: string, body: string, vm: HostVm | undefined): Task['run'] | undefined {
     const {conditions, host} = this
     const value = (name: string): string => elements(body, name)[0]!
     const failing = (type: string) => () => Promise.reject(new Fault(type))
@@ -121,22 +121,22 @@ export class Sdk {
     return async () => result('VirtualMachineSnapshot', await host.snapshot(vm, value('name')))
   }
 
-  async #start(method: string, vm: HostVm | undefined, run: Task['run']): Promise<Reply> {
-    const id = `haTask-${this.#tasks.size}`
+  private async start(method: string, vm: HostVm | undefined, run: Task['run']): Promise<Reply> {
+    const id = `haTask-${this.tasks.size}`
     const task: Task = {
       method,
       vm,
       run,
       pollsLeft: (method === 'CreateSnapshot_Task' && this.conditions.snapshotPolls) || 0,
     }
-    this.#tasks.set(id, task)
+    this.tasks.set(id, task)
     if (task.pollsLeft === 0) await finish(task)
 
     const value = `<returnval type="Task">${id}</returnval>`
     return {status: 200, body: envelope(`<${method}Response xmlns="urn:vim25">${value}</${method}Response>`)}
   }
 
-  async #poll(task: Task, id: string): Promise<Reply> {
+  private async poll(task: Task, id: string): Promise<Reply> {
     const state = task.pollsLeft-- > 0 ? '<state>running</state>' : await finish(task)
     const info = property('info', 'TaskInfo', `<descriptionId>${task.method}</descriptionId>${state}`)
     const value = `<returnval><objects><obj type="Task">${id}</obj>${info}</objects></returnval>`
@@ -145,12 +145,12 @@ export class Sdk {
   }
 
   /** Replaces the properties of an object that the simulator does not keep. */
-  #correct(object: string, request: string): string {
+  private correct(object: string, request: string): string {
     const {conditions, host} = this
     if (object.includes('NotAuthenticated')) return object
 
     const [id = ''] = elements(object, 'obj')
-    const vm = this.#owner(id)
+    const vm = this.owner(id)
     let xml = object
     const replace = (name: string, replacement: string): void => {
       if (!elements(request, 'pathSet').includes(name)) return
@@ -181,7 +181,7 @@ export class Sdk {
 
     const tools = vm.hasTools ? 'guestToolsRunning' : 'guestToolsNotRunning'
     replace('guest.toolsRunningStatus', property('guest.toolsRunningStatus', 'xsd:string', tools))
-    const tasks = [...this.#tasks].filter(([, task]) => task.vm === vm).slice(-1)
+    const tasks = [...this.tasks].filter(([, task]) => task.vm === vm).slice(-1)
     const refs = tasks.map(([key]) => `<ManagedObjectReference type="Task">${key}</ManagedObjectReference>`)
     replace('recentTask', property('recentTask', 'ArrayOfManagedObjectReference', refs.join('')))
     if (conditions.needsConsolidation) {

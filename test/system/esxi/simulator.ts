@@ -42,7 +42,7 @@ export interface Reply {
 export class Simulator {
   /** The folders of the datastores, by name. */
   readonly datastores = new Map<string, string>()
-  readonly #agent = new http.Agent({keepAlive: true})
+  private readonly agent = new http.Agent({keepAlive: true})
   #cookie = ''
 
   private constructor(
@@ -69,7 +69,7 @@ export class Simulator {
   }
 
   async post(body: string, cookie: string): Promise<Reply> {
-    const options = {host: '127.0.0.1', port: this.port, method: 'POST', path: '/sdk', agent: this.#agent}
+    const options = {host: '127.0.0.1', port: this.port, method: 'POST', path: '/sdk', agent: this.agent}
     const request = http.request({...options, headers: {Cookie: cookie, 'Content-Type': 'text/xml'}}).end(body)
     const [response] = (await once(request, 'response')) as [http.IncomingMessage]
     const renewed = response.headers['set-cookie']?.[0]?.split(';')[0]
@@ -96,7 +96,7 @@ export class Simulator {
   }
 
   async stop(): Promise<void> {
-    this.#agent.destroy()
+    this.agent.destroy()
     this.child.kill('SIGKILL')
     await once(this.child, 'close')
     fs.rmSync(this.folder, {recursive: true, force: true})

@@ -20,7 +20,7 @@ class Realm {
   code = 'totp:123456'
   /** Login answers to withhold, as a broken line does. */
   drop = 0
-  #count = 0
+  private count = 0
 
   serve(certificate: TestCertificate): Promise<TestServer> {
     return httpsServer(certificate, (request, response, socket) => {
@@ -77,7 +77,7 @@ class Realm {
   }
 
   private ticket(): Record<string, unknown> {
-    const ticket = `PVE:alice@pve:6500000${++this.#count}::c2ln+/==`
+    const ticket = `PVE:alice@pve:6500000${++this.count}::c2ln+/==`
     this.valid.add(ticket)
     return {username: 'alice@pve', ticket, CSRFPreventionToken: `csrf of ${ticket}`}
   }

@@ -16,17 +16,17 @@ interface Opened {
 class Viewer {
   shown = ''
   ended = false
-  readonly #waiting = new Set<() => void>()
+  private readonly waiting = new Set<() => void>()
 
   constructor(private readonly stream: Duplex) {
     stream.on('data', (bytes: Buffer) => {
       this.shown += bytes.toString('utf8')
-      for (const listener of this.#waiting) listener()
+      for (const listener of this.waiting) listener()
     })
     stream.on('end', () => stream.end())
     stream.on('close', () => {
       this.ended = true
-      for (const listener of this.#waiting) listener()
+      for (const listener of this.waiting) listener()
     })
   }
 
@@ -49,11 +49,11 @@ class Viewer {
       const listener = (): void => {
         if (!isSo()) return
 
-        this.#waiting.delete(listener)
+        this.waiting.delete(listener)
         resolve()
       }
 
-      this.#waiting.add(listener)
+      this.waiting.add(listener)
       listener()
     })
   }

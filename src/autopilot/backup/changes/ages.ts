@@ -22,14 +22,14 @@ export interface Rewrite {
 
 /** Tells how old the files of a service are at the time of a backup. */
 export class FileAges {
-  readonly #rewrites: ReadonlyMap<number, Rewrite>
+  private readonly rewrites: ReadonlyMap<number, Rewrite>
 
   constructor(
     rewrites: readonly Rewrite[],
     private readonly now: number,
   ) {
     const recent = rewrites.filter(({last}) => now - last < MIN_AGE_MS)
-    this.#rewrites = new Map(recent.map((rewrite) => [rewrite.id, rewrite]))
+    this.rewrites = new Map(recent.map((rewrite) => [rewrite.id, rewrite]))
   }
 
   /** True if the file has not changed for 30 days. */
@@ -40,7 +40,7 @@ export class FileAges {
   /** True if a file was overwritten after 30 days without a change, or was deleted from a path that is 30 days old. */
   isLost(loss: Loss): boolean {
     const {modifiedAt = 0} = loss.file
-    const {first = modifiedAt * 1000} = this.#rewriteOf(loss.file) ?? {}
+    const {first = modifiedAt * 1000} = this.rewriteOf(loss.file) ?? {}
     if (isGone(loss)) return this.now - Math.min(first, modifiedAt * 1000) >= MIN_AGE_MS
     // If a host's clock is far behind, a file that changes every day looks old. But then its time has been seen to grow.
     return this.isOld(loss.file) && modifiedAt * 1000 <= first
@@ -51,12 +51,12 @@ export class FileAges {
    * again belongs to a program that keeps the time, such as VeraCrypt, and counts as overwritten.
    */
   isCorrupted({file, kind}: Loss): boolean {
-    return kind === 'corrupted' && this.#rewriteOf(file)?.silent === undefined
+    return kind === 'corrupted' && this.rewriteOf(file)?.silent === undefined
   }
 
   /** Returns the records to store after these changes. Beyond the limit, the oldest paths are kept. */
   after(changes: Iterable<Loss>): Rewrite[] {
-    const rewrites = new Map(this.#rewrites)
+    const rewrites = new Map(this.rewrites)
     for (const {file, kind} of changes) {
       if (rewrites.size >= 2 * MAX_REWRITES) break
       if (kind === 'deleted' && rewrites.size === 0) continue
@@ -70,7 +70,7 @@ export class FileAges {
     return [...rewrites.values()].sort((a, b) => a.first - b.first).slice(0, MAX_REWRITES)
   }
 
-  #rewriteOf(file: FileEntry): Rewrite | undefined {
-    return this.#rewrites.size === 0 ? undefined : this.#rewrites.get(hashOf(file.path))
+  private rewriteOf(file: FileEntry): Rewrite | undefined {
+    return this.rewrites.size === 0 ? undefined : this.rewrites.get(hashOf(file.path))
   }
 }

@@ -28,7 +28,7 @@ export class DaemonLog {
   stateFolder: string | undefined
   /** The `log_file` setting, which can change while the daemon runs. */
   logFile: string | undefined
-  readonly #failing = new Set<string>()
+  private readonly failing = new Set<string>()
 
   /**
    * Creates the writer for the daemon's log.
@@ -44,23 +44,23 @@ export class DaemonLog {
     // Continuation lines are indented, so that text from a server cannot forge a log entry.
     const entry = `${new Date(this.now()).toISOString()} ${printableLines(text).replaceAll('\n', '\n  ')}\n`
     const stateLog = this.stateFolder === undefined ? undefined : stateLogPath(this.stateFolder)
-    if (stateLog !== undefined) this.#append(stateLog, 'the daemon log', entry, MAX_BYTES.stateLog)
+    if (stateLog !== undefined) this.append(stateLog, 'the daemon log', entry, MAX_BYTES.stateLog)
     if (this.logFile !== undefined && this.logFile !== stateLog) {
-      this.#append(this.logFile, 'log_file', entry, MAX_BYTES.logFile)
+      this.append(this.logFile, 'log_file', entry, MAX_BYTES.logFile)
     }
   }
 
-  #append(file: string, label: string, entry: string, maxBytes: number): void {
+  private append(file: string, label: string, entry: string, maxBytes: number): void {
     try {
       append(file, entry, maxBytes)
-      this.#failing.delete(file)
+      this.failing.delete(file)
     } catch (error) {
       const {code} = error as NodeJS.ErrnoException
-      if (!this.#failing.has(file)) {
+      if (!this.failing.has(file)) {
         this.warn(`cannot write to ${label} ${file} (${code === 'ELOOP' ? 'symbolic link' : code})`)
       }
 
-      this.#failing.add(file)
+      this.failing.add(file)
     }
   }
 }

@@ -15,7 +15,7 @@ export const DEFAULT_ENTRIES = 50
 /** Reads the daemon's log incrementally, across rotations. */
 export class LogReader {
   /** How many bytes of each log file have been read. The key is the inode, because log rotation renames the files. */
-  #offsets = new Map<number, number>()
+  private offsets = new Map<number, number>()
 
   constructor(private readonly file: string) {}
 
@@ -23,8 +23,8 @@ export class LogReader {
   next(): Result<LogEntry[], Failure> {
     const read = (): LogEntry[] => {
       const offsets = new Map<number, number>()
-      const text = rotatedPaths(this.file).map((file) => this.#unreadText(file, offsets))
-      this.#offsets = offsets
+      const text = rotatedPaths(this.file).map((file) => this.unreadText(file, offsets))
+      this.offsets = offsets
       return text.flatMap((lines) => parseEntries(lines))
     }
 
@@ -36,13 +36,13 @@ export class LogReader {
   }
 
   /** Returns the complete lines that were added to a file, and records the new position in `offsets`. */
-  #unreadText(file: string, offsets: Map<number, number>): string {
+  private unreadText(file: string, offsets: Map<number, number>): string {
     if (!fs.existsSync(file)) return ''
 
     const descriptor = fs.openSync(file, FLAGS)
     try {
       const {ino, size} = fs.fstatSync(descriptor)
-      const known = offsets.get(ino) ?? this.#offsets.get(ino) ?? 0
+      const known = offsets.get(ino) ?? this.offsets.get(ino) ?? 0
       // A log file shorter than the last read position was truncated or replaced, so read it from the start.
       const start = known > size ? 0 : known
       const bytes = Buffer.alloc(size - start)

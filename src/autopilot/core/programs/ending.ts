@@ -13,7 +13,7 @@ const MAX_TIMER_MS = 2 ** 31 - 1
 /** Stops a program that has made no progress for a long time. It first gets a signal that lets it clean up. */
 export class ProgramTimeout {
   hasExpired = false
-  #timer: NodeJS.Timeout
+  private timer: NodeJS.Timeout
 
   /**
    * Starts watching a child process for stalls.
@@ -37,7 +37,7 @@ export class ProgramTimeout {
       }
     }
 
-    this.#timer = setInterval(check, Math.min(timeoutMs / CHECKS_PER_LIMIT, MAX_TIMER_MS))
+    this.timer = setInterval(check, Math.min(timeoutMs / CHECKS_PER_LIMIT, MAX_TIMER_MS))
     child.once('error', () => this.clear())
   }
 
@@ -45,14 +45,14 @@ export class ProgramTimeout {
     this.clear()
     this.hasExpired = true
     this.child.kill(signal)
-    this.#timer = setTimeout(() => {
+    this.timer = setTimeout(() => {
       this.child.kill('SIGKILL')
-      this.#timer = setTimeout(abandon, DYING_MS, this.child)
+      this.timer = setTimeout(abandon, DYING_MS, this.child)
     }, GRACE_MS)
   }
 
   clear(): void {
-    clearTimeout(this.#timer)
+    clearTimeout(this.timer)
   }
 }
 

@@ -113,8 +113,8 @@ export const MARK = 'homelab:output'
  * an archive.
  */
 class AfterMark extends Transform {
-  #before: Buffer | undefined = Buffer.alloc(0)
-  #left = MAX_BANNER_BYTES
+  private before: Buffer | undefined = Buffer.alloc(0)
+  private left = MAX_BANNER_BYTES
 
   /**
    * Creates the stream that strips the SSH login banner.
@@ -125,20 +125,20 @@ class AfterMark extends Transform {
   }
 
   override _transform(piece: Buffer, _encoding: string, done: TransformCallback): void {
-    if (this.#before === undefined) return done(null, piece)
+    if (this.before === undefined) return done(null, piece)
 
-    this.#before = Buffer.concat([this.#before, piece])
-    const at = this.#before.indexOf(`${MARK}\n`)
+    this.before = Buffer.concat([this.before, piece])
+    const at = this.before.indexOf(`${MARK}\n`)
     if (at < 0) {
       // A marker line separates the SSH login banner from the program's output. It has not arrived yet, so discard the
       // data. Keep the last bytes, in case the marker is split across chunks.
-      this.#before = this.#before.subarray(-MARK.length)
-      if (this.#left > 0 && (this.#left -= piece.length) <= 0) this.onFlood()
+      this.before = this.before.subarray(-MARK.length)
+      if (this.left > 0 && (this.left -= piece.length) <= 0) this.onFlood()
       return done()
     }
 
-    const rest = this.#before.subarray(at + MARK.length + 1)
-    this.#before = undefined
+    const rest = this.before.subarray(at + MARK.length + 1)
+    this.before = undefined
     done(null, rest)
   }
 }
@@ -173,7 +173,7 @@ export class Programs {
   readonly simulation: () => SimulatedHosts | undefined
   readonly memory: ProgramsOptions['memory']
   readonly onWarning: ProgramsOptions['onWarning']
-  readonly #last = new Set<Promise<unknown>>()
+  private readonly last = new Set<Promise<unknown>>()
 
   constructor(
     private readonly environment: Readonly<Record<string, string | undefined>>,
@@ -223,13 +223,13 @@ export class Programs {
 
   /** Marks work that must be completed before this process exits, even after an interruption. */
   async finish<T>(work: Promise<T>): Promise<T> {
-    this.#last.add(work)
-    return work.finally(() => this.#last.delete(work))
+    this.last.add(work)
+    return work.finally(() => this.last.delete(work))
   }
 
   /** Waits for the work that must complete before this process exits. Such work is registered with `finish`. */
   async finished(): Promise<void> {
-    await Promise.allSettled(this.#last)
+    await Promise.allSettled(this.last)
   }
 
   /**
@@ -238,12 +238,12 @@ export class Programs {
    */
   start(program: Program, hasFixedLimit = false): Running {
     const action = this.simulation() && sshAction(program)
-    if (action === undefined) return this.#spawn(program, hasFixedLimit)
+    if (action === undefined) return this.spawn(program, hasFixedLimit)
 
     const refusal = notSimulated(action)
     // Simulate a failed SSH connection with a dummy process that exits with an error. A real process is needed, because
     // callers use its streams.
-    const running = this.#spawn({command: '/bin/sh', args: ['-c', 'exit 1']}, true)
+    const running = this.spawn({command: '/bin/sh', args: ['-c', 'exit 1']}, true)
     return {...running, ended: running.ended.then((end) => ({...end, stderr: refusal.message, refusal}))}
   }
 
@@ -251,7 +251,7 @@ export class Programs {
     return new Programs(this.environment, {...this.options, ...changes})
   }
 
-  #spawn(program: Program, hasFixedLimit: boolean): Running {
+  private spawn(program: Program, hasFixedLimit: boolean): Running {
     const {args, cause: pattern, command, cwd, env, host, stallMs, withoutTerminal = false} = program
     const {isLimited = false, limitMs, signal, timeoutMs = DEFAULT_TIMEOUT_MS} = this.options
     const [file, words] =

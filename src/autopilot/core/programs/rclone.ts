@@ -62,7 +62,7 @@ export class RcloneRemotes {
     private readonly variables: Variables,
     private readonly config: string,
   ) {
-    this.#add(repository.replace(/^rclone:/, ''))
+    this.add(repository.replace(/^rclone:/, ''))
   }
 
   /**
@@ -76,7 +76,7 @@ export class RcloneRemotes {
   /** Returns rclone's config file with only the remotes that this repository needs. */
   ownConfig(): string {
     const isNeeded = (name: string | undefined): boolean => name === undefined || this.#remotes.has(name)
-    return this.#sections()
+    return this.sections()
       .filter((section) => isNeeded(SECTION.exec(section)?.[1]))
       .join('')
   }
@@ -100,7 +100,7 @@ export class RcloneRemotes {
     }
 
     if (GLOBAL.test(name) || !this.areKnown) return true
-    if (name.startsWith('RCLONE_CONFIG_')) return remotes.some(({remote}) => this.#isOptionOf(remote, name))
+    if (name.startsWith('RCLONE_CONFIG_')) return remotes.some(({remote}) => this.isOptionOf(remote, name))
     return !CREDENTIAL.test(name) || remotes.some(({backend}) => name.startsWith(`RCLONE_${backend.toUpperCase()}_`))
   }
 
@@ -108,16 +108,16 @@ export class RcloneRemotes {
    * True if a variable configures this rclone remote. A prefix match is not enough: the variables of `b2_work` also
    * start with the prefix of `b2`.
    */
-  #isOptionOf(remote: string, variable: string): boolean {
+  private isOptionOf(remote: string, variable: string): boolean {
     const own = prefixOf(remote)
     const others = [
-      ...this.#sections().map((section) => prefixOf(SECTION.exec(section)?.[1] ?? '')),
+      ...this.sections().map((section) => prefixOf(SECTION.exec(section)?.[1] ?? '')),
       ...compact(Object.keys(this.variables).map((name) => /^(RCLONE_CONFIG_.+_)TYPE$/.exec(name)?.[1])),
     ]
     return variable.startsWith(own) && !others.some((other) => other.length > own.length && variable.startsWith(other))
   }
 
-  #sections(): string[] {
+  private sections(): string[] {
     return this.config.split(/^(?=\[)/m)
   }
 
@@ -125,18 +125,18 @@ export class RcloneRemotes {
    * Adds an rclone remote and the remotes that it wraps.
    * @param address `NAME:PATH` or `:TYPE:PATH`, optionally with `,OPTION=VALUE` before the path
    */
-  #add(address: string): void {
+  private add(address: string): void {
     const [, name, inline = ''] = /^(:?[^,/:]+)((?:,(?:"[^"]*"|'[^']*'|[^"',:])*)*):/.exec(address) ?? []
     if (name === undefined || this.#remotes.has(name)) return
 
-    const section = this.#sections().find((text) => SECTION.exec(text)?.[1] === name) ?? ''
+    const section = this.sections().find((text) => SECTION.exec(text)?.[1] === name) ?? ''
     const options = new Map(name.startsWith(':') ? [['type', name.slice(1)]] : [])
     for (const [, key = '', value = ''] of section.matchAll(/^[ \t]*(\w+)[ \t]*=(.*)$/gm)) {
       options.set(key, value.trim())
     }
 
     for (const [key, value] of Object.entries(this.variables)) {
-      if (this.#isOptionOf(name, key)) options.set(key.slice(prefixOf(name).length).toLowerCase(), value)
+      if (this.isOptionOf(name, key)) options.set(key.slice(prefixOf(name).length).toLowerCase(), value)
     }
 
     for (const [, key = '', value = 'true'] of inline.matchAll(/,(\w+)(?:=("[^"]*"|'[^']*'|[^,]*))?/g)) {
@@ -149,10 +149,10 @@ export class RcloneRemotes {
     const [remote = '', upstreams = ''] = ['remote', 'upstreams'].map(
       (option) => options.get(option) ?? this.variables[flag(option)],
     )
-    this.#add(remote)
+    this.add(remote)
     // rclone's `combine` backend lists its remotes as `FOLDER=REMOTE`, so strip the folder name.
     for (const [word, quoted] of upstreams.matchAll(/"([^"]*)"|\S+/g)) {
-      this.#add((quoted ?? word).replace(/^[^:=]*=/, ''))
+      this.add((quoted ?? word).replace(/^[^:=]*=/, ''))
     }
   }
 }

@@ -33,59 +33,59 @@ interface Usage {
  */
 export class StallWatch {
   isStalled = false
-  #checks = 0
+  private checks = 0
   /** When the program last made progress, counted in timer ticks, and its I/O and CPU counters at that time. */
-  #progress: {readonly at: number; readonly usage: Usage | undefined} = {at: 0, usage: undefined}
-  readonly #failing = new Map<string, {readonly first: number; readonly last: number}>()
+  private progress: {readonly at: number; readonly usage: Usage | undefined} = {at: 0, usage: undefined}
+  private readonly failing = new Map<string, {readonly first: number; readonly last: number}>()
 
   constructor(
     private readonly child: ChildProcess,
     private readonly stallMs: number,
     private readonly onStall: () => void,
   ) {
-    const timer = setInterval(() => this.#check(), stallMs / CHECKS_PER_LIMIT)
-    child.stderr.on('data', (text: string) => this.#recordRetries(text))
+    const timer = setInterval(() => this.check(), stallMs / CHECKS_PER_LIMIT)
+    child.stderr.on('data', (text: string) => this.recordRetries(text))
     for (const event of ['close', 'error']) child.once(event, () => clearInterval(timer))
   }
 
-  #stop(): void {
+  private stop(): void {
     if (this.isStalled) return
 
     this.isStalled = true
     this.onStall()
   }
 
-  #recordRetries(text: string): void {
-    const now = this.#checks
+  private recordRetries(text: string): void {
+    const now = this.checks
     for (const [, request = '', cause = ''] of text.matchAll(RETRY)) {
-      const before = this.#failing.get(request)
+      const before = this.failing.get(request)
       // Measure how long this request has been failing. After a long gap between two failures, start over, because it
       // probably succeeded in between.
       const first = before === undefined || now - before.last > CHECKS_PER_LIMIT / 2 ? now : before.first
-      this.#failing.set(request, {first, last: now})
-      if (now - first >= CHECKS_PER_LIMIT || GONE.test(cause)) this.#stop()
+      this.failing.set(request, {first, last: now})
+      if (now - first >= CHECKS_PER_LIMIT || GONE.test(cause)) this.stop()
     }
   }
 
-  #check(): void {
-    this.#checks++
-    const {at, usage: before} = this.#progress
-    const usage = this.#isWaitingForUs() ? undefined : usageOf(this.child)
+  private check(): void {
+    this.checks++
+    const {at, usage: before} = this.progress
+    const usage = this.isWaitingForUs() ? undefined : usageOf(this.child)
     const seconds = this.stallMs / 1000
     const isIdle =
       before !== undefined &&
       usage !== undefined &&
       usage.bytes - before.bytes < MIN_BYTES_PER_SECOND * seconds &&
       usage.ticks - before.ticks < MIN_TICKS_PER_SECOND * seconds
-    if (!isIdle) this.#progress = {at: this.#checks, usage}
-    else if (this.#checks - at >= CHECKS_PER_LIMIT) this.#stop()
+    if (!isIdle) this.progress = {at: this.checks, usage}
+    else if (this.checks - at >= CHECKS_PER_LIMIT) this.stop()
   }
 
   /**
    * True if the child process is waiting for this process to write to its stdin or read its stdout. Such a wait does
    * not count as a stall.
    */
-  #isWaitingForUs(): boolean {
+  private isWaitingForUs(): boolean {
     const {stdin, stdout} = this.child
     return (!stdin.writableEnded && !stdin.writableNeedDrain) || stdout.readableLength > 0
   }

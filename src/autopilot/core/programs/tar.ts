@@ -194,10 +194,10 @@ export interface ArchivedFile {
 
 /** Lists the files of a tar archive while it is streamed. */
 export class TarListing {
-  readonly #splitter = new TarSplitter()
-  #entry: EntryReader | undefined
-  #error: Error | undefined
-  #isRead = false
+  private readonly splitter = new TarSplitter()
+  private entry: EntryReader | undefined
+  private error: Error | undefined
+  private isRead = false
   files = 0
   bytes = 0
 
@@ -206,12 +206,12 @@ export class TarListing {
   /** Passes a tar stream through unchanged while listing its files. Errors in the archive are reported by `end`. */
   async *through(chunks: Chunks): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
-      if (this.#error === undefined) await this.#read(chunk).catch((error: Error) => (this.#error = error))
+      if (this.error === undefined) await this.read(chunk).catch((error: Error) => (this.error = error))
 
       yield chunk
     }
 
-    this.#isRead = true
+    this.isRead = true
   }
 
   /**
@@ -220,18 +220,18 @@ export class TarListing {
    */
   end(): Promise<void> {
     // Succeed only if the tar stream was read to its end. Its consumer may have stopped early, or never started.
-    if (this.#error === undefined && this.#isRead && this.#splitter.isComplete) return Promise.resolve()
-    return Promise.reject(this.#error ?? new Error(this.#splitter.defect ?? 'the end of the archive is missing'))
+    if (this.error === undefined && this.isRead && this.splitter.isComplete) return Promise.resolve()
+    return Promise.reject(this.error ?? new Error(this.splitter.defect ?? 'the end of the archive is missing'))
   }
 
-  async #read(chunk: Uint8Array): Promise<void> {
-    for (const piece of this.#splitter.split(chunk)) {
-      if (piece.kind === 'header') this.#entry = new EntryReader(piece.header)
-      else if (piece.kind === 'contents') this.#entry?.update(piece.bytes)
-      if (this.#entry?.missingBytes !== 0) continue
+  private async read(chunk: Uint8Array): Promise<void> {
+    for (const piece of this.splitter.split(chunk)) {
+      if (piece.kind === 'header') this.entry = new EntryReader(piece.header)
+      else if (piece.kind === 'contents') this.entry?.update(piece.bytes)
+      if (this.entry?.missingBytes !== 0) continue
 
-      const file = this.#entry.end()
-      this.#entry = undefined
+      const file = this.entry.end()
+      this.entry = undefined
       this.files++
       this.bytes += file.sizeBytes ?? 0
       const listed = this.onFile(file)
@@ -242,33 +242,33 @@ export class TarListing {
 
 /** Computes the checksum of one tar entry. */
 class EntryReader {
-  readonly #hash = createHash('sha256')
-  readonly #isFile: boolean
-  readonly #holes: SparseContents | undefined
+  private readonly hash = createHash('sha256')
+  private readonly isFile: boolean
+  private readonly holes: SparseContents | undefined
   missingBytes: number
 
   constructor(private readonly header: TarHeader) {
     const {sparseBytes, storedBytes, type} = header
     this.missingBytes = storedBytes
-    this.#isFile = type === 'file' || type === 'contiguous-file'
-    this.#holes =
-      sparseBytes === undefined ? undefined : new SparseContents((data) => this.#hash.update(data), sparseBytes)
+    this.isFile = type === 'file' || type === 'contiguous-file'
+    this.holes =
+      sparseBytes === undefined ? undefined : new SparseContents((data) => this.hash.update(data), sparseBytes)
   }
 
   update(data: Uint8Array): void {
     this.missingBytes -= data.length
-    if (this.#holes !== undefined) this.#holes.update(data)
-    else if (this.#isFile) this.#hash.update(data)
+    if (this.holes !== undefined) this.holes.update(data)
+    else if (this.isFile) this.hash.update(data)
   }
 
   end(): ArchivedFile {
     const {link, modifiedAt, name, sparseBytes, storedBytes, type} = this.header
-    this.#holes?.end()
+    this.holes?.end()
     return {
       path: absoluteName(name),
       type,
       ...(Number.isFinite(modifiedAt) && {modifiedAt: Math.floor(modifiedAt)}),
-      ...(this.#isFile && {sizeBytes: sparseBytes ?? storedBytes, sha256: this.#hash.digest('hex')}),
+      ...(this.isFile && {sizeBytes: sparseBytes ?? storedBytes, sha256: this.hash.digest('hex')}),
       ...(link !== '' && {link}),
     }
   }
@@ -306,9 +306,9 @@ export class ArchiveEnd {
  * count, then each region's offset and size. It is padded to a multiple of 512 bytes.
  */
 class SparseContents {
-  #map = Buffer.alloc(0)
-  #pieces: {offset: number; size: number}[] | undefined
-  #at = 0
+  private map = Buffer.alloc(0)
+  private pieces: {offset: number; size: number}[] | undefined
+  private at = 0
 
   constructor(
     private readonly take: (data: Uint8Array) => void,
@@ -316,47 +316,47 @@ class SparseContents {
   ) {}
 
   update(data: Uint8Array): void {
-    if (this.#pieces !== undefined) return this.#add(data)
+    if (this.pieces !== undefined) return this.add(data)
 
-    this.#map = Buffer.concat([this.#map, data])
-    const lines = this.#map.toString('latin1').split('\n')
+    this.map = Buffer.concat([this.map, data])
+    const lines = this.map.toString('latin1').split('\n')
     const count = Number(lines[0])
     if (lines.length <= 1 + 2 * count) return
 
     const length = lines.slice(0, 1 + 2 * count).join('\n').length + 1
     const end = padded(length)
-    if (this.#map.length < end) return
+    if (this.map.length < end) return
 
-    this.#pieces = Array.from({length: count}, (_, index) => ({
+    this.pieces = Array.from({length: count}, (_, index) => ({
       offset: Number(lines[1 + 2 * index]),
       size: Number(lines[2 + 2 * index]),
     }))
-    this.#add(this.#map.subarray(end))
+    this.add(this.map.subarray(end))
   }
 
   end(): void {
-    this.#skipTo(this.realSize)
+    this.skipTo(this.realSize)
   }
 
-  #add(data: Uint8Array): void {
+  private add(data: Uint8Array): void {
     let rest = data
     while (rest.length > 0) {
-      const piece = this.#pieces?.find(({offset, size}) => this.#at < offset + size)
+      const piece = this.pieces?.find(({offset, size}) => this.at < offset + size)
       if (piece === undefined) return
 
-      this.#skipTo(piece.offset)
-      const part = rest.subarray(0, piece.offset + piece.size - this.#at)
+      this.skipTo(piece.offset)
+      const part = rest.subarray(0, piece.offset + piece.size - this.at)
       this.take(part)
-      this.#at += part.length
+      this.at += part.length
       rest = rest.subarray(part.length)
     }
   }
 
-  #skipTo(offset: number): void {
-    while (this.#at < offset) {
-      const part = ZEROS.subarray(0, offset - this.#at)
+  private skipTo(offset: number): void {
+    while (this.at < offset) {
+      const part = ZEROS.subarray(0, offset - this.at)
       this.take(part)
-      this.#at += part.length
+      this.at += part.length
     }
   }
 }

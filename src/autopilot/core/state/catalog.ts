@@ -62,11 +62,11 @@ export class Catalog {
    * Pending database writes of `batchScans`, one per service and destination. `recorded` is the old scan result as
    * JSON, and `text` is the new one.
    */
-  readonly #repeatedScans = new Map<
+  private readonly repeatedScans = new Map<
     string,
     {readonly target: BackupTarget; readonly recorded: string; readonly text: string}
   >()
-  #scanBatches = 0
+  private scanBatches = 0
 
   constructor(
     private readonly database: Database,
@@ -78,10 +78,10 @@ export class Catalog {
    * attempt since the destination's settings changed.
    */
   scan(target: BackupTarget): Scan | undefined {
-    const row = this.#scanRow(target)
+    const row = this.scanRow(target)
     if (row?.['settings'] !== settingsDigest(target)) return undefined
 
-    const repeated = this.#repeatedScans.get(target.name)
+    const repeated = this.repeatedScans.get(target.name)
     // Use the backup listing in memory only if its database row is unchanged. A changed row means that another process
     // has stored a newer listing.
     return parseJson<Scan>(repeated !== undefined && repeated.recorded === row['scan'] ? repeated.text : row['scan'])
@@ -100,18 +100,18 @@ export class Catalog {
    * the end. Other listings are saved immediately.
    */
   async batchScans(work: () => Promise<unknown>): Promise<void> {
-    this.#scanBatches++
+    this.scanBatches++
     try {
       await work()
     } finally {
-      this.#scanBatches--
+      this.scanBatches--
       const sql = 'update scans set scan = ? where service = ? and destination = ? and scan = ?'
       this.database.transaction(() => {
-        for (const {recorded, target, text} of this.#repeatedScans.values()) {
-          this.database.run(sql, text, ...this.#key(target), recorded)
+        for (const {recorded, target, text} of this.repeatedScans.values()) {
+          this.database.run(sql, text, ...this.key(target), recorded)
         }
       })
-      this.#repeatedScans.clear()
+      this.repeatedScans.clear()
     }
   }
 
@@ -138,14 +138,14 @@ export class Catalog {
     const isUnsigned = unclaimed.length > 0 && unclaimed.every(({isAuthentic}) => !isAuthentic)
     const text = JSON.stringify({...scan, ...(isUnsigned && {isUnsigned})})
     const isRepeated = before !== undefined && text === JSON.stringify({...before, at, seenAt: scan.seenAt})
-    if (isRepeated && this.#scanBatches > 0) {
-      this.#repeatedScans.set(target.name, {target, recorded: String(this.#scanRow(target)?.['scan']), text})
+    if (isRepeated && this.scanBatches > 0) {
+      this.repeatedScans.set(target.name, {target, recorded: String(this.scanRow(target)?.['scan']), text})
       return
     }
 
-    this.#repeatedScans.delete(target.name)
+    this.repeatedScans.delete(target.name)
     const sql = 'insert or replace into scans values (?, ?, ?, ?)'
-    this.database.run(sql, ...this.#key(target), settingsDigest(target), text)
+    this.database.run(sql, ...this.key(target), settingsDigest(target), text)
   }
 
   /**
@@ -162,13 +162,13 @@ export class Catalog {
    */
   *eachReplica(target: BackupTarget): Generator<Replica> {
     const scan = this.scan(target)
-    if (scan === undefined && this.#scanRow(target) !== undefined) return
+    if (scan === undefined && this.scanRow(target) !== undefined) return
 
     // The address and disk ID are empty if a backup was recorded before its destination could be listed.
     const sql = `select replica from replicas where service = ? and destination = ?
       and address in ('', coalesce(?, address)) and medium in ('', coalesce(?, medium))
       order by time desc, id`
-    const values = [...this.#key(target), scan?.address ?? null, scan?.medium ?? null]
+    const values = [...this.key(target), scan?.address ?? null, scan?.medium ?? null]
     const replicas = this.database.cached(['replicas'], parseReplica, sql, ...values)
     const now = this.now()
     const scanned = observationsOf(scan)
@@ -190,7 +190,7 @@ export class Catalog {
       and address not in ('', ?) and time > ?`
     const address = this.scan(target)?.address
     if (address === undefined) return []
-    return this.database.all(sql, ...this.#key(target), address, since).map((row) => String(row['address']))
+    return this.database.all(sql, ...this.key(target), address, since).map((row) => String(row['address']))
   }
 
   /**
@@ -208,7 +208,7 @@ export class Catalog {
       .filter((observation, index, kept) => !isRepeatedBy(observation, kept[index + 1]))
     const {address = '', medium = ''} = this.scan(target) ?? {}
     const {id, time} = replica.receipt
-    const values = [...this.#key(target), address, medium, id, time, JSON.stringify({...replica, observations})]
+    const values = [...this.key(target), address, medium, id, time, JSON.stringify({...replica, observations})]
     this.database.transaction(() => {
       this.forget(target, id)
       this.database.run('insert into replicas values (?, ?, ?, ?, ?, ?, ?)', ...values)
@@ -230,7 +230,7 @@ export class Catalog {
     const {address = '', medium = ''} = this.scan(target) ?? {}
     const sql = `delete from replicas where service = ? and destination = ? and id = ?
       and address in ('', ?) and medium in ('', ?)`
-    this.database.run(sql, ...this.#key(target), id, address, medium)
+    this.database.run(sql, ...this.key(target), id, address, medium)
   }
 
   /** True if a service has a backup at any destination. */
@@ -299,16 +299,16 @@ export class Catalog {
     return [...this.openFindings(service).flatMap(({holds = []}) => holds), ...baselines]
   }
 
-  #scanRow(target: BackupTarget) {
+  private scanRow(target: BackupTarget) {
     const sql = 'select settings, scan from scans where service = ? and destination = ?'
-    return this.database.get(sql, ...this.#key(target))
+    return this.database.get(sql, ...this.key(target))
   }
 
   /**
    * Returns the database key for a service at a destination. The primary destination is stored under an empty name, so
    * it cannot collide with the name of a copy destination.
    */
-  #key({destination, service}: BackupTarget): [string, string] {
+  private key({destination, service}: BackupTarget): [string, string] {
     return [service.name, destination.isPrimary ? '' : destination.name]
   }
 }

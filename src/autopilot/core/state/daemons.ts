@@ -45,11 +45,11 @@ export class DaemonRecords {
       this.#lock?.exec('pragma journal_mode = memory; begin immediate')
       return ok(undefined)
     } catch (error) {
-      this.#unlock()
+      this.unlock()
       // If the lock file cannot be created, for example on a full disk, start anyway so that backups keep running.
       if (!String(error).includes('database is locked')) return ok(undefined)
 
-      const [other] = this.#running()
+      const [other] = this.running()
       if (other !== undefined) return alreadyRunning(other)
       return fail('conflict', `another autopilot daemon already uses the state folder ${folder}`, {
         hint: 'Stop the other daemon first. It may be running in a container that mounts the same folder. If it has another config file, set a separate state_dir',
@@ -60,7 +60,7 @@ export class DaemonRecords {
   /** Records this process as the daemon. Fails with `conflict` if another daemon already uses the state database. */
   register(): Result<void, Failure> {
     return this.database.transaction(() => {
-      const [other] = this.#running()
+      const [other] = this.running()
       if (other !== undefined) return alreadyRunning(other)
 
       this.database.run('delete from daemons')
@@ -77,21 +77,21 @@ export class DaemonRecords {
   }
 
   unregister(): void {
-    this.#unlock()
+    this.unlock()
     this.database.run('delete from daemons where holder = ?', processIdentity(this.processId))
   }
 
   /** Returns the daemon on this machine that uses this database, or undefined if there is none. */
   find(): RunningDaemon | undefined {
-    return this.#running()[0]
+    return this.running()[0]
   }
 
-  #unlock(): void {
+  private unlock(): void {
     this.#lock?.close()
     this.#lock = undefined
   }
 
-  #running(): RunningDaemon[] {
+  private running(): RunningDaemon[] {
     const rows = this.database.all('select * from daemons').filter((row) => isAlive(String(row['holder'])))
     return rows.map((row) => ({
       processId: Number.parseInt(String(row['holder']), 10),

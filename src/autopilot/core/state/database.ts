@@ -30,9 +30,9 @@ interface Connection {
 
 /** The SQLite database that holds the state of one config file. All processes that use this config file share it. */
 export class Database {
-  readonly #statements = new Map<string, Statement>()
-  readonly #cache = new QueryCache()
-  #isInTransaction = false
+  private readonly statements = new Map<string, Statement>()
+  private readonly cache = new QueryCache()
+  private isInTransaction = false
 
   private constructor(
     private readonly file: string,
@@ -87,11 +87,11 @@ export class Database {
   }
 
   all(sql: string, ...values: readonly (number | string | null)[]): Row[] {
-    return this.#execute(sql, (statement) => statement.all(...values) as Row[])
+    return this.execute(sql, (statement) => statement.all(...values) as Row[])
   }
 
   get(sql: string, ...values: readonly (number | string | null)[]): Row | undefined {
-    return this.#execute(sql, (statement) => statement.get(...values) as Row | undefined)
+    return this.execute(sql, (statement) => statement.get(...values) as Row | undefined)
   }
 
   /**
@@ -107,13 +107,13 @@ export class Database {
   ): readonly T[] {
     const version = Number(this.get('pragma data_version')?.['data_version'])
     const read = (): T[] => this.all(sql, ...values).flatMap((row) => parse(row) ?? [])
-    return this.#cache.get(version, tables, sql + JSON.stringify(values), read)
+    return this.cache.get(version, tables, sql + JSON.stringify(values), read)
   }
 
   /** Runs a statement, and returns the number of changed rows. */
   run(sql: string, ...values: readonly (number | string | null)[]): number {
-    this.#cache.invalidate(sql)
-    return this.#execute(sql, (statement) => Number(statement.run(...values).changes))
+    this.cache.invalidate(sql)
+    return this.execute(sql, (statement) => Number(statement.run(...values).changes))
   }
 
   /** Inserts or replaces a row. Writes nothing if the table already has exactly this row. */
@@ -130,17 +130,17 @@ export class Database {
    * becomes unusable, `work` runs again on the temporary database.
    */
   transaction<T>(work: () => T): T {
-    if (this.#isInTransaction) return work()
-    return this.#withFallback(() => {
-      this.#isInTransaction = true
+    if (this.isInTransaction) return work()
+    return this.withFallback(() => {
+      this.isInTransaction = true
       try {
         return inTransaction(this.connection.sqlite, work)
       } catch (error) {
         // Clear the query cache, because it may contain rows that were rolled back.
-        this.#cache.clear()
+        this.cache.clear()
         throw error
       } finally {
-        this.#isInTransaction = false
+        this.isInTransaction = false
       }
     })
   }
@@ -168,22 +168,22 @@ export class Database {
   }
 
   close(): void {
-    this.#statements.clear()
-    this.#cache.clear()
+    this.statements.clear()
+    this.cache.clear()
     this.connection.sqlite.close()
   }
 
-  #execute<T>(sql: string, use: (statement: Statement) => T): T {
+  private execute<T>(sql: string, use: (statement: Statement) => T): T {
     const attempt = (): T => {
-      const statement = this.#statements.get(sql) ?? this.connection.sqlite.prepare(sql)
-      this.#statements.set(sql, statement)
+      const statement = this.statements.get(sql) ?? this.connection.sqlite.prepare(sql)
+      this.statements.set(sql, statement)
       return use(statement)
     }
 
-    return this.#isInTransaction ? callSqlite(attempt) : this.#withFallback(() => callSqlite(attempt))
+    return this.isInTransaction ? callSqlite(attempt) : this.withFallback(() => callSqlite(attempt))
   }
 
-  #withFallback<T>(work: () => T): T {
+  private withFallback<T>(work: () => T): T {
     try {
       return work()
     } catch (error) {

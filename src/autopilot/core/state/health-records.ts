@@ -39,10 +39,10 @@ interface CheckResult {
  */
 export class HealthRecords {
   /** Buffered check results that are not written to the database yet, oldest first. */
-  #batch: CheckResult[] = []
-  #writtenAt = Number.NEGATIVE_INFINITY
-  #prunedHour: number | undefined
-  #pastTotals: {readonly range: string; readonly rows: readonly Row[]} | undefined
+  private batch: CheckResult[] = []
+  private writtenAt = Number.NEGATIVE_INFINITY
+  private prunedHour: number | undefined
+  private pastTotals: {readonly range: string; readonly rows: readonly Row[]} | undefined
 
   constructor(private readonly database: Database) {}
 
@@ -52,7 +52,7 @@ export class HealthRecords {
     const latest = new Map(rows.map((health) => [health.name, health]))
     // Use an unsaved health check result only if it agrees with the state in the database. If they differ, another
     // process has recorded a change since.
-    for (const {health} of this.#batch) if (confirms(health, latest.get(health.name))) latest.set(health.name, health)
+    for (const {health} of this.batch) if (confirms(health, latest.get(health.name))) latest.set(health.name, health)
     return latest
   }
 
@@ -63,35 +63,35 @@ export class HealthRecords {
    */
   add(results: readonly Health[], now: number, {mayWait = false} = {}): void {
     const added = results.map((health) => ({health, time: now}))
-    const isEarly = mayWait && Math.abs(now - this.#writtenAt) < BATCH_MS
-    if (isEarly && results.every((health) => confirms(health, this.#recorded(health)))) {
-      this.#batch.push(...added)
+    const isEarly = mayWait && Math.abs(now - this.writtenAt) < BATCH_MS
+    if (isEarly && results.every((health) => confirms(health, this.recorded(health)))) {
+      this.batch.push(...added)
       return
     }
 
     // Write the buffered health check results first, so that all results are stored in chronological order.
     this.flush()
     for (const result of added) {
-      this.#saveState(result.health)
-      this.#saveHistory(result)
+      this.saveState(result.health)
+      this.saveHistory(result)
     }
 
-    this.#writtenAt = now
-    this.#prune(now)
+    this.writtenAt = now
+    this.prune(now)
   }
 
   /** Writes the buffered check results to the database. */
   flush(): void {
-    if (this.#batch.length === 0) return
+    if (this.batch.length === 0) return
 
     this.database.transaction(() => {
-      for (const result of this.#batch) {
-        if (confirms(result.health, this.#recorded(result.health))) this.#saveState(result.health)
+      for (const result of this.batch) {
+        if (confirms(result.health, this.recorded(result.health))) this.saveState(result.health)
 
-        this.#saveHistory(result)
+        this.saveHistory(result)
       }
     })
-    this.#batch = []
+    this.batch = []
   }
 
   /** Deletes the health state of items that are no longer monitored. */
@@ -149,10 +149,10 @@ export class HealthRecords {
     const first = Math.ceil(since / HOUR_MS) * HOUR_MS
     const recent = Math.max(first, startOfHour(now) - HOUR_MS)
     const range = `${first} ${recent}`
-    if (this.#pastTotals?.range !== range) this.#pastTotals = {range, rows: sumsOf(first, recent)}
+    if (this.pastTotals?.range !== range) this.pastTotals = {range, rows: sumsOf(first, recent)}
 
     const totals = new Map<string, {checks: number; failures: number}>()
-    for (const row of [...this.#pastTotals.rows, ...sumsOf(recent, Number.MAX_SAFE_INTEGER)]) {
+    for (const row of [...this.pastTotals.rows, ...sumsOf(recent, Number.MAX_SAFE_INTEGER)]) {
       const {name} = monitoredIn(row)
       const {checks = 0, failures = 0} = totals.get(name) ?? {}
       totals.set(name, {checks: checks + Number(row['checks']), failures: failures + Number(row['failures'])})
@@ -161,12 +161,12 @@ export class HealthRecords {
     return new Map([...totals].map(([name, {checks, failures}]) => [name, 1 - failures / checks]))
   }
 
-  #recorded({key, kind}: Monitored): Health | undefined {
+  private recorded({key, kind}: Monitored): Health | undefined {
     const row = this.database.get('select * from health where kind = ? and key = ?', kind, key)
     return row && healthIn(row)
   }
 
-  #saveState({cause, checkedAt, count, key, kind, problem, responseMs, since, state}: Health): void {
+  private saveState({cause, checkedAt, count, key, kind, problem, responseMs, since, state}: Health): void {
     const sql = `insert into health (kind, key, state, since, checked_at, count, problem, cause, cause_key, response_ms)
       values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
       on conflict (kind, key) do update set state = excluded.state, since = excluded.since,
@@ -180,7 +180,7 @@ export class HealthRecords {
    * Adds a check result to the uptime history. Results are skipped during planned downtime, if the check could not
    * run, or if a dependency is down.
    */
-  #saveHistory({health: {key, kind, responseMs, state}, time}: CheckResult): void {
+  private saveHistory({health: {key, kind, responseMs, state}, time}: CheckResult): void {
     if (state === 'maintenance' || state === 'stopped' || state === 'unknown' || state === 'unreachable') return
 
     const row = this.database.get('select id from health where kind = ? and key = ?', kind, key)
@@ -197,13 +197,13 @@ export class HealthRecords {
    * Deletes expired health check history, at most once an hour. Deleting each row as soon as it expires would rewrite
    * the same database pages repeatedly.
    */
-  #prune(now: number): void {
+  private prune(now: number): void {
     const hour = startOfHour(now)
-    if (hour === this.#prunedHour) return
+    if (hour === this.prunedHour) return
 
     this.database.run('delete from results where time < ?', now - RESULTS_MS)
     this.database.run('delete from hours where hour < ?', now - HOURS_MS)
-    this.#prunedHour = hour
+    this.prunedHour = hour
   }
 }
 

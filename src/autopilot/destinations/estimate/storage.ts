@@ -61,12 +61,12 @@ interface EstimateOptions {
 
 /** Estimates how much storage the backups need as archives, in restic, with vzdump and on Proxmox Backup Server. */
 export class StorageEstimates {
-  readonly #needs = new Map<string, StorageNeed>()
+  private readonly needs = new Map<string, StorageNeed>()
 
   constructor(private readonly autopilot: Autopilot) {}
 
   async estimate(service: ServiceSettings, isQuick = false): Promise<Result<ServiceEstimate, Failure>> {
-    return isInCluster(service) ? this.#guest(service) : this.#files(service, isQuick)
+    return isInCluster(service) ? this.guest(service) : this.files(service, isQuick)
   }
 
   /**
@@ -85,11 +85,11 @@ export class StorageEstimates {
     const results = await fanOut(services, ({name}) => name, estimate, {parallel: 1, signal})
     const estimates = results.filter((result) => result.ok).map(({value}) => value)
     const total = totalOf(estimates)
-    const destinations = await forecastDestinations(this.autopilot, this.#needs)
+    const destinations = await forecastDestinations(this.autopilot, this.needs)
     const deduplication = isQuick
       ? []
       : compact(destinations.map((forecast) => measureDeduplication(this.autopilot, forecast)))
-    const rooms = await this.#rooms(estimates)
+    const rooms = await this.rooms(estimates)
     const warnings = compact(destinations.map((forecast) => spaceWarning(forecast)))
     const advice = [
       ...rooms.filter(({missingBytes}) => missingBytes !== undefined).map(shortageText),
@@ -106,7 +106,7 @@ export class StorageEstimates {
     }
   }
 
-  async #rooms(estimates: readonly ServiceEstimate[]): Promise<readonly StorageCapacity[]> {
+  private async rooms(estimates: readonly ServiceEstimate[]): Promise<readonly StorageCapacity[]> {
     if (!estimates.some(({place}) => place !== undefined)) return []
 
     const resources = (await this.autopilot.cluster()).asyncAndThen((pve) => pve.repository(Inventory).resources())
@@ -116,15 +116,15 @@ export class StorageEstimates {
     )
   }
 
-  #files(service: ServiceSettings, isQuick: boolean): ResultAsync<ServiceEstimate, Failure> {
+  private files(service: ServiceSettings, isQuick: boolean): ResultAsync<ServiceEstimate, Failure> {
     return fileNeed(this.autopilot, service, isQuick).map((need) => {
       const receipts = receiptsAt(this.autopilot, primaryTarget(this.autopilot.settings, service))
-      const {archives, chunks, ...rest} = this.#sum(service, need, receipts.length)
+      const {archives, chunks, ...rest} = this.sum(service, need, receipts.length)
       return {...rest, files: archives, restic: chunks}
     })
   }
 
-  async #guest(service: ServiceSettings): Promise<Result<ServiceEstimate, Failure>> {
+  private async guest(service: ServiceSettings): Promise<Result<ServiceEstimate, Failure>> {
     const pve = await this.autopilot.cluster()
     if (pve.isErr()) return err(pve.error)
 
@@ -132,7 +132,7 @@ export class StorageEstimates {
     if (read.isErr()) return err(read.error)
 
     const {existing, need, node} = read.value
-    const {archives, chunks, ...rest} = this.#sum(service, need, existing)
+    const {archives, chunks, ...rest} = this.sum(service, need, existing)
     const reads = ClusterReads.of(pve.value, this)
     const target = primaryTarget(this.autopilot.settings, service)
     const storage = await reads
@@ -149,8 +149,8 @@ export class StorageEstimates {
     })
   }
 
-  #sum({name, type}: ServiceSettings, need: StorageNeed, existing: number) {
-    this.#needs.set(name, need)
+  private sum({name, type}: ServiceSettings, need: StorageNeed, existing: number) {
+    this.needs.set(name, need)
     const {archives, backups, chunks} = storageUse(need, existing, keepOptions(this.autopilot))
     return {service: name, type, sizeBytes: need.sizeBytes, backups, changes: need.changes, archives, chunks}
   }

@@ -123,7 +123,7 @@ export async function ownershipOnOtherStorages(
 /** Reads the identifying settings in backups, and caches them in the state database while the backups exist. */
 class SavedConfigs {
   readonly #configs = new Map<string, Config>()
-  #remainingReads = MAX_CONFIG_READS
+  private remainingReads = MAX_CONFIG_READS
 
   constructor(
     private readonly context: StorageContext,
@@ -135,12 +135,12 @@ class SavedConfigs {
 
   /** Returns undefined if the configuration cannot be read in this scan. */
   async read({node, volume}: GuestVolume): Promise<Config | undefined> {
-    if (!this.#configs.has(volume) && this.#remainingReads > 0) {
-      this.#remainingReads--
+    if (!this.#configs.has(volume) && this.remainingReads > 0) {
+      this.remainingReads--
       const text = await this.context.pve.repository(BackupRepository).config(node, volume)
       if (text.isOk()) this.#configs.set(volume, identifyingSettings(parseSavedConfig(text.value).values))
       // Stop if the cluster does not answer, because every further request would also wait for its timeout.
-      else if (isOutcomeUnknown(text.error)) this.#remainingReads = 0
+      else if (isOutcomeUnknown(text.error)) this.remainingReads = 0
     }
 
     return this.#configs.get(volume)
@@ -156,7 +156,7 @@ class SavedConfigs {
   }
 
   save(): void {
-    if (this.#remainingReads === MAX_CONFIG_READS) return
+    if (this.remainingReads === MAX_CONFIG_READS) return
 
     SAVED_CONFIGS.set(this.context.autopilot.state, this.context.name, Object.fromEntries(this.#configs))
   }

@@ -58,7 +58,7 @@ export class RepositoryFolder {
   }
 
   hasRepository(): Result<boolean, Failure> {
-    return this.#attempt('read', () => this.within([], (folder) => folder.stat('config')) !== undefined)
+    return this.attempt('read', () => this.within([], (folder) => folder.stat('config')) !== undefined)
   }
 
   /**
@@ -79,8 +79,8 @@ export class RepositoryFolder {
    * for it.
    */
   keepReserve(): void {
-    const reserved = this.#attempt('write to', () => {
-      const neededBytes = this.#filesIn('index').reduce((sum, {sizeBytes}) => sum + sizeBytes, LOCKS_BYTES)
+    const reserved = this.attempt('write to', () => {
+      const neededBytes = this.filesIn('index').reduce((sum, {sizeBytes}) => sum + sizeBytes, LOCKS_BYTES)
       this.within([], (folder) => {
         if ((folder.stat(RESERVE)?.size ?? 0) >= neededBytes) return
 
@@ -93,24 +93,24 @@ export class RepositoryFolder {
   }
 
   releaseReserve(): void {
-    const removed = this.#attempt('write to', () => this.within([], (folder) => folder.remove(RESERVE)))
+    const removed = this.attempt('write to', () => this.within([], (folder) => folder.remove(RESERVE)))
     ignoreFailure(removed, 'restic reports it if space is still missing')
   }
 
   scan(): Result<ScannedFile[], Failure> {
-    return this.#attempt('read', () => {
+    return this.attempt('read', () => {
       const prefixes = this.within(['data'], (data) => data.names().filter((name) => /^[\da-f]{2}$/.test(name))) ?? []
       return [
-        ...prefixes.flatMap((prefix) => this.#filesIn('data', prefix)),
-        ...this.#filesIn('index'),
-        ...this.#filesIn('snapshots'),
+        ...prefixes.flatMap((prefix) => this.filesIn('data', prefix)),
+        ...this.filesIn('index'),
+        ...this.filesIn('snapshots'),
       ]
     })
   }
 
   /** Returns a map from each restic snapshot ID to the ctime of its file, in ms since 1970. */
   snapshotFiles(): Result<Map<string, number>, Failure> {
-    return this.#attempt('read', () => new Map(this.#filesIn('snapshots').map(({changedAt, id}) => [id, changedAt])))
+    return this.attempt('read', () => new Map(this.filesIn('snapshots').map(({changedAt, id}) => [id, changedAt])))
   }
 
   /**
@@ -120,21 +120,21 @@ export class RepositoryFolder {
   findDamaged(files: readonly StoredFile[]): ResultAsync<StoredFile[], Failure> {
     const findAll = async (): Promise<StoredFile[]> => {
       const damaged: StoredFile[] = []
-      for (const file of files) if (await this.#isDamaged(file)) damaged.push(file)
+      for (const file of files) if (await this.isDamaged(file)) damaged.push(file)
       return damaged
     }
 
-    return ResultAsync.fromPromise(findAll(), (error) => this.#failure('read', error))
+    return ResultAsync.fromPromise(findAll(), (error) => this.failure('read', error))
   }
 
   /**
    * Evicts files from the page cache, so that restic reads them from the disk. Errors are left for restic to report.
    */
   async dropCache(files: readonly StoredFile[]): Promise<void> {
-    for (const file of files) await this.#withFile(file, (folder) => folder.dropCache(file.id)).catch(() => {})
+    for (const file of files) await this.withFile(file, (folder) => folder.dropCache(file.id)).catch(() => {})
   }
 
-  #filesIn(kind: StoredFile['kind'], prefix?: string): ScannedFile[] {
+  private filesIn(kind: StoredFile['kind'], prefix?: string): ScannedFile[] {
     const files = this.within(prefix === undefined ? [kind] : [kind, prefix], (folder) => {
       const ids = folder.names().filter((id) => /^[\da-f]{64}$/.test(id) && id.startsWith(prefix ?? ''))
       return ids.map((id) => {
@@ -145,9 +145,9 @@ export class RepositoryFolder {
     return compact(files ?? [])
   }
 
-  async #isDamaged(file: StoredFile): Promise<boolean> {
+  private async isDamaged(file: StoredFile): Promise<boolean> {
     try {
-      const checksum = await this.#withFile(file, (folder) => sha256Of(folder.read(file.id, {fromMedium: true})))
+      const checksum = await this.withFile(file, (folder) => sha256Of(folder.read(file.id, {fromMedium: true})))
       return checksum !== undefined && checksum !== file.id
     } catch (error) {
       // An I/O error, for example from a bad sector, counts as damage to the file. A disconnected disk can cause the
@@ -159,16 +159,16 @@ export class RepositoryFolder {
     }
   }
 
-  async #withFile<T>(file: StoredFile, use: (folder: SharedFolder) => Promise<T>): Promise<T | undefined> {
+  private async withFile<T>(file: StoredFile, use: (folder: SharedFolder) => Promise<T>): Promise<T | undefined> {
     const folder = SharedFolder.open(this.root, ...this.subfolders, ...foldersOf(file))
     return folder && use(folder).finally(() => folder.close())
   }
 
-  #attempt<T>(action: string, work: () => T): Result<T, Failure> {
-    return Result.fromThrowable(work, (error) => this.#failure(action, error))()
+  private attempt<T>(action: string, work: () => T): Result<T, Failure> {
+    return Result.fromThrowable(work, (error) => this.failure(action, error))()
   }
 
-  #failure(action: string, error: unknown): Failure {
+  private failure(action: string, error: unknown): Failure {
     return failure('task-failed', `cannot ${action} ${this.path}: ${(error as Error).message}`)
   }
 }

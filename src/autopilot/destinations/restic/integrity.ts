@@ -16,29 +16,29 @@ import {check, checkWritten, listPacks, readNewPacks} from './read-back/packs.js
  * call `damageOf` afterwards. Only `readBack`, `confirmStored` and `requireIntact` fail on damage.
  */
 export class Integrity {
-  readonly #checked: CheckedRepository
-  readonly #queue = new Queue()
-  #listing: ResultAsync<void, Failure> | undefined
-  #daily: ResultAsync<void, Failure> | undefined
-  #full: ResultAsync<void, Failure> | undefined
+  private readonly checked: CheckedRepository
+  private readonly queue = new Queue()
+  private listing: ResultAsync<void, Failure> | undefined
+  private daily: ResultAsync<void, Failure> | undefined
+  private full: ResultAsync<void, Failure> | undefined
 
   constructor(
     checked: CheckedRepository,
     private readonly clock: Clock,
   ) {
-    this.#checked = checked
+    this.checked = checked
   }
 
   /** A counter that increases whenever any process records damage in this repository. */
   get damageCount(): number {
-    return this.#checked.memory.damageCount
+    return this.checked.memory.damageCount
   }
 
   /** Returns a function that looks up whether a restic snapshot is known to be damaged, and how. */
   damageOf(): (id: string) => Damage | undefined {
-    const {memory, unread} = this.#checked
+    const {memory, unread} = this.checked
     const damaged = memory.damagedSnapshots()
-    const general = memory.damage !== 'no' ? damageMessage(this.#checked) : unread
+    const general = memory.damage !== 'no' ? damageMessage(this.checked) : unread
     return (id) => {
       if (damaged.has(id)) return lostData(id)
       return general === undefined ? undefined : {message: general, isUncertain: true}
@@ -47,19 +47,19 @@ export class Integrity {
 
   /** Returns the IDs of the snapshots that have lost data. */
   damagedSnapshots(): ReadonlySet<string> {
-    return this.#checked.memory.damagedSnapshots()
+    return this.checked.memory.damagedSnapshots()
   }
 
   /** Records that a restic snapshot could not be read. */
   recordUnreadable(id: string, cause: string): void {
-    const {memory} = this.#checked
+    const {memory} = this.checked
     const damaged = memory.damagedSnapshots()
     // If the repository is already known to be damaged, do not record this read error as new damage. New damage
     // would make the next check download the entire repository.
     const isExplained = damaged.has(id) || memory.damage !== 'no'
     if (!isExplained) memory.recordDamage(cause)
 
-    this.#checked.isComplete = false
+    this.checked.isComplete = false
     memory.setDamagedSnapshots([...damaged, id])
   }
 
@@ -68,7 +68,7 @@ export class Integrity {
    * first result.
    */
   scanForListing(): ResultAsync<void, Failure> {
-    return (this.#listing ??= this.#run(() => readChanged(this.#checked, 'listing')))
+    return (this.listing ??= this.run(() => readChanged(this.checked, 'listing')))
   }
 
   /**
@@ -76,7 +76,7 @@ export class Integrity {
    * repository as damaged.
    */
   afterPrune(pruned: ResultAsync<void, Failure>): ResultAsync<void, Failure> {
-    const {memory, repository} = this.#checked
+    const {memory, repository} = this.checked
     const isNewDamage = ({message}: Failure): boolean =>
       UNREADABLE.test(message) && memory.damage === 'no' && this.damagedSnapshots().size === 0
     return pruned
@@ -87,13 +87,13 @@ export class Integrity {
           return err(failed)
         })
       })
-      .andThen(() => this.#readRewritten())
+      .andThen(() => this.readRewritten())
   }
 
-  #readRewritten(): ResultAsync<void, Failure> {
-    const checked = this.#checked
-    if (checked.repository.folder !== undefined) return this.#run(() => readChanged(checked, 'pruned'))
-    return this.#run(() =>
+  private readRewritten(): ResultAsync<void, Failure> {
+    const checked = this.checked
+    if (checked.repository.folder !== undefined) return this.run(() => readChanged(checked, 'pruned'))
+    return this.run(() =>
       safeTry(async function* () {
         yield* readNewPacks(checked, 'pruned')
         if (yield* checkWritten(checked)) return ok()
@@ -108,8 +108,8 @@ export class Integrity {
   /** Checks the repository, and returns the damage that affects the given snapshot, if any. */
   verify(id: string, depth: 'full' | 'routine'): ResultAsync<Damage | undefined, Failure> {
     const isProven = (): boolean =>
-      depth === 'routine' && this.#checked.isComplete === true && !this.damagedSnapshots().has(id)
-    return this.#check(depth)
+      depth === 'routine' && this.checked.isComplete === true && !this.damagedSnapshots().has(id)
+    return this.check(depth)
       .andThen(() => (isProven() ? ok(undefined) : this.checkSnapshot(id)))
       .map((damage) => damage ?? this.damageOf()(id))
   }
@@ -119,9 +119,9 @@ export class Integrity {
    * backup uploads the missing data again.
    */
   checkSnapshot(id: string): ResultAsync<Damage | undefined, Failure> {
-    const checked = this.#checked
+    const checked = this.checked
     const {memory} = checked
-    return this.#queue.add(() =>
+    return this.queue.add(() =>
       safeTry(async function* () {
         const found = yield* completeness(checked, id)
         if (found === 'deleted') return ok(deletedSnapshotDamage(id))
@@ -149,9 +149,9 @@ export class Integrity {
    * weeks to arrange, and most newly backed-up files will still be restorable.
    */
   prepareWrite(): ResultAsync<void, Failure> {
-    const checked = this.#checked
-    return this.#check('routine').andThen(() =>
-      this.#queue.add(() =>
+    const checked = this.checked
+    return this.check('routine').andThen(() =>
+      this.queue.add(() =>
         safeTry(async function* () {
           const {memory, repository} = checked
           if (repository.folder === undefined && !memory.knowsPacks) memory.setReadPacks(yield* listPacks(checked))
@@ -166,8 +166,8 @@ export class Integrity {
    * repository.
    */
   readBack(): ResultAsync<void, Failure> {
-    const checked = this.#checked
-    return this.#queue.add(() =>
+    const checked = this.checked
+    return this.queue.add(() =>
       safeTry(async function* () {
         const {folder, name} = checked.repository
         if (folder === undefined) return readNewPacks(checked, 'written')
@@ -183,7 +183,7 @@ export class Integrity {
    * during the upload, which may affect the new snapshot.
    */
   confirmStored(id: string, damageCount: number): ResultAsync<void, Failure> {
-    const checked = this.#checked
+    const checked = this.checked
     const {memory, repository} = checked
     const {folder} = repository
     // In a damaged repository, even a good new snapshot could fail verification and be discarded. So skip the
@@ -195,9 +195,7 @@ export class Integrity {
         if (folder !== undefined && (yield* folder.findDamaged([{id, kind: 'snapshots'}])).length > 0) return ok(true)
 
         const isProven =
-          folder === undefined
-            ? yield* this.#queue.add(() => checkWritten(checked))
-            : memory.damageCount === damageCount
+          folder === undefined ? yield* this.queue.add(() => checkWritten(checked)) : memory.damageCount === damageCount
         return isProven || isLeftAlone() ? ok(false) : this.checkSnapshot(id).map((damage) => damage !== undefined)
       }.bind(this),
     )
@@ -213,29 +211,29 @@ export class Integrity {
    * data.
    */
   requireIntact(): ResultAsync<void, Failure> {
-    return this.#checked.memory.damage !== 'no' ? errAsync(unrepaired(this.#checked)) : okAsync()
+    return this.checked.memory.damage !== 'no' ? errAsync(unrepaired(this.checked)) : okAsync()
   }
 
   /**
    * Runs `restic check` unless its result is cached, and then verifies the repository files that have changed.
    * @param depth `full` reads all data. `routine` reads a different part of the data each day.
    */
-  #check(depth: 'full' | 'routine'): ResultAsync<void, Failure> {
-    const checked = this.#checked
+  private check(depth: 'full' | 'routine'): ResultAsync<void, Failure> {
+    const checked = this.checked
     const read =
       depth === 'full'
-        ? (this.#full ??= this.#run(() => check(checked, 'all')))
-        : (this.#daily ??= this.#full ?? this.#run(() => checkSlices(checked, Math.floor(this.clock.now() / DAY_MS))))
-    return read.andThen(() => this.#run(() => readChanged(checked, 'routine')))
+        ? (this.full ??= this.run(() => check(checked, 'all')))
+        : (this.daily ??= this.full ?? this.run(() => checkSlices(checked, Math.floor(this.clock.now() / DAY_MS))))
+    return read.andThen(() => this.run(() => readChanged(checked, 'routine')))
   }
 
   /**
    * Runs a repository check. If restic fails on a local repository that is known to be damaged, that damage is
    * reported instead of the error.
    */
-  #run(work: () => ResultAsync<unknown, Failure>): ResultAsync<void, Failure> {
-    const {memory, repository} = this.#checked
-    return this.#queue
+  private run(work: () => ResultAsync<unknown, Failure>): ResultAsync<void, Failure> {
+    const {memory, repository} = this.checked
+    return this.queue
       .add(work)
       .map(() => undefined)
       .orElse((failed) => {

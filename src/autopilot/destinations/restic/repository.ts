@@ -40,15 +40,15 @@ export class Repository {
   /** The repository's address without credentials, for display. */
   readonly name: string
   readonly folder: RepositoryFolder | undefined
-  #canLock: Promise<boolean> | undefined
+  private canLock: Promise<boolean> | undefined
   #snapshots: readonly SnapshotRecord[] | undefined
   /**
    * The ctime that each snapshot file of a local repository had when the snapshot list was cached. Used to notice that
    * the cache is outdated.
    */
-  #files = new Map<string, number>()
-  readonly #batches = new WeakSet<object>()
-  readonly #listings = new Queue()
+  private files = new Map<string, number>()
+  private readonly batches = new WeakSet<object>()
+  private readonly listings = new Queue()
 
   constructor(
     private readonly site: RepositoryLocation,
@@ -62,8 +62,8 @@ export class Repository {
       programs,
       clock: timing,
       isImmutable: site.destination.isImmutable === true,
-      canLock: () => this.#isLockable(),
-      explain: (failed, command) => this.#explain(failed, command),
+      canLock: () => this.isLockable(),
+      explain: (failed, command) => this.explain(failed, command),
     })
   }
 
@@ -98,7 +98,7 @@ export class Repository {
    * itself fails if the repository is read-only.
    */
   assumeWritable(): void {
-    this.#canLock = Promise.resolve(true)
+    this.canLock = Promise.resolve(true)
   }
 
   /**
@@ -109,20 +109,20 @@ export class Repository {
   snapshots(batch?: object): ResultAsync<readonly SnapshotRecord[], Failure> {
     const list = (files: SnapshotFiles | undefined): ResultAsync<readonly SnapshotRecord[], Failure> => {
       const known = this.#snapshots
-      const unchanged = known?.filter(({id}) => files?.has(id) === true && files.get(id) === this.#files.get(id))
+      const unchanged = known?.filter(({id}) => files?.has(id) === true && files.get(id) === this.files.get(id))
       if (unchanged !== undefined && unchanged.length === files?.size) return okAsync(unchanged)
-      if (known !== undefined && files === undefined && batch !== undefined && this.#batches.has(batch)) {
+      if (known !== undefined && files === undefined && batch !== undefined && this.batches.has(batch)) {
         return okAsync(known)
       }
 
       return readSnapshots(this.restic).andTee(() => {
-        this.#files = new Map(files)
-        if (batch !== undefined) this.#batches.add(batch)
+        this.files = new Map(files)
+        if (batch !== undefined) this.batches.add(batch)
       })
     }
 
-    return this.#listings.add(() =>
-      this.#snapshotFiles()
+    return this.listings.add(() =>
+      this.snapshotFiles()
         .asyncAndThen(list)
         .andTee((snapshots) => (this.#snapshots = snapshots))
         .andThrough(() => this.checkMarker()),
@@ -131,11 +131,11 @@ export class Repository {
 
   /** Adds a snapshot that this process has just stored to the cached snapshot list. */
   remember(record: SnapshotRecord): void {
-    const changedAt = this.#snapshotFiles().unwrapOr(undefined)?.get(record.id)
+    const changedAt = this.snapshotFiles().unwrapOr(undefined)?.get(record.id)
     if (this.#snapshots === undefined || changedAt === undefined) return
 
     this.#snapshots = [...this.#snapshots.filter(({id}) => id !== record.id), record]
-    this.#files.set(record.id, changedAt)
+    this.files.set(record.id, changedAt)
   }
 
   /**
@@ -151,12 +151,12 @@ export class Repository {
         // `restic tag` gives the snapshot a new ID. Note which IDs exist now, so that the retagged snapshot can be told
         // apart from older duplicates, which may be damaged.
         const before = new Set((yield* this.recentSnapshots()).map(({id}) => id))
-        const filesBefore = yield* this.#snapshotFiles()
+        const filesBefore = yield* this.snapshotFiles()
         yield* this.restic.run(['tag', ...tags.flatMap((tag) => ['--set', tag]), record.id])
 
         // Before restic 0.18, `restic tag` does not print the new snapshot ID, so take it from the name of the newest
         // snapshot file. That file must be the right one, because `restic tag` locks out other writers.
-        const files = yield* this.#snapshotFiles()
+        const files = yield* this.snapshotFiles()
         const id = files?.has(record.id) === false ? newestFile(files) : undefined
         if (id !== undefined && filesBefore?.has(record.id) === true && !filesBefore.has(id)) {
           this.remember({...expected, id})
@@ -227,21 +227,21 @@ export class Repository {
     })
   }
 
-  #snapshotFiles(): Result<SnapshotFiles | undefined, Failure> {
+  private snapshotFiles(): Result<SnapshotFiles | undefined, Failure> {
     return this.folder?.snapshotFiles() ?? ok(undefined)
   }
 
-  async #isLockable(): Promise<boolean> {
+  private async isLockable(): Promise<boolean> {
     if (this.folder !== undefined) return this.folder.isWritable()
 
-    this.#canLock ??= this.restic.run(['list', 'snapshots']).match(
+    this.canLock ??= this.restic.run(['list', 'snapshots']).match(
       () => true,
       ({message}) => !message.includes('lock'),
     )
-    return this.#canLock
+    return this.canLock
   }
 
-  #explain(original: Failure, command: string | undefined): Failure {
+  private explain(original: Failure, command: string | undefined): Failure {
     const marker = this.checkMarker()
     if (marker.isErr()) return marker.error
 

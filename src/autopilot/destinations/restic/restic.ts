@@ -103,8 +103,8 @@ interface ResticContext {
 /** Runs the restic program on one repository. */
 export class Restic {
   /** Serializes the restic commands of this process, so that they do not lock each other out. */
-  readonly #queue = new Queue()
-  #version: Promise<string> | undefined
+  private readonly queue = new Queue()
+  private version: Promise<string> | undefined
 
   constructor(private readonly context: ResticContext) {}
 
@@ -114,8 +114,8 @@ export class Restic {
 
   /** True if restic has at least this minor version, such as 15 for 0.15. */
   async isAtLeast(wanted: number): Promise<boolean> {
-    this.#version ??= this.run(['version']).unwrapOr('')
-    const [major = 0, minor = 0] = [...(await this.#version).matchAll(/\d+/g)].map(Number)
+    this.version ??= this.run(['version']).unwrapOr('')
+    const [major = 0, minor = 0] = [...(await this.version).matchAll(/\d+/g)].map(Number)
     return major > 0 || minor >= wanted
   }
 
@@ -144,8 +144,8 @@ export class Restic {
       return guarded.asyncMap((guard) => collect(programs, program, options, guard))
     }
 
-    const execute = (program: Program): ResultAsync<ResticExit, Failure> => this.#queue.add(() => start(program))
-    return new ResultAsync(this.#retryWhileLocked(args, options, execute))
+    const execute = (program: Program): ResultAsync<ResticExit, Failure> => this.queue.add(() => start(program))
+    return new ResultAsync(this.retryWhileLocked(args, options, execute))
   }
 
   /**
@@ -155,15 +155,15 @@ export class Restic {
   pipe(args: readonly string[], sink: Sink): ResultAsync<ResticExit, Failure> {
     const execute = (program: Program): ResultAsync<ResticExit, Failure> =>
       ResultAsync.fromSafePromise(pipeOutput(this.context.programs, program, sink))
-    return new ResultAsync(this.#retryWhileLocked(args, {}, execute))
+    return new ResultAsync(this.retryWhileLocked(args, {}, execute))
   }
 
-  async #retryWhileLocked(
+  private async retryWhileLocked(
     args: readonly string[],
     options: RunOptions,
     execute: (program: Program) => ResultAsync<ResticExit, Failure>,
   ): Promise<Result<ResticExit, Failure>> {
-    const program = await this.#program(args, options)
+    const program = await this.program(args, options)
     const maxWaitMs = options.isUrgent === true ? LOCK_PAUSE_MS : LOCK_WAIT_MS
     for (let waitedMs = 0; ; waitedMs += LOCK_PAUSE_MS) {
       const result = await execute(program)
@@ -182,7 +182,7 @@ export class Restic {
     }
   }
 
-  async #program(args: readonly string[], {cwd, stallMs = STALL_MS, variables}: RunOptions): Promise<Program> {
+  private async program(args: readonly string[], {cwd, stallMs = STALL_MS, variables}: RunOptions): Promise<Program> {
     const skipsLock = READ_ONLY_COMMANDS.has(args[0]) && !(await this.context.canLock())
     const env: Login = {...ENVIRONMENT, ...this.login, ...statusVariables(args[0]), ...variables}
     const addresses = [env['RESTIC_REPOSITORY'], env['RESTIC_FROM_REPOSITORY']]

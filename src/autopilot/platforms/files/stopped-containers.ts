@@ -43,11 +43,11 @@ export class StoppedContainers implements StopRecord {
     const {programs, state} = this.autopilot
     const found = await inspect(ids, new Shell(programs, this.service.host, undefined))
     warnOnFailure(found, 'record the containers that the backup stops', programs)
-    if (found.isOk()) STOPPED.set(state, this.service.name, [...this.#recorded(ids), ...found.value])
+    if (found.isOk()) STOPPED.set(state, this.service.name, [...this.recorded(ids), ...found.value])
   }
 
   remove(ids: readonly string[]): void {
-    STOPPED.set(this.autopilot.state, this.service.name, this.#recorded(ids))
+    STOPPED.set(this.autopilot.state, this.service.name, this.recorded(ids))
   }
 
   clear(): void {
@@ -57,7 +57,7 @@ export class StoppedContainers implements StopRecord {
   /** See `Capturer.startLeftStopped`. */
   async start(obstacle: string | undefined): Promise<string | undefined> {
     const {autopilot, service} = this
-    const recorded = this.#recorded()
+    const recorded = this.recorded()
     if (recorded.length === 0) return undefined
 
     const started = await autopilot.programs.within(START_MS, async (programs) =>
@@ -90,7 +90,7 @@ export class StoppedContainers implements StopRecord {
     return undefined
   }
 
-  #recorded(except: readonly string[] = []): Container[] {
+  private recorded(except: readonly string[] = []): Container[] {
     const all = STOPPED.get(this.autopilot.state, this.service.name) ?? []
     return all.filter(({id}) => !except.includes(id))
   }

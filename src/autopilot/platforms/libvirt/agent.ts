@@ -35,7 +35,7 @@ export class GuestAgent {
 
   /** Pings the QEMU guest agent. Fails with `task-failed` if it does not answer. */
   ping(): ResultAsync<unknown, Failure> {
-    return this.#request('guest-ping', {}, z.unknown())
+    return this.request('guest-ping', {}, z.unknown())
   }
 
   /** Runs a shell script, and returns its output. Fails with `task-failed`, `timeout` or `interrupted`. */
@@ -48,7 +48,7 @@ export class GuestAgent {
       'capture-output': true,
     }
     const poll = async (pid: number): Promise<Result<string, Failure> | undefined> => {
-      const status = await this.#request('guest-exec-status', {pid}, statusSchema)
+      const status = await this.request('guest-exec-status', {pid}, statusSchema)
       if (status.isErr()) return err(status.error)
       if (!status.value.exited) return undefined
       if (status.value.exitcode === 0) return ok(decoded(status.value['out-data']))
@@ -59,14 +59,14 @@ export class GuestAgent {
 
     const late = (why: 'interrupted' | 'timeout'): Result<string, Failure> =>
       fail(why, 'a command in the VM has not finished')
-    const started = this.#request('guest-exec', parameters, startedSchema)
+    const started = this.request('guest-exec', parameters, startedSchema)
     return safeTry(async function* () {
       const {pid} = yield* started
       return until(() => poll(pid), {clock, deadline: awakeTime(clock) + SCRIPT_MS, late, pauseMs: PAUSE_MS, signal})
     })
   }
 
-  #request<T>(execute: string, parameters: object, schema: z.ZodMiniType<T>): ResultAsync<T, Failure> {
+  private request<T>(execute: string, parameters: object, schema: z.ZodMiniType<T>): ResultAsync<T, Failure> {
     const request = JSON.stringify({execute, arguments: parameters})
     const parse = Result.fromThrowable(
       (line: string) => schema.parse(JSON.parse(line).return),

@@ -57,27 +57,27 @@ export class ClusterReads {
     const {pve} = this
     const [type, selector] = guestSelector(service)
     const key = `guest ${type} ${selector}`
-    if (this.#isFirst('guest', key)) return this.#once(key, () => pve.service(GuestService).find(type, selector))
+    if (this.isFirst('guest', key)) return this.once(key, () => pve.service(GuestService).find(type, selector))
 
-    const resources = this.#once('guests', () => pve.repository(Inventory).current({}))
+    const resources = this.once('guests', () => pve.repository(Inventory).current({}))
     return resources.andThen(({guests}) => {
       const found = resolveGuest(guests, type, selector)
       return found.isOk()
         ? found
-        : this.#once(key, () => pve.service(Visibility).explain<Guest>(found.error, guests.length))
+        : this.once(key, () => pve.service(Visibility).explain<Guest>(found.error, guests.length))
     })
   }
 
   resources(): ResultAsync<ClusterResources, Failure> {
-    return this.#once('resources', () => this.pve.repository(Inventory).resources())
+    return this.once('resources', () => this.pve.repository(Inventory).resources())
   }
 
   status(): ResultAsync<ClusterStatus, Failure> {
-    return this.#once('status', () => this.pve.repository(Inventory).status())
+    return this.once('status', () => this.pve.repository(Inventory).status())
   }
 
   definitions(): ResultAsync<readonly StorageDefinition[], Failure> {
-    return this.#once('definitions', () => this.pve.repository(StorageRepository).list())
+    return this.once('definitions', () => this.pve.repository(StorageRepository).list())
   }
 
   /** Returns the definition of a storage, or undefined if the login may not read it. */
@@ -106,20 +106,20 @@ export class ClusterReads {
 
   /** Returns the privileges that the Proxmox user or API token has on an ACL path. */
   privileges(path: string): ResultAsync<string[], Failure> {
-    const read = this.#once(`permissions ${path}`, () => this.pve.repository(AccessRepository).permissions(path))
+    const read = this.once(`permissions ${path}`, () => this.pve.repository(AccessRepository).permissions(path))
     return read.map((permissions) => Object.keys(permissions[path] ?? {}))
   }
 
   /** Checks that a node can write backups to a storage. Fails like `StorageCheck.require`. */
   checkStorage(node: string, storage: string): ResultAsync<unknown, Failure> {
-    return this.#once(`check ${node} ${storage}`, () =>
+    return this.once(`check ${node} ${storage}`, () =>
       this.pve.service(StorageCheck).require({node, storage, content: 'backup'}),
     )
   }
 
   /** Returns the backup jobs that will run, most frequent first. A login without Sys.Audit on `/` sees none. */
   scheduledJobs(): ResultAsync<readonly BackupJob[], Failure> {
-    return this.#once('jobs', () =>
+    return this.once('jobs', () =>
       this.pve
         .repository(JobRepository)
         .list()
@@ -130,16 +130,16 @@ export class ClusterReads {
 
   /** Returns the storage of the backup jobs that name none. */
   defaultStorage(node: string): ResultAsync<string, Failure> {
-    const defaults = this.#once(`defaults ${node}`, () => this.pve.repository(BackupRepository).defaults(node))
+    const defaults = this.once(`defaults ${node}`, () => this.pve.repository(BackupRepository).defaults(node))
     return defaults.map(({storage = 'local'}) => storage)
   }
 
   timeZone(node: string): ResultAsync<string, Failure> {
-    return this.#once(`time zone ${node}`, () => this.pve.repository(NodeRepository).timeZone(node))
+    return this.once(`time zone ${node}`, () => this.pve.repository(NodeRepository).timeZone(node))
   }
 
   recentTasks(): ResultAsync<readonly TaskSummary[], Failure> {
-    return this.#once('tasks', () => this.pve.repository(TaskRepository).recent())
+    return this.once('tasks', () => this.pve.repository(TaskRepository).recent())
   }
 
   /**
@@ -147,15 +147,15 @@ export class ClusterReads {
    * @param storage by default, all storages
    */
   backups(storage: string | undefined, access: StorageAccess): ResultAsync<BackupInventory, Failure> {
-    return this.#once(`all backups ${storage ?? ''}`, () =>
-      this.pve.service(BackupInventoryService).list(this.#places(storage, access)),
+    return this.once(`all backups ${storage ?? ''}`, () =>
+      this.pve.service(BackupInventoryService).list(this.places(storage, access)),
     )
   }
 
   /** Lists a guest's backups on a storage, including those whose details Proxmox VE hides from a read-only login. */
   backupsWithHidden(storage: string, owner: Owner, access: StorageAccess): ResultAsync<BackupInventory, Failure> {
-    const listed = this.#once(`hidden backups ${storage}`, () =>
-      this.pve.service(BackupInventoryService).listWithHidden(this.#places(storage, access)),
+    const listed = this.once(`hidden backups ${storage}`, () =>
+      this.pve.service(BackupInventoryService).listWithHidden(this.places(storage, access)),
     )
     return listed.map(({backups, unseen}) => ({backups: backups.filter((backup) => isBackupOf(backup, owner)), unseen}))
   }
@@ -171,10 +171,10 @@ export class ClusterReads {
     owner: Owner,
     access: StorageAccess,
   ): ResultAsync<BackupInventory, Failure> {
-    const listAlone = () => this.pve.service(BackupInventoryService).list(this.#places(storage, access), [owner])
+    const listAlone = () => this.pve.service(BackupInventoryService).list(this.places(storage, access), [owner])
     const listAll = () => this.backups(storage, access)
-    const first = this.#once(`backups ${storage ?? ''}`, listAlone)
-    if (this.#isFirst(`owner on ${storage ?? ''}`, `${owner.type ?? ''} ${owner.vmid}`)) return first
+    const first = this.once(`backups ${storage ?? ''}`, listAlone)
+    if (this.isFirst(`owner on ${storage ?? ''}`, `${owner.type ?? ''} ${owner.vmid}`)) return first
     return safeTry(async function* () {
       const {unseen} = yield* first
       const all = await listAll()
@@ -183,15 +183,15 @@ export class ClusterReads {
     })
   }
 
-  #places(storage: string | undefined, {isNamed}: StorageAccess): BackupPlaces {
+  private places(storage: string | undefined, {isNamed}: StorageAccess): BackupPlaces {
     return storage === undefined ? {} : {storages: [storage], isNamed}
   }
 
-  #isFirst(group: string, member: string): boolean {
-    return this.#once(`first ${group}`, () => member) === member
+  private isFirst(group: string, member: string): boolean {
+    return this.once(`first ${group}`, () => member) === member
   }
 
-  #once<T>(key: string, read: () => T): T {
+  private once<T>(key: string, read: () => T): T {
     if (!this.#answers.has(key)) this.#answers.set(key, read())
     return this.#answers.get(key) as T
   }

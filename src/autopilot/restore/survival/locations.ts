@@ -32,7 +32,7 @@ export class Locations {
   /**
    * Caches the results of `#onSameFilesystem` by destination name, because each call reads the records of all services.
    */
-  readonly #sharing = new Map<string, readonly Location[]>()
+  private readonly sharing = new Map<string, readonly Location[]>()
 
   constructor(
     private readonly autopilot: Autopilot,
@@ -45,7 +45,7 @@ export class Locations {
   }
 
   get here(): Location {
-    return this.#asGuest({with: [THIS_MACHINE, ...this.ownNodes], isElsewhere: false}, [ownName()])
+    return this.asGuest({with: [THIS_MACHINE, ...this.ownNodes], isElsewhere: false}, [ownName()])
   }
 
   guestOf(service: ServiceSettings): Guest | undefined {
@@ -58,7 +58,7 @@ export class Locations {
   }
 
   ofService(service: ServiceSettings): Location {
-    if (service.esxi !== undefined) return this.#ofEsxiHost(service.esxi.host)
+    if (service.esxi !== undefined) return this.ofEsxiHost(service.esxi.host)
     if (!isInCluster(service)) {
       const host = serviceHost(service)
       return host === undefined ? this.here : this.ofHost(host)
@@ -74,7 +74,7 @@ export class Locations {
 
   ofHost(host: string): Location {
     const location = hostLocation(host)
-    return location.isElsewhere ? location : this.#asGuest(location, location.with)
+    return location.isElsewhere ? location : this.asGuest(location, location.with)
   }
 
   /** Returns the physical location of a backup folder or restic repository, such as this machine or a file server. */
@@ -116,19 +116,19 @@ export class Locations {
    * @param implied the location derived from the destination's address; used if the config file sets none
    */
   ofCopy(destination: DestinationSettings, implied: Location): Location {
-    const declared = destination.location === undefined ? implied : this.#ofName(destination.location)
+    const declared = destination.location === undefined ? implied : this.ofName(destination.location)
     const named = {...declared, with: [...declared.with, destination.name]}
-    const sharing = this.#sharing.get(destination.name) ?? this.#onSameFilesystem(destination)
-    this.#sharing.set(destination.name, sharing)
+    const sharing = this.sharing.get(destination.name) ?? this.onSameFilesystem(destination)
+    this.sharing.set(destination.name, sharing)
     return lostWithAny([named, ...sharing])
   }
 
-  #ofEsxiHost(host: EsxiHost): Location {
+  private ofEsxiHost(host: EsxiHost): Location {
     const location = hostLocation(esxiHostname(host))
     return {...location, with: [...new Set([host.name, ...location.with])]}
   }
 
-  #ofName(name: string): Location {
+  private ofName(name: string): Location {
     const {guests, nodes, storages} = this.cluster
     if (name === THIS_MACHINE) return this.here
     if (storages.some(({storage}) => storage === name)) return this.ofStorage(name, undefined)
@@ -144,7 +144,7 @@ export class Locations {
     return {with: [name], isElsewhere: !atHome.includes(name)}
   }
 
-  #onSameFilesystem(destination: DestinationSettings): Location[] {
+  private onSameFilesystem(destination: DestinationSettings): Location[] {
     const {catalog, settings} = this.autopilot
     const scannedDevices = (targets: readonly BackupTarget[]): number[] =>
       compact(targets.map((target) => catalog.scan(target)?.device))
@@ -162,14 +162,14 @@ export class Locations {
    * A machine such as a NAS may itself be a VM or container. In that case, records that it would be lost along with its
    * hypervisor or storages.
    */
-  #asGuest(location: Location, names: readonly string[]): Location {
+  private asGuest(location: Location, names: readonly string[]): Location {
     const {configs, guests} = this.cluster
     const matching = guests.filter((guest) =>
       names.some((name) => name === guest.name || configs.get(guest)?.addresses.includes(name)),
     )
     const needed = matching.flatMap((guest) => [guest.node, ...(configs.get(guest)?.storages ?? [])])
     const vms = compact(this.autopilot.settings.services.map(({esxi}) => esxi)).filter(({vm}) => names.includes(vm))
-    return {...location, with: [...location.with, ...needed, ...vms.flatMap(({host}) => this.#ofEsxiHost(host).with)]}
+    return {...location, with: [...location.with, ...needed, ...vms.flatMap(({host}) => this.ofEsxiHost(host).with)]}
   }
 }
 

@@ -36,7 +36,7 @@ export class Survival {
   /**
    * The cluster's nodes, guests and storages. They are cached, because reading them costs one API request per guest.
    */
-  #cluster: Promise<ClusterMap> | undefined
+  private cluster: Promise<ClusterMap> | undefined
 
   constructor(private readonly autopilot: Autopilot) {}
 
@@ -53,7 +53,7 @@ export class Survival {
     if (cluster.isErr() && services.some(isInCluster)) return err(cluster.error)
 
     const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
-    const placements = await this.#placements(services, locations)
+    const placements = await this.placements(services, locations)
     const known = knownNames(placements)
     if (!known.includes(lost)) {
       return fail('not-found', `no service or backup is at a host or location named "${lost}"`, {
@@ -61,7 +61,7 @@ export class Survival {
       })
     }
 
-    return ok(this.#survivors(placements, lost, locations))
+    return ok(this.survivors(placements, lost, locations))
   }
 
   /**
@@ -78,7 +78,7 @@ export class Survival {
     }
 
     const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
-    const placements = await this.#placements(services, locations)
+    const placements = await this.placements(services, locations)
     const names = new Set([...general, ...knownNames(placements)])
     // The scenario of a network storage includes its server, so the server's address would only repeat it.
     const {nodes, storages} = locations.cluster
@@ -88,10 +88,10 @@ export class Survival {
       if (!kept.has(name)) names.delete(name)
     }
 
-    return [...names].map((lost) => ({lost, survivors: this.#survivors(placements, lost, locations)}))
+    return [...names].map((lost) => ({lost, survivors: this.survivors(placements, lost, locations)}))
   }
 
-  #survivors(placements: readonly Placement[], lost: string, locations: Locations): Survivor[] {
+  private survivors(placements: readonly Placement[], lost: string, locations: Locations): Survivor[] {
     const allLost = lostTogether(lost, locations)
     return placements.map((placement) => survivorOf(placement, allLost, this.autopilot.timing.now()))
   }
@@ -101,14 +101,14 @@ export class Survival {
    * or storage that is the single point of failure.
    */
   async unprotected(services: readonly ServiceSettings[]): Promise<{service: string; lost: string}[]> {
-    const locations = await this.#locations()
+    const locations = await this.locations()
     return services.flatMap((service) => {
-      const {location, replicas} = this.#placement(service, locations, [])
+      const {location, replicas} = this.placement(service, locations, [])
       // The first run will also make the configured copies.
       if (replicas.length === 0 && this.autopilot.settings.copies.length > 0) return []
 
       const backups =
-        replicas.length > 0 ? replicas.map((replica) => replica.location) : this.#planned(service, locations)
+        replicas.length > 0 ? replicas.map((replica) => replica.location) : this.planned(service, locations)
       const lost = singlePointOfLoss(location, [...backups, ...locations.ofStoragesInUse(service)])
       return lost === undefined ? [] : [{service: service.name, lost}]
     })
@@ -119,7 +119,7 @@ export class Survival {
    * a disk in this machine that has no configured location, because nothing about it is guessed.
    */
   async assumptions(): Promise<string[]> {
-    const locations = await this.#locations()
+    const locations = await this.locations()
     const destinations = this.autopilot.settings.copies.filter(({location}) => location !== HOME)
     const assumptions = destinations.map((destination) => {
       const {backup, name} = destination
@@ -134,13 +134,13 @@ export class Survival {
     return compact(assumptions)
   }
 
-  async #locations(): Promise<Locations> {
-    this.#cluster ??= readClusterMap(this.autopilot).unwrapOr(NO_CLUSTER)
-    return new Locations(this.autopilot, await this.#cluster)
+  private async locations(): Promise<Locations> {
+    this.cluster ??= readClusterMap(this.autopilot).unwrapOr(NO_CLUSTER)
+    return new Locations(this.autopilot, await this.cluster)
   }
 
   /** Returns the future backup location of a service that has no backups yet. */
-  #planned(service: ServiceSettings, locations: Locations): Location[] {
+  private planned(service: ServiceSettings, locations: Locations): Location[] {
     const {backup} = this.autopilot.settings
     if (!isInCluster(service)) return [locations.ofFolder(backup)]
 
@@ -150,12 +150,12 @@ export class Survival {
   }
 
   /** Like `#placement`, but adds the newest intact backup of a guest on each storage that is no destination. */
-  async #placements(services: readonly ServiceSettings[], locations: Locations): Promise<Placement[]> {
+  private async placements(services: readonly ServiceSettings[], locations: Locations): Promise<Placement[]> {
     const unprinted = await unprintedPasswords(this.autopilot)
     const batch = {}
     const placements: Placement[] = []
     for (const service of services) {
-      const placement = this.#placement(service, locations, unprinted)
+      const placement = this.placement(service, locations, unprinted)
       const {found} = await searchOtherStorages(this.autopilot, service, batch)
       const byStorage = new Map<string, LocatedReplica>()
       for (const {id, time} of found.filter(isTrusted)) {
@@ -166,7 +166,7 @@ export class Survival {
           storage,
           locations.cluster.backups.get(id) ?? locations.guestOf(service)?.node,
         )
-        const keyLocation = this.#keyLocation(storage, locations.cluster)
+        const keyLocation = this.keyLocation(storage, locations.cluster)
         byStorage.set(storage, {destination: storage, time, location, ...defined({keyLocation})})
       }
 
@@ -177,7 +177,7 @@ export class Survival {
   }
 
   /** A storage's encryption key that was not printed exists only on the nodes, so a one-node cluster can lose it. */
-  #keyLocation(storage: string, {nodes, storages}: ClusterMap): Location | undefined {
+  private keyLocation(storage: string, {nodes, storages}: ClusterMap): Location | undefined {
     if (!unprintedKeys(this.autopilot, storages).includes(storage)) return undefined
     return {with: nodes.length === 1 ? nodes : [], isElsewhere: false}
   }
@@ -186,17 +186,21 @@ export class Survival {
    * Returns the physical locations of a service and of its backups.
    * @param unprinted the encrypted destinations whose passwords cannot be recovered with any printed recovery kit
    */
-  #placement(service: ServiceSettings, locations: Locations, unprinted: readonly string[]): Placement {
+  private placement(service: ServiceSettings, locations: Locations, unprinted: readonly string[]): Placement {
     const targets = targetsOf(this.autopilot.settings, service)
     return {
       service: service.name,
       location: locations.ofService(service),
       presence: presenceOf(service, locations),
-      replicas: compact(targets.map((target) => this.#newestReplica(target, locations, unprinted))),
+      replicas: compact(targets.map((target) => this.newestReplica(target, locations, unprinted))),
     }
   }
 
-  #newestReplica(target: BackupTarget, locations: Locations, unprinted: readonly string[]): LocatedReplica | undefined {
+  private newestReplica(
+    target: BackupTarget,
+    locations: Locations,
+    unprinted: readonly string[],
+  ): LocatedReplica | undefined {
     const {autopilot} = this
     const {destination, service} = target
     const newest = newestIntact(autopilot, target)
@@ -211,7 +215,7 @@ export class Survival {
       if (unprinted.includes(destination.name)) keyLocation = locations.here
     } else {
       implied = locations.ofStorage(storage, backups.get(newest.id) ?? locations.guestOf(service)?.node)
-      keyLocation = this.#keyLocation(storage, locations.cluster)
+      keyLocation = this.keyLocation(storage, locations.cluster)
     }
 
     const scanProblem =

@@ -9,7 +9,7 @@ import {sendRequest} from '../../notifications/channels/post.js'
  * stops.
  */
 export class Heartbeat {
-  readonly #left = new Set<number>()
+  private readonly left = new Set<number>()
 
   /**
    * Creates the sender of heartbeats to an external monitor.
@@ -27,8 +27,8 @@ export class Heartbeat {
    * the daemon is alive.
    */
   async after(batch: number): Promise<void> {
-    this.#left.delete(batch)
-    if (this.#left.size > 0) return
+    this.left.delete(batch)
+    if (this.left.size > 0) return
 
     this.begin()
     const {heartbeat} = this.autopilot.settings
@@ -39,7 +39,7 @@ export class Heartbeat {
   }
 
   private begin(): void {
-    for (let batch = 0; batch < this.batches; batch++) this.#left.add(batch)
+    for (let batch = 0; batch < this.batches; batch++) this.left.add(batch)
   }
 
   private isHealthy(): boolean {

@@ -7,10 +7,10 @@ import {Outbox} from '../../notifications/outbox.js'
  * sends one alert per outage.
  */
 export class StateOutage {
-  #isNoticed = false
-  #noticedAt = Number.NEGATIVE_INFINITY
+  private isNoticed = false
+  private noticedAt = Number.NEGATIVE_INFINITY
   /** Why the state database became unusable. Set until the alert about it is sent. */
-  #unreported: string | undefined
+  private unreported: string | undefined
 
   /**
    * Creates the watcher for outages of the state database.
@@ -30,26 +30,26 @@ export class StateOutage {
     const {settings, state, timing} = this.autopilot
     if (state.isTemporary) {
       // On a nearly full disk, the database keeps failing and recovering. Send at most one alert per cooldown period.
-      if (!this.#isNoticed && Math.abs(timing.now() - this.#noticedAt) >= settings.cooldownMs) {
-        this.#isNoticed = true
-        this.#noticedAt = timing.now()
-        this.#unreported = state.outage
+      if (!this.isNoticed && Math.abs(timing.now() - this.noticedAt) >= settings.cooldownMs) {
+        this.isNoticed = true
+        this.noticedAt = timing.now()
+        this.unreported = state.outage
       }
 
       if (isIdle) state.reconnect()
       if (state.outage === undefined) {
-        this.#isNoticed = false
+        this.isNoticed = false
         this.log('the state database works again')
       }
     }
 
-    if (this.#unreported === undefined) return
+    if (this.unreported === undefined) return
 
     const impact = state.isTemporary
       ? 'Backups and checks continue, but updates are postponed and old backups are not deleted'
       : 'The state database works again'
-    const text = `${this.#unreported}. ${impact}. Check the free space and permissions of the state folder`
+    const text = `${this.unreported}. ${impact}. Check the free space and permissions of the state folder`
     const isSent = await this.autopilot.part(Outbox).sendUnrecorded(stateAlert(text))
-    if (isSent) this.#unreported = undefined
+    if (isSent) this.unreported = undefined
   }
 }

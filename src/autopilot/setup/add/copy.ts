@@ -69,24 +69,24 @@ function newRepositoryPassword(): Secret {
  */
 export class PendingPassword {
   readonly value: Secret
-  readonly #file: string
+  private readonly file: string
 
   constructor(
     address: string,
     private readonly environment: AppEnvironment,
   ) {
     const id = createHash('sha256').update(address).digest('hex').slice(0, 16)
-    this.#file = path.join(secretsFolder(environment), `autopilot-pending-${id}`)
-    const earlier = existingText(this.#file)?.trim()
+    this.file = path.join(secretsFolder(environment), `autopilot-pending-${id}`)
+    const earlier = existingText(this.file)?.trim()
     this.value = earlier ? new Secret(earlier) : newRepositoryPassword()
   }
 
   save(): void {
-    writeSecret(this.#file, this.value.reveal(), this.environment)
+    writeSecret(this.file, this.value.reveal(), this.environment)
   }
 
   remove(): void {
-    fs.rmSync(this.#file, {force: true})
+    fs.rmSync(this.file, {force: true})
   }
 }
 

@@ -72,7 +72,7 @@ type Step = readonly [text: string, work: () => Promise<Result<unknown, Failure>
  */
 export class Deployment {
   readonly #access: DeployedAccess
-  readonly #ssh: Ssh
+  private readonly ssh: Ssh
   readonly #key: DeployedKey
 
   constructor(
@@ -81,7 +81,7 @@ export class Deployment {
     private readonly container: Guest,
   ) {
     this.#access = parts.pve.service(DeployedAccess)
-    this.#ssh = new Ssh(parts.runtime, parts.pve)
+    this.ssh = new Ssh(parts.runtime, parts.pve)
     this.#key = new DeployedKey(parts, settings, container.name ?? '')
   }
 
@@ -231,7 +231,7 @@ export class Deployment {
     const {batch, context, pve, signal} = this.parts
     const target = await new NodeRoutes(this.parts.runtime, pve, context.ssh).target(this.container.node)
     return target.map(
-      (found) => new DeployedContainer({ssh: this.#ssh, container: this.container, target: found, batch, signal}),
+      (found) => new DeployedContainer({ssh: this.ssh, container: this.container, target: found, batch, signal}),
     )
   }
 

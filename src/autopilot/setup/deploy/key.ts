@@ -58,18 +58,18 @@ interface KeyParts {
 
 /** Manages the SSH key of a deployed autopilot on the hosts that accept it. */
 export class DeployedKey {
-  readonly #hosts: KeyHosts
-  readonly #names: KeyNames
-  readonly #ssh: Ssh
+  private readonly hosts: KeyHosts
+  private readonly names: KeyNames
+  private readonly ssh: Ssh
 
   constructor(
     private readonly parts: KeyParts,
     private readonly settings: AutopilotSettings,
     private readonly name: string,
   ) {
-    this.#ssh = new Ssh(parts.runtime, parts.pve)
-    this.#hosts = new KeyHosts(parts.environment, identityOf(settings, parts.context.name, name))
-    this.#names = {comment: `homelab-autopilot@${name}`, folder: `homelab-gate/${name}`}
+    this.ssh = new Ssh(parts.runtime, parts.pve)
+    this.hosts = new KeyHosts(parts.environment, identityOf(settings, parts.context.name, name))
+    this.names = {comment: `homelab-autopilot@${name}`, folder: `homelab-gate/${name}`}
   }
 
   /**
@@ -104,14 +104,14 @@ export class DeployedKey {
     const kept = [...recorded.filter(isNeeded), ...left.map(({host}) => host)]
     // Record which hosts get the SSH key before installing it. The key can then be revoked everywhere, even if the
     // deployment is interrupted.
-    yield* this.#hosts.replace(distinctHosts([...kept, ...hosts]))
+    yield* this.hosts.replace(distinctHosts([...kept, ...hosts]))
     if (hosts.length === 0) return ok(problems)
 
-    const text = yield* inside.run('create an SSH key', CREATE, {words: [this.#names.comment]})
+    const text = yield* inside.run('create an SSH key', CREATE, {words: [this.names.comment]})
     const key = yield* parsePublicKey(text)
     const from = [...(yield* sourceAddresses(pve, container)), ...(this.settings.deploy?.ssh_from ?? [])]
     const {failures, known, touched} = await this.install(hosts, this.acceptances(key, from, needs))
-    yield* this.#hosts.replace(distinctHosts([...kept, ...touched]))
+    yield* this.hosts.replace(distinctHosts([...kept, ...touched]))
     const words = [known.map(({config}) => config).join(''), known.map(({keys}) => keys).join('')]
     yield* inside.run('write the SSH configuration', CONFIGURE, {words})
     return ok([...problems, ...failures])
@@ -134,12 +134,12 @@ export class DeployedKey {
     // the key, a warning is enough.
     const left = failed.filter(({host}) => known.includes(host))
     for (const {warning} of failed.filter((entry) => !left.includes(entry))) this.parts.options.onWarning?.(warning)
-    return this.#hosts.replace(left.map(({host}) => host)).map(() => left.map(({warning}) => warning))
+    return this.hosts.replace(left.map(({host}) => host)).map(() => left.map(({warning}) => warning))
   }
 
   /** The recorded hosts that may still accept the autopilot's SSH key. */
   get listedHosts(): string[] {
-    return this.#hosts
+    return this.hosts
       .list()
       .unwrapOr([])
       .map(({label}) => label)
@@ -147,7 +147,7 @@ export class DeployedKey {
 
   private recorded(): Result<ReachedHost[], Failure> {
     const {name} = this
-    return NAME.test(name) ? this.#hosts.list() : fail('usage', `invalid container name: ${JSON.stringify(name)}`)
+    return NAME.test(name) ? this.hosts.list() : fail('usage', `invalid container name: ${JSON.stringify(name)}`)
   }
 
   private acceptances(
@@ -155,7 +155,7 @@ export class DeployedKey {
     from: readonly string[],
     needs: AccessNeeds,
   ): Record<GrantedHost['access'], Acceptance> {
-    const {comment, folder} = this.#names
+    const {comment, folder} = this.names
     const program = gateProgram(gateRules(nodeGrants(this.settings, needs)))
     // This script restricts what the SSH key may run. Name it after its hash, so that the cluster-wide
     // `authorized_keys` refers to this exact version. A node that only has an outdated script then refuses all
@@ -179,7 +179,7 @@ export class DeployedKey {
     // file.
     for (const {access, ...host} of hosts) {
       const route = await this.routeTo(host)
-      const accepted = await authorizeKeyOn(host, route, this.#names, acceptances[access], this.#ssh, batch)
+      const accepted = await authorizeKeyOn(host, route, this.names, acceptances[access], this.ssh, batch)
       if (accepted.isOk() || !NO_LOGIN.test(accepted.error.message)) touched.push(host)
       if (accepted.isErr()) {
         const hostAndReason = accepted.error.message
@@ -206,7 +206,7 @@ export class DeployedKey {
     const left: {host: ReachedHost; warning: Prose}[] = []
     let isClusterDone = false
     for (const host of distinctHosts(hosts)) {
-      const removed = await revokeKeyOn(await this.routeTo(host), this.#names, this.#ssh, this.parts.batch)
+      const removed = await revokeKeyOn(await this.routeTo(host), this.names, this.ssh, this.parts.batch)
       if (removed.isOk()) {
         isClusterDone ||= isShared(host)
         continue
@@ -214,8 +214,8 @@ export class DeployedKey {
 
       const warning = sentences(
         `${host.label} may still accept the autopilot's SSH key: ${removed.error.message}`,
-        prose`Repeat this command later, or run: ${manualRemoval(host, this.#names)}`,
-        `If the host no longer exists, delete it from ${this.#hosts.file}`,
+        prose`Repeat this command later, or run: ${manualRemoval(host, this.names)}`,
+        `If the host no longer exists, delete it from ${this.hosts.file}`,
       )
       left.push({host, warning})
     }

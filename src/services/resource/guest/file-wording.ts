@@ -34,28 +34,28 @@ export class FileWording {
 
   failure(cause: Failure): Failure {
     // A failed task quotes the flags of programs on the node.
-    const message = cause.kind === 'task-failed' ? cause.message : this.#reword(cause.message)
-    const hint = cause.hint && mapText(cause.hint, (text) => this.#reword(text))
+    const message = cause.kind === 'task-failed' ? cause.message : this.reword(cause.message)
+    const hint = cause.hint && mapText(cause.hint, (text) => this.reword(text))
     return {...cause, message, ...defined({hint})}
   }
 
   assessment({notes = [], refusals = [], warnings = [], ...rest}: Assessment): Assessment {
     return {
       ...rest,
-      notes: notes.map((note) => this.#reword(note)),
+      notes: notes.map((note) => this.reword(note)),
       refusals: refusals.map((refusal) => ({...refusal, failure: this.failure(refusal.failure)})),
-      warnings: warnings.map((warning) => mapText(warning, (text) => this.#reword(text))),
+      warnings: warnings.map((warning) => mapText(warning, (text) => this.reword(text))),
     }
   }
 
-  #reword(text: string): string {
+  private reword(text: string): string {
     return text.replaceAll(FLAG_ONLY, '').replaceAll(FLAG, (flag, name: string) => {
-      const key = this.#keyFor(name)
+      const key = this.keyFor(name)
       return key === undefined ? flag : `"${key}"`
     })
   }
 
-  #keyFor(flag: string): string | undefined {
+  private keyFor(flag: string): string | undefined {
     if (flag === 'password-stdin') return 'passwordFile'
 
     const sameName = this.keys.find((key) => key.toLowerCase() === flag.replaceAll('-', ''))

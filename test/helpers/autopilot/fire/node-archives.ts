@@ -20,8 +20,8 @@ export class NodeArchives {
   readonly env = ALLOW_SSH
   readonly programs: string
   /** The volume key of each file that the simulator lists. */
-  readonly #listed = new Map<string, string>()
-  readonly #files: string
+  private readonly listed = new Map<string, string>()
+  private readonly files: string
 
   constructor(
     private readonly simulator: Simulator,
@@ -29,8 +29,8 @@ export class NodeArchives {
   ) {
     const onNode = path.join(folder, 'node-bin')
     this.programs = path.join(folder, 'bin')
-    this.#files = path.join(folder, 'archives')
-    for (const name of [onNode, this.programs, this.#files]) fs.mkdirSync(name, {recursive: true})
+    this.files = path.join(folder, 'archives')
+    for (const name of [onNode, this.programs, this.files]) fs.mkdirSync(name, {recursive: true})
 
     const token = `${simulator.tokenId}=${simulator.tokenSecret}`
     // The simulator has no files, so commands that handle an archive run on this machine.
@@ -41,7 +41,7 @@ export class NodeArchives {
       `NODE_TOKEN='${token}' NODE_URL='${simulator.url}' exec '${process.execPath}' '${SSH}' "$@"`,
     ]
     writeScript(path.join(this.programs, 'ssh'), ssh.join('\n'))
-    writeScript(path.join(onNode, 'pvesm'), `test "$1" = path && echo "${this.#files}/\${2%%:*}:\${2##*/}"`)
+    writeScript(path.join(onNode, 'pvesm'), `test "$1" = path && echo "${this.files}/\${2%%:*}:\${2##*/}"`)
   }
 
   /**
@@ -50,50 +50,50 @@ export class NodeArchives {
    */
   sync(): string[] {
     const volumes = this.simulator.world.store.of('volumes')
-    for (const [name, key] of this.#listed) {
-      if (volumes.has(key) && fs.existsSync(this.#at(name))) continue
+    for (const [name, key] of this.listed) {
+      if (volumes.has(key) && fs.existsSync(this.at(name))) continue
 
       volumes.delete(key)
-      fs.rmSync(this.#at(name), {force: true})
-      this.#listed.delete(name)
+      fs.rmSync(this.at(name), {force: true})
+      this.listed.delete(name)
     }
 
     for (const volume of volumes.values()) {
-      if (volume.content === 'backup' && !this.#listed.has(fileName(volume))) this.#list(volume, this.#write(volume))
+      if (volume.content === 'backup' && !this.listed.has(fileName(volume))) this.list(volume, this.write(volume))
     }
 
-    const arrived = this.names().filter((name) => !name.endsWith('.tmp') && !this.#listed.has(name))
-    for (const name of arrived) this.#list(this.#read(name), name)
+    const arrived = this.names().filter((name) => !name.endsWith('.tmp') && !this.listed.has(name))
+    for (const name of arrived) this.list(this.read(name), name)
     return arrived
   }
 
   /** The files on all storages, also incomplete ones. */
   names(): string[] {
-    return fs.readdirSync(this.#files)
+    return fs.readdirSync(this.files)
   }
 
-  #at(name: string): string {
-    return path.join(this.#files, name)
+  private at(name: string): string {
+    return path.join(this.files, name)
   }
 
-  #list(volume: VolumeRecord, name: string): void {
-    const {size} = fs.statSync(this.#at(name))
+  private list(volume: VolumeRecord, name: string): void {
+    const {size} = fs.statSync(this.at(name))
     this.simulator.world.store.of('volumes').put(volumeKey(volume), {...volume, size, used: size})
-    this.#listed.set(name, volumeKey(volume))
+    this.listed.set(name, volumeKey(volume))
   }
 
-  #write(volume: VolumeRecord): string {
+  private write(volume: VolumeRecord): string {
     const {ctime, inside, vmid} = volume
     const name = fileName(volume)
     const input = JSON.stringify({ctime, inside, vmid, padding: randomBytes(PADDING_BYTES).toString('base64')})
-    fs.writeFileSync(this.#at(name), name.endsWith('.zst') ? execFileSync('zstd', ['-qc'], {input}) : gzipSync(input))
+    fs.writeFileSync(this.at(name), name.endsWith('.zst') ? execFileSync('zstd', ['-qc'], {input}) : gzipSync(input))
     return name
   }
 
   /** The autopilot sends archives uncompressed. They count as files of the first node. */
-  #read(name: string): VolumeRecord {
+  private read(name: string): VolumeRecord {
     const {store} = this.simulator.world
-    const {ctime, inside, vmid} = JSON.parse(fs.readFileSync(this.#at(name), 'utf8'))
+    const {ctime, inside, vmid} = JSON.parse(fs.readFileSync(this.at(name), 'utf8'))
     const [storage = ''] = name.split(':')
     const [node = ''] = store.of('nodes').keys()
     const volume = {volid: name.replace(':', ':backup/'), storage, content: 'backup', ctime, inside, vmid}

@@ -17,7 +17,7 @@ export class Site {
   readonly archives: NodeArchives
   /** Is called before each API request, with the archives that have arrived on the node since the previous one. */
   onRequest: ((request: SentRequest, arrived: readonly string[]) => void) | undefined
-  #running: ChildProcess | undefined
+  private running: ChildProcess | undefined
 
   private constructor(
     readonly cluster: TestCluster,
@@ -60,14 +60,14 @@ export class Site {
         HOMELAB_POLL_INTERVAL: '5ms',
       },
     })
-    this.#running = child
+    this.running = child
     child.stdin.end(stdin)
     const [stdout, stderr, [exitCode]] = await Promise.all([
       text(child.stdout),
       text(child.stderr),
       once(child, 'exit'),
     ])
-    this.#running = undefined
+    this.running = undefined
     return {stdout, stderr, exitCode}
   }
 
@@ -80,9 +80,9 @@ export class Site {
 
   /** Sends SIGKILL to the running command and its process group. */
   kill(): void {
-    if (this.#running?.exitCode === null) process.kill(-this.#running.pid!, 'SIGKILL')
+    if (this.running?.exitCode === null) process.kill(-this.running.pid!, 'SIGKILL')
 
-    this.#running = undefined
+    this.running = undefined
   }
 
   async destroy(): Promise<void> {

@@ -91,8 +91,8 @@ class World {
   offlineUntil = 0
   /** The periods in which the daemon ran and the storage was reachable. */
   readonly calm: {readonly from: number; readonly to: number}[] = []
-  #calmSince: number | undefined
-  #waiting: {readonly at: number; readonly go: () => void}[] = []
+  private calmSince: number | undefined
+  private waiting: {readonly at: number; readonly go: () => void}[] = []
 
   constructor(
     readonly database: Database,
@@ -115,15 +115,15 @@ class World {
   }
 
   at(at: number, go: () => void): void {
-    const place = this.#waiting.findLastIndex((waiter) => waiter.at <= at)
-    this.#waiting.splice(place + 1, 0, {at, go})
+    const place = this.waiting.findLastIndex((waiter) => waiter.at <= at)
+    this.waiting.splice(place + 1, 0, {at, go})
   }
 
   async until(end: number): Promise<void> {
     const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
     await settled()
-    while (this.#waiting[0] !== undefined && this.#waiting[0].at <= end) {
-      const next = this.#waiting.shift()!
+    while (this.waiting[0] !== undefined && this.waiting[0].at <= end) {
+      const next = this.waiting.shift()!
       this.now = Math.max(this.now, next.at)
       next.go()
       await settled()
@@ -133,9 +133,9 @@ class World {
   }
 
   setCalm(isCalm: boolean): void {
-    if (!isCalm && this.#calmSince !== undefined) this.calm.push({from: this.#calmSince, to: this.now})
+    if (!isCalm && this.calmSince !== undefined) this.calm.push({from: this.calmSince, to: this.now})
 
-    this.#calmSince = isCalm ? (this.#calmSince ?? this.now) : undefined
+    this.calmSince = isCalm ? (this.calmSince ?? this.now) : undefined
   }
 
   start(): Process {

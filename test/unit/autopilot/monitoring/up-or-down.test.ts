@@ -15,7 +15,7 @@ class Checks {
   readonly health = new Map<string, Health>()
   readonly reported: string[] = []
   readonly maintained = new Set<string>()
-  #now = 0
+  private now = 0
 
   constructor(
     private readonly failureThreshold = 3,
@@ -23,13 +23,13 @@ class Checks {
   ) {}
 
   round(...results: readonly string[]): string {
-    this.#now += SECOND
+    this.now += SECOND
     const observed = results.map((text): Observation => {
       const [, name = '', problem, needed] = /^(\w+)([!?]?)(?:<(.*))?$/.exec(text)!
       return {
         ...service(name),
         event: 'service_down',
-        at: this.#now,
+        at: this.now,
         dependsOn: needed?.split(',').map((dependency) => service(dependency)) ?? [],
         ...(problem === '!' && {problem: 'broken'}),
         ...(problem === '?' && {problem: 'cannot check: ping is not permitted'}),
@@ -40,7 +40,7 @@ class Checks {
       successThreshold: this.successThreshold,
       inMaintenance: ({name}: Monitored) => this.maintained.has(name),
     }
-    const {changes, health} = evaluateHealth(observed, this.health, rules, this.#now)
+    const {changes, health} = evaluateHealth(observed, this.health, rules, this.now)
     for (const record of health) this.health.set(record.name, record)
 
     this.reported.push(...changes.map(({event, name, text}) => `${name} ${event}: ${text}`))

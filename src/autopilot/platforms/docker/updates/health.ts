@@ -14,8 +14,8 @@ const POLL_MS = 1000
 /** Checks the containers of a stack repeatedly, and compares each check with the previous one. */
 export class StackHealth {
   /** The Compose services for which even exit code 0 is a failure. */
-  #mustKeepRunning: readonly (string | undefined)[] = []
-  #previousStartTimes: string | undefined
+  private mustKeepRunning: readonly (string | undefined)[] = []
+  private previousStartTimes: string | undefined
 
   constructor(
     private readonly stack: Pick<Stack, 'containers'>,
@@ -24,12 +24,12 @@ export class StackHealth {
 
   /** Notes which services run before an update, so that their exit is not mistaken for a finished job afterwards. */
   expectStillRunning(containers: readonly Container[]): void {
-    this.#mustKeepRunning = containers.filter(({status}) => status === 'running').map(({service}) => service)
+    this.mustKeepRunning = containers.filter(({status}) => status === 'running').map(({service}) => service)
   }
 
   /** Announces a deliberate restart, which the next check must not report. */
   expectRestart(): void {
-    this.#previousStartTimes = undefined
+    this.previousStartTimes = undefined
   }
 
   /** Waits while containers are starting. Fails with `check-failed` if one is unhealthy, or has restarted by itself. */
@@ -39,26 +39,26 @@ export class StackHealth {
       const containers = await this.stack.containers()
       if (containers.isErr()) return err(containers.error)
 
-      const problems = this.#problemsOf(services, containers.value)
+      const problems = this.problemsOf(services, containers.value)
       const isStarting = problems.length > 0 && problems.every(({state}) => state === 'starting')
-      if (!isStarting || awakeTime(this.clock) > deadline) return this.#verdict(containers.value, problems)
+      if (!isStarting || awakeTime(this.clock) > deadline) return this.verdict(containers.value, problems)
 
       await this.clock.sleep(POLL_MS)
     }
   }
 
-  #problemsOf(services: readonly ComposeService[], containers: readonly Container[]): ContainerProblem[] {
+  private problemsOf(services: readonly ComposeService[], containers: readonly Container[]): ContainerProblem[] {
     const checked = containers.map((container) =>
-      this.#mustKeepRunning.includes(container.service) ? {...container, isFinishedJob: false} : container,
+      this.mustKeepRunning.includes(container.service) ? {...container, isFinishedJob: false} : container,
     )
     return containerProblems(services, checked)
   }
 
-  #verdict(containers: readonly Container[], problems: readonly ContainerProblem[]): Result<void, Failure> {
+  private verdict(containers: readonly Container[], problems: readonly ContainerProblem[]): Result<void, Failure> {
     // A container in a crash loop can look healthy at every check, so compare its start times to detect restarts.
     const startTimes = containers.map(({startedAt}) => startedAt).join(' ')
-    const hasRestarted = this.#previousStartTimes !== undefined && this.#previousStartTimes !== startTimes
-    this.#previousStartTimes = startTimes
+    const hasRestarted = this.previousStartTimes !== undefined && this.previousStartTimes !== startTimes
+    this.previousStartTimes = startTimes
     if (problems.length > 0) return fail('check-failed', problems.map(({text}) => text).join(', '))
     return hasRestarted ? fail('check-failed', 'containers were restarted between health checks') : ok()
   }

@@ -40,7 +40,7 @@ export class ImageStore {
 
   /** Returns the ID of each of the images that exists. */
   idsOf(names: readonly string[]): ResultAsync<ImageIds, Failure> {
-    return this.#script(IDS, names).map((text) => {
+    return this.script(IDS, names).map((text) => {
       const lines = text.split('\n')
       const ids = new Map<string, string>()
       for (const [index, name] of names.entries()) {
@@ -67,7 +67,7 @@ export class ImageStore {
   /** Returns the image names that match a pattern with wildcards. */
   namesMatching(pattern: string): ResultAsync<string[], Failure> {
     const args = ['image', 'ls', '--filter', `reference=${pattern}`, '--format', '{{.Repository}}:{{.Tag}}']
-    return this.#docker(args).map(trimmedLines)
+    return this.docker(args).map(trimmedLines)
   }
 
   /**
@@ -75,35 +75,35 @@ export class ImageStore {
    * @param platform an empty string for that of the host
    */
   pull(name: string, platform: string): ResultAsync<void, Failure> {
-    return this.#docker(['pull', '--quiet', `--platform=${platform}`, '--', name]).map(() => undefined)
+    return this.docker(['pull', '--quiet', `--platform=${platform}`, '--', name]).map(() => undefined)
   }
 
   /** Points each name at its image. A name that is pinned by digest needs no tag, and Docker would refuse one. */
   tag(images: ImageIds): ResultAsync<void, Failure> {
     const words = [...images].filter(([name]) => isTag(name)).flatMap(([name, id]) => [id, name])
-    return this.#script(TAG, words).map(() => undefined)
+    return this.script(TAG, words).map(() => undefined)
   }
 
   /** Removes the names. Docker deletes an image together with its last name. */
   untag(names: readonly string[]): ResultAsync<void, Failure> {
-    return names.length === 0 ? okAsync() : this.#docker(['image', 'rm', ...names]).map(() => undefined)
+    return names.length === 0 ? okAsync() : this.docker(['image', 'rm', ...names]).map(() => undefined)
   }
 
   /** Deletes those of the images that have neither a name nor a container. */
   deleteUnused(ids: readonly string[]): ResultAsync<void, Failure> {
-    return this.#script(DISCARD, ids).map(() => undefined)
+    return this.script(DISCARD, ids).map(() => undefined)
   }
 
   /** Tags the images in a local repository, and removes all its other tags. An empty list empties the repository. */
   keepOnly(repository: string, ids: readonly string[]): ResultAsync<void, Failure> {
-    return this.#script(KEEP_ONLY, [repository, ...ids]).map(() => undefined)
+    return this.script(KEEP_ONLY, [repository, ...ids]).map(() => undefined)
   }
 
-  #docker(args: readonly string[]): ResultAsync<string, Failure> {
+  private docker(args: readonly string[]): ResultAsync<string, Failure> {
     return new ResultAsync(this.programs.run({command: 'docker', args, host: this.host}))
   }
 
-  #script(script: string, words: readonly string[]): ResultAsync<string, Failure> {
+  private script(script: string, words: readonly string[]): ResultAsync<string, Failure> {
     return words.length === 0 ? okAsync('') : new ResultAsync(runDocker(script, words, this.host, this.programs))
   }
 }

@@ -21,21 +21,21 @@ export class RollbackImages {
 
   /** Saves the current image of each container. */
   save(run: string, containers: readonly Container[]): ResultAsync<RollbackPoint, Failure> {
-    const tags = new Map(containers.map(({image, service = ''}) => [this.#imageName(service, run), image]))
+    const tags = new Map(containers.map(({image, service = ''}) => [this.imageName(service, run), image]))
     // An interrupted attempt of this run may have saved images already. Keep those, because they predate the update.
     return this.store
       .idsOf([...tags.keys()])
       .map((saved) => new Map([...tags].filter(([name]) => !saved.has(name))))
       .andThen((missing) => this.store.tag(missing))
-      .map(() => this.#rollbackPoint(run))
+      .map(() => this.rollbackPoint(run))
   }
 
   /** Returns the images that a run has saved. Services without a saved image are left out. */
   find(run: string, services: readonly string[]): ResultAsync<ServiceImages, Failure> {
-    return this.store.idsOf(services.map((service) => this.#imageName(service, run))).map((ids) => {
+    return this.store.idsOf(services.map((service) => this.imageName(service, run))).map((ids) => {
       const saved = new Map<string, string>()
       for (const service of services) {
-        const id = ids.get(this.#imageName(service, run))
+        const id = ids.get(this.imageName(service, run))
         if (id !== undefined) saved.set(service, id)
       }
 
@@ -45,16 +45,16 @@ export class RollbackImages {
 
   /** Lists the rollback points, newest first. */
   list(): ResultAsync<RollbackPoint[], Failure> {
-    return this.store.namesMatching(this.#pattern('*')).map((names) => {
+    return this.store.namesMatching(this.pattern('*')).map((names) => {
       const runs = new Set(names.map((name) => name.slice(name.lastIndexOf(':') + 1)))
-      return [...runs].map((run) => this.#rollbackPoint(run)).sort((a, b) => b.time - a.time)
+      return [...runs].map((run) => this.rollbackPoint(run)).sort((a, b) => b.time - a.time)
     })
   }
 
   /** Removes the tags of a run, and deletes the images that nothing else uses. */
   delete(run: string): ResultAsync<void, Failure> {
     const {store} = this
-    const pattern = this.#pattern(run)
+    const pattern = this.pattern(run)
     return safeTry(async function* () {
       const names = yield* store.namesMatching(pattern)
       const ids = yield* store.idsOf(names)
@@ -64,15 +64,15 @@ export class RollbackImages {
     })
   }
 
-  #imageName(service: string, run: string): string {
+  private imageName(service: string, run: string): string {
     return keptImageMark(this.owner, service, run)
   }
 
-  #pattern(run: string): string {
+  private pattern(run: string): string {
     return `${keptImages(this.owner)}/*:${run}`
   }
 
-  #rollbackPoint(run: string): RollbackPoint {
-    return {id: this.#pattern(run), run, time: timeOfRun(run)}
+  private rollbackPoint(run: string): RollbackPoint {
+    return {id: this.pattern(run), run, time: timeOfRun(run)}
   }
 }

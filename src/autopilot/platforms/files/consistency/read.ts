@@ -97,23 +97,23 @@ interface CopiedInstant extends Instant {
 }
 
 class ConsistentReader {
-  readonly #host: Shell
-  readonly #isWatched: (path: ByteString) => boolean
+  private readonly host: Shell
+  private readonly isWatched: (path: ByteString) => boolean
   /** The paths that have been seen to change during this backup. */
-  readonly #changing = new Set<ByteString>()
+  private readonly changing = new Set<ByteString>()
   /** The changing files that do not fit into the copy. They are read from their original place. */
-  readonly #tooLarge = new Set<ByteString>()
+  private readonly tooLarge = new Set<ByteString>()
   /** The containers that were healthy before they were paused. */
-  readonly #healthy = new Set<string>()
-  #hasFolder = false
-  #cleanupFailure: Failure | undefined
+  private readonly healthy = new Set<string>()
+  private hasFolder = false
+  private cleanupFailure: Failure | undefined
 
   constructor(private readonly files: BusyFiles) {
     const {programs, selection, service} = files
-    this.#host = new Shell(programs, service.host, undefined)
+    this.host = new Shell(programs, service.host, undefined)
     const roots = selection.paths.map((root) => ({name: toBytes(root), path: toBytes(root)}))
     const isVolatile = excludedBy([CLUSTER_FILES, ...(service.volatile ?? [])], roots)
-    this.#isWatched = (path) => !isMedia(path) && !isVolatile(path)
+    this.isWatched = (path) => !isMedia(path) && !isVolatile(path)
   }
 
   async *read<T>(use: (payload: Payload) => ResultAsync<T, Failure>): Steps<ConsistentRead<T>> {
@@ -123,32 +123,32 @@ class ConsistentReader {
         value,
         warnings,
         ...(moved.length > 0 && {moved: moved.map((path) => toText(path))}),
-        ...defined({cleanupFailure: this.#cleanupFailure}),
+        ...defined({cleanupFailure: this.cleanupFailure}),
       })
     const unchecked = (value: T, {message}: Failure) => done(value, [`files were not checked for changes: ${message}`])
 
     // Containers are often busy, so watch them first instead of reading their files in vain.
-    const first = await this.#listWatched().andThen((listing) => (containers ? this.#observe(listing) : ok(listing)))
+    const first = await this.listWatched().andThen((listing) => (containers ? this.observe(listing) : ok(listing)))
     if (first.isErr() && first.error.kind === 'unreachable') return err(first.error)
     if (first.isErr()) return unchecked(yield* use(payload), first.error)
 
     let before = first.value
-    let needsCopy = this.#changing.size > 0
+    let needsCopy = this.changing.size > 0
     for (let attempt = 1; ; attempt++) {
-      const captured = needsCopy ? await safeTry(() => this.#capture(before)) : undefined
+      const captured = needsCopy ? await safeTry(() => this.capture(before)) : undefined
       const obstacle = captured?.isErr() === true ? captured.error : undefined
       const instant = captured?.unwrapOr(undefined)
       const value = yield* use(instant === undefined ? payload : payloadAt(instant, selection, programs))
 
-      const after = await this.#listWatched()
+      const after = await this.listWatched()
       if (after.isErr()) return after.error.kind === 'unreachable' ? err(after.error) : unchecked(value, after.error)
 
-      const changed = this.#recordChanges(instant?.listing ?? before, after.value)
+      const changed = this.recordChanges(instant?.listing ?? before, after.value)
       const missed = instant === undefined ? changed : changed.filter((path) => isReadLive(path, instant))
-      const moved = movedFolders(instant?.listing ?? before, after.value, this.#isWatched).filter(
+      const moved = movedFolders(instant?.listing ?? before, after.value, this.isWatched).filter(
         (folder) => instant === undefined || hasLiveFiles(folder, instant),
       )
-      const isFinal = moved.length === 0 && missed.every((path) => this.#tooLarge.has(path))
+      const isFinal = moved.length === 0 && missed.every((path) => this.tooLarge.has(path))
       if (isFinal || obstacle !== undefined || attempt === MAX_ATTEMPTS) {
         return done(value, inconsistencyWarnings([...(instant?.torn ?? []), ...missed], obstacle), moved)
       }
@@ -161,45 +161,45 @@ class ConsistentReader {
 
       // A copy makes restic use the mirror from then on. Files that have come to rest are simply read again.
       const mayReadAgain = attempt === 1 && containers === undefined
-      before = mayReadAgain ? await this.#observe(after.value).unwrapOr(after.value) : after.value
-      needsCopy = !mayReadAgain || this.#recordChanges(after.value, before).length > 0
+      before = mayReadAgain ? await this.observe(after.value).unwrapOr(after.value) : after.value
+      needsCopy = !mayReadAgain || this.recordChanges(after.value, before).length > 0
     }
   }
 
   async close(): Promise<void> {
-    if (this.#hasFolder) {
-      const removed = await this.#host.uninterruptible().run('rm -rf -- "$1"', {args: [this.files.folder]})
-      warnOnFailure(removed, `delete ${this.files.folder}`, this.#host.programs)
+    if (this.hasFolder) {
+      const removed = await this.host.uninterruptible().run('rm -rf -- "$1"', {args: [this.files.folder]})
+      warnOnFailure(removed, `delete ${this.files.folder}`, this.host.programs)
     }
 
-    if (this.#healthy.size > 0 && this.#cleanupFailure === undefined) {
+    if (this.healthy.size > 0 && this.cleanupFailure === undefined) {
       ignoreFailure(
-        await this.#host.run(AWAIT_HEALTH, {args: [...this.#healthy]}),
+        await this.host.run(AWAIT_HEALTH, {args: [...this.healthy]}),
         'the containers run again, and their health does not affect the backup',
       )
     }
   }
 
   /** Watches the files for a second, and returns their latest listing. */
-  #observe(before: Listing): ResultAsync<Listing, Failure> {
-    return this.#host
+  private observe(before: Listing): ResultAsync<Listing, Failure> {
+    return this.host
       .run('sleep 1')
-      .andThen(() => this.#listWatched())
-      .andTee((after) => this.#recordChanges(before, after))
+      .andThen(() => this.listWatched())
+      .andTee((after) => this.recordChanges(before, after))
   }
 
   /** Lists the files without media, which is fast even for a large library. */
-  #listWatched(): ResultAsync<Listing, Failure> {
+  private listWatched(): ResultAsync<Listing, Failure> {
     const {programs, selection} = this.files
     const paths = selection.paths.filter((path) => !isMedia(path))
     if (paths.length === 0) return okAsync(new Map())
 
     const exclude = [...selection.exclude, ...MEDIA_PATTERNS]
     // The upload reports unreadable files.
-    return this.#list(programs, {...selection, paths, exclude, staged: undefined, onUnreadable() {}})
+    return this.list(programs, {...selection, paths, exclude, staged: undefined, onUnreadable() {}})
   }
 
-  #list(programs: Programs, selection = this.files.selection): ResultAsync<Listing, Failure> {
+  private list(programs: Programs, selection = this.files.selection): ResultAsync<Listing, Failure> {
     const {folder} = this.files
     const listing = new Map<ByteString, ListedFile>()
     let bytes = 0
@@ -211,89 +211,89 @@ class ConsistentReader {
     return listed.map(() => listing)
   }
 
-  #recordChanges(before: Listing, after: Listing): ByteString[] {
-    const changed = changedPaths(before, after, this.#isWatched)
-    for (const path of changed) this.#changing.add(path)
+  private recordChanges(before: Listing, after: Listing): ByteString[] {
+    const changed = changedPaths(before, after, this.isWatched)
+    for (const path of changed) this.changing.add(path)
     return changed
   }
 
   /** Copies the changing files, during a pause if possible. */
-  async *#capture(before: Listing): Steps<CopiedInstant> {
+  private async *capture(before: Listing): Steps<CopiedInstant> {
     const {folder, programs} = this.files
-    const host = this.#host
-    this.#hasFolder = true
+    const host = this.host
+    this.hasFolder = true
     yield* host.run(NEW_STAGE, {args: [folder]})
     const freeBytes = Number(yield* host.run(FREE_BYTES, {args: [folder]}))
     let budget = Math.min(MAX_COPY_BYTES, freeBytes / 2 - RECENT_BYTES)
     if (budget <= 0) return fail('no-capacity', '/var/tmp has no space for a copy')
 
     // Take the smallest files first, so that one large download does not leave a store beside it unprotected.
-    const changing = compact([...this.#changing].map((path) => before.get(path)))
+    const changing = compact([...this.changing].map((path) => before.get(path)))
     for (const {path, sizeBytes} of changing.sort((a, b) => a.sizeBytes - b.sizeBytes)) {
       budget -= sizeBytes
-      if (budget < 0) this.#tooLarge.add(path)
+      if (budget < 0) this.tooLarge.add(path)
     }
 
-    const interruption = yield* this.#interruption()
+    const interruption = yield* this.interruption()
     if (interruption === undefined) {
-      let instant = yield* this.#copy(before, programs)
+      let instant = yield* this.copy(before, programs)
       for (let attempt = 1; attempt < MAX_ATTEMPTS && instant.torn.length > 0; attempt++) {
-        instant = yield* this.#copy(instant.listing, programs)
+        instant = yield* this.copy(instant.listing, programs)
       }
 
       return ok(instant)
     }
 
     const healthy = interruption.kind === 'containers' ? yield* host.run(HEALTHY) : ''
-    for (const id of interruption.targets) if (healthy.includes(id)) this.#healthy.add(id)
+    for (const id of interruption.targets) if (healthy.includes(id)) this.healthy.add(id)
 
     this.files.onPause()
     const pause = {...interruption, limitSeconds: PAUSE_SECONDS}
-    const onNotResumed = (failed: Failure): void => void (this.#cleanupFailure = failed)
-    const copy = () => programs.within(PAUSE_SECONDS * 1000, (limited) => this.#copy(before, limited))
+    const onNotResumed = (failed: Failure): void => void (this.cleanupFailure = failed)
+    const copy = () => programs.within(PAUSE_SECONDS * 1000, (limited) => this.copy(before, limited))
     return await whileInterrupted(pause, host, {onNotResumed, stops: this.files.stops}, () => new ResultAsync(copy()))
   }
 
-  #copy(before: Listing, programs: Programs): ResultAsync<CopiedInstant, Failure> {
+  private copy(before: Listing, programs: Programs): ResultAsync<CopiedInstant, Failure> {
     const {folder, selection} = this.files
     return safeTry(
       async function* (this: ConsistentReader) {
-        const listing = yield* this.#list(programs)
-        this.#recordChanges(before, listing)
+        const listing = yield* this.list(programs)
+        this.recordChanges(before, listing)
 
         const others = [...listing.values()].filter(
-          ({fingerprint, path}) => fingerprint !== undefined && !this.#changing.has(path) && !isMedia(path),
+          ({fingerprint, path}) => fingerprint !== undefined && !this.changing.has(path) && !isMedia(path),
         )
-        const recent = recentPaths(others).filter((path) => this.#isWatched(path))
-        const instant = {listing, copied: new Set([...this.#toCopy(), ...recent]), folder}
+        const recent = recentPaths(others).filter((path) => this.isWatched(path))
+        const instant = {listing, copied: new Set([...this.toCopy(), ...recent]), folder}
         yield* copyFiles(instant, selection, programs)
 
         // List again even during a pause, because a process outside the containers may write too.
-        const after = yield* this.#list(programs)
-        return ok({...instant, torn: this.#recordChanges(listing, after)})
+        const after = yield* this.list(programs)
+        return ok({...instant, torn: this.recordChanges(listing, after)})
       }.bind(this),
     )
   }
 
-  #toCopy(): ByteString[] {
-    return [...this.#changing].filter((path) => !this.#tooLarge.has(path))
+  private toCopy(): ByteString[] {
+    return [...this.changing].filter((path) => !this.tooLarge.has(path))
   }
 
   /**
    * Finds the containers that can write to a path with changing files. Without the `consistency` setting, only the
    * service's own containers may be paused, and no systemd unit.
    */
-  #interruption(): ResultAsync<Interruption | undefined, Failure> {
+  private interruption(): ResultAsync<Interruption | undefined, Failure> {
     const {containers, selection, service} = this.files
     const isAutomatic = service.consistency === undefined
     if (isAutomatic && (containers === undefined || service.autoPause === false)) return okAsync(undefined)
 
-    const changing = this.#toCopy()
+    const changing = this.toCopy()
     const hasChanges = (folder: string) => changing.some((path) => isWithin(path, toBytes(folder)))
     const roots = selection.paths.filter((root) => hasChanges(root))
-    const writers = ResultAsync.combine(roots.map((root) => writersOf(root, this.#host)))
+    const writers = ResultAsync.combine(roots.map((root) => writersOf(root, this.host)))
     const ownIds = containers?.() ?? okAsync<readonly string[]>([])
-    return ResultAsync.combine([ownIds, writers, writableMounts(this.#host)]).map(([own, found, mounts]) => {
+    return ResultAsync.combine([ownIds, writers, writableMounts(this.host)]).map(([own, found, mounts]) => {
       // A container that mounts only other parts of a project's folder, such as its database, keeps running.
       const running = found
         .flat()

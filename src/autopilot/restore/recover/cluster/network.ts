@@ -66,7 +66,7 @@ export function overlaps(first: string, second: string): boolean {
 export class NetworkPlan {
   readonly mapping: NameMapping[] = []
   readonly manual: Note[] = []
-  readonly #planned = new Map<TargetNode, Map<string, Settings>>()
+  private readonly planned = new Map<TargetNode, Map<string, Settings>>()
 
   constructor(
     private readonly saved: readonly SavedResource[],
@@ -91,7 +91,7 @@ export class NetworkPlan {
    * attempt are included, because they might not be active yet.
    */
   resources(): SavedResource[] {
-    return [...this.#planned].flatMap(([node, interfaces]) =>
+    return [...this.planned].flatMap(([node, interfaces]) =>
       [...interfaces].map(([name, settings]) => ({kind: 'interface', id: `${node.name}/${name}`, settings})),
     )
   }
@@ -157,8 +157,8 @@ export class NetworkPlan {
   }
 
   private plannedOn(node: TargetNode): Map<string, Settings> {
-    const planned = this.#planned.get(node) ?? new Map<string, Settings>()
-    this.#planned.set(node, planned)
+    const planned = this.planned.get(node) ?? new Map<string, Settings>()
+    this.planned.set(node, planned)
     return planned
   }
 

@@ -64,43 +64,43 @@ export class CredentialFiles implements Credentials {
 
   /** Creates any missing built-in tokens and secrets for push (check-in) URLs. Returns the dashboard token. */
   prepare(): string {
-    const token = this.#secret(DASHBOARD)
-    for (const service of this.options.pushServices) this.#secret(pushFile(service))
+    const token = this.secret(DASHBOARD)
+    for (const service of this.options.pushServices) this.secret(pushFile(service))
 
-    this.#secret(METRICS)
+    this.secret(METRICS)
     return token
   }
 
   tokens(): readonly Token[] {
-    const builtIn = [...BUILT_IN].map(([name, scope]) => ({scope, hash: hashOf(this.#secret(name))}))
-    return [...builtIn, ...this.#created()]
+    const builtIn = [...BUILT_IN].map(([name, scope]) => ({scope, hash: hashOf(this.secret(name))}))
+    return [...builtIn, ...this.created()]
   }
 
   signingKey(): string {
-    return this.#secret(DASHBOARD)
+    return this.secret(DASHBOARD)
   }
 
   pushSecret(service: string): string {
-    return this.#secret(pushFile(service))
+    return this.secret(pushFile(service))
   }
 
   endedSessions(): readonly string[] {
-    return [...this.#ended, ...this.#savedLogouts().map(([, id]) => id!)]
+    return [...this.#ended, ...this.savedLogouts().map(([, id]) => id!)]
   }
 
   endSession(id: string, expiresAt: number): void {
     this.#ended.add(id)
-    const lines = [...this.#savedLogouts(), [expiresAt, id]].map((words) => words.join(' '))
-    const written = this.#write(ENDED_SESSIONS, lines.join('\n'))
+    const lines = [...this.savedLogouts(), [expiresAt, id]].map((words) => words.join(' '))
+    const written = this.write(ENDED_SESSIONS, lines.join('\n'))
     if (written.isErr()) this.options.onUnsaved?.(written.error.message)
   }
 
   /** Lists all tokens and push (check-in) URLs that can be revoked, without their secrets. */
   list(): readonly TokenRow[] {
-    const builtIn = [...BUILT_IN].map(([name, scope]) => ({name, scope, file: this.#path(name)}))
+    const builtIn = [...BUILT_IN].map(([name, scope]) => ({name, scope, file: this.path(name)}))
     return [
       ...builtIn.filter(({file}) => fs.existsSync(file)),
-      ...this.#created().map(({hash: _, ...row}) => row),
+      ...this.created().map(({hash: _, ...row}) => row),
       ...this.options.pushServices.map((service) => ({name: `push:${service}`, scope: 'push' as const})),
     ]
   }
@@ -114,7 +114,7 @@ export class CredentialFiles implements Credentials {
       return fail('usage', `invalid token name "${name}"`, {hint: 'Use up to 63 letters, digits, "-" and "_"'})
     }
 
-    if (BUILT_IN.has(name) || this.#created().some((token) => token.name === name)) {
+    if (BUILT_IN.has(name) || this.created().some((token) => token.name === name)) {
       return fail('conflict', `token "${name}" already exists`, {
         hint: prose`Choose another name, or run: ${homelab`autopilot token revoke ${name}`}`,
         isDefinite: !BUILT_IN.has(name),
@@ -123,7 +123,7 @@ export class CredentialFiles implements Credentials {
 
     const secret = newSecret()
     const record = {scope, hash: hashOf(secret), createdAt: new Date(this.options.now()).toISOString()}
-    return this.#write(`${CREATED}/${name}`, JSON.stringify(record)).map(() => secret)
+    return this.write(`${CREATED}/${name}`, JSON.stringify(record)).map(() => secret)
   }
 
   /**
@@ -139,33 +139,33 @@ export class CredentialFiles implements Credentials {
     }
 
     if (row.scope !== 'push' && row.file === undefined) {
-      fs.rmSync(this.#path(`${CREATED}/${name}`))
+      fs.rmSync(this.path(`${CREATED}/${name}`))
       return ok(row)
     }
 
     const file = row.scope === 'push' ? pushFile(name.slice('push:'.length)) : name
-    return this.#write(file, newSecret()).map(() => row)
+    return this.write(file, newSecret()).map(() => row)
   }
 
-  #created(): readonly (Token & TokenRow)[] {
-    const names = Result.fromThrowable(() => fs.readdirSync(this.#path(CREATED)))().unwrapOr([])
+  private created(): readonly (Token & TokenRow)[] {
+    const names = Result.fromThrowable(() => fs.readdirSync(this.path(CREATED)))().unwrapOr([])
     const parse = Result.fromThrowable((name: string) => {
-      const {createdAt, hash, scope} = JSON.parse(this.#read(`${CREATED}/${name}`) ?? '') as Token & Required<TokenRow>
+      const {createdAt, hash, scope} = JSON.parse(this.read(`${CREATED}/${name}`) ?? '') as Token & Required<TokenRow>
       return SCOPES.includes(scope) && typeof hash === 'string' ? [{name, scope, createdAt, hash}] : []
     })
     return names.filter((name) => NAME.test(name)).flatMap((name) => parse(name).unwrapOr([]))
   }
 
   /** Returns the expiry time and ID of each logged-out dashboard session that has not expired yet. */
-  #savedLogouts(): readonly (readonly string[])[] {
-    const text = Result.fromThrowable(() => fs.readFileSync(this.#path(ENDED_SESSIONS), 'utf8'))().unwrapOr('')
+  private savedLogouts(): readonly (readonly string[])[] {
+    const text = Result.fromThrowable(() => fs.readFileSync(this.path(ENDED_SESSIONS), 'utf8'))().unwrapOr('')
     const lines = text.split('\n').map((line) => line.split(' '))
     return lines.filter(([expiresAt]) => Number(expiresAt) > this.options.now())
   }
 
   /** Returns the secret stored in a credential file. Generates the secret and the file on first use. */
-  #secret(name: string): string {
-    const read = Result.fromThrowable(() => this.#read(name))()
+  private secret(name: string): string {
+    const read = Result.fromThrowable(() => this.read(name))()
     const stored = read.unwrapOr(undefined)
     if (stored !== undefined && SECRET.test(stored)) {
       this.#known.set(name, stored)
@@ -178,7 +178,7 @@ export class CredentialFiles implements Credentials {
     const secret = newSecret()
     this.#known.set(name, secret)
     // Never overwrite an unreadable credential file, because it may still hold the valid secret.
-    const saved = read.mapErr((error) => this.#failure(name, error)).andThen(() => this.#write(name, secret))
+    const saved = read.mapErr((error) => this.failure(name, error)).andThen(() => this.write(name, secret))
     if (saved.isErr()) {
       this.#unsaved.add(name)
       this.options.onUnsaved?.(`${saved.error.message}. Fix the problem, and restart the daemon`)
@@ -187,25 +187,25 @@ export class CredentialFiles implements Credentials {
     return secret
   }
 
-  #read(name: string): string | undefined {
-    return readPrivateFile(this.#path(name), this.options.uid)
+  private read(name: string): string | undefined {
+    return readPrivateFile(this.path(name), this.options.uid)
   }
 
-  #write(name: string, text: string): Result<void, Failure> {
+  private write(name: string, text: string): Result<void, Failure> {
     const write = (): void => {
-      fs.mkdirSync(path.dirname(this.#path(name)), {recursive: true, mode: 0o700})
-      replaceFile(this.#path(name), `${text}\n`, this.options.unique())
-      if (this.#read(name) === '') throw new Error('the file system does not support private file permissions')
+      fs.mkdirSync(path.dirname(this.path(name)), {recursive: true, mode: 0o700})
+      replaceFile(this.path(name), `${text}\n`, this.options.unique())
+      if (this.read(name) === '') throw new Error('the file system does not support private file permissions')
     }
 
-    return Result.fromThrowable(write, (error) => this.#failure(name, error))()
+    return Result.fromThrowable(write, (error) => this.failure(name, error))()
   }
 
-  #failure(name: string, error: unknown): Failure {
-    return failure('unexpected', `cannot save ${this.#path(name)}: ${(error as Error).message}`)
+  private failure(name: string, error: unknown): Failure {
+    return failure('unexpected', `cannot save ${this.path(name)}: ${(error as Error).message}`)
   }
 
-  #path(name: string): string {
+  private path(name: string): string {
     return path.join(this.folder, name)
   }
 }

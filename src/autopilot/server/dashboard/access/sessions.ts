@@ -27,7 +27,7 @@ export class Sessions {
   /** Sets the cookie of a new session, and returns the session's URL prefix. A session's lifetime is never extended. */
   start(c: Context, token: Token): string {
     const path = `/s/${randomBytes(16).toString('base64url')}`
-    const cookie = this.#signed(path, Math.floor(this.now() / 1000) + LIFETIME_SECONDS, token)
+    const cookie = this.signed(path, Math.floor(this.now() / 1000) + LIFETIME_SECONDS, token)
     const secure = c.req.url.startsWith('https:') || c.req.header('X-Forwarded-Proto') === 'https'
     setCookie(c, COOKIE, cookie, {httpOnly: true, maxAge: LIFETIME_SECONDS, path, sameSite: 'Strict', secure})
     return path
@@ -38,7 +38,7 @@ export class Sessions {
     const [path, cookie = ''] = [sessionPathOf(c), getCookie(c, COOKIE)]
     const expiry = Number(/^\d{1,12}/.exec(cookie)?.[0] ?? 0)
     if (path === '' || expiry * 1000 <= this.now() || this.credentials.endedSessions().includes(path)) return undefined
-    return this.credentials.tokens().find((token) => isSame(cookie, this.#signed(path, expiry, token)))
+    return this.credentials.tokens().find((token) => isSame(cookie, this.signed(path, expiry, token)))
   }
 
   /** Ends the browser session of a request. Any copies of its cookie become invalid too. */
@@ -50,7 +50,7 @@ export class Sessions {
     deleteCookie(c, COOKIE, {path})
   }
 
-  #signed(path: string, expiry: number, {hash}: Token): string {
+  private signed(path: string, expiry: number, {hash}: Token): string {
     const signature = createHmac('sha256', this.credentials.signingKey()).update(`session ${path} ${expiry} ${hash}`)
     return `${expiry}-${signature.digest('base64url')}`
   }

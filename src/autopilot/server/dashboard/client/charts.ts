@@ -30,7 +30,7 @@ const HEIGHT = 200
 
 /** Draws and updates the interactive charts of a page. */
 export class Charts {
-  readonly #drawn = new WeakMap<Element, uPlot>()
+  private readonly drawn = new WeakMap<Element, uPlot>()
 
   /** Draws the charts, or updates existing ones. */
   async show(): Promise<void> {
@@ -46,9 +46,9 @@ export class Charts {
 
     const series = container.dataset['series'] === 'restores' ? RESTORES : RESPONSES
     const data = series.dataOf((await response.json()) as ServiceResponse)
-    const known = this.#drawn.get(container)
+    const known = this.drawn.get(container)
     if (known === undefined) {
-      this.#drawn.set(container, draw(container, series, data, container.dataset['zone'] ?? 'UTC'))
+      this.drawn.set(container, draw(container, series, data, container.dataset['zone'] ?? 'UTC'))
     } else {
       known.setData(data)
     }

@@ -23,7 +23,7 @@ interface Computation<T> {
  * Nothing is computed while nobody reads it.
  */
 export class BackgroundValue<T> {
-  #last: Computation<T> | undefined
+  private last: Computation<T> | undefined
 
   constructor(
     private readonly compute: () => Promise<T>,
@@ -36,7 +36,7 @@ export class BackgroundValue<T> {
    */
   latest(): T | undefined {
     const {clock, maxAgeMs, onError} = this.options
-    const last = this.#last
+    const last = this.last
     const inputs = this.options.inputs()
     const age = Math.abs(clock.now() - (last?.startedAt ?? Number.NEGATIVE_INFINITY))
     const isSame = inputs.every((input, index) => input === last?.inputs[index])
@@ -48,7 +48,7 @@ export class BackgroundValue<T> {
     if (age < maxAgeMs && (isSame || last?.isRunning === true)) return value
 
     const next: Computation<T> = {inputs, startedAt: clock.now(), isRunning: true, value}
-    this.#last = next
+    this.last = next
     void this.compute()
       .then((result) => (next.value = result), onError)
       .finally(() => (next.isRunning = false))

@@ -7,8 +7,8 @@ const MIN_INTERVAL_MS = 60_000
 
 /** Scans the primary destination when a page, the API or the metrics are requested, at most once a minute. */
 export class BackupScans {
-  #startedAt = Number.NEGATIVE_INFINITY
-  #running: Promise<void> | undefined
+  private startedAt = Number.NEGATIVE_INFINITY
+  private running: Promise<void> | undefined
 
   constructor(
     private readonly autopilot: Autopilot,
@@ -21,18 +21,18 @@ export class BackupScans {
    */
   async refresh(maxWaitMs: number): Promise<void> {
     const {settings, timing} = this.autopilot
-    const age = (): number => Math.abs(timing.now() - this.#startedAt)
-    if (this.#running === undefined && age() >= MIN_INTERVAL_MS) {
-      this.#startedAt = timing.now()
-      this.#running = refreshTargets(this.autopilot.fresh(), primaryTargets(settings), 0)
+    const age = (): number => Math.abs(timing.now() - this.startedAt)
+    if (this.running === undefined && age() >= MIN_INTERVAL_MS) {
+      this.startedAt = timing.now()
+      this.running = refreshTargets(this.autopilot.fresh(), primaryTargets(settings), 0)
         .then(() => auditIfDue(this.autopilot))
         .catch(this.onError)
-        .finally(() => (this.#running = undefined))
+        .finally(() => (this.running = undefined))
     }
 
     let timer: NodeJS.Timeout | undefined
     const timeout = new Promise((resolve) => (timer = setTimeout(resolve, Math.max(0, maxWaitMs - age()))))
-    await Promise.race([this.#running, timeout])
+    await Promise.race([this.running, timeout])
     clearTimeout(timer)
   }
 }

@@ -19,11 +19,11 @@ const VOLATILE_FIELDS = {backupAgeSeconds: 0, checkedAt: '', responseMs: 0, upti
 
 /** Polls the state database and notifies listeners of changes, including changes made by other processes. */
 export class Changes {
-  readonly #listeners = new Set<(changes: readonly Change[]) => void>()
-  #timer: NodeJS.Timeout | undefined
-  #version = ''
-  #transfers = '[]'
-  #known = new Map<string, string>()
+  private readonly listeners = new Set<(changes: readonly Change[]) => void>()
+  private timer: NodeJS.Timeout | undefined
+  private version = ''
+  private transfers = '[]'
+  private known = new Map<string, string>()
 
   constructor(
     private readonly state: AutopilotState,
@@ -33,22 +33,22 @@ export class Changes {
 
   /** Adds a listener, and returns a function that removes it. */
   listen(listener: (changes: readonly Change[]) => void): () => void {
-    if (this.#listeners.size === 0) {
+    if (this.listeners.size === 0) {
       this.changedRows()
-      this.#timer = setInterval(() => this.poll(), INTERVAL_MS)
+      this.timer = setInterval(() => this.poll(), INTERVAL_MS)
     }
 
-    this.#listeners.add(listener)
+    this.listeners.add(listener)
     return () => {
-      this.#listeners.delete(listener)
-      if (this.#listeners.size === 0) clearInterval(this.#timer)
+      this.listeners.delete(listener)
+      if (this.listeners.size === 0) clearInterval(this.timer)
     }
   }
 
   private poll(): void {
     try {
       const batch = [...this.changedRows(), ...this.changedTransfers()]
-      if (batch.length > 0) for (const listener of this.#listeners) listener(batch)
+      if (batch.length > 0) for (const listener of this.listeners) listener(batch)
     } catch (error) {
       this.onError(error as Error)
     }
@@ -56,25 +56,23 @@ export class Changes {
 
   private changedTransfers(): Change[] {
     const data = this.facts.transfers()
-    const before = this.#transfers
-    this.#transfers = JSON.stringify(data)
-    return this.#transfers === before ? [] : [{event: 'transfers', data}]
+    const before = this.transfers
+    this.transfers = JSON.stringify(data)
+    return this.transfers === before ? [] : [{event: 'transfers', data}]
   }
 
   private changedRows(): Change[] {
     const version = this.state.version()
-    if (version === this.#version) return []
+    if (version === this.version) return []
 
-    this.#version = version
+    this.version = version
     const current: StateChange[] = [
       ...this.facts.runs(RECENT_RUNS).map((data) => ({event: 'run', data}) as const),
       ...this.facts.services().map((data) => ({event: 'service', data}) as const),
     ]
-    const before = this.#known
-    this.#known = new Map(
-      current.map((change) => [keyOf(change), JSON.stringify({...change.data, ...VOLATILE_FIELDS})]),
-    )
-    return current.filter((change) => before.get(keyOf(change)) !== this.#known.get(keyOf(change)))
+    const before = this.known
+    this.known = new Map(current.map((change) => [keyOf(change), JSON.stringify({...change.data, ...VOLATILE_FIELDS})]))
+    return current.filter((change) => before.get(keyOf(change)) !== this.known.get(keyOf(change)))
   }
 }
 

@@ -23,8 +23,8 @@ export interface ClusterSnapshot {
 
 /** Caches the state of the cluster. Page requests refresh the cache, at most once a minute. */
 export class ClusterCache {
-  #request: {readonly at: number; readonly finished: Promise<void>} | undefined
-  #snapshot: ClusterSnapshot = {}
+  private request: {readonly at: number; readonly finished: Promise<void>} | undefined
+  private snapshot: ClusterSnapshot = {}
   /**
    * The settings at the time the cache was filled. If they change, the cache is cleared, because they may name a
    * different cluster.
@@ -39,33 +39,33 @@ export class ClusterCache {
     const now = timing.now()
     if (settings !== this.#settings) {
       this.#settings = settings
-      this.#request = undefined
-      this.#snapshot = {}
+      this.request = undefined
+      this.snapshot = {}
     }
 
-    if (this.#snapshot.facts !== undefined && now - (this.#request?.at ?? now) >= MAX_AGE_MS) this.#snapshot = {}
-    if (this.#request === undefined || now - this.#request.at >= MIN_INTERVAL_MS) {
+    if (this.snapshot.facts !== undefined && now - (this.request?.at ?? now) >= MAX_AGE_MS) this.snapshot = {}
+    if (this.request === undefined || now - this.request.at >= MIN_INTERVAL_MS) {
       const read = Promise.resolve(this.autopilot.part(ClusterWatch).read(0))
-      this.#request = {at: now, finished: read.then((result) => this.#store(result, now, settings))}
+      this.request = {at: now, finished: read.then((result) => this.store(result, now, settings))}
     }
 
-    if (this.#snapshot.readAt === undefined) {
+    if (this.snapshot.readAt === undefined) {
       let timer: NodeJS.Timeout | undefined
       const timeout = new Promise<void>((resolve) => (timer = setTimeout(resolve, maxWaitMs)))
-      await Promise.race([this.#request.finished, timeout])
+      await Promise.race([this.request.finished, timeout])
       clearTimeout(timer)
     }
 
-    return this.#snapshot
+    return this.snapshot
   }
 
-  #store(result: Result<ClusterFacts, Failure>, readAt: number, settings: AutopilotSettings): void {
+  private store(result: Result<ClusterFacts, Failure>, readAt: number, settings: AutopilotSettings): void {
     if (settings !== this.#settings) return
 
     const {guests, services} = settings
     const needsCluster = guests !== undefined || services.some((service) => isInCluster(service))
-    if (result.isOk()) this.#snapshot = {facts: result.value, readAt}
-    else if (result.error.kind === 'config-invalid' && !needsCluster) this.#snapshot = {facts: NO_CLUSTER, readAt}
-    else this.#snapshot = {problem: result.error.message, readAt}
+    if (result.isOk()) this.snapshot = {facts: result.value, readAt}
+    else if (result.error.kind === 'config-invalid' && !needsCluster) this.snapshot = {facts: NO_CLUSTER, readAt}
+    else this.snapshot = {problem: result.error.message, readAt}
   }
 }

@@ -28,10 +28,10 @@ export class SlowFacts {
     private readonly autopilot: Autopilot,
     private readonly onError: (error: Error) => void,
   ) {
-    const inputs = () => [autopilot.settings, this.#backupsVersion()]
-    this.estimate = this.#cached(() => this.#measure(), {maxAgeMs: DAY_MS})
-    this.forecasts = this.#cached(() => forecastDestinations(autopilot.fresh()), {inputs})
-    this.survival = this.#cached(() => this.#scenarios(), {inputs})
+    const inputs = () => [autopilot.settings, this.backupsVersion()]
+    this.estimate = this.cached(() => this.measure(), {maxAgeMs: DAY_MS})
+    this.forecasts = this.cached(() => forecastDestinations(autopilot.fresh()), {inputs})
+    this.survival = this.cached(() => this.scenarios(), {inputs})
   }
 
   /** Returns the IP addresses of a guest, or undefined until the first lookup has finished. */
@@ -39,12 +39,12 @@ export class SlowFacts {
     // Include the guest's node and status in the cache key, because starting or migrating it can change its IP
     // addresses.
     const key = [guest.vmid, guest.node, guest.status].join(' ')
-    const cached = this.#addresses.get(key) ?? this.#cached(() => guestAddresses(this.autopilot, guest))
+    const cached = this.#addresses.get(key) ?? this.cached(() => guestAddresses(this.autopilot, guest))
     this.#addresses.set(key, cached)
     return cached.latest()
   }
 
-  #cached<T>(compute: () => Promise<T>, options: Partial<BackgroundOptions> = {}): BackgroundValue<T> {
+  private cached<T>(compute: () => Promise<T>, options: Partial<BackgroundOptions> = {}): BackgroundValue<T> {
     const {autopilot, onError} = this
     const inputs = () => [autopilot.settings]
     return new BackgroundValue(compute, {clock: autopilot.timing, maxAgeMs: MAX_AGE_MS, inputs, onError, ...options})
@@ -54,26 +54,26 @@ export class SlowFacts {
    * Returns a cache key that changes whenever a backup, a backup copy or a reported problem is added, removed or
    * changes state.
    */
-  #backupsVersion(): string {
+  private backupsVersion(): string {
     const {catalog, settings, timing} = this.autopilot
-    const targets = this.#backedUpServices().flatMap((service) => targetsOf(settings, service))
+    const targets = this.backedUpServices().flatMap((service) => targetsOf(settings, service))
     const replicas = targets.map((target) =>
       catalog.replicas(target).map((replica) => [replica.receipt.id, verdict(replica, timing.now()).condition]),
     )
     return JSON.stringify([replicas, catalog.openFindings().map(({id}) => id)])
   }
 
-  #measure(): Promise<StorageEstimate> {
-    return this.autopilot.fresh().part(StorageEstimates).all(this.#backedUpServices(), {signal: this.autopilot.signal})
+  private measure(): Promise<StorageEstimate> {
+    return this.autopilot.fresh().part(StorageEstimates).all(this.backedUpServices(), {signal: this.autopilot.signal})
   }
 
-  async #scenarios(): Promise<readonly Scenario[]> {
+  private async scenarios(): Promise<readonly Scenario[]> {
     const {Survival} = await import('../../../restore/survival/survival.js')
-    const services = this.#backedUpServices()
+    const services = this.backedUpServices()
     return services.length === 0 ? [] : new Survival(this.autopilot.fresh()).scenarios(services)
   }
 
-  #backedUpServices(): ServiceSettings[] {
+  private backedUpServices(): ServiceSettings[] {
     return this.autopilot.settings.services.filter(({backup}) => backup)
   }
 }

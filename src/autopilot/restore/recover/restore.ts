@@ -70,18 +70,7 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
       const next = await findBackups(autopilot, service, {guest, unreadable})
       if (next.isErr()) break
 
-      const {backup: selected} = optionsOf(next.value).at(-1)!
-      // The doubts about a copy were settled with its original.
-      const substitute: Attempt = isNewer(attempt.backup, selected)
-        ? attemptOf(service, next.value)
-        : {backup: selected}
-      const note = unreadableNote(name, attempt.backup, restored.error, substitute.backup)
-      attempt = {
-        backup: substitute.backup,
-        bypassed: attempt.bypassed ?? substitute.bypassed,
-        problem: substitute.problem ?? attempt.problem,
-        skipped: [...(attempt.skipped ?? []), note, ...(substitute.skipped ?? [])],
-      }
+      attempt = nextAttempt(service, attempt, restored.error, next.value)
       // An older backup may have folders that the check of the first one did not cover.
       const checked = planned.kind === 'files' ? writtenPaths(service, backup) : undefined
       if (checked && writtenPaths(service, attempt.backup).some((folder) => !checked.includes(folder))) {
@@ -114,6 +103,20 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
       manual: [...notes, ...skipped, ...(result.manual ?? [])],
     })
   })
+}
+
+/** Returns the copy or older backup to try after an attempt whose backup could not be read. */
+function nextAttempt(service: ServiceSettings, attempt: Attempt, cause: Failure, verdict: Choice | Question): Attempt {
+  const {backup: selected} = optionsOf(verdict).at(-1)!
+  // The doubts about a copy were settled with its original.
+  const substitute: Attempt = isNewer(attempt.backup, selected) ? attemptOf(service, verdict) : {backup: selected}
+  const note = unreadableNote(service.name, attempt.backup, cause, substitute.backup)
+  return {
+    backup: substitute.backup,
+    bypassed: attempt.bypassed ?? substitute.bypassed,
+    problem: substitute.problem ?? attempt.problem,
+    skipped: [...(attempt.skipped ?? []), note, ...(substitute.skipped ?? [])],
+  }
 }
 
 function attemptOf(service: ServiceSettings, verdict: Choice | Question): Attempt {

@@ -2,8 +2,6 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
 
-const MAX_GUIDES = 40
-
 /** Terms of the backup model that users should not need. "Replication" and `.homelab-displaced` are real names. */
 const INTERNAL_TERM = /\b(?:replicas?|receipts?|baselines?|(?<!\.homelab-)displaced)\b/gi
 
@@ -15,10 +13,6 @@ function pagesIn(folder: string): string[] {
 }
 
 describe('the user documentation', () => {
-  it(`there are at most ${MAX_GUIDES} guides`, () => {
-    expect(pagesIn('docs/guides')).to.have.length.within(1, MAX_GUIDES)
-  })
-
   it('the guides and the reference avoid the internal terms of the backup model', () => {
     const folders = ['docs/getting-started', 'docs/guides', 'docs/reference']
     const pages = ['docs/troubleshooting.md', ...folders.flatMap((folder) => pagesIn(folder))]

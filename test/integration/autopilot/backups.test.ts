@@ -1,6 +1,5 @@
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
-import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
 import {Database} from '../../../src/autopilot/core/state/database.js'
@@ -8,29 +7,17 @@ import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {manifestText} from '../../../src/autopilot/destinations/archive/manifest.js'
 import {SigningKey} from '../../../src/autopilot/destinations/signing.js'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 import {expectOk} from '../../helpers/result.js'
 
 describe('autopilot', () => {
-  let cluster: TestCluster
+  const homelab = useHomelab({defaults: () => ({env: {HOMELAB_POLL_INTERVAL: '5ms'}})})
   let home: string
-  beforeEach(async () => {
-    cluster = await startCluster()
-    home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-autopilot-'))
-  })
-  afterEach(async () => {
-    await cluster.stop()
-    fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
+  beforeEach(() => {
+    home = homelab.folder.path
   })
 
   const file = (): string => path.join(home, 'homelab-autopilot.yaml')
-  async function run(...argv: string[]) {
-    const {exitCode, stderr, stdout} = await cluster.run(['autopilot', ...argv, '--json'], {
-      configDir: home,
-      env: {HOMELAB_POLL_INTERVAL: '5ms'},
-    })
-    return {exitCode, stderr, result: JSON.parse(stdout)}
-  }
 
   it('compresses archives with gzip on a machine without zstd, unless zstd is configured', async () => {
     const bin = path.join(home, 'bin')
@@ -38,17 +25,16 @@ describe('autopilot', () => {
     const programs = 'sh tar gzip find stat cat readlink sort awk sed tr xargs head'
     execFileSync('sh', ['-c', `for name in ${programs}; do ln -s "$(command -v $name)" "$0"; done`, bin])
     const root = path.join(home, 'backups')
-    const backUp = async (backup: object) => {
+    const backUp = async (backup: object, exitCode = 0) => {
       const services = [{name: 'hosts', type: 'generic', backup_paths: ['/etc/hosts']}]
       fs.writeFileSync(file(), JSON.stringify({backup, services}))
-      return cluster.run(['autopilot', 'backup', 'run', '--json'], {configDir: home, env: {PATH: bin}})
+      return homelab.run('autopilot backup run --json', {env: {PATH: bin}, exitCode})
     }
 
-    const {exitCode, stdout} = await backUp({root})
-    expect(exitCode, stdout).to.equal(0)
+    await backUp({root})
     expect(fs.readdirSync(path.join(root, 'hosts')).join()).to.contain('.tar.gz')
-    expect((await run('backup', 'restore', 'hosts', '--to', path.join(home, 'restored'))).exitCode).to.equal(0)
-    expect((await backUp({root, compression_algorithm: 'zstd'})).stdout).to.contain('program zstd not found')
+    await homelab.json(`autopilot backup restore hosts --to ${path.join(home, 'restored')}`)
+    expect((await backUp({root, compression_algorithm: 'zstd'}, 8)).stdout).to.contain('program zstd not found')
   })
 
   it('a config file in the current folder is used only after it was approved', async () => {
@@ -57,19 +43,17 @@ describe('autopilot', () => {
     // As a file from Windows.
     const text = (words: string) => Buffer.from(words, 'utf16le')
     fs.writeFileSync(path.join(here, 'homelab-autopilot.yaml'), text('\uFEFFservices: []'))
-    const inFolder = (...argv: string[]) => cluster.run([...argv, '--json'], {configDir: home, cwd: here})
-    const ignored = await inFolder('autopilot', 'validate')
-    expect(ignored.exitCode).to.equal(5)
-    expect(ignored.json().error.hint).to.equal(`To use it: homelab config trust ${here}/homelab-autopilot.yaml`)
-    const approved = await inFolder('config', 'trust', 'homelab-autopilot.yaml', '--yes')
-    expect([approved.exitCode, approved.stderr]).to.deep.equal([0, 'services: []\n'])
-    expect((await inFolder('autopilot', 'validate')).exitCode).to.equal(0)
+    const ignored = await homelab.json('autopilot validate', {cwd: here, exitCode: 5})
+    expect(ignored.error.hint).to.equal(`To use it: homelab config trust ${here}/homelab-autopilot.yaml`)
+    const approved = await homelab.run('config trust homelab-autopilot.yaml --yes --json', {cwd: here})
+    expect(approved.stderr).to.equal('services: []\n')
+    await homelab.json('autopilot validate', {cwd: here})
     fs.mkdirSync(path.join(here, 'plugins.d'))
     fs.writeFileSync(path.join(here, 'plugins.d/check'), '#!/bin/sh')
-    expect((await inFolder('autopilot', 'validate')).exitCode).to.equal(5)
-    const again = await inFolder('config', 'trust', 'homelab-autopilot.yaml', '--yes')
-    expect([again.exitCode, again.stderr]).to.deep.equal([0, 'services: []\n# plugins.d/check\n'])
-    expect((await inFolder('autopilot', 'validate')).exitCode).to.equal(0)
+    await homelab.json('autopilot validate', {cwd: here, exitCode: 5})
+    const again = await homelab.run('config trust homelab-autopilot.yaml --yes --json', {cwd: here})
+    expect(again.stderr).to.equal('services: []\n# plugins.d/check\n')
+    await homelab.json('autopilot validate', {cwd: here})
     // What a plugin loads is covered, too: beside it, in folders, and beside its target if it is a link.
     fs.mkdirSync(path.join(here, 'tools/lib'), {recursive: true})
     fs.writeFileSync(path.join(here, 'tools/zfs'), '#!/bin/sh')
@@ -80,13 +64,13 @@ describe('autopilot', () => {
       () => fs.appendFileSync(path.join(here, 'plugins.d/lib/pool.sh'), 'id'),
     ]) {
       change()
-      expect((await inFolder('autopilot', 'validate')).exitCode).to.equal(5)
-      expect((await inFolder('config', 'trust', 'homelab-autopilot.yaml', '--yes')).exitCode).to.equal(0)
-      expect((await inFolder('autopilot', 'validate')).exitCode).to.equal(0)
+      await homelab.json('autopilot validate', {cwd: here, exitCode: 5})
+      await homelab.json('config trust homelab-autopilot.yaml --yes', {cwd: here})
+      await homelab.json('autopilot validate', {cwd: here})
     }
 
     fs.appendFileSync(path.join(here, 'homelab-autopilot.yaml'), text('\n'))
-    expect((await inFolder('autopilot', 'validate')).exitCode).to.equal(5)
+    await homelab.json('autopilot validate', {cwd: here, exitCode: 5})
   })
 
   it('cron jobs keep running the approved version of a changed project, until the approval is revoked', async () => {
@@ -99,62 +83,53 @@ describe('autopilot', () => {
       fs.writeFileSync(project, JSON.stringify({backup: {root: path.join(here, 'backups')}, services}))
     }
 
-    const inFolder = (...argv: string[]) => cluster.run(argv, {configDir: home, cwd: here})
     edit('approved')
-    await inFolder('config', 'trust', project, '--yes')
+    await homelab.run(`config trust ${project} --yes`, {cwd: here})
     edit('changed')
-    for (const flags of [[], ['--file', project]]) {
-      const {exitCode, stderr, stdout} = await inFolder('autopilot', 'backup', 'run', ...flags)
-      expect([exitCode, stdout.split(':')[0]]).to.deep.equal([0, 'approved'])
+    for (const flags of ['', `--file ${project}`]) {
+      const {stderr, stdout} = await homelab.run(`autopilot backup run ${flags}`, {cwd: here})
+      expect(stdout.split(':')[0]).to.equal('approved')
       expect(stderr).to.contain('keeps running the approved version')
     }
 
-    expect((await inFolder('autopilot', 'status')).exitCode).to.equal(10)
-    expect((await inFolder('autopilot', 'validate', '--file', project)).exitCode).to.equal(5)
-    await inFolder('config', 'trust', project, '--revoke')
-    expect((await inFolder('autopilot', 'validate', '--file', project)).exitCode).to.equal(0)
+    await homelab.run('autopilot status', {cwd: here, exitCode: 10})
+    await homelab.run(`autopilot validate --file ${project}`, {cwd: here, exitCode: 5})
+    await homelab.run(`config trust ${project} --revoke`, {cwd: here})
+    await homelab.run(`autopilot validate --file ${project}`, {cwd: here})
   })
 
   it('init keeps the approval of a project that it changes', async () => {
     const project = path.join(home, 'grown/homelab-autopilot.yaml')
     fs.mkdirSync(path.dirname(project))
     fs.writeFileSync(project, 'backup: {storage: nas}\nservices:\n  - {name: db, type: vm}\n')
-    const run = (...argv: string[]) => cluster.run(argv, {configDir: home})
-    await run('config', 'trust', project, '--yes')
-    expect((await run('autopilot', 'init', '--file', project, '--yes')).exitCode).to.equal(0)
+    await homelab.run(`config trust ${project} --yes`)
+    await homelab.run(`autopilot init --file ${project} --yes`)
     expect(fs.readFileSync(project, 'utf8')).to.contain('dns')
-    expect((await run('autopilot', 'validate', '--file', project)).exitCode).to.equal(0)
+    await homelab.run(`autopilot validate --file ${project}`)
   })
 
   it('connects to the host in the config file with the certificate that a login has pinned', async () => {
-    const host = cluster.simulator.url.replace('https://', '')
+    const host = homelab.cluster.simulator.url.replace('https://', '')
     const services = [{name: 'db', type: 'vm'}]
     fs.writeFileSync(file(), JSON.stringify({hypervisor: {host}, backup: {storage: 'nas'}, services}))
-    let secret = {}
-    const own = (argv: readonly string[]) =>
-      cluster.run([...argv, '--json'], {configDir: home, env: {HOMELAB_ENDPOINTS: '', ...secret}})
-    const unknown = (await own(['autopilot', 'validate', '--online'])).json()
+    const env = {HOMELAB_ENDPOINTS: ''}
+    const unknown = await homelab.json('autopilot validate --online', {env, exitCode: 10})
     expect(unknown.results[0].error.hint).to.contain('homelab auth login')
-    const {fingerprint, tokenId, tokenSecret, url} = cluster.simulator
-    const login = ['auth', 'login', url, '--fingerprint', fingerprint, '--token-id', tokenId, '--secret-env', 'SECRET']
-    const done = await cluster.run([...login, '--json'], {
-      configDir: home,
-      env: {HOMELAB_ENDPOINTS: '', SECRET: tokenSecret},
-    })
-    expect(done.exitCode, done.stdout).to.equal(0)
-    const closed = (await own(['autopilot', 'backup', 'run'])).json()
+    const {fingerprint, tokenId, tokenSecret, url} = homelab.cluster.simulator
+    const withSecret = {...env, SECRET: tokenSecret}
+    const login = `auth login ${url} --fingerprint ${fingerprint} --token-id ${tokenId} --secret-env SECRET`
+    await homelab.json(login, {env: withSecret})
+    const closed = await homelab.json('autopilot backup run', {env, exitCode: 78})
     expect(closed.results[0].error.message).to.contain('SECRET is not set')
-    secret = {SECRET: cluster.simulator.tokenSecret}
-    const made = await own(['autopilot', 'backup', 'run'])
-    expect(made.exitCode, made.stdout).to.equal(0)
+    await homelab.json('autopilot backup run', {env: withSecret})
   })
 
   it('backup list shows the recorded backups while the cluster is unreachable', async () => {
     fs.writeFileSync(file(), JSON.stringify({backup: {storage: 'nas'}, services: [{name: 'db', type: 'vm'}]}))
-    await run('backup', 'run')
-    cluster.intercept = () => ({drop: 'before'})
-    const {exitCode, result, stderr} = await run('backup', 'list')
-    expect([exitCode, result.length]).to.deep.equal([0, 1])
+    await homelab.json('autopilot backup run')
+    homelab.cluster.intercept = () => ({drop: 'before'})
+    const {json, stderr} = await homelab.run('autopilot backup list --json')
+    expect(json().length).to.equal(1)
     expect(stderr).to.contain('warning: db: ')
   })
 
@@ -167,41 +142,43 @@ describe('autopilot', () => {
     }
 
     write({})
-    const {backup: old} = (await run('backup', 'run')).result.results[0]
+    const {backup: old} = (await homelab.json('autopilot backup run')).results[0]
     // Not even root can write there.
     write({state_dir: '/sys/homelab'})
-    const {exitCode, result, stderr} = await run('backup', 'run')
-    expect([exitCode, result.results?.[0].deleted]).to.deep.equal([0, []])
+    const {json, stderr} = await homelab.run('autopilot backup run --json')
+    expect(json().results?.[0].deleted).to.deep.equal([])
     for (const text of [stderr, fs.readFileSync(`${home}/messages`, 'utf8')]) {
       expect(text).to.contain('cannot open /sys/homelab')
     }
 
-    expect((await run('backup', 'verify')).result.error.message).to.contain('cannot open')
-    expect((await run('backup', 'list')).result.map(({id}: {id: string}) => id)).to.include(old)
-    expect((await run('backup', 'restore', 'photos', '--to', `${home}/copy`)).exitCode).to.equal(0)
+    expect((await homelab.json('autopilot backup verify', {exitCode: 1})).error.message).to.contain('cannot open')
+    expect((await homelab.json('autopilot backup list')).map(({id}: {id: string}) => id)).to.include(old)
+    await homelab.json(`autopilot backup restore photos --to ${home}/copy`)
     write({})
-    const listed = (await run('backup', 'list')).result
+    const listed = await homelab.json('autopilot backup list')
     expect([listed.length, listed[0].from]).to.deep.equal([2, undefined])
-    expect((await run('backup', 'run')).result.results[0].deleted).to.include(old)
+    expect((await homelab.json('autopilot backup run')).results[0].deleted).to.include(old)
   })
 
   it('a backup is not reported as missing while its node is offline', async () => {
     const services = [{name: 'scratch', type: 'vm', storage: 'local'}]
     fs.writeFileSync(file(), JSON.stringify({services}))
-    expect((await run('backup', 'run')).exitCode).to.equal(0)
-    await cluster.simulator.faults.add({kind: 'node-offline', node: 'pve2'})
-    const {error} = (await run('backup', 'verify')).result.results[0]
+    await homelab.json('autopilot backup run')
+    await homelab.cluster.simulator.faults.add({kind: 'node-offline', node: 'pve2'})
+    const {error} = (await homelab.json('autopilot backup verify', {exitCode: 3})).results[0]
     expect([error.code, error.message.includes('pve2: the node is offline')]).to.deep.equal(['unreachable', true])
   })
 
   it('a locked service names the run that holds it, and resume repeats no step', async () => {
     fs.writeFileSync(file(), JSON.stringify({backup: {storage: 'nas'}, services: [{name: 'db', type: 'vm'}]}))
-    await cluster.simulator.faults.add({kind: 'task-hang', type: 'vzdump'})
-    const running = cluster.run(['autopilot', 'backup', 'run', '--json'], {configDir: home})
-    while (!cluster.requests.some(({path: target}) => target.endsWith('/vzdump'))) await new Promise(setImmediate)
-    const second = await run('backup', 'run')
-    expect([second.exitCode, second.result.results[0].error.code]).to.deep.equal([6, 'locked'])
-    const [status] = (await run('status')).result
+    await homelab.cluster.simulator.faults.add({kind: 'task-hang', type: 'vzdump'})
+    const running = homelab.start('autopilot backup run --json')
+    while (!homelab.cluster.requests.some(({path: target}) => target.endsWith('/vzdump'))) {
+      await new Promise(setImmediate)
+    }
+    const second = await homelab.json('autopilot backup run', {exitCode: 6})
+    expect(second.results[0].error.code).to.equal('locked')
+    const [status] = await homelab.json('autopilot status', {exitCode: 10})
     expect([status.backup, status.problem]).to.deep.equal(['missing', undefined])
     running.signal('SIGINT')
     expect((await running).exitCode).to.equal(130)
@@ -223,11 +200,11 @@ describe('autopilot', () => {
         }),
       )
     write('true')
-    await run('backup', 'run')
+    await homelab.json('autopilot backup run')
     write(waits)
-    const running = cluster.run(['autopilot', 'backup', 'run', 'two', '--json'], {configDir: home})
+    const running = homelab.start('autopilot backup run two --json')
     while (!fs.existsSync(`${home}/waits`)) await new Promise(setImmediate)
-    const {result} = await run('drill', 'fire')
+    const result = await homelab.json('autopilot drill fire', {exitCode: 9})
     fs.writeFileSync(`${home}/go`, '')
     await running
     expect(result.steps?.map(({outcome}: {outcome: string}) => outcome)).to.deep.equal(['ok', 'failed'])
@@ -237,13 +214,11 @@ describe('autopilot', () => {
     const services = [{name: 'photos', type: 'generic', backup_paths: [file()]}]
     fs.writeFileSync(file(), JSON.stringify({backup: {root: `${home}/backups`}, services}))
     const ahead = {now: () => Date.now() + 86_400_000}
-    await cluster.run(['autopilot', 'backup', 'run', '--json'], {configDir: home, runtime: ahead})
-    const {exitCode, stderr} = await run('backup', 'restore', 'photos', '--to', `${home}/copy`)
-    expect(exitCode, stderr).to.equal(0)
+    await homelab.json('autopilot backup run', {runtime: ahead})
+    const {stderr} = await homelab.run(`autopilot backup restore photos --to ${home}/copy --json`)
     expect(stderr).to.contain('has a date in the future')
-    await run('backup', 'run')
-    const right = await run('backup', 'restore', 'photos', '--to', `${home}/right`)
-    expect(right.exitCode).to.equal(0)
+    await homelab.json('autopilot backup run')
+    const right = await homelab.run(`autopilot backup restore photos --to ${home}/right --json`)
     expect(right.stderr).to.match(/^warning: skipped the newer backup .*its date is in the future.*\n$/)
   })
 
@@ -265,7 +240,7 @@ describe('autopilot', () => {
 
       etc('backups', 'attic')
       const later = {now: () => Date.now() + 60_000}
-      const {stdout} = await cluster.run(['autopilot', 'backup', 'run', '--json'], {configDir: home, runtime: later})
+      const {stdout} = await homelab.run('autopilot backup run --json', {runtime: later})
       const id = JSON.parse(stdout).results[0].backup as string
       const manifest = at(`backups/etc/${id}.json`)
       fs.writeFileSync(manifest, JSON.stringify({...JSON.parse(fs.readFileSync(manifest, 'utf8')), computer: 'attic'}))
@@ -280,77 +255,83 @@ describe('autopilot', () => {
 
     it("restores this machine's backups by default, and another machine's only on request", async () => {
       etc('backups', 'own')
-      const own = (await run('backup', 'run')).result.results[0].backup
+      const own = (await homelab.json('autopilot backup run')).results[0].backup
       const other = await backUpElsewhere()
       expect(
-        (await run('backup', 'list')).result.map((backup: {id: string; from?: string}) => [backup.id, backup.from]),
+        (await homelab.json('autopilot backup list')).map((backup: {id: string; from?: string}) => [
+          backup.id,
+          backup.from,
+        ]),
       ).to.deep.equal([
         [other, 'another computer (attic)'],
         [own, undefined],
       ])
-      const usual = await run('backup', 'restore', 'etc', '--to', at('copy'))
-      expect([usual.exitCode, usual.stderr, restored('copy')]).to.deep.equal([0, '', 'own'])
-      const named = await run('backup', 'restore', 'etc', '--backup', other, '--in-place', '--yes')
-      expect([named.exitCode, fs.readFileSync(at('etc/name'), 'utf8')]).to.deep.equal([0, 'attic'])
+      const usual = await homelab.run(`autopilot backup restore etc --to ${at('copy')} --json`)
+      expect([usual.stderr, restored('copy')]).to.deep.equal(['', 'own'])
+      const named = await homelab.run(`autopilot backup restore etc --backup ${other} --in-place --yes --json`)
+      expect(fs.readFileSync(at('etc/name'), 'utf8')).to.equal('attic')
       expect(named.stderr).to.contain('another computer (attic)')
-      expect((await run('status', 'etc')).result.backupTime).to.equal((await run('backup', 'list')).result[1].createdAt)
+      expect((await homelab.json('autopilot status etc')).backupTime).to.equal(
+        (await homelab.json('autopilot backup list'))[1].createdAt,
+      )
     })
 
     it('a backup does not write to the mount point of an unmounted disk', async () => {
       etc('backups', 'own')
-      expect((await run('backup', 'run')).exitCode).to.equal(0)
+      await homelab.json('autopilot backup run')
       fs.rmSync(at('etc/name'))
       const table = `/dev/sdb1 ${at('etc')} ext4 defaults 0 2`
       const cat = `#!/bin/sh\nif [ "$1" = /etc/fstab ]; then echo '${table}'; else exec /bin/cat "$@"; fi\n`
       fs.mkdirSync(at('bin'))
       fs.writeFileSync(at('bin/cat'), cat, {mode: 0o755})
       const env = {PATH: `${at('bin')}:${process.env['PATH']}`}
-      const restore = ['autopilot', 'backup', 'restore', 'etc', '--in-place', '--yes']
-      const refused = await cluster.run(restore, {configDir: home, env})
-      expect([refused.exitCode, fs.existsSync(at('etc/name'))]).to.deep.equal([8, false])
+      const restore = 'autopilot backup restore etc --in-place --yes'
+      const refused = await homelab.run(restore, {env, exitCode: 8})
+      expect(fs.existsSync(at('etc/name'))).to.equal(false)
       expect(refused.stderr).to.contain(`mount ${at('etc')}`)
-      expect((await cluster.run(restore, {configDir: home})).exitCode).to.equal(0)
+      await homelab.run(restore)
       expect(fs.readFileSync(at('etc/name'), 'utf8')).to.equal('own')
     })
 
     it('a restore names the owner of foreign backups, and never overwrites files with them automatically', async () => {
       const other = await backUpElsewhere()
-      const copy = await run('backup', 'restore', 'etc', '--to', at('copy'))
-      expect([copy.exitCode, restored('copy')]).to.deep.equal([0, 'attic'])
+      const copy = await homelab.run(`autopilot backup restore etc --to ${at('copy')} --json`)
+      expect(restored('copy')).to.equal('attic')
       expect(copy.stderr).to.contain('another computer (attic)')
-      const {exitCode, result} = await run('backup', 'restore', 'etc', '--in-place', '--yes')
-      expect([exitCode, fs.readFileSync(at('etc/name'), 'utf8')]).to.deep.equal([8, 'now'])
+      const result = await homelab.json('autopilot backup restore etc --in-place --yes', {exitCode: 8})
+      expect(fs.readFileSync(at('etc/name'), 'utf8')).to.equal('now')
       expect(result.error.hint).to.contain(`--backup ${other}`)
     })
 
     it('finds the backups of a VM that was created again, and never overwrites another one with them', async () => {
       const write = (storage: string) =>
         fs.writeFileSync(file(), JSON.stringify({backup: {storage}, services: [{name: 'scratch', type: 'vm'}]}))
-      const proxmox = async (...argv: string[]) =>
-        expect((await cluster.run(['proxmox', 'vm', ...argv], {configDir: home})).exitCode).to.equal(0)
       write('nas')
-      const {backup: old} = (await run('backup', 'run')).result.results[0]
-      await proxmox('delete', 'scratch', '--yes')
-      await proxmox('create', 'scratch', '--empty', '--vmid', '950', '--disk', 'nas:1GiB')
-      await proxmox('create', 'other', '--empty', '--vmid', '103', '--disk', 'nas:1GiB')
-      expect((await run('backup', 'verify')).exitCode).to.equal(0)
-      const {backup: own} = (await run('backup', 'run')).result.results[0]
+      const {backup: old} = (await homelab.json('autopilot backup run')).results[0]
+      await homelab.run('vm delete scratch --yes')
+      await homelab.run('vm create scratch --empty --vmid 950 --disk nas:1GiB')
+      await homelab.run('vm create other --empty --vmid 103 --disk nas:1GiB')
+      await homelab.json('autopilot backup verify')
+      const {backup: own} = (await homelab.json('autopilot backup run')).results[0]
       const found = async () =>
-        (await run('backup', 'list')).result.map((backup: {id: string; from?: string}) => [backup.id, backup.from])
+        (await homelab.json('autopilot backup list')).map((backup: {id: string; from?: string}) => [
+          backup.id,
+          backup.from,
+        ])
       expect(await found()).to.deep.equal([
         [own, undefined],
         [old, 'former VM 103'],
       ])
-      expect((await run('backup', 'restore', 'scratch', '--dry-run')).result.source.volume).to.equal(own)
-      const refused = await run('backup', 'restore', 'scratch', '--backup', old, '--in-place', '--yes')
-      expect([refused.exitCode, refused.result.error.message]).to.deep.equal([
-        ...[8, 'cannot overwrite scratch (VM 950) with a backup of VMID 103'],
-      ])
-      const copy = await run('backup', 'restore', 'scratch', '--backup', old, '--yes')
-      expect([copy.exitCode, copy.result.name, copy.result.source.volume]).to.deep.equal([0, 'scratch-restored', old])
+      expect((await homelab.json('autopilot backup restore scratch --dry-run')).source.volume).to.equal(own)
+      const refused = await homelab.run(`autopilot backup restore scratch --backup ${old} --in-place --yes --json`, {
+        exitCode: 8,
+      })
+      expect(refused.json().error.message).to.equal('cannot overwrite scratch (VM 950) with a backup of VMID 103')
+      const copy = await homelab.run(`autopilot backup restore scratch --backup ${old} --yes --json`)
+      expect([copy.json().name, copy.json().source.volume]).to.deep.equal(['scratch-restored', old])
       expect(copy.stderr).to.contain('former VM 103')
       write('local')
-      expect((await run('backup', 'verify')).exitCode).to.equal(0)
+      await homelab.json('autopilot backup verify')
       expect(await found()).to.deep.equal([
         [own, undefined],
         [old, 'former VM 103'],
@@ -360,22 +341,22 @@ describe('autopilot', () => {
     it('after a change of the backup folder, earlier backups are located and not reported as missing', async () => {
       const place = `backups of etc are in ${at('backups/etc')}.`
       etc('backups', 'old')
-      await run('backup', 'run')
+      await homelab.json('autopilot backup run')
       etc('new', 'new')
-      const {error} = (await run('backup', 'verify')).result.results[0]
+      const {error} = (await homelab.json('autopilot backup verify', {exitCode: 10})).results[0]
       expect(error.message).to.equal('no backup found')
       expect(error.hint).to.contain(place)
-      expect((await run('notify')).result).to.deep.equal([])
-      const listed = await run('backup', 'list')
-      expect([listed.result, listed.stderr.includes(place)]).to.deep.equal([[], true])
-      const {exitCode, result} = await run('backup', 'restore', 'etc', '--to', at('copy'))
-      expect([exitCode, result.error.hint.includes(place)]).to.deep.equal([5, true])
-      await run('backup', 'run')
-      expect((await run('backup', 'verify', '--all')).exitCode).to.equal(0)
-      expect((await run('backup', 'list')).stderr).to.contain(place)
+      expect(await homelab.json('autopilot notify')).to.deep.equal([])
+      const listed = await homelab.run('autopilot backup list --json')
+      expect([listed.json(), listed.stderr.includes(place)]).to.deep.equal([[], true])
+      const result = await homelab.json(`autopilot backup restore etc --to ${at('copy')}`, {exitCode: 5})
+      expect(result.error.hint.includes(place)).to.equal(true)
+      await homelab.json('autopilot backup run')
+      await homelab.json('autopilot backup verify --all')
+      expect((await homelab.run('autopilot backup list --json')).stderr).to.contain(place)
       etc('backups', 'old')
-      expect((await run('backup', 'verify', '--all')).exitCode).to.equal(0)
-      expect((await run('backup', 'restore', 'etc', '--to', at('copy'))).exitCode).to.equal(0)
+      await homelab.json('autopilot backup verify --all')
+      await homelab.json(`autopilot backup restore etc --to ${at('copy')}`)
     })
   })
 
@@ -389,36 +370,35 @@ describe('autopilot', () => {
     fs.writeFileSync(path.join(source, 'a'), 'old')
     const services = [{name: 'photos', type: 'generic', backup_paths: [source]}]
     fs.writeFileSync(file(), JSON.stringify({backup: {root: backup}, services}))
-    const {backup: id} = (await run('backup', 'run')).result.results[0]
+    const {backup: id} = (await homelab.json('autopilot backup run')).results[0]
     fs.writeFileSync(path.join(source, 'a'), 'new')
-    const preview = async (...argv: string[]) => (await run(...argv, '--dry-run')).result
-    expect(await preview('backup', 'restore', 'photos', '--in-place')).to.include({
+    expect(await homelab.json('autopilot backup restore photos --in-place --dry-run')).to.include({
       dryRun: true,
       backup: id,
       target: '/',
     })
-    expect(await preview('backup', 'restore', 'photos', '--to', copy)).to.include({
+    expect(await homelab.json(`autopilot backup restore photos --to ${copy} --dry-run`)).to.include({
       dryRun: true,
       backup: id,
       target: copy,
     })
-    expect((await preview('restore-test')).results).to.deep.equal([
+    expect((await homelab.json('autopilot restore-test --dry-run')).results).to.deep.equal([
       {target: 'photos', ok: true, dryRun: true, service: 'photos', backup: id},
     ])
     expect(fs.readFileSync(path.join(source, 'a'), 'utf8')).to.equal('new')
     expect(fs.existsSync(copy)).to.equal(false)
-    expect((await run('runs')).result).to.have.length(1)
+    expect(await homelab.json('autopilot runs')).to.have.length(1)
   })
 
   it('a restore reports partly restored files after Ctrl-C', async () => {
     const services = [{name: 'photos', type: 'generic', backup_paths: [file()]}]
     fs.writeFileSync(file(), JSON.stringify({backup: {root: `${home}/backups`}, services}))
-    await run('backup', 'run')
+    await homelab.json('autopilot backup run')
     fs.mkdirSync(`${home}/bin`)
     fs.writeFileSync(`${home}/bin/tar`, `#!/bin/sh\ntouch ${home}/waits\nexec sleep 60\n`, {mode: 0o755})
-    const restore = ['autopilot', 'backup', 'restore', 'photos', '--in-place', '--yes', '--json']
+    const restore = 'autopilot backup restore photos --in-place --yes --json'
     const env = {PATH: `${home}/bin:${process.env['PATH']}`}
-    const running = cluster.run(restore, {configDir: home, env})
+    const running = homelab.start(restore, {env})
     while (!fs.existsSync(`${home}/waits`)) await new Promise(setImmediate)
     running.signal('SIGINT')
     const {exitCode, json} = await running
@@ -429,29 +409,27 @@ describe('autopilot', () => {
     const dump = `{ echo 'create table users'; echo 'connection lost' >&2; exit 1; } | gzip > ${home}/dump.gz`
     const services = [{name: 'app', type: 'generic', backup_paths: [home], exclude: ['backups', 'state'], pre: dump}]
     fs.writeFileSync(file(), JSON.stringify({backup: {root: `${home}/backups`}, services}))
-    const {exitCode, result} = await run('backup', 'run')
-    expect(exitCode).to.equal(7)
+    const result = await homelab.json('autopilot backup run', {exitCode: 7})
     expect(result.results[0].error.message).to.contain('connection lost')
   })
 
   it('every command notices deleted backups', async () => {
     const services = [{name: 'photos', type: 'generic', backup_paths: [file()]}]
     fs.writeFileSync(file(), JSON.stringify({backup: {root: `${home}/backups`}, services}))
-    await run('backup', 'run')
-    expect((await run('status', 'photos')).result).to.include({state: 'ok', backup: 'ok'})
+    await homelab.json('autopilot backup run')
+    expect(await homelab.json('autopilot status photos')).to.include({state: 'ok', backup: 'ok'})
     fs.rmSync(`${home}/backups/photos`, {recursive: true, maxRetries: 10})
-    const {exitCode, result} = await run('status', 'photos')
-    expect([exitCode, result.state, result.backup]).to.deep.equal([10, 'problem', 'missing'])
+    const result = await homelab.json('autopilot status photos', {exitCode: 10})
+    expect([result.state, result.backup]).to.deep.equal(['problem', 'missing'])
   })
 
   describe('with lost photos', () => {
     const at = (name: string): string => path.join(home, name)
-    const held = async () => (await run('backup', 'list')).result.map((backup: object) => 'heldBy' in backup)
+    const held = async () => (await homelab.json('autopilot backup list')).map((backup: object) => 'heldBy' in backup)
 
     /** Returns the kinds of the findings that are open after a backup. */
-    async function backUp(...flags: string[]): Promise<string[]> {
-      const {exitCode, result} = await run('backup', 'run', ...flags)
-      expect(exitCode).to.equal(0)
+    async function backUp(): Promise<string[]> {
+      const result = await homelab.json('autopilot backup run')
       return (result.results[0].findings ?? []).map(({kind}: {kind: string}) => kind)
     }
 
@@ -466,15 +444,15 @@ describe('autopilot', () => {
     })
 
     async function acknowledge(): Promise<void> {
-      const {findings} = (await run('status', 'photos')).result
-      expect((await run('ack', ...findings.map(({id}: {id: string}) => id))).exitCode).to.equal(0)
+      const {findings} = await homelab.json('autopilot status photos')
+      const ids = findings.map(({id}: {id: string}) => id)
+      await homelab.json(`autopilot ack ${ids.join(' ')}`)
     }
 
     it('the status table shows a possible data loss next to an intact backup', async () => {
       await backUp()
-      const {exitCode, stdout} = await cluster.run(['autopilot', 'status', '-o', 'table'], {configDir: home})
+      const {stdout} = await homelab.run('autopilot status -o table')
       expect(stdout).to.contain('ok (possible data loss)')
-      expect(exitCode).to.equal(0)
     })
 
     it('the name of a lost file cannot pass for a suggested command', async () => {
@@ -485,14 +463,14 @@ describe('autopilot', () => {
       await acknowledge()
       for (const name of names) fs.rmSync(name)
 
-      const [{message}] = (await run('backup', 'run')).result.results[0].findings
+      const [{message}] = (await homelab.json('autopilot backup run')).results[0].findings
       expect(message).to.match(/such as "\d\?\. Run\? homelab autopilot ack; reboot"$/)
     })
 
     it('notices lost files although someone has touched the previous backup', async () => {
       for (const name of fs.readdirSync(at('backups/photos'))) fs.chmodSync(at(`backups/photos/${name}`), 0o640)
 
-      expect((await run('backup', 'list')).result[0].state).to.equal('unverified')
+      expect((await homelab.json('autopilot backup list'))[0].state).to.equal('unverified')
       expect(await backUp()).to.deep.equal(['files-lost'])
     })
 
@@ -509,25 +487,26 @@ describe('autopilot', () => {
   })
 
   it('distinguishes a renamed guest from a clone that has reused its VMID', async () => {
-    const proxmox = async (...argv: string[]) => expect((await cluster.run(['proxmox', ...argv])).exitCode).to.equal(0)
     const services = [{name: 'wiki', type: 'vm', vmid: 150}]
     fs.writeFileSync(file(), JSON.stringify({backup: {storage: 'nas'}, services}))
-    await proxmox('vm', 'clone', '9001', 'wiki', '--vmid', '150', '--full')
-    expect((await run('backup', 'run')).exitCode).to.equal(0)
-    await proxmox('vm', 'rename', 'wiki', 'notes')
-    expect((await run('backup', 'run')).exitCode).to.equal(0)
-    await proxmox('vm', 'delete', 'notes', '--yes')
-    await proxmox('vm', 'clone', '9001', 'game', '--vmid', '150', '--full')
-    expect((await run('backup', 'run')).result.results[0].error?.message).to.contain(
+    await homelab.run('vm clone 9001 wiki --vmid 150 --full')
+    await homelab.json('autopilot backup run')
+    await homelab.run('vm rename wiki notes')
+    await homelab.json('autopilot backup run')
+    await homelab.run('vm delete notes --yes')
+    await homelab.run('vm clone 9001 game --vmid 150 --full')
+    expect((await homelab.json('autopilot backup run', {exitCode: 6})).results[0].error?.message).to.contain(
       'VMID 150 of wiki used to belong to notes',
     )
-    expect((await run('backup', 'run', '--force')).exitCode).to.equal(2)
-    expect((await run('backup', 'run', 'wiki', '--force')).exitCode).to.equal(0)
+    await homelab.json('autopilot backup run --force', {exitCode: 2})
+    await homelab.json('autopilot backup run wiki --force')
   })
 
   it('warns before the first backup if it would stay on the node of its guest', async () => {
     fs.writeFileSync(file(), JSON.stringify({backup: {storage: 'local'}, services: [{name: 'dns', type: 'lxc'}]}))
-    expect((await run('validate', '--online')).stderr).to.match(/dns: all backups would be lost together with pve\d/)
+    expect((await homelab.run('autopilot validate --online --json')).stderr).to.match(
+      /dns: all backups would be lost together with pve\d/,
+    )
   })
 
   it('does not replace the configuration of a running node', async () => {
@@ -537,15 +516,14 @@ describe('autopilot', () => {
         JSON.stringify({backup: {root: `${home}/backups`}, services: [{name: 'pve1', type: 'host', ...service}]}),
       )
     write({backup_paths: [home], exclude: ['*'], volatile: [home]})
-    await run('backup', 'run')
+    await homelab.json('autopilot backup run')
     write({})
     // Finds everything.
     fs.mkdirSync(`${home}/bin`)
     fs.writeFileSync(`${home}/bin/sh`, '#!/bin/true\n', {mode: 0o755})
-    const restore = ['autopilot', 'backup', 'restore', 'pve1', '--in-place', '--yes', '--json']
+    const restore = 'autopilot backup restore pve1 --in-place --yes --json'
     const env = {PATH: `${home}/bin:${process.env['PATH']}`}
-    const {exitCode, stdout} = await cluster.run(restore, {configDir: home, env})
-    expect(exitCode, stdout).to.equal(EXIT_CODES['not-supported'])
+    await homelab.run(restore, {env, exitCode: EXIT_CODES['not-supported']})
   })
 
   it('only the config file that started a run knows it', async () => {
@@ -557,23 +535,23 @@ describe('autopilot', () => {
       fs.writeFileSync(configFile, JSON.stringify({services: [{name: 'photos', type: 'vm'}]}))
     }
 
-    const running = cluster.run(['autopilot', 'backup', 'run', '--file', photos, '--json'], {configDir: home})
+    const running = homelab.start(`autopilot backup run --file ${photos} --json`)
     while (!fs.existsSync(`${home}/waits`)) await new Promise(setImmediate)
     running.signal('SIGINT')
     const {run: id} = (await running).json()
     fs.writeFileSync(`${home}/go`, '')
-    for (const flags of [[], ['--file', other]]) {
-      expect((await run('resume', id, ...flags)).exitCode).to.equal(EXIT_CODES['not-found'])
+    for (const flags of ['', `--file ${other}`]) {
+      await homelab.json(`autopilot resume ${id} ${flags}`, {exitCode: EXIT_CODES['not-found']})
     }
 
-    const {exitCode, result} = await run('resume', '--file', photos)
-    expect([exitCode, result.run, result.summary]).to.deep.equal([0, id, {ok: 1, failed: 0}])
+    const result = await homelab.json(`autopilot resume --file ${photos}`)
+    expect([result.run, result.summary]).to.deep.equal([id, {ok: 1, failed: 0}])
   })
 
   it('resume finishes an interrupted restore before newer runs of the same service', async () => {
     const services = [{name: 'photos', type: 'generic', backup_paths: [file()]}]
     fs.writeFileSync(file(), JSON.stringify({backup: {root: `${home}/backups`}, services}))
-    const {result: made} = await run('backup', 'run')
+    const made = await homelab.json('autopilot backup run')
     const from = {
       id: made.results[0].backup,
       service: 'photos',
@@ -593,8 +571,8 @@ describe('autopilot', () => {
     }
 
     database.close()
-    const {exitCode, result} = await run('resume')
-    expect([exitCode, result.run]).to.deep.equal([0, '20990101-000000-aaaa'])
+    const result = await homelab.json('autopilot resume')
+    expect(result.run).to.equal('20990101-000000-aaaa')
     expect(fs.existsSync(`${home}/restored${file()}`)).to.equal(true)
   })
 
@@ -602,7 +580,7 @@ describe('autopilot', () => {
     const backup = {root: `${home}/backups`, compression: false}
     const services = [{name: 'photos', type: 'generic', backup_paths: [file()]}]
     fs.writeFileSync(file(), JSON.stringify({backup, services}))
-    await run('backup', 'run')
+    await homelab.json('autopilot backup run')
     const folder = `${home}/backups/photos`
     const manifest = path.join(
       folder,
@@ -612,35 +590,32 @@ describe('autopilot', () => {
     const key = SigningKey.read(`${home}/secrets/backup-key`, false)
     fs.writeFileSync(manifest, manifestText({...written, sizeBytes: 9e15}, key))
     fs.rmSync(`${home}/state`, {recursive: true, maxRetries: 10})
-    const {result} = await run('restore-test', 'photos')
+    const result = await homelab.json('autopilot restore-test photos')
     expect(result.results[0], JSON.stringify(result)).to.include({ok: true}).and.to.have.property('writtenBytes')
   })
 
   it('update distinguishes services without update settings from services that are up to date', async () => {
     fs.writeFileSync(file(), JSON.stringify({services: [{name: 'db', type: 'vm'}]}))
-    for (const argv of [['update'], ['update', '--check']]) {
-      const {exitCode, stderr} = await run(...argv)
-      expect([exitCode, stderr.includes('no service is set up for updates')]).to.deep.equal([0, true])
+    for (const command of ['update', 'update --check']) {
+      const {stderr} = await homelab.run(`autopilot ${command} --json`)
+      expect(stderr.includes('no service is set up for updates')).to.equal(true)
     }
 
-    expect((await run('runs')).result).to.deep.equal([])
-    const {exitCode, result} = await run('status', 'db')
-    expect([exitCode, result.state]).to.deep.equal([10, 'problem'])
+    expect(await homelab.json('autopilot runs')).to.deep.equal([])
+    const result = await homelab.json('autopilot status db', {exitCode: 10})
+    expect(result.state).to.equal('problem')
     expect(result.problem).to.contain('not in any')
   })
 
   it('init writes a config file that marks backups stored on the node of their guest', async () => {
-    const {exitCode, stderr} = await run('init')
-    expect([
-      exitCode,
-      fs.readFileSync(file(), 'utf8').match(/name: (\w+).*# backups stay on the same node/g)?.length,
-    ]).to.deep.equal([0, 2])
+    const {stderr} = await homelab.run('autopilot init --json')
+    expect(fs.readFileSync(file(), 'utf8').match(/name: (\w+).*# backups stay on the same node/g)?.length).to.equal(2)
     expect(stderr).to.contain('backups of ci, playground are stored on the same node')
   })
 
   it('init names the new config file in the command that it suggests', async () => {
-    const flags = ['--file', 'my lab.yaml', '--root', 'backups', '--backend', 'restic']
-    const {stdout} = await cluster.run(['autopilot', 'init', ...flags], {configDir: home})
+    const flags = '--file "my lab.yaml" --root backups --backend restic'
+    const {stdout} = await homelab.run(`autopilot init ${flags}`)
     expect(stdout).to.contain("homelab autopilot recovery-kit --html --file 'my lab.yaml' > kit.html")
     expect(stdout).to.contain("homelab autopilot backup run --file 'my lab.yaml'\n")
   })
@@ -650,19 +625,19 @@ describe('autopilot', () => {
     // Root would install it for all.
     const uid = process.getuid!() || 1000
     fs.chownSync(file(), uid, -1)
-    const install = async (...argv: string[]) => {
+    const install = async (flags = '') => {
       const env = {XDG_CONFIG_HOME: home, XDG_DATA_HOME: ''}
-      return cluster.run(['autopilot', 'install', ...argv], {configDir: home, env, runtime: {uid}})
+      return homelab.run(`autopilot install ${flags}`, {env, runtime: {uid}})
     }
 
     const unit = path.join(home, 'systemd/user/homelab-autopilot.service')
-    const {unit: planned, text} = (await install('--dry-run', '--json')).json()
+    const {unit: planned, text} = (await install('--dry-run --json')).json()
     expect([planned, fs.existsSync(unit)]).to.deep.equal([unit, false])
     expect(text.match(/^(Environment=\w+|User)/gm)).to.deep.equal([
       ...['Environment=HOMELAB_CONFIG_DIR', 'Environment=XDG_CONFIG_HOME', 'Environment=PATH'],
     ])
-    const {exitCode, stdout} = await install()
-    expect([exitCode, fs.readFileSync(unit, 'utf8')]).to.deep.equal([0, text])
+    const {stdout} = await install()
+    expect(fs.readFileSync(unit, 'utf8')).to.equal(text)
     expect(stdout).to.match(/systemctl --user daemon-reload\n.*enable --now homelab-autopilot\n.*enable-linger/)
   })
 })

@@ -1,5 +1,4 @@
 import fs from 'node:fs'
-import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
 import sinon from 'sinon'
@@ -7,24 +6,23 @@ import {parse} from 'yaml'
 import {Database} from '../../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab, type CommandOptions} from '../../helpers/fixture.js'
 import {expectOk} from '../../helpers/result.js'
 
 const DAY_MS = 86_400_000
 
 describe('copies at other destinations', () => {
-  let cluster: TestCluster
-  let home: string
+  const homelab = useHomelab({
+    defaults: () => ({env: {HOMELAB_POLL_INTERVAL: '5ms'}, runtime: {now: () => Date.now() + day * DAY_MS}}),
+  })
   /** The day that it is for the autopilot, counted from today. */
   let day: number
   /** Recovery bundles take most of the time of a run, so only the tests that need them store them. */
   let hasBundles: boolean
-  beforeEach(async () => {
-    cluster = await startCluster()
+  beforeEach(() => {
     // As on a real cluster, a copy is younger than its backup.
-    cluster.intercept = ({method, path: to}) =>
-      void (method === 'POST' && to.endsWith('/vzdump') && cluster.simulator.advance(2))
-    home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-copies-'))
+    homelab.cluster.intercept = ({method, path: to}) =>
+      void (method === 'POST' && to.endsWith('/vzdump') && homelab.cluster.simulator.advance(2))
     day = 0
     hasBundles = false
     fs.mkdirSync(at('photos'))
@@ -32,13 +30,9 @@ describe('copies at other destinations', () => {
     fs.writeFileSync(at('messages'), '')
     pretendOwnDisks('usb', 'attic')
   })
-  afterEach(async () => {
-    sinon.restore()
-    await cluster.stop()
-    fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
-  })
+  afterEach(() => sinon.restore())
 
-  const at = (name: string): string => path.join(home, name)
+  const at = (name: string): string => path.join(homelab.folder.path, name)
   const disk = (name: string, more: object = {}) => ({name, root: at(name), ...more})
 
   /** Gives these folders their own device numbers. Otherwise they would share the fate of the primary destination. */
@@ -66,23 +60,11 @@ describe('copies at other destinations', () => {
     fs.writeFileSync(at('homelab-autopilot.yaml'), JSON.stringify(file))
   }
 
-  async function run(...argv: string[]) {
-    const {exitCode, json, stderr} = await cluster.run(['autopilot', ...argv, '--json'], {
-      configDir: home,
-      env: {HOMELAB_POLL_INTERVAL: '5ms'},
-      runtime: {now: () => Date.now() + day * DAY_MS},
-    })
-    return {exitCode, stderr, result: json()}
-  }
-
   async function backUp(...days: number[]): Promise<void> {
-    for (day of days) {
-      const {exitCode, result} = await run('backup', 'run')
-      expect(exitCode, JSON.stringify(result)).to.equal(0)
-    }
+    for (day of days) await homelab.json('autopilot backup run')
   }
 
-  function failures({result}: {result: {results: {error?: {message: string}}[]}}): string[] {
+  function failures(result: {results: {error?: {message: string}}[]}): string[] {
     return result.results.flatMap(({error}) => error?.message ?? [])
   }
 
@@ -105,7 +87,7 @@ describe('copies at other destinations', () => {
     beforeEach(() => (hasBundles = true))
 
     function addVault(storage: string, isCreateOnly: boolean): void {
-      const storages = cluster.simulator.world.store.of('storages')
+      const storages = homelab.cluster.simulator.world.store.of('storages')
       const config = {
         storage,
         type: 'pbs',
@@ -120,25 +102,25 @@ describe('copies at other destinations', () => {
 
     it('a folder that is only marked immutable is reported as a problem', async () => {
       configure({copies: [disk('usb', {immutable: true, retention: {keep_last: 1}})]})
-      expect((await run('validate')).stderr).to.contain('cannot verify that usb is immutable')
+      expect((await homelab.run('autopilot validate --json')).stderr).to.contain('cannot verify that usb is immutable')
       await backUp(0, 1)
       expect(fs.readdirSync(at('usb/photos')).filter((name) => name.includes('.tar'))).to.have.length(2)
       expect(messages()).to.contain('copies are not protected from deletion')
-      const {exitCode, result} = await run('status', 'photos')
-      expect([exitCode, result.findings[0].kind]).to.deep.equal([10, 'not-immutable'])
+      const result = await homelab.json('autopilot status photos', {exitCode: 10})
+      expect(result.findings[0].kind).to.equal('not-immutable')
       configure({copies: [disk('usb', {prune: false})]})
-      expect((await run('status')).exitCode).to.equal(0)
+      await homelab.json('autopilot status')
     })
 
     it('a backup server is immutable only while its token cannot delete', async () => {
       addVault('vault', true)
       configure({storage: 'nas', export_cluster: false, copies: [VAULT]}, {name: 'db', type: 'vm'})
       await backUp(0)
-      expect((await run('status')).exitCode).to.equal(0)
+      await homelab.json('autopilot status')
 
       addVault('vault', false)
       day = 1
-      const {problem} = (await run('status', 'db')).result
+      const {problem} = await homelab.json('autopilot status db', {exitCode: 10})
       expect(problem).to.equal('vault is not immutable: the credentials of storage vault allow deleting backups')
     })
   })
@@ -152,13 +134,13 @@ describe('copies at other destinations', () => {
     database.run('pragma user_version = 23')
     database.close()
 
-    await run('status')
+    await homelab.json('autopilot status', {exitCode: 10})
     await backUp(1)
     expect(fs.readdirSync(at('usb'))).to.deep.equal([])
 
     fs.renameSync(at('drawer'), at('usb'))
     await backUp(2)
-    expect(await run('status')).to.include({exitCode: 0, stderr: ''})
+    expect((await homelab.run('autopilot status --json')).stderr).to.equal('')
   })
 
   it('a destination that was unreachable for two intervals sends an alert, and another when it returns', async () => {
@@ -168,27 +150,29 @@ describe('copies at other destinations', () => {
     await backUp(1)
     expect(messages()).to.equal('')
     day = 3
-    expect((await run('backup', 'run')).exitCode).to.equal(9)
+    await homelab.json('autopilot backup run', {exitCode: 9})
     expect(messages()).to.contain('photos@usb: no recent copy').and.contain(at('usb'))
-    const narrow = await cluster.run(['autopilot', 'status'], {configDir: home, terminalWidth: 80})
+    const narrow = await homelab.run('autopilot status', {terminalWidth: 80, runtime: {now: Date.now}, exitCode: 10})
     expect(narrow.stdout.replaceAll('\n  ', ' ')).to.match(/usb: unverified\n\nphotos: .*is its disk connected\?\n$/)
     fs.renameSync(at('drawer'), at('usb'))
-    expect((await run('status')).stderr).to.contain('usb lacks the newest backup of photos')
+    expect((await homelab.run('autopilot status --json', {exitCode: 10})).stderr).to.contain(
+      'usb lacks the newest backup of photos',
+    )
     await backUp(4)
-    expect((await run('status')).stderr).to.equal('')
+    expect((await homelab.run('autopilot status --json')).stderr).to.equal('')
     expect(messages()).to.contain('photos@usb: resolved (no recent copy)')
   })
 
   it('a copy that cannot be made gives exit code 9, and an alert once it is overdue', async () => {
     configure({copies: [{name: 'usb', root: '/sys/homelab'}]})
     for (day of [0, 1]) {
-      const {exitCode, result} = await run('backup', 'run')
-      expect([exitCode, result.summary, result.results[1].target]).to.deep.equal([9, {ok: 1, failed: 1}, 'photos@usb'])
+      const result = await homelab.json('autopilot backup run', {exitCode: 9})
+      expect([result.summary, result.results[1].target]).to.deep.equal([{ok: 1, failed: 1}, 'photos@usb'])
     }
 
     expect(messages()).to.equal('')
     day = 3
-    await run('backup', 'run')
+    await homelab.json('autopilot backup run', {exitCode: 9})
     expect(messages())
       .to.match(/^photos@usb: no recent copy/)
       .and.contain('/sys/homelab')
@@ -198,9 +182,9 @@ describe('copies at other destinations', () => {
   it('copies that run more often than the backups are not reported as too old', async () => {
     configure({schedule: 'sun 03:30', copies: [disk('usb', {schedule: 'hourly'})]})
     await backUp(0)
-    await run('backup', 'copy')
+    await homelab.json('autopilot backup copy')
     day = 5
-    const {evidence, state} = (await run('status', 'photos')).result
+    const {evidence, state} = await homelab.json('autopilot status photos')
     expect(state).to.equal('ok')
     expect([...new Set(evidence.map(({where}: {where: string}) => where))]).to.deep.equal([
       at('main/photos'),
@@ -217,7 +201,7 @@ describe('copies at other destinations', () => {
     fs.renameSync(at('drawer'), at('usb'))
     fs.rmSync(at('main'), {recursive: true})
     for (const computer of ['this', 'new']) {
-      const {stderr} = await run('backup', 'restore', 'photos', '--to', at(computer))
+      const {stderr} = await homelab.run(`autopilot backup restore photos --to ${at(computer)} --json`)
       expect(stderr).to.contain('using the copy in attic')
       expect(fs.readFileSync(path.join(at(computer), at('photos/cat.jpg')), 'utf8')).to.equal('meow')
       fs.rmSync(at('state'), {recursive: true})
@@ -232,7 +216,9 @@ describe('copies at other destinations', () => {
     await backUp(1)
     for (const name of fs.readdirSync(at('main/photos'))) if (!old.includes(name)) fs.rmSync(at(`main/photos/${name}`))
 
-    expect((await run('backup', 'restore', 'photos', '--to', at('out'))).stderr).to.contain('using the copy in usb')
+    expect((await homelab.run(`autopilot backup restore photos --to ${at('out')} --json`)).stderr).to.contain(
+      'using the copy in usb',
+    )
     expect(fs.readFileSync(path.join(at('out'), at('photos/cat.jpg')), 'utf8')).to.equal('meow')
   })
 
@@ -240,7 +226,7 @@ describe('copies at other destinations', () => {
     configure({copies: [disk('usb')]})
     await backUp(0)
     damageNewest()
-    const {stderr} = await run('backup', 'restore', 'photos', '--path', 'cat.jpg', '--to', at('out'))
+    const {stderr} = await homelab.run(`autopilot backup restore photos --path cat.jpg --to ${at('out')} --json`)
     expect(stderr).to.contain('using the copy in usb')
     expect(fs.readFileSync(at('out/cat.jpg'), 'utf8')).to.equal('purr')
   })
@@ -248,10 +234,10 @@ describe('copies at other destinations', () => {
   it('a damaged backup that is named with --backup is restored from its copy', async () => {
     configure({copies: [disk('usb')]})
     await backUp(0)
-    const {backup} = (await run('restore', 'photos', '--to', at('out'), '--dry-run')).result
+    const {backup} = await homelab.json(`autopilot restore photos --to ${at('out')} --dry-run`)
     damageNewest()
-    const {exitCode, stderr} = await run('restore', 'photos', '--backup', backup, '--to', at('out'))
-    expect([exitCode, stderr.includes('using the copy in usb')], stderr).to.deep.equal([0, true])
+    const {stderr} = await homelab.run(`autopilot restore photos --backup ${backup} --to ${at('out')} --json`)
+    expect(stderr.includes('using the copy in usb'), stderr).to.equal(true)
   })
 
   it('a single file is restored in place from a copy if the primary backup is damaged', async () => {
@@ -261,7 +247,7 @@ describe('copies at other destinations', () => {
     damageNewest()
     for (const name of ['cat.jpg', 'dog.jpg']) fs.writeFileSync(at(`photos/${name}`), 'today')
 
-    const {stderr} = await run('backup', 'restore', 'photos', '--path', 'cat.jpg', '--in-place', '--yes')
+    const {stderr} = await homelab.run('autopilot backup restore photos --path cat.jpg --in-place --yes --json')
     expect(stderr).to.contain('using the copy in usb').and.contain('does not stop photos')
     const contents = ['cat.jpg', 'dog.jpg'].map((name) => fs.readFileSync(at(`photos/${name}`), 'utf8'))
     expect(contents).to.deep.equal(['purr', 'today'])
@@ -271,21 +257,23 @@ describe('copies at other destinations', () => {
     it(`copies keep a held backup although the backup after the loss is damaged${isStateLost ? ' and the state is lost' : ''}`, async () => {
       configure({retention: {keep_last: 1}, copies: [disk('usb')]})
       await backUp(0)
-      const [{id}] = (await run('backup', 'list')).result
+      const [{id}] = await homelab.json('autopilot backup list')
       fs.rmSync(at('photos/cat.jpg'))
       fs.writeFileSync(at('photos/lost+found'), '')
       await backUp(1)
       damageNewest()
       if (isStateLost) fs.rmSync(at('state'), {recursive: true})
 
-      expect((await run('backup', 'verify')).exitCode).to.equal(10)
+      await homelab.json('autopilot backup verify', {exitCode: 10})
       day = 2
-      await run('backup', 'run')
-      const {findings} = (await run('status', 'photos')).result
+      await homelab.json('autopilot backup run')
+      const {findings} = await homelab.json('autopilot status photos')
       expect(findings.map(({kind}: {kind: string}) => kind)).to.include('replica-damaged')
-      for (const from of [[], ['--from', 'usb']]) {
+      for (const from of ['', '--from usb']) {
         const folder = at(`out-${from.length}`)
-        const {stderr} = await run('backup', 'restore', 'photos', '--backup', id, '--to', folder, ...from)
+        const {stderr} = await homelab.run(
+          `autopilot backup restore photos --backup ${id} --to ${folder} ${from} --json`,
+        )
         expect(stderr).to.equal('')
         expect(fs.readFileSync(path.join(folder, at('photos/cat.jpg')), 'utf8')).to.equal('purr')
       }
@@ -303,10 +291,10 @@ describe('copies at other destinations', () => {
       "cannot copy dns to same: that destination uses the same storage as the service's backups",
       "cannot copy dns to third: that destination uses the same storage as the service's copies in second",
     ]
-    expect(failures(await run('validate', '--online'))).to.deep.equal(refusals)
-    expect((await run('backup', 'run')).result.results[0].copies).to.deep.equal(['second'])
-    expect(failures(await run('backup', 'copy'))).to.deep.equal(refusals)
-    expect(cluster.requests.filter(({path: to}) => to.endsWith('/vzdump'))).to.have.length(2)
+    expect(failures(await homelab.json('autopilot validate --online', {exitCode: 10}))).to.deep.equal(refusals)
+    expect((await homelab.json('autopilot backup run', {exitCode: 9})).results[0].copies).to.deep.equal(['second'])
+    expect(failures(await homelab.json('autopilot backup copy', {exitCode: 9}))).to.deep.equal(refusals)
+    expect(homelab.cluster.requests.filter(({path: to}) => to.endsWith('/vzdump'))).to.have.length(2)
   })
 
   it('copies are deleted without confirmation when a stricter retention policy expires most of them', async () => {
@@ -324,10 +312,10 @@ describe('copies at other destinations', () => {
     it('the survival of a copy is uncertain if its destination cannot be scanned', async () => {
       configure({copies: [disk('usb', {place: 'office'})]})
       await backUp(0)
-      expect((await run('status', '--lost', 'home')).exitCode).to.equal(0)
+      await homelab.json('autopilot status --lost home')
       fs.renameSync(at('usb'), at('drawer'))
-      const {exitCode, result} = await run('status', '--lost', 'home')
-      expect([exitCode, result[0].place, result[0].state]).to.deep.equal([10, 'usb', 'unknown'])
+      const result = await homelab.json('autopilot status --lost home', {exitCode: 10})
+      expect([result[0].place, result[0].state]).to.deep.equal(['usb', 'unknown'])
       expect(result[0].problem).to.contain('cannot check usb')
     })
 
@@ -337,17 +325,22 @@ describe('copies at other destinations', () => {
         const file = JSON.parse(fs.readFileSync(at('homelab-autopilot.yaml'), 'utf8'))
         fs.writeFileSync(at('homelab-autopilot.yaml'), JSON.stringify({...file, hypervisor: {}}))
         await backUp(0)
-        expect((await run('status', '--lost', 'home')).result[0].place, place).to.equal(left)
+        const exitCode = left === undefined ? 10 : 0
+        expect((await homelab.json('autopilot status --lost home', {exitCode}))[0].place, place).to.equal(left)
       }
     })
 
     it('a deleted guest is restored from a copy on another storage while its backups cannot be listed', async () => {
       configure({storage: 'nas', copies: [{name: 'second', storage: 'local'}]}, {name: 'dns', type: 'lxc'})
       await backUp(0)
-      expect((await cluster.run(['proxmox', 'lxc', 'delete', 'dns', '--force', '--yes'])).exitCode).to.equal(0)
-      await cluster.simulator.faults.add({kind: 'fail', status: 500, path: '/nodes/*/storage/nas/**', times: 'always'})
-      const {exitCode, result} = await run('backup', 'restore', 'dns')
-      expect(exitCode, JSON.stringify(result)).to.equal(0)
+      await homelab.run('lxc delete dns --force --yes')
+      await homelab.cluster.simulator.faults.add({
+        kind: 'fail',
+        status: 500,
+        path: '/nodes/*/storage/nas/**',
+        times: 'always',
+      })
+      await homelab.json('autopilot backup restore dns')
     })
 
     it('copies of a deleted guest or a removed service count only while they exist', async () => {
@@ -358,24 +351,24 @@ describe('copies at other destinations', () => {
         {name: 'photos', type: 'generic', backup_paths: [at('photos')], backup: false, host: 'root@far.lan'},
       )
       fs.rmSync(at('main/photos'), {recursive: true})
-      expect((await run('status', '--lost', 'far.lan')).result[0]).not.to.have.property('place')
+      expect((await homelab.json('autopilot status --lost far.lan', {exitCode: 10}))[0]).not.to.have.property('place')
 
       const backup = {storage: 'local', copies: [{name: 'second', storage: 'nas'}]}
       const except = ['web', 'db', 'git', 'ci', 'scratch', 'playground', 'proxy']
       fs.writeFileSync(at('homelab-autopilot.yaml'), JSON.stringify({guests: 'all', except, backup}))
       await backUp(0)
-      await cluster.run(['proxmox', 'lxc', 'delete', 'dns', '--force', '--yes'])
+      await homelab.run('lxc delete dns --force --yes')
       const left = async () =>
-        (await run('status', '--lost', 'local')).result.find(({service}: {service: string}) => service === 'dns')
+        (await homelab.json('autopilot status --lost local')).find(({service}: {service: string}) => service === 'dns')
       expect(await left()).to.include({place: 'second', state: 'ok'})
-      expect((await run('status', '--lost', 'nas')).result).to.have.nested.property('0.place', 'backup')
-      const listed: {id: string; place?: string}[] = (await run('backup', 'list', 'dns')).result
+      expect(await homelab.json('autopilot status --lost nas')).to.have.nested.property('0.place', 'backup')
+      const listed: {id: string; place?: string}[] = await homelab.json('autopilot backup list dns')
       expect(listed.map(({id, place}) => [id.split(':')[0], place])).to.deep.equal([
         ['local', undefined],
         ['nas', 'second'],
       ])
-      expect((await run('backup', 'verify', 'dns', '--from', 'second')).exitCode).to.equal(0)
-      const volumes = cluster.simulator.world.store.of('volumes')
+      await homelab.json('autopilot backup verify dns --from second')
+      const volumes = homelab.cluster.simulator.world.store.of('volumes')
       for (const volume of [...volumes.values()]) {
         if (volume.volid.startsWith('nas:backup/')) volumes.delete(volumeKey(volume))
       }
@@ -385,40 +378,43 @@ describe('copies at other destinations', () => {
       const dns = {name: 'dns', type: 'lxc'}
       configure({storage: 'nas'}, dns)
       await backUp(0)
-      await cluster.run(['proxmox', 'lxc', 'delete', 'dns', '--force', '--yes'])
+      await homelab.run('lxc delete dns --force --yes')
       configure({storage: 'local', copies: [{name: 'second', storage: 'nas'}]}, dns)
-      expect((await run('backup', 'verify', 'dns')).exitCode).to.equal(0)
+      await homelab.json('autopilot backup verify dns')
     })
 
     it('the survival of copies is not assessed while the cluster is unreachable', async () => {
       configure({storage: 'nas'}, db)
       await backUp(0)
-      cluster.intercept = () => ({drop: 'before'})
-      const {exitCode, result} = await run('status', '--lost', 'nas')
-      expect([exitCode, result.error?.code]).to.deep.equal([3, 'unreachable'])
+      homelab.cluster.intercept = () => ({drop: 'before'})
+      const result = await homelab.json('autopilot status --lost nas', {exitCode: 3})
+      expect(result.error?.code).to.equal('unreachable')
     })
 
     it('copies are not reported as unnecessary for a guest whose disks are unknown', async () => {
       configure({storage: 'nas'}, {name: 'scratch', type: 'vm', vmid: 103})
       await backUp(0)
-      expect((await run('status', '--lost', 'nas')).result[0]).to.include({isThere: false, state: 'problem'})
-      await cluster.simulator.faults.add({kind: 'node-offline', node: 'pve2'})
-      const {exitCode, result} = await run('status', '--lost', 'nas')
-      expect([exitCode, result[0].isThere, result[0].state]).to.deep.equal([10, undefined, 'unknown'])
+      expect((await homelab.json('autopilot status --lost nas', {exitCode: 10}))[0]).to.include({
+        isThere: false,
+        state: 'problem',
+      })
+      await homelab.cluster.simulator.faults.add({kind: 'node-offline', node: 'pve2'})
+      const result = await homelab.json('autopilot status --lost nas', {exitCode: 10})
+      expect([result[0].isThere, result[0].state]).to.deep.equal([undefined, 'unknown'])
     })
   })
 
   describe('on backup servers', () => {
     const SERVER = {server: '192.0.2.9', datastore: 'main'}
     const JOB = {target_server: 'pbs.example.org', target_datastore: 'offsite', schedule: 'daily'}
-    const volumes = () => cluster.simulator.world.store.of('volumes')
+    const volumes = () => homelab.cluster.simulator.world.store.of('volumes')
     const on = (storage: string): VolumeRecord[] =>
       [...volumes().values()].filter((volume) => volume.storage === storage)
     const put = (volume: VolumeRecord): void => void volumes().put(volumeKey(volume), volume)
-    const status = async () => (await run('status', 'db')).result
+    const status = (options?: CommandOptions) => homelab.json('autopilot status db', options)
 
     function addStorage(storage: string, options: object): void {
-      const storages = cluster.simulator.world.store.of('storages')
+      const storages = homelab.cluster.simulator.world.store.of('storages')
       const config = {storage, type: 'pbs', content: 'backup', shared: 1, ...options}
       storages.put(storage, {...storages.get('nas')!, storage, type: 'pbs', config} as never)
     }
@@ -435,20 +431,20 @@ describe('copies at other destinations', () => {
     })
 
     it('copies on a backup server are unverified until the first one is listed, and can then be restored', async () => {
-      const {stderr} = await run('validate')
+      const {stderr} = await homelab.run('autopilot validate --json')
       expect(stderr).to.contain('offsite is elsewhere (pbs.example.org)')
-      expect(await status()).to.include({state: 'unknown', backup: 'ok'})
+      expect(await status({exitCode: 10})).to.include({state: 'unknown', backup: 'ok'})
       addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})
-      expect((await status()).copies[0]).to.include({place: 'offsite', state: 'unverified'})
-      expect((await run('backup', 'copy')).exitCode).to.equal(0)
+      expect((await status({exitCode: 10})).copies[0]).to.include({place: 'offsite', state: 'unverified'})
+      await homelab.json('autopilot backup copy')
       expect(on('far')).to.deep.equal([])
       sync()
       expect(await status()).to.include({state: 'ok'})
-      expect((await run('status', '--lost', 'home')).result[0]).to.include({place: 'offsite', state: 'ok'})
+      expect((await homelab.json('autopilot status --lost home'))[0]).to.include({place: 'offsite', state: 'ok'})
       for (const volume of on('pbs')) volumes().delete(volumeKey(volume))
 
-      const restored = await run('backup', 'restore', 'db', '--from', 'offsite', '--as', 'again')
-      expect([restored.exitCode, JSON.stringify(restored.result).includes('far:backup/')]).to.deep.equal([0, true])
+      const restored = await homelab.run('autopilot backup restore db --from offsite --as again --json')
+      expect(JSON.stringify(restored.json()).includes('far:backup/')).to.equal(true)
     })
 
     for (const isSeen of [true, false]) {
@@ -461,18 +457,18 @@ describe('copies at other destinations', () => {
           }
         }
 
-        await cluster.simulator.world.clock.advance(DAY_MS / 1000)
+        await homelab.cluster.simulator.world.clock.advance(DAY_MS / 1000)
         await backUp(1)
         sync()
         if (!isSeen) volumes().delete(volumeKey(on('pbs').find(({volid}) => volid !== good!.volid)!))
-        if (!isSeen) await run('backup', 'list')
+        if (!isSeen) await homelab.json('autopilot backup list')
 
         await status()
-        await run('backup', 'verify', '--from', 'offsite')
+        await homelab.json('autopilot backup verify --from offsite')
         for (const volume of on('pbs')) volumes().delete(volumeKey(volume))
 
-        for (const from of [[], ['--from', 'offsite']]) {
-          const {stderr} = await run('backup', 'restore', 'db', '--as', 'again', '--dry-run', ...from)
+        for (const from of ['', '--from offsite']) {
+          const {stderr} = await homelab.run(`autopilot backup restore db --as again --dry-run ${from} --json`)
           expect(stderr).to.contain(`--backup ${good!.volid.replace('pbs:', 'far:')}`)
         }
       })
@@ -481,23 +477,23 @@ describe('copies at other destinations', () => {
     it('validate --online reports that backups on a backup server cannot be copied to a folder', async () => {
       configure({proxmox_backup_server: SERVER, copies: [disk('usb')]}, {name: 'db', type: 'vm'})
       const reason = 'is on a Proxmox Backup Server, which does not store backups as archive files'
-      const validated = await run('validate', '--online')
-      expect([validated.exitCode, failures(validated)]).to.deep.equal([10, [`storage pbs ${reason}`]])
-      const {error} = (await run('backup', 'copy')).result.results[0]
+      const validated = await homelab.json('autopilot validate --online', {exitCode: 10})
+      expect(failures(validated)).to.deep.equal([`storage pbs ${reason}`])
+      const {error} = (await homelab.json('autopilot backup copy', {exitCode: 8})).results[0]
       expect(error).to.include({code: 'not-supported', message: `${on('pbs')[0]!.volid} ${reason}`})
       expect(error.hint).to.contain('another backup server')
     })
 
     it('the recovery kit lists the copies on backup servers', async () => {
-      const {files} = (await run('recovery-kit', '--yes')).result
+      const {files} = await homelab.json('autopilot recovery-kit --yes')
       fs.writeFileSync(at('homelab-autopilot.yaml'), parse(files[0].text).config['homelab-autopilot.yaml'])
-      expect((await status()).copies[0]).to.include({place: 'offsite'})
+      expect((await status({exitCode: 10})).copies[0]).to.include({place: 'offsite'})
     })
 
     it('a missing copy on a backup server sends an alert, and another when it arrives', async () => {
       addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})
       // Depending on the time of day, a daily copy of a daily backup may be up to 78 hours old.
-      await cluster.simulator.world.clock.advance((4 * DAY_MS) / 1000)
+      await homelab.cluster.simulator.world.clock.advance((4 * DAY_MS) / 1000)
       await backUp(4)
       expect(messages()).to.contain('db@offsite: no recent copy')
       sync()
@@ -510,9 +506,9 @@ describe('copies at other destinations', () => {
       sync()
       expect(await status()).to.include({state: 'ok'})
       put({...on('far')[0]!, verification: 'failed'})
-      expect((await status()).copies[0]).to.include({state: 'damaged'})
+      expect((await status({exitCode: 10})).copies[0]).to.include({state: 'damaged'})
       put({...on('pbs')[0]!, verification: 'failed'})
-      expect(await status()).to.include({state: 'problem', backup: 'damaged'})
+      expect(await status({exitCode: 10})).to.include({state: 'problem', backup: 'damaged'})
       expect(messages()).to.contain('failed its verification')
     })
   })

@@ -4,11 +4,10 @@ import {Readable} from 'node:stream'
 import {setTimeout} from 'node:timers/promises'
 import {expect} from 'chai'
 import {processIdentity} from '../../../src/config/process/identity.js'
+import {shellWord} from '../../../src/domain/text/shell-words.js'
 import {PUBLIC_KEY} from '../../helpers/autopilot/gate.js'
-import {ConfigFolder} from '../../helpers/cli/config-folder.js'
-import type {RunOptions} from '../../helpers/cli/run-command.js'
+import {useHomelab, type CommandOptions, type Fixture} from '../../helpers/fixture.js'
 import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const KEY = 'A'.repeat(43)
 const SETTINGS = 'backup: {storage: nas}\nservices: [{name: dns, type: vm}]\n'
@@ -37,8 +36,12 @@ exec "$@"
 `
 
 describe('a deployed autopilot', () => {
-  let cluster: TestCluster
-  let home: ConfigFolder
+  const homelab: Fixture = useHomelab({
+    shared: true,
+    defaults: () => ({
+      env: {...ssh.env, PATH: `${inBox('node')}:${ssh.env.PATH}`, BOX: box, HOME: homelab.folder.path},
+    }),
+  })
   let ssh: FakeSsh
   let box: string
   const inBox = (file: string): string => path.join(box, file)
@@ -50,52 +53,40 @@ describe('a deployed autopilot', () => {
   }
 
   const program = (script: string): void => put('usr/local/bin/homelab', `#!/bin/sh\n${script}\n`)
-  const run = (words: readonly string[], options: RunOptions = {}) => {
-    const env = {...ssh.env, PATH: `${inBox('node')}:${ssh.env.PATH}`, BOX: box, HOME: home.path, ...options.env}
-    return cluster.run(['autopilot', ...words], {configDir: home.path, ...options, env})
-  }
-
-  const deploy = (...words: string[]) =>
-    run(['deploy', '--program', inBox('binary'), '--storage', 'local-lvm', '--yes', ...words])
+  const deploy = (flags = '', options?: CommandOptions) =>
+    homelab.run(`autopilot deploy --program ${inBox('binary')} --storage local-lvm --yes ${flags}`, options)
 
   async function appears(file: string): Promise<void> {
     while (!fs.existsSync(inBox(file))) await setTimeout(10)
   }
 
   before(async () => {
-    cluster = await startCluster()
-    home = new ConfigFolder()
     ssh = fakeSsh()
-    box = path.join(home.path, 'box')
+    box = path.join(homelab.folder.path, 'box')
     put('node/pct', PCT)
     put('binary', '\u007FELF'.padEnd(18, '\0') + '>\0')
     put('usr/local/bin/sqlite3', `#!/bin/sh\ncat '${inBox('locks')}'\n`)
     put(`${STATE}/dashboard-token`, 'token')
     fs.mkdirSync(inBox('dev/shm'), {recursive: true})
-    home.write('homelab-autopilot.yaml', SETTINGS)
+    homelab.folder.write('homelab-autopilot.yaml', SETTINGS)
     program('true')
-    const deployed = await deploy()
-    expect(deployed.exitCode, deployed.stderr).to.equal(0)
+    await deploy()
   })
-  after(async () => {
-    await cluster.stop()
-    ssh.remove()
-    home.remove()
-  })
+  after(() => ssh.remove())
 
   it('a new container gets 2 GiB of memory, and the root disk of --disk', async () => {
-    const {stdout} = await deploy('second', '--disk', '12GiB', '--dry-run')
+    const {stdout} = await deploy('second --disk 12GiB --dry-run')
     expect(stdout).to.match(/\b2 GiB/)
     expect(stdout).to.contain('12 GiB')
   })
 
   it('a forwarded command gets its arguments unchanged, and returns its output and exit code', async () => {
     program(`printf '%s\\n' "$@" "$HOMELAB_QUIET"; echo note >&2; exit 10`)
-    const file = path.join(home.path, 'homelab-autopilot.yaml')
-    const words = ['status', `a b'$(x)`, '--file', file, '--json', 'name,state', '-v']
-    const {exitCode, stderr, stdout} = await run(words, {env: {HOMELAB_QUIET: '1'}})
+    const file = path.join(homelab.folder.path, 'homelab-autopilot.yaml')
+    const line = `autopilot status ${shellWord("a b'$(x)")} --file ${file} --json name,state -v`
+    const {stderr, stdout} = await homelab.run(line, {env: {HOMELAB_QUIET: '1'}, exitCode: 10})
     expect(stdout).to.equal(`autopilot\nstatus\na b'$(x)\n--json=name,state\n--verbose\n1\n`)
-    expect([exitCode, stderr]).to.deep.equal([10, 'note\n'])
+    expect(stderr).to.equal('note\n')
   })
 
   it('a forwarded command keeps its prompt out of redirected output', async () => {
@@ -103,7 +94,7 @@ describe('a deployed autopilot', () => {
     let prompts = ''
     const stdin = Object.assign(Readable.from(['y\n']), {isTTY: true})
     const stderr = {isTTY: true, write: (text: Uint8Array | string) => void (prompts += String(text))}
-    const {stdout} = await run(['recovery-kit', '--quiet'], {runtime: {stdin, stderr}})
+    const {stdout} = await homelab.run('autopilot recovery-kit --quiet', {runtime: {stdin, stderr}})
     expect([stdout, prompts]).to.deep.equal(['kit y\n', 'Print it?\n'])
     expect(ssh.calls().at(-2)).to.include('-t')
     expect(fs.readdirSync(inBox('dev/shm'))).to.deep.equal([])
@@ -111,54 +102,58 @@ describe('a deployed autopilot', () => {
 
   it('a forwarded command receives Ctrl-C without a terminal', async () => {
     program(`trap 'echo cleaned up; exit 130' INT; : >"$BOX/started"; while :; do sleep 0.05; done`)
-    const running = run(['backup', 'run'])
+    const running = homelab.start('autopilot backup run')
     await appears('started')
     running.signal('SIGINT')
     expect(await running).to.include({exitCode: 130, stdout: 'cleaned up\n'})
   })
 
   it('a second daemon and local paths are refused while the autopilot is deployed', async () => {
-    const restore = ['backup', 'restore', 'dns']
-    for (const words of [
-      ['serve'],
-      ['install'],
-      [...restore, '--to', 'out'],
-      [...restore, '--to', String.raw`C:\out`],
-      ['restore', 'dns', '--path', 'a', '--to', '.'],
+    for (const command of [
+      'serve',
+      'install',
+      'backup restore dns --to out',
+      String.raw`backup restore dns --to 'C:\out'`,
+      'restore dns --path a --to .',
     ]) {
-      const {error} = (await run([...words, '--json'])).json()
-      expect(error.code, words.join(' ')).to.equal('refused')
+      const {error} = await homelab.json(`autopilot ${command}`, {exitCode: 8})
+      expect(error.code, command).to.equal('refused')
       expect(error.hint).to.contain('--local')
     }
   })
 
   it('a restore to a folder on a host is forwarded to the deployed autopilot', async () => {
     program('echo "$@"')
-    expect((await run(['restore', 'dns', '--to', 'nas:/srv/out'])).stdout).to.contain('--to=nas:/srv/out')
+    expect((await homelab.run('autopilot restore dns --to nas:/srv/out')).stdout).to.contain('--to=nas:/srv/out')
   })
 
   it('--local and config file commands are not forwarded to the deployed autopilot', async () => {
     const calls = ssh.calls().length
-    expect((await run(['runs', '--local', '--json'])).json()).to.deep.equal([])
-    expect((await run(['validate'])).exitCode).to.equal(0)
+    expect(await homelab.json('autopilot runs --local')).to.deep.equal([])
+    await homelab.run('autopilot validate')
     expect(ssh.calls()).to.have.length(calls)
   })
 
   it('the deployed autopilot is reported as outdated after the config file was edited', async () => {
     program('true')
-    expect((await run(['runs'])).stderr).not.to.contain('has changed')
-    home.write('homelab-autopilot.yaml', `${SETTINGS}# edited\n`)
-    expect((await run(['runs'])).stderr).to.contain('has changed since it was deployed')
+    expect((await homelab.run('autopilot runs')).stderr).not.to.contain('has changed')
+    homelab.folder.write('homelab-autopilot.yaml', `${SETTINGS}# edited\n`)
+    expect((await homelab.run('autopilot runs')).stderr).to.contain('has changed since it was deployed')
   })
 
   it('status mentions a deployed autopilot for a config file without a deployment record', async () => {
-    home.write('other.yaml', SETTINGS)
-    const {stderr} = await run(['status', '--file', path.join(home.path, 'other.yaml')])
+    homelab.folder.write('other.yaml', SETTINGS)
+    const {stderr} = await homelab.run(`autopilot status --file ${path.join(homelab.folder.path, 'other.yaml')}`, {
+      exitCode: 10,
+    })
     expect(stderr).to.contain('an autopilot runs in autopilot (container')
   })
 
   it('the deployed autopilot keeps its signing key, and shares it with this machine', async () => {
-    const [own, deployed] = [path.join(home.path, 'secrets/backup-key'), 'root/.config/homelab/secrets/backup-key']
+    const [own, deployed] = [
+      path.join(homelab.folder.path, 'secrets/backup-key'),
+      'root/.config/homelab/secrets/backup-key',
+    ]
     const first = fs.readFileSync(own, 'utf8')
     expect(fs.readFileSync(inBox(deployed), 'utf8')).to.equal(first)
     put(deployed, `${KEY}\n`)
@@ -174,29 +169,29 @@ describe('a deployed autopilot', () => {
       `${processIdentity(process.pid)} backup run-1\n${processIdentity(process.pid).replace(' ', ' 1')} copy killed\n`,
     )
     put('log', '')
-    for (const words of [[], ['--remove']]) {
-      const {error} = (await deploy(...words, '--timeout', '1ms', '--json')).json()
+    for (const flags of ['', '--remove']) {
+      const {error} = (await deploy(`${flags} --timeout 1ms --json`, {exitCode: 124})).json()
       expect(error.code).to.equal('timeout')
       expect(error.message).to.match(/is still running backup run-1$/)
       expect(fs.existsSync(inBox(`${STATE}/paused`))).to.equal(false)
     }
 
-    const waiting = deploy('--poll-interval', '10ms')
+    const waiting = deploy('--poll-interval 10ms')
     await appears(`${STATE}/paused`)
     expect(fs.readFileSync(inBox('log'), 'utf8')).to.equal('')
     put('locks', '')
-    expect((await waiting).exitCode).to.equal(0)
+    await waiting
     expect(fs.readFileSync(inBox('log'), 'utf8')).to.equal('restart\n')
     expect(fs.existsSync(inBox(`${STATE}/paused`))).to.equal(false)
   })
 
   it('commands never fall back to the local state when the deployed autopilot is unreachable or lost', async () => {
     ssh.fail('no route to host')
-    expect((await run(['status', '--json'])).json().error.code).to.equal('unreachable')
-    await cluster.run(['lxc', 'stop', 'autopilot', '--yes'])
-    await cluster.run(['lxc', 'delete', 'autopilot', '--yes'])
-    expect((await run(['runs', '--json'])).json().error.code).to.equal('not-found')
-    expect((await deploy('--remove')).exitCode).to.equal(0)
-    expect((await run(['runs', '--json'])).json()).to.deep.equal([])
+    expect((await homelab.json('autopilot status', {exitCode: 3})).error.code).to.equal('unreachable')
+    await homelab.run('lxc stop autopilot --yes')
+    await homelab.run('lxc delete autopilot --yes')
+    expect((await homelab.json('autopilot runs', {exitCode: 5})).error.code).to.equal('not-found')
+    await deploy('--remove')
+    expect(await homelab.json('autopilot runs')).to.deep.equal([])
   })
 })

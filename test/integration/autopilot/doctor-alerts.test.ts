@@ -7,6 +7,7 @@ import {HealthRecords} from '../../../src/autopilot/core/state/health-records.js
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {Outbox} from '../../../src/autopilot/notifications/outbox.js'
 import {Daemon} from '../../../src/autopilot/server/daemon/daemon.js'
+import {shellLine} from '../../../src/domain/text/shell-words.js'
 import type {FaultSpec} from '../../../src/simulator/faults/fault.js'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
 import type {FixtureStorage} from '../../../src/simulator/fixtures/fixture.js'
@@ -14,8 +15,9 @@ import {queueCommand} from '../../../src/simulator/ha/resources.js'
 import {DEFAULTS} from '../../helpers/autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
+import {useHomelab} from '../../helpers/fixture.js'
 import {selfSigned} from '../../helpers/network/certificate.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {pveFor} from '../../helpers/proxmox/cluster.js'
 import {HeldClock} from '../../helpers/time/held-clock.js'
 
 const ROOT = {HOMELAB_TOKEN_ID: '', HOMELAB_USER: 'root@pam', HOMELAB_PASSWORD: 'demo-root-password', HOMELAB_YES: '1'}
@@ -36,16 +38,25 @@ const RECHECK_SECONDS = 300
 const PAUSE_MS = [0.8 * RECHECK_SECONDS * 1000, RECHECK_SECONDS * 1000] as const
 
 describe('doctor findings while the autopilot runs', () => {
-  let cluster: TestCluster
   let autopilot: StubAutopilot
   let clock: HeldClock
   let messages: Message[]
   let running: Promise<void>
   const stop = new AbortController()
 
+  // Before the fixture, so that the daemon stops before its cluster.
+  after(async () => {
+    stop.abort()
+    await running
+  })
+  const homelab = useHomelab({
+    cluster: {fixture: {...demo, storages: [...demo.storages!, TANK]}},
+    shared: true,
+    defaults: () => ({env: ROOT}),
+  })
+
   before(async () => {
-    cluster = await startCluster({fixture: {...demo, storages: [...demo.storages!, TANK]}})
-    clock = new HeldClock(() => cluster.simulator.world.clock.nowMs())
+    clock = new HeldClock(() => homelab.cluster.simulator.world.clock.nowMs())
     messages = []
     const channel: Channel = {
       name: 'phone',
@@ -76,21 +87,16 @@ describe('doctor findings while the autopilot runs', () => {
       health: new HealthRecords(database),
       signal: stop.signal,
       state: new AutopilotState(database, () => clock.now(), process.pid),
-      connect: async () => ok(pveFor(cluster, clock)),
+      connect: async () => ok(pveFor(homelab.cluster, clock)),
     })
     running = new Daemon(autopilot, () => {}).run(stop.signal)
     await clock.asleep(...PAUSE_MS)
   })
-  afterEach(() => cluster.simulator.reset())
-  after(async () => {
-    stop.abort()
-    await running
-    await cluster.stop()
-  })
+  afterEach(() => homelab.cluster.simulator.reset())
 
   /** Returns what the autopilot reports after some time; by default, at the next full examination. */
   const news = async (seconds = HOUR_SECONDS): Promise<string[]> => {
-    await cluster.simulator.advance(seconds)
+    await homelab.cluster.simulator.advance(seconds)
     clock.wake()
     await clock.asleep(...PAUSE_MS)
     await autopilot.part(Outbox).deliver()
@@ -102,16 +108,11 @@ describe('doctor findings while the autopilot runs', () => {
   /** Waits for at least one round of HA. At instant speed, advancing the clock does not run any. */
   const haRound = () =>
     new Promise<void>((resolve) => {
-      cluster.simulator.world.clock.after(HA_ROUND_SECONDS, resolve, {wait: 'patience'})
+      homelab.cluster.simulator.world.clock.after(HA_ROUND_SECONDS, resolve, {wait: 'patience'})
     })
-  const run = async (...argv: readonly string[]): Promise<void> => {
-    const {exitCode, stderr} = await cluster.run(argv, {env: ROOT})
-    expect(exitCode, stderr).to.equal(0)
-  }
-
-  const post = (path: string, ...data: readonly string[]): Promise<void> =>
-    run('proxmox', 'api', 'post', path, '--wait', ...data.flatMap((pair) => ['-d', pair]))
-  const fault = (spec: FaultSpec) => cluster.simulator.faults.add(spec)
+  const post = (path: string, ...data: readonly string[]) =>
+    homelab.run(`api post ${path} --wait ${shellLine(data.flatMap((pair) => ['-d', pair]))}`)
+  const fault = (spec: FaultSpec) => homelab.cluster.simulator.faults.add(spec)
   /** Mutes the node, because the alert about a dead node would otherwise stand in for the findings that it causes. */
   const switchOffPve3 = () => {
     autopilot.state.messages.mute('node pve3', undefined)
@@ -132,9 +133,9 @@ describe('doctor findings while the autopilot runs', () => {
     expect(await news()).to.include(`cluster_problem ${locked}`)
     const {id} = await fault({kind: 'node-offline', node: 'pve2'})
     expect(await news()).not.to.include(`service_recovered ${locked}`)
-    await cluster.simulator.faults.clear(id)
+    await homelab.cluster.simulator.faults.clear(id)
     expect(await news()).not.to.include(`service_recovered ${locked}`)
-    await cluster.simulator.faults.clear()
+    await homelab.cluster.simulator.faults.clear()
     expect(await news()).to.include(`service_recovered ${locked}`)
   })
 
@@ -142,7 +143,7 @@ describe('doctor findings while the autopilot runs', () => {
     const {cert, key} = await selfSigned('pve2')
     await post('/nodes/pve2/certificates/custom', `certificates=${cert}`, `key=${key}`)
     expect(await news()).to.include('cluster_problem pve2: certificate expires in 0d')
-    await cluster.simulator.advance(DAY_SECONDS)
+    await homelab.cluster.simulator.advance(DAY_SECONDS)
     const worse = await news()
     expect(worse).to.include('cluster_problem pve2: certificate expired 1d ago')
     expect(worse).not.to.include('service_recovered pve2: certificate expires in 0d')
@@ -161,13 +162,14 @@ describe('doctor findings while the autopilot runs', () => {
 
   it('only one doctor run happens at a time, so that an older result never replaces a newer one', async () => {
     await news()
-    cluster.requests.length = 0
+    homelab.cluster.requests.length = 0
     await news()
-    expect(cluster.requests.filter(({path}) => path.endsWith('/cluster/ceph/status'))).to.have.length(1)
+    expect(homelab.cluster.requests.filter(({path}) => path.endsWith('/cluster/ceph/status'))).to.have.length(1)
   })
 
   it('repeats only the checks with open findings between full examinations, and costly ones less often', async () => {
-    await run('proxmox', 'vm', 'disk', 'detach', 'scratch', 'scsi0')
+    const {cluster} = homelab
+    await homelab.run('vm disk detach scratch scsi0')
     const locked = 'git: locked (backup), but no task is running'
     await fault({kind: 'lock', vmid: 101})
     expect(await news()).to.include(`cluster_problem ${locked}`)
@@ -177,7 +179,7 @@ describe('doctor findings while the autopilot runs', () => {
     expect(await news(RECHECK_SECONDS)).to.deep.equal([`service_recovered ${locked}`])
     expect(['/config', '/content', '/snapshot', '/ceph/status'].map(count)).to.deep.equal([0, 0, 0, 0])
 
-    await run('proxmox', 'vm', 'delete', 'scratch')
+    await homelab.run('vm delete scratch')
     cluster.requests.length = 0
     expect(await news(RECHECK_SECONDS)).to.deep.equal([])
     expect(await news(2 * RECHECK_SECONDS)).to.deep.equal(['service_recovered scratch: unused disk unused0'])
@@ -201,13 +203,13 @@ describe('doctor findings while the autopilot runs', () => {
       await post('/cluster/ha/resources', 'sid=vm:103', 'state=started')
     },
     async 'cluster_problem VM 102: HA waits for node pve3 (recovery)'() {
-      await run('proxmox', 'ha', 'add', 'ci')
-      await run('proxmox', 'ha', 'rule', 'create', 'stay', 'ci', '--nodes', 'pve3', '--strict')
+      await homelab.run('ha add ci')
+      await homelab.run('ha rule create stay ci --nodes pve3 --strict')
       await switchOffPve3()
     },
     async 'cluster_problem pve2: in HA maintenance mode'() {
-      await run('proxmox', 'ha', 'add', 'git')
-      queueCommand(cluster.simulator.world, 'enable-node-maintenance pve2')
+      await homelab.run('ha add git')
+      queueCommand(homelab.cluster.simulator.world, 'enable-node-maintenance pve2')
     },
     'cluster_problem git: locked (backup), but no task is running': () => fault({kind: 'lock', vmid: 101}),
     async 'cluster_problem mail: replication to pve3 fails'() {
@@ -235,41 +237,41 @@ describe('doctor findings while the autopilot runs', () => {
     'cluster_problem pve3: service pvescheduler is not running': () => post('/nodes/pve3/services/pvescheduler/stop'),
     'cluster_problem pve3: older than pve1: Proxmox VE 8.2.2, not 9.3.1': () =>
       answer('/nodes/pve3/status', {pveversion: 'pve-manager/8.2.2/9355359cd7afbae4'}),
-    'cluster_problem scratch: unused disk unused0': () => run('proxmox', 'vm', 'disk', 'detach', 'scratch', 'scsi0'),
+    'cluster_problem scratch: unused disk unused0': () => homelab.run('vm disk detach scratch scsi0'),
     'cluster_problem nas:999/vm-999-disk-0.qcow2: disk without a guest: there is no VMID 999': () =>
       post('/nodes/pve1/storage/nas/content', 'filename=vm-999-disk-0.qcow2', 'vmid=999', 'size=4G', 'format=qcow2'),
     async 'service_down storage nas'() {
-      cluster.simulator.world.store.of('storages').update('nas', {missingOn: ['pve1', 'pve2']})
+      homelab.cluster.simulator.world.store.of('storages').update('nas', {missingOn: ['pve1', 'pve2']})
     },
     async 'cluster_problem git: incomplete snapshot'() {
       const cut = {config: {}, snaptime: Math.floor(clock.now() / 1000), snapstate: 'prepare'}
-      cluster.simulator.world.store.of('guests').update(101, {snapshots: {cut}})
+      homelab.cluster.simulator.world.store.of('guests').update(101, {snapshots: {cut}})
     },
     async 'cluster_problem git: snapshot older than 30 days'() {
-      await run('proxmox', 'snapshot', 'create', 'git', 'before-upgrade')
-      await cluster.simulator.advance(31 * DAY_SECONDS)
+      await homelab.run('snapshot create git before-upgrade')
+      await homelab.cluster.simulator.advance(31 * DAY_SECONDS)
     },
     async 'cluster_problem pve2: clock is 10d ahead of pve1'() {
       const time = Math.floor(clock.now() / 1000) + 10 * DAY_SECONDS + 1.5 * HOUR_SECONDS
       await answer('/nodes/pve2/time', {time, localtime: time, timezone: 'UTC'})
     },
     async 'cluster_problem root@pam: some checks need more permissions'() {
-      const acl = ['path=/', 'users=automation@pve'].flatMap((pair) => ['-d', pair])
-      await run('proxmox', 'api', 'put', '/access/acl', ...acl, '-d', 'roles=PVEAuditor')
-      await run('proxmox', 'api', 'put', '/access/acl', ...acl, '-d', 'roles=Administrator', '-d', 'delete=1')
+      const acl = '-d path=/ -d users=automation@pve'
+      await homelab.run(`api put /access/acl ${acl} -d roles=PVEAuditor`)
+      await homelab.run(`api put /access/acl ${acl} -d roles=Administrator -d delete=1`)
     },
     async 'cluster_problem /dev/sda on pve2: disk is too hot'() {
       const attributes = [{id: '194', name: 'Temperature_Celsius', value: 29, raw: '71 (Min/Max 20/75)'}]
       await answer('/nodes/pve2/disks/smart', {health: 'PASSED', type: 'ata', attributes})
-      await cluster.simulator.advance(DAY_SECONDS)
+      await homelab.cluster.simulator.advance(DAY_SECONDS)
     },
     async 'cluster_problem /dev/sda on pve3: 95% worn'() {
       await answer('/nodes/pve3/disks/list', [{devpath: '/dev/sda', type: 'ssd', health: 'PASSED', wearout: 5}])
-      await cluster.simulator.advance(DAY_SECONDS)
+      await homelab.cluster.simulator.advance(DAY_SECONDS)
     },
     async 'cluster_problem /dev/sda on pve1: disk is failing'() {
       await answer('/nodes/pve1/disks/list', [{devpath: '/dev/sda', type: 'ssd', health: 'FAILED!', wearout: 50}])
-      await cluster.simulator.advance(DAY_SECONDS)
+      await homelab.cluster.simulator.advance(DAY_SECONDS)
     },
   }
   for (const [title, cause] of Object.entries(CAUSES)) {

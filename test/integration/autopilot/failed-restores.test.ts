@@ -2,31 +2,10 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
 import {addBackupServer} from '../../helpers/backup/backup-server.js'
-import {ConfigFolder} from '../../helpers/cli/config-folder.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 
 describe('following the hints of a failed restore', () => {
-  let cluster: TestCluster
-  let home: ConfigFolder
-
-  beforeEach(async () => {
-    cluster = await startCluster()
-    home = new ConfigFolder()
-  })
-
-  afterEach(async () => {
-    await cluster.stop()
-    home.remove()
-  })
-
-  const start = (line: string, env = {}) =>
-    cluster.run([...line.split(' '), '--json'], {configDir: home.path, env: {HOMELAB_POLL_INTERVAL: '5ms', ...env}})
-
-  async function run(line: string, exitCode = 0, env = {}) {
-    const output = await start(line, env)
-    expect(output.exitCode, `${line}: ${output.stdout}`).to.equal(exitCode)
-    return output.json()
-  }
+  const homelab = useHomelab({defaults: () => ({env: {HOMELAB_POLL_INTERVAL: '5ms'}})})
 
   /** Runs every command in a hint, and confirms it. Each one must succeed. */
   async function follow(hint: string): Promise<void> {
@@ -34,7 +13,7 @@ describe('following the hints of a failed restore', () => {
     expect(commands, hint).not.to.have.length(0)
     for (const command of commands) {
       const asks = / (?:delete|restore) /.test(command)
-      await run(command.replaceAll("'", '') + (asks ? ' --yes' : ''))
+      await homelab.json(command + (asks ? ' --yes' : ''))
     }
   }
 
@@ -44,19 +23,19 @@ describe('following the hints of a failed restore', () => {
   ] as const) {
     describe(`of a guest (${type})`, () => {
       const inPlace = `autopilot restore ${name} --in-place --yes`
-      const guests = () => cluster.simulator.world.store.of('guests')
-      const volumes = () => [...cluster.simulator.world.store.of('volumes').values()]
+      const guests = () => homelab.cluster.simulator.world.store.of('guests')
+      const volumes = () => [...homelab.cluster.simulator.world.store.of('volumes').values()]
       const damage = (storage: string) =>
-        cluster.simulator.faults.add({kind: 'backup-damage', vmid, storage, damage: 'bit-flip'})
+        homelab.cluster.simulator.faults.add({kind: 'backup-damage', vmid, storage, damage: 'bit-flip'})
 
       /** Backs up the guest, and then changes its description, so that the two states differ. */
       async function backUp(storage: string): Promise<void> {
-        home.write('homelab-autopilot.yaml', JSON.stringify({backup: {storage}, services: [{name, type}]}))
+        homelab.folder.write('homelab-autopilot.yaml', JSON.stringify({backup: {storage}, services: [{name, type}]}))
         const describeAs = (description: string) =>
           guests().update(vmid, {config: {...guests().get(vmid)!.config, description}})
         describeAs('saved')
-        await run('autopilot backup run')
-        await cluster.simulator.advance(60)
+        await homelab.json('autopilot backup run')
+        await homelab.cluster.simulator.advance(60)
         describeAs('current')
       }
 
@@ -73,10 +52,10 @@ describe('following the hints of a failed restore', () => {
         ['pbs', 'unable to load chunk'],
       ] as const) {
         it(`keeps the guest and its safety copy if the backup on ${storage} is damaged`, async () => {
-          addBackupServer(cluster)
+          addBackupServer(homelab.cluster)
           await backUp(storage)
           await damage(storage)
-          const {error} = await run(inPlace, 11)
+          const {error} = await homelab.json(inPlace, {exitCode: 11})
           expect(error.message).to.contain(cause)
           expect(`${error.message} ${error.hint}`).not.to.match(/delete|incomplete|partly|download/i)
           await follow(error.hint)
@@ -86,27 +65,27 @@ describe('following the hints of a failed restore', () => {
       }
 
       it("rolls back from the node's own storage if only that can take the safety copy", async () => {
-        addBackupServer(cluster)
-        await run('proxmox storage set nas --content images,rootdir')
+        addBackupServer(homelab.cluster)
+        await homelab.json('storage set nas --content images,rootdir')
         await backUp('pbs')
         await damage('pbs')
-        const {error} = await run(inPlace, 11)
+        const {error} = await homelab.json(inPlace, {exitCode: 11})
         expect(error.details.safetyCopy).to.match(/^local:/)
         expectIntact('current')
       })
 
       it('brings the guest back after a failed rollback', async () => {
         await backUp('nas')
-        await cluster.simulator.faults.add({kind: 'task-fail', type: task, times: 2})
-        const {error} = await run(inPlace, 12)
+        await homelab.cluster.simulator.faults.add({kind: 'task-fail', type: task, times: 2})
+        const {error} = await homelab.json(inPlace, {exitCode: 12})
         await follow(error.hint)
         expectIntact('current')
       })
 
       it('restores the guest after a failed safety copy', async () => {
         await backUp('nas')
-        await cluster.simulator.faults.add({kind: 'task-fail', type: 'vzdump'})
-        const {error} = await run(inPlace, 7)
+        await homelab.cluster.simulator.faults.add({kind: 'task-fail', type: 'vzdump'})
+        const {error} = await homelab.json(inPlace, {exitCode: 7})
         expectIntact('current')
         await follow(error.hint)
         expectIntact('saved')
@@ -116,7 +95,7 @@ describe('following the hints of a failed restore', () => {
         await backUp('nas')
         await damage('nas')
         const before = [...guests().values()].length
-        const {error} = await run(`autopilot restore ${name} --as copy --yes`, 7)
+        const {error} = await homelab.json(`autopilot restore ${name} --as copy --yes`, {exitCode: 7})
         await follow(error.hint)
         expect([...guests().values()]).to.have.length(before)
         expectIntact('current')
@@ -124,11 +103,11 @@ describe('following the hints of a failed restore', () => {
 
       it('ends with a running guest after Ctrl-C', async () => {
         await backUp('nas')
-        const running = start(inPlace)
-        cluster.intercept = (request) => {
+        const running = homelab.start(`${inPlace} --json`)
+        homelab.cluster.intercept = (request) => {
           if (request.method !== 'POST' || !/\/(?:lxc|qemu)$/.test(request.path)) return undefined
 
-          cluster.intercept = undefined
+          homelab.cluster.intercept = undefined
           return {holdRequest: async () => running.signal('SIGINT')}
         }
 
@@ -141,7 +120,7 @@ describe('following the hints of a failed restore', () => {
   }
 
   describe('of a folder', () => {
-    const at = (...names: string[]) => path.join(home.path, ...names)
+    const at = (...names: string[]) => path.join(homelab.folder.path, ...names)
     const inPlace = 'autopilot restore photos --in-place --yes'
     const contents = () => ['a', 'b'].map((file) => fs.readFileSync(at('photos', file), 'utf8'))
     const write = (text: string) => ['a', 'b'].forEach((file) => fs.writeFileSync(at('photos', file), text))
@@ -150,8 +129,8 @@ describe('following the hints of a failed restore', () => {
       fs.mkdirSync(at('photos'))
       write('saved')
       const services = [{name: 'photos', type: 'generic', backup_paths: [at('photos')]}]
-      home.write('homelab-autopilot.yaml', JSON.stringify({backup: {root: at('backups')}, services}))
-      await run('autopilot backup run')
+      homelab.folder.write('homelab-autopilot.yaml', JSON.stringify({backup: {root: at('backups')}, services}))
+      await homelab.json('autopilot backup run')
       write('current')
     })
 
@@ -160,7 +139,7 @@ describe('following the hints of a failed restore', () => {
       const data = fs.readFileSync(at('backups', 'photos', archive))
       fs.chmodSync(at('backups', 'photos', archive), 0o600)
       fs.writeFileSync(at('backups', 'photos', archive), data.fill(0, data.length - 20))
-      const {error} = (await start(inPlace)).json()
+      const {error} = await homelab.json(inPlace, {exitCode: 10})
       expect(error.code).to.equal('check-failed')
       if (error.hint !== undefined) await follow(error.hint)
 
@@ -171,7 +150,7 @@ describe('following the hints of a failed restore', () => {
       fs.mkdirSync(at('bin'))
       const failOnce = `PATH=\${PATH#*:}\nmv "$@"\necho 'mv: Input/output error' >&2\nexit 1`
       fs.writeFileSync(at('bin', 'mv'), `#!/bin/sh\n${failOnce}\n`, {mode: 0o755})
-      const {error} = await run(inPlace, 7, {PATH: `${at('bin')}:${process.env['PATH']}`})
+      const {error} = await homelab.json(inPlace, {exitCode: 7, env: {PATH: `${at('bin')}:${process.env['PATH']}`}})
       await follow(error.hint)
       expect(contents()).to.deep.equal(['current', 'current'])
     })

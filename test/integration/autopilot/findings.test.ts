@@ -1,24 +1,21 @@
 import fs from 'node:fs'
-import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
-import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
+import type {RunOptions} from '../../helpers/cli/run-command.js'
 import {answer} from '../../helpers/cli/transcript.js'
-import {startCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab, type Fixture} from '../../helpers/fixture.js'
 
 const DAY_MS = 86_400_000
 const PHOTOS = ['a.jpg', 'b.jpg', 'c.jpg', 'd.jpg', 'e.jpg', 'f.jpg']
 const DOWN = '\u001B[B'
 
 describe('autopilot findings', () => {
-  let home: string
+  const homelab: Fixture = useHomelab({cluster: 'manual', loggedIn: false, defaults: () => options()})
   /** Days by which the autopilot's clock is ahead. */
   let day: number
-  const at = (name: string): string => path.join(home, name)
-  const options = (): RunOptions => ({configDir: home, runtime: {now: () => Date.now() + day * DAY_MS}})
-  const run = (...argv: string[]) => runCommand(['autopilot', ...argv], options())
-  const json = async (...argv: string[]) => (await run(...argv, '--json')).json()
+  const at = (name: string): string => path.join(homelab.folder.path, name)
+  const options = (): RunOptions => ({configDir: homelab.folder.path, runtime: {now: () => Date.now() + day * DAY_MS}})
   const restored = (folder: string): string[] => fs.readdirSync(path.join(at(folder), at('photos'))).sort()
 
   function configure(backup: object = {}): void {
@@ -30,9 +27,7 @@ describe('autopilot findings', () => {
   }
 
   async function backUp(): Promise<{backup: string; run: string; deleted: string[]; findings?: {id: string}[]}> {
-    const {exitCode, json: result, stdout} = await run('backup', 'run', '--json')
-    expect(exitCode, stdout).to.equal(0)
-    return result().results[0]
+    return (await homelab.json('autopilot backup run')).results[0]
   }
 
   /** Makes a complete backup, deletes most photos, and makes another backup. */
@@ -46,33 +41,30 @@ describe('autopilot findings', () => {
   }
 
   beforeEach(() => {
-    home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-findings-'))
     day = 0
     fs.mkdirSync(at('photos'))
     for (const name of PHOTOS) fs.writeFileSync(at(`photos/${name}`), name)
 
     configure()
   })
-  afterEach(() => fs.rmSync(home, {recursive: true, force: true, maxRetries: 10}))
 
   it('status shows a notice with its next steps, and backup list shows its hold', async () => {
     const {held, id, newest} = await losePhotos()
-    const table = await run('status')
-    expect(table.exitCode).to.equal(0)
+    const table = await homelab.run('autopilot status')
     expect(table.stderr)
       .to.contain(`notice [${id}] photos: ${at('photos')} lost 5 of 6 files`)
       .and.contain('  To get the files back, run: homelab autopilot restore photos')
       .and.contain(`homelab autopilot ack ${id}\n`)
 
-    const {findings, state} = await json('status', 'photos')
+    const {findings, state} = await homelab.json('autopilot status photos')
     expect([state, findings.length]).to.deep.equal(['ok', 1])
     expect(findings[0]).to.deep.include({id, kind: 'files-lost', severity: 'notice', heldRuns: [held.run]})
     expect(findings[0]).to.include.keys('holdExpiresAt', 'nextSteps', 'openedAt')
 
-    const listed: {id: string; heldBy?: string[]}[] = await json('backup', 'list')
+    const listed: {id: string; heldBy?: string[]}[] = await homelab.json('autopilot backup list')
     expect(listed.map((backup) => backup.id)).to.deep.equal([newest.backup, held.backup])
     expect(listed.map(({heldBy}) => heldBy)).to.deep.equal([undefined, [id]])
-    expect((await run('backup', 'list')).stdout).to.match(new RegExp(`HELD BY[^]*${id} +${held.backup}`))
+    expect((await homelab.run('autopilot backup list')).stdout).to.match(new RegExp(`HELD BY[^]*${id} +${held.backup}`))
   })
 
   it('a critical notice is a problem until ack, survives the state database, and blocks nothing', async () => {
@@ -88,27 +80,33 @@ describe('autopilot findings', () => {
     expect((await backUp()).deleted).to.deep.equal([afterLoss.backup])
 
     fs.rmSync(at('state'), {recursive: true})
-    const table = await run('status')
-    expect(table.exitCode).to.equal(EXIT_CODES['check-failed'])
+    const table = await homelab.run('autopilot status', {exitCode: EXIT_CODES['check-failed']})
     expect(table.stdout).to.match(/problem \(1 notice\) +problem /)
-    const {stderr} = await run('restore', 'photos', '--to', at('held'))
-    expect((await run(.../restore photos --backup .*/.exec(stderr)![0].split(' '))).exitCode).to.equal(0)
+    const {stderr} = await homelab.run(`autopilot restore photos --to ${at('held')}`, {exitCode: EXIT_CODES.usage})
+    const [suggested] = /restore photos --backup .*/.exec(stderr)!
+    await homelab.run(`autopilot ${suggested}`)
     expect(restored('held')).to.have.length(PHOTOS.length + files.length)
 
-    await run('ack', (await json('status', 'photos')).findings[0].id)
-    expect((await run('status')).exitCode).to.equal(0)
+    const {findings} = await homelab.json('autopilot status photos', {exitCode: EXIT_CODES['check-failed']})
+    await homelab.run(`autopilot ack ${findings[0].id}`)
+    await homelab.run('autopilot status')
   })
 
   it('ack closes a finding and releases its hold, but not with --dry-run or an unknown ID', async () => {
     const {held, id} = await losePhotos()
-    const unknown = await run('ack', id, 'nonsense')
-    expect(unknown.exitCode).to.equal(EXIT_CODES['not-found'])
+    const unknown = await homelab.run(`autopilot ack ${id} nonsense`, {exitCode: EXIT_CODES['not-found']})
     expect(unknown.stderr).to.contain('finding "nonsense" not found').and.contain('homelab autopilot status')
-    expect((await run('ack', id, '--dry-run')).stdout).to.match(new RegExp(`^would acknowledge ${id}: .*\n$`))
-    expect((await json('ack', id, '--dry-run')).results[0]).to.include({target: id, ok: true, dryRun: true})
-    expect((await json('status', 'photos')).findings).to.have.length(1)
+    expect((await homelab.run(`autopilot ack ${id} --dry-run`)).stdout).to.match(
+      new RegExp(`^would acknowledge ${id}: .*\n$`),
+    )
+    expect((await homelab.json(`autopilot ack ${id} --dry-run`)).results[0]).to.include({
+      target: id,
+      ok: true,
+      dryRun: true,
+    })
+    expect((await homelab.json('autopilot status photos')).findings).to.have.length(1)
 
-    const {results, summary} = await json('ack', id)
+    const {results, summary} = await homelab.json(`autopilot ack ${id}`)
     expect(summary).to.deep.equal({ok: 1, failed: 0})
     expect(results[0]).to.include({target: id, service: 'photos', kind: 'files-lost'}).and.not.have.property('dryRun')
     day = 2
@@ -120,23 +118,22 @@ describe('autopilot findings', () => {
   it('ack refuses a backup that is too old, which status reports as a problem', async () => {
     await backUp()
     day = 5
-    const [{id, kind}] = (await json('status', 'photos')).findings
+    const [{id, kind}] = (await homelab.json('autopilot status photos', {exitCode: EXIT_CODES['check-failed']}))
+      .findings
     expect(kind).to.equal('backup-too-old')
-    const refused = await run('ack', id)
-    expect(refused.exitCode).to.equal(EXIT_CODES.refused)
+    const refused = await homelab.run(`autopilot ack ${id}`, {exitCode: EXIT_CODES.refused})
     expect(refused.stderr)
       .to.contain(`${id} is a problem, which stays open until it is fixed`)
       .and.contain('backup run photos')
-    const {exitCode, stderr, stdout} = await run('status')
-    expect(exitCode).to.equal(EXIT_CODES['check-failed'])
+    const {stderr, stdout} = await homelab.run('autopilot status', {exitCode: EXIT_CODES['check-failed']})
     expect((stdout + stderr).match(/the last backup is from/g)).to.have.length(1)
     expect(stderr).to.contain(`next steps for photos (finding ${id}):`).and.not.contain('autopilot ack')
   })
 
   it('restore --backup settles a doubt, and still prints it', async () => {
     const {id, newest} = await losePhotos()
-    const named = await run('backup', 'restore', 'photos', '--backup', newest.backup, '--to', at('newest'))
-    expect([named.exitCode, restored('newest')]).to.deep.equal([0, ['a.jpg']])
+    const named = await homelab.run(`autopilot backup restore photos --backup ${newest.backup} --to ${at('newest')}`)
+    expect(restored('newest')).to.deep.equal(['a.jpg'])
     expect(named.stderr).to.contain(`(finding ${id})`)
   })
 
@@ -144,13 +141,15 @@ describe('autopilot findings', () => {
     const {held, id} = await losePhotos()
     for (const lost of ['photos', 'homelab-autopilot.yaml', 'state']) fs.rmSync(at(lost), {recursive: true})
 
-    const {exitCode, stdout} = await run('recover', '--from', at('backups'), '--yes')
-    expect([exitCode, fs.readdirSync(at('photos'))], stdout).to.deep.equal([EXIT_CODES.partial, ['a.jpg']])
+    const {stdout} = await homelab.run(`autopilot recover --from ${at('backups')} --yes`, {
+      exitCode: EXIT_CODES.partial,
+    })
+    expect(fs.readdirSync(at('photos')), stdout).to.deep.equal(['a.jpg'])
     expect(stdout).to.contain(`(finding ${id})`).and.contain(`restore photos --in-place --backup ${held.backup}`)
 
     for (day = 41; day < 44; day++) await backUp()
 
-    expect((await run('backup', 'list', 'photos')).stdout)
+    expect((await homelab.run('autopilot backup list photos')).stdout)
       .to.contain(held.backup)
       .and.contain(id)
   })
@@ -164,8 +163,9 @@ describe('autopilot findings', () => {
     const newest = await backUp()
     fs.rmSync(at('photos'), {recursive: true})
     fs.renameSync(at('old-disk'), at('photos'))
-    const {exitCode, stdout} = await run('recover', '--from', at('backups'), '--only', 'photos', '--yes')
-    expect(exitCode, stdout).to.equal(EXIT_CODES.partial)
+    const {stdout} = await homelab.run(`autopilot recover --from ${at('backups')} --only photos --yes`, {
+      exitCode: EXIT_CODES.partial,
+    })
     expect(stdout).to.contain(
       `To put back the missing files: homelab autopilot restore photos --backup ${newest.backup}`,
     )
@@ -184,17 +184,16 @@ describe('autopilot findings', () => {
     day = 41
     await backUp()
     fs.rmSync(at('photos'), {recursive: true})
-    const {exitCode, stdout} = await run('recover', '--from', at('backups'), '--only', 'photos', '--yes')
-    expect(exitCode, stdout).to.equal(0)
+    const {stdout} = await homelab.run(`autopilot recover --from ${at('backups')} --only photos --yes`)
     expect(stdout).to.contain('were overwritten').and.contain(`--backup ${held.backup}`)
   })
 
   it('restore without flags offers the held backup, although the newest has nothing to put back', async () => {
     const {held} = await losePhotos()
     fs.writeFileSync(at('photos/a.jpg'), 'edited')
-    const {stderr} = await run('restore', 'photos')
-    const {exitCode, stdout} = await run('restore', 'photos', '--backup', held.backup)
-    expect([exitCode, fs.readdirSync(at('photos')).sort()]).to.deep.equal([0, PHOTOS])
+    const {stderr} = await homelab.run('autopilot restore photos', {exitCode: EXIT_CODES.usage})
+    const {stdout} = await homelab.run(`autopilot restore photos --backup ${held.backup}`)
+    expect(fs.readdirSync(at('photos')).sort()).to.deep.equal(PHOTOS)
     expect(stderr).to.contain(`before the 5 files were lost: homelab autopilot restore photos --backup ${held.backup}`)
     expect(stdout)
       .to.contain(`put back ${PHOTOS.length - 1} missing files`)
@@ -203,25 +202,22 @@ describe('autopilot findings', () => {
   })
 
   it('restore without arguments lists the services, and points from --file to --path', async () => {
-    const bare = await run('restore')
-    expect([bare.exitCode, bare.stderr.includes('Services: photos')]).to.deep.equal([EXIT_CODES.usage, true])
-    for (const service of [[], ['photos']]) {
-      const {exitCode, stderr} = await run('restore', ...service, '--file', at('photos/a.jpg'))
-      expect(exitCode, stderr).to.equal(EXIT_CODES.usage)
+    const bare = await homelab.run('autopilot restore', {exitCode: EXIT_CODES.usage})
+    expect(bare.stderr.includes('Services: photos')).to.equal(true)
+    for (const service of ['', 'photos']) {
+      const {stderr} = await homelab.run(`autopilot restore ${service} --file ${at('photos/a.jpg')}`, {
+        exitCode: EXIT_CODES.usage,
+      })
       expect(stderr).to.contain(`--path ${at('photos/a.jpg')}`)
     }
   })
 
   it('restore without arguments asks for the service, the missing files and the date', async () => {
     const {held} = await losePhotos()
-    const cluster = await startCluster()
-    try {
-      const {stderr} = await answer(cluster, ['autopilot', 'restore'], options(), ['', '', DOWN, 'y'])
-      expect(stderr).to.contain(`--path ${at('photos')} --backup ${held.backup}`)
-      expect(fs.readdirSync(at('photos')).sort()).to.deep.equal(PHOTOS)
-    } finally {
-      await cluster.stop()
-    }
+    const cluster = await homelab.startCluster()
+    const {stderr} = await answer(cluster, ['autopilot', 'restore'], options(), ['', '', DOWN, 'y'])
+    expect(stderr).to.contain(`--path ${at('photos')} --backup ${held.backup}`)
+    expect(fs.readdirSync(at('photos')).sort()).to.deep.equal(PHOTOS)
   })
 
   it('restore without arguments does not preselect a newer backup of the emptied folder', async () => {
@@ -229,36 +225,28 @@ describe('autopilot findings', () => {
     for (const name of PHOTOS) fs.rmSync(at(`photos/${name}`))
 
     day = 1
-    await run('backup', 'run')
+    await homelab.run('autopilot backup run')
     fs.rmdirSync(at('photos'))
-    const cluster = await startCluster()
+    const cluster = await homelab.startCluster()
     const restore = (...answers: string[]) => answer(cluster, ['autopilot', 'restore'], options(), answers)
-    try {
-      const {stderr} = await restore('', '', DOWN, 'y')
-      expect(stderr)
-        .to.contain(`${at('photos')}  6 missing files`)
-        .and.not.contain('0 missing files')
-      expect(fs.readdirSync(at('photos')).sort()).to.deep.equal(PHOTOS)
+    const {stderr} = await restore('', '', DOWN, 'y')
+    expect(stderr)
+      .to.contain(`${at('photos')}  6 missing files`)
+      .and.not.contain('0 missing files')
+    expect(fs.readdirSync(at('photos')).sort()).to.deep.equal(PHOTOS)
 
-      // Nothing is missing now, so the first choice is the restore into a new folder.
-      expect((await restore('', '', DOWN, at('whole'))).stderr).to.contain(`--backup ${good.backup}`)
-      expect(restored('whole')).to.deep.equal(PHOTOS)
-    } finally {
-      await cluster.stop()
-    }
+    // Nothing is missing now, so the first choice is the restore into a new folder.
+    expect((await restore('', '', DOWN, at('whole'))).stderr).to.contain(`--backup ${good.backup}`)
+    expect(restored('whole')).to.deep.equal(PHOTOS)
   })
 
   it('restore without arguments asks for the date again if Enter would decide between two losses', async () => {
     await losePhotos()
     day = 10
     await backUp()
-    const cluster = await startCluster()
-    try {
-      const {stderr} = await answer(cluster, ['autopilot', 'restore'], options(), ['', '', ''])
-      expect(stderr).to.contain('there is no default: select a date')
-    } finally {
-      await cluster.stop()
-    }
+    const cluster = await homelab.startCluster()
+    const {stderr} = await answer(cluster, ['autopilot', 'restore'], options(), ['', '', ''])
+    expect(stderr).to.contain('there is no default: select a date')
   })
 
   it('the backup after a restore in place is compared with the restored backup, and later losses are reported', async () => {
@@ -274,8 +262,7 @@ describe('autopilot findings', () => {
     day = 1
     await backUp()
     day = 2
-    const {exitCode, stderr} = await run('backup', 'restore', 'photos', '--backup', older.backup, '--in-place', '--yes')
-    expect(exitCode, stderr).to.equal(0)
+    await homelab.run(`autopilot backup restore photos --backup ${older.backup} --in-place --yes`)
     expect(fs.existsSync(at('photos/imported'))).to.equal(false)
     day = 3
     const afterRestore = await backUp()
@@ -285,7 +272,7 @@ describe('autopilot findings', () => {
 
     day = 4
     await backUp()
-    const {findings} = await json('status', 'photos')
+    const {findings} = await homelab.json('autopilot status photos')
     expect(findings).to.have.length(1)
     expect(findings[0]).to.deep.include({kind: 'files-lost', heldRuns: [afterRestore.run]})
   })
@@ -295,12 +282,11 @@ describe('autopilot findings', () => {
     fs.renameSync(at('photos'), at('unmounted'))
     fs.mkdirSync(at('photos'))
     day = 1
-    await run('backup', 'run')
-    const whole = await run('backup', 'restore', 'photos', '--to', at('whole'))
-    expect(whole.exitCode).to.equal(EXIT_CODES.usage)
+    await homelab.run('autopilot backup run', {exitCode: EXIT_CODES['check-failed']})
+    const whole = await homelab.run(`autopilot backup restore photos --to ${at('whole')}`, {exitCode: EXIT_CODES.usage})
     expect(whole.stderr).to.contain('is empty').and.contain(`--backup ${good.backup} --to`)
-    const single = await run('backup', 'restore', 'photos', '--path', 'a.jpg', '--to', at('single'))
-    expect([single.exitCode, fs.readdirSync(at('single'))]).to.deep.equal([0, ['a.jpg']])
+    const single = await homelab.run(`autopilot backup restore photos --path a.jpg --to ${at('single')}`)
+    expect(fs.readdirSync(at('single'))).to.deep.equal(['a.jpg'])
     expect(single.stderr).to.contain('it does not contain the requested path')
   })
 
@@ -308,17 +294,19 @@ describe('autopilot findings', () => {
     fs.mkdirSync(at('nas'))
     const services = [{name: 'photos', type: 'generic', backup_paths: [at('photos'), at('nas')]}]
     fs.writeFileSync(at('homelab-autopilot.yaml'), JSON.stringify({backup: {root: at('backups')}, services}))
-    await run('backup', 'run')
-    const {exitCode, stderr} = await run('backup', 'restore', 'photos', '--to', at('whole'))
-    expect([exitCode, restored('whole')]).to.deep.equal([EXIT_CODES.partial, PHOTOS])
+    await homelab.run('autopilot backup run', {exitCode: EXIT_CODES['check-failed']})
+    const {stderr} = await homelab.run(`autopilot backup restore photos --to ${at('whole')}`, {
+      exitCode: EXIT_CODES.partial,
+    })
+    expect(restored('whole')).to.deep.equal(PHOTOS)
     expect(stderr).to.match(/the restore is incomplete: .*nas is empty/)
-    expect((await run('backup', 'restore', 'photos', '--path', 'a.jpg', '--to', at('single'))).exitCode).to.equal(0)
+    await homelab.run(`autopilot backup restore photos --path a.jpg --to ${at('single')}`)
 
     fs.rmSync(at('photos'), {recursive: true})
-    const recover = (flag: string) => run('recover', '--from', at('backups'), '--only', 'photos', flag)
-    expect((await recover('--dry-run')).exitCode).to.equal(EXIT_CODES['check-failed'])
-    const recovered = await recover('--yes')
-    expect([recovered.exitCode, fs.readdirSync(at('photos')).sort()]).to.deep.equal([EXIT_CODES.partial, PHOTOS])
+    const recover = `autopilot recover --from ${at('backups')} --only photos`
+    await homelab.run(`${recover} --dry-run`, {exitCode: EXIT_CODES['check-failed']})
+    const recovered = await homelab.run(`${recover} --yes`, {exitCode: EXIT_CODES.partial})
+    expect(fs.readdirSync(at('photos')).sort()).to.deep.equal(PHOTOS)
     expect(recovered.stdout).to.match(/Restored, but data is missing:\n.*nas is empty/)
   })
 
@@ -331,15 +319,18 @@ describe('autopilot findings', () => {
     }
 
     day = 1
-    const [refused] = (await json('backup', 'run', 'photos', '--force')).results
+    const [refused] = (await homelab.json('autopilot backup run photos --force', {exitCode: EXIT_CODES.refused}))
+      .results
     expect(refused.error.hint).to.contain('homelab autopilot backup adopt')
     expect(fs.readdirSync(at('backups'))).to.deep.equal([])
-    expect((await run('backup', 'adopt')).stdout).to.contain('adopted the primary destination, which has 0 backups')
+    expect((await homelab.run('autopilot backup adopt')).stdout).to.contain(
+      'adopted the primary destination, which has 0 backups',
+    )
     expect(await backUp()).to.deep.include({copies: []})
 
-    expect((await run('backup', 'adopt', 'ubs')).exitCode).to.equal(EXIT_CODES['not-found'])
-    expect(await json('backup', 'adopt', 'usb')).to.deep.equal({destination: 'usb', backups: 0})
-    expect((await run('backup', 'copy')).exitCode).to.equal(0)
-    expect(await json('status', 'photos')).to.include({state: 'ok'})
+    await homelab.run('autopilot backup adopt ubs', {exitCode: EXIT_CODES['not-found']})
+    expect(await homelab.json('autopilot backup adopt usb')).to.deep.equal({destination: 'usb', backups: 0})
+    await homelab.run('autopilot backup copy')
+    expect(await homelab.json('autopilot status photos')).to.include({state: 'ok'})
   })
 })

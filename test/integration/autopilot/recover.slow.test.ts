@@ -1,5 +1,4 @@
 import fs from 'node:fs'
-import os from 'node:os'
 import path from 'node:path'
 import {PassThrough} from 'node:stream'
 import {setTimeout} from 'node:timers/promises'
@@ -8,8 +7,8 @@ import {withMapping} from '../../../src/autopilot/restore/recover/finish.js'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {volumeKey} from '../../../src/simulator/kernel/state.js'
 import type {RunOptions} from '../../helpers/cli/run-command.js'
+import {useHomelab, type Fixture} from '../../helpers/fixture.js'
 import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 interface Report {
   readonly run: string
@@ -19,18 +18,14 @@ interface Report {
 const statuses = ({services}: Report) => Object.fromEntries(services.map(({service, status}) => [service, status]))
 
 describe('autopilot recover', () => {
-  let cluster: TestCluster
-  let folder: string
+  const homelab: Fixture = useHomelab({defaults: () => ({cwd: homelab.folder.path, ...options})})
   let ssh: FakeSsh
   let options: RunOptions
-  const at = (name: string): string => path.join(folder, name)
+  const at = (name: string): string => path.join(homelab.folder.path, name)
 
-  async function run(machine: 'new' | 'old', line: string, exitCode = 0) {
-    const home = at(machine)
-    fs.mkdirSync(home, {recursive: true, mode: 0o700})
-    const outcome = await cluster.run(line.split(' '), {configDir: home, cwd: folder, ...options})
-    expect(outcome.exitCode, `${line}\n${outcome.stdout}${outcome.stderr}`).to.equal(exitCode)
-    return outcome
+  function on(machine: 'new' | 'old'): RunOptions {
+    fs.mkdirSync(at(machine), {recursive: true, mode: 0o700})
+    return {configDir: at(machine), env: {HOME: at(`${machine}/home`)}}
   }
 
   /** Backs up a database, an app that needs it, and photos, and copies them to a USB disk. */
@@ -45,8 +40,8 @@ describe('autopilot recover', () => {
     const backup = {root: at('main'), storage: 'nas', compression: false, copies: [{name: 'usb', root: at('usb')}]}
     fs.mkdirSync(at('old'), {mode: 0o700})
     fs.writeFileSync(at('old/homelab-autopilot.yaml'), JSON.stringify({backup, services: [...services, ...more]}))
-    await run('old', 'autopilot backup run', exitCode)
-    await run('old', 'autopilot recovery-kit --destination usb --to kit.yaml --yes')
+    await homelab.run('autopilot backup run', {...on('old'), exitCode})
+    await homelab.run('autopilot recovery-kit --destination usb --to kit.yaml --yes', on('old'))
   }
 
   /** The simulator cannot copy a guest's archive to the USB disk, and a failed copy exits with 9. */
@@ -72,34 +67,28 @@ describe('autopilot recover', () => {
     fs.mkdirSync(at('old'), {mode: 0o700})
     const services = [{name: 'dns', type: 'lxc'}, zones]
     fs.writeFileSync(at('old/homelab-autopilot.yaml'), JSON.stringify({backup, services}))
-    await run('old', 'autopilot backup run')
-    await run('old', 'autopilot recovery-kit --to kit.yaml --yes')
-    await run('old', 'lxc stop dns --yes')
-    await run('old', 'lxc delete dns --yes')
+    await homelab.run('autopilot backup run', on('old'))
+    await homelab.run('autopilot recovery-kit --to kit.yaml --yes', on('old'))
+    await homelab.run('lxc stop dns --yes', on('old'))
+    await homelab.run('lxc delete dns --yes', on('old'))
     fs.rmSync(at('old'), {recursive: true})
     fs.writeFileSync(at('zones/file'), 'in the guest')
   }
 
-  const recover = async (flags = '', exitCode = 0): Promise<Report> =>
-    (await run('new', `autopilot recover --kit kit.yaml --yes --json ${flags}`.trim(), exitCode)).json()
+  const recover = (flags = '', exitCode = 0): Promise<Report> =>
+    homelab.json(`autopilot recover --kit kit.yaml --yes ${flags}`, {...on('new'), exitCode})
 
-  beforeEach(async () => {
-    cluster = await startCluster()
+  beforeEach(() => {
     ssh = fakeSsh()
     options = {}
-    folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-recover-'))
   })
-  afterEach(async () => {
-    await cluster.stop()
-    ssh.remove()
-    fs.rmSync(folder, {recursive: true, force: true})
-  })
+  afterEach(() => ssh.remove())
 
   it('rehearses, plans and restores from the surviving copy, and never overwrites foreign data', async () => {
     await backUp()
-    expect((await run('old', 'autopilot drill recover')).stdout).to.contain('Restore 3 services')
+    expect((await homelab.run('autopilot drill recover', on('old'))).stdout).to.contain('Restore 3 services')
     burn()
-    const {stdout: plan} = await run('new', 'autopilot recover --kit kit.yaml --dry-run')
+    const {stdout: plan} = await homelab.run('autopilot recover --kit kit.yaml --dry-run', on('new'))
     expect(plan, plan).to.match(/db: .* in usb[^]*app: /)
     expect(fs.existsSync(at('data'))).to.equal(false)
     expect(statuses(await recover('--only app'))).to.deep.equal({db: 'unchecked', app: 'healthy'})
@@ -114,58 +103,61 @@ describe('autopilot recover', () => {
     await recover()
     expect(fs.readFileSync(at('data/photos/file'), 'utf8')).to.equal('photos')
     expect(fs.readFileSync(at('data/db/file'), 'utf8')).to.equal('changed since')
-    expect((await run('new', 'autopilot backup list photos')).stdout).to.contain('photos')
+    expect((await homelab.run('autopilot backup list photos', on('new'))).stdout).to.contain('photos')
   })
 
   it('brings a deleted guest back under its VMID and starts it, and leaves an existing one alone', async () => {
     await backUpWithGuest()
     expect(
-      (await run('old', 'autopilot recover --from usb --only dns --dry-run --json')).json().services[0].action,
+      (await homelab.json('autopilot recover --from usb --only dns --dry-run', on('old'))).services[0].action,
     ).to.equal('keep')
-    const {stdout} = await run('old', 'autopilot recover --from usb --only dns --yes')
+    const {stdout} = await homelab.run('autopilot recover --from usb --only dns --yes', on('old'))
     expect(stdout).to.contain('Services recovered: 0 of 1. Kept as they were: 1.')
     expect(stdout).to.match(/Kept, not restored:\n.*dns: .*\n.*homelab autopilot restore dns --in-place/)
     expect(stdout).not.to.contain('Recovered')
-    await run('old', 'lxc stop dns --yes')
-    await run('old', 'lxc delete dns --yes')
+    await homelab.run('lxc stop dns --yes', on('old'))
+    await homelab.run('lxc delete dns --yes', on('old'))
     burn()
     expect(statuses(await recover())).to.include({dns: 'healthy'})
   })
 
   it("never recovers a guest from another guest's backup with a forged note", async () => {
     await loseGuestWithFiles()
-    await cluster.simulator.advance(1)
+    await homelab.cluster.simulator.advance(1)
     const notes = '(homelab 20260101-000000-abcd dns)'
-    const forged = await cluster.run(['backup', 'run', 'git', '--storage', 'nas', '--notes', notes])
-    expect(forged.exitCode, forged.stderr).to.equal(0)
-    const {stdout} = await run('new', 'autopilot recover --kit kit.yaml --only dns --dry-run --json')
+    await homelab.run(`backup run git --storage nas --notes '${notes}'`)
+    const {stdout} = await homelab.run('autopilot recover --kit kit.yaml --only dns --dry-run --json', on('new'))
     expect(stdout).to.contain('vzdump-lxc-200').and.not.contain('vzdump-qemu-101')
   })
 
   it('maps the storages of a guest whose archive has another configuration than the bundle', async () => {
     await backUpWithGuest()
-    await run('old', 'lxc stop dns --yes')
-    await run('old', 'lxc delete dns --yes')
+    await homelab.run('lxc stop dns --yes', on('old'))
+    await homelab.run('lxc delete dns --yes', on('old'))
     burn()
-    const volumes = cluster.simulator.world.store.of('volumes')
+    const volumes = homelab.cluster.simulator.world.store.of('volumes')
     for (const volume of volumes.values()) {
       if (volume.content !== 'backup' || volume.vmid !== 200) continue
 
       volumes.put(volumeKey(volume), JSON.parse(JSON.stringify(volume).replaceAll('local-lvm', 'retired')))
     }
 
-    const {stdout} = await run('new', 'autopilot recover --kit kit.yaml --only dns --yes')
+    const {stdout} = await homelab.run('autopilot recover --kit kit.yaml --only dns --yes', on('new'))
     expect(stdout).to.match(/dns: uses \S+ instead of retired/)
   })
 
   it('keeps the recovery bundle that lists the lost guests when a backup runs after a partial recovery', async () => {
     await backUpWithGuest()
-    await run('old', 'lxc stop dns --yes')
-    await run('old', 'lxc delete dns --yes')
+    await homelab.run('lxc stop dns --yes', on('old'))
+    await homelab.run('lxc delete dns --yes', on('old'))
     burn()
     await recover('--only photos')
-    expect((await run('new', 'autopilot backup run photos')).stderr).to.contain('(config backup) in usb is not updated')
-    expect((await run('new', 'autopilot status', 10)).stderr).to.contain('(config backup) in usb is not updated')
+    expect((await homelab.run('autopilot backup run photos', on('new'))).stderr).to.contain(
+      '(config backup) in usb is not updated',
+    )
+    expect((await homelab.run('autopilot status', {...on('new'), exitCode: 10})).stderr).to.contain(
+      '(config backup) in usb is not updated',
+    )
     expect(statuses(await recover())).to.include({dns: 'healthy'})
   })
 
@@ -174,9 +166,9 @@ describe('autopilot recover', () => {
     burn()
     await recover('--only photos')
     fs.writeFileSync(at('data/photos/new'), 'new')
-    const {stdout} = await run('new', 'autopilot recover --kit kit.yaml --dry-run')
+    const {stdout} = await homelab.run('autopilot recover --kit kit.yaml --dry-run', on('new'))
     expect(stdout).to.match(/Existing files that will be kept:\n.*all: /)
-    await run('new', 'autopilot recover --kit kit.yaml --yes --only app')
+    await homelab.run('autopilot recover --kit kit.yaml --yes --only app', on('new'))
     expect(statuses(await recover())).to.include({all: 'unchecked', photos: 'unchecked'})
     expect(fs.readFileSync(at('data/photos/new'), 'utf8')).to.equal('new')
 
@@ -189,7 +181,7 @@ describe('autopilot recover', () => {
     expect(statuses(await recover('', 9))).to.deep.equal({dns: 'healthy', zones: 'failed'})
     const today = options
     options = {...today, runtime: {now: () => Date.now() + 21 * 86_400_000}}
-    const later = await run('new', 'autopilot recover --kit kit.yaml --dry-run', 10)
+    const later = await homelab.run('autopilot recover --kit kit.yaml --dry-run', {...on('new'), exitCode: 10})
     expect(later.stdout).to.contain('a recovery never overwrites data')
 
     options = today
@@ -245,7 +237,7 @@ describe('autopilot recover', () => {
   it('takes a nested folder from the newer of two backups', async () => {
     await backUp([{name: 'all', type: 'generic', backup_paths: [at('data')]}])
     fs.writeFileSync(at('data/photos/file'), 'newer')
-    await run('old', 'autopilot backup run photos')
+    await homelab.run('autopilot backup run photos', on('old'))
     burn()
     await recover()
     expect(fs.readFileSync(at('data/photos/file'), 'utf8')).to.equal('newer')
@@ -255,26 +247,26 @@ describe('autopilot recover', () => {
     await backUp()
     burn()
     await recover()
-    const [app] = (await run('new', 'autopilot status --json', 10)).json()
+    const [app] = await homelab.json('autopilot status', {...on('new'), exitCode: 10})
     expect(app.problem).to.match(/only in usb.*homelab autopilot backup run$/)
-    await run('new', 'autopilot backup run')
-    await run('new', 'autopilot status')
-    expect((await run('new', 'autopilot backup list app --json')).json()).to.have.length(3)
+    await homelab.run('autopilot backup run', on('new'))
+    await homelab.run('autopilot status', on('new'))
+    expect(await homelab.json('autopilot backup list app', on('new'))).to.have.length(3)
   })
 
   it('stores no copies in the folder of a lost disk until a new disk is adopted', async () => {
     await backUp()
-    await run('old', 'autopilot recovery-kit --destination backup --to main.yaml --yes')
+    await homelab.run('autopilot recovery-kit --destination backup --to main.yaml --yes', on('old'))
     for (const name of ['old', 'usb', 'data']) fs.rmSync(at(name), {recursive: true})
 
-    const {stdout} = await run('new', 'autopilot recover --kit main.yaml --yes')
+    const {stdout} = await homelab.run('autopilot recover --kit main.yaml --yes', on('new'))
     expect(stdout).to.contain('homelab autopilot backup adopt usb')
-    const {stdout: stored} = await run('new', 'autopilot backup run')
+    const {stdout: stored} = await homelab.run('autopilot backup run', on('new'))
     expect(stored, stored).to.contain('not copied to usb')
     expect(fs.existsSync(at('usb'))).to.equal(false)
-    await run('new', 'autopilot backup adopt usb')
-    await run('new', 'autopilot backup copy')
-    await run('new', 'autopilot status')
+    await homelab.run('autopilot backup adopt usb', on('new'))
+    await homelab.run('autopilot backup copy', on('new'))
+    await homelab.run('autopilot status', on('new'))
   })
 
   it('offers to start the autopilot after a complete recovery in a terminal, but never with --yes or --only', async () => {
@@ -289,10 +281,15 @@ describe('autopilot recover', () => {
     const typing = setInterval(() => stdin.listenerCount('keypress') > 0 && stdin.write('y\n'), 20)
     try {
       for (const flags of ['--only db', '--yes']) {
-        expect((await run('new', `autopilot recover --kit kit.yaml ${flags}`)).stderr).not.to.contain('Has the old')
+        expect((await homelab.run(`autopilot recover --kit kit.yaml ${flags}`, on('new'))).stderr).not.to.contain(
+          'Has the old',
+        )
       }
 
-      const {stderr, stdout} = await run('new', 'autopilot recover --kit kit.yaml', EXIT_CODES['not-supported'])
+      const {stderr, stdout} = await homelab.run('autopilot recover --kit kit.yaml', {
+        ...on('new'),
+        exitCode: EXIT_CODES['not-supported'],
+      })
       expect(stdout).to.contain('Services recovered: 3 of 3')
       expect(stderr).to.match(/Has the old autopilot[^]*systemd is not running/)
     } finally {
@@ -306,16 +303,14 @@ describe('autopilot recover', () => {
     await backUp([{name: 'slow', type: 'generic', backup_paths: [at('data/db')], health_checks: [check]}])
     burn()
     fs.rmSync(at('checked'), {force: true})
-    fs.mkdirSync(at('new'), {mode: 0o700})
-    const words = 'autopilot recover --kit kit.yaml --only slow --yes'.split(' ')
-    const running = cluster.run(words, {configDir: at('new'), cwd: folder})
+    const running = homelab.start('autopilot recover --kit kit.yaml --only slow --yes', on('new'))
     while (!fs.existsSync(at('checked'))) await setTimeout(10)
     running.signal('SIGINT')
     expect((await running).exitCode).to.equal(130)
 
-    expect((await run('new', 'autopilot runs')).stdout).to.match(/recover .* open/)
+    expect((await homelab.run('autopilot runs', on('new'))).stdout).to.match(/recover .* open/)
     fs.writeFileSync(at('works'), '')
-    expect(statuses((await run('new', 'autopilot resume --json')).json())).to.deep.equal({slow: 'healthy'})
+    expect(statuses(await homelab.json('autopilot resume', on('new')))).to.deep.equal({slow: 'healthy'})
   })
 
   it('maps storages and nodes in the config file, and changes no other text', () => {

@@ -1,6 +1,5 @@
 import {execFileSync, spawnSync} from 'node:child_process'
 import fs from 'node:fs'
-import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
 import {parse} from 'yaml'
@@ -12,24 +11,18 @@ import type {AppEnvironment} from '../../../src/config/locations.js'
 import {PRINT_FILES} from '../../../src/domain/shell/node-commands.js'
 import {PROGRAM, RUNTIME} from '../../helpers/cli/program.js'
 import {answer} from '../../helpers/cli/transcript.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab, type Fixture} from '../../helpers/fixture.js'
 import {expectErr, expectOk} from '../../helpers/result.js'
 
 describe('the recovery bundle and the kit', () => {
-  let cluster: TestCluster
-  let home: string
-  const at = (name: string): string => path.join(home, name)
-  beforeEach(async () => {
-    cluster = await startCluster()
-    home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-bundle-'))
+  const homelab: Fixture = useHomelab({defaults: () => ({...on('old'), cwd: homelab.folder.path})})
+  const at = (name: string): string => path.join(homelab.folder.path, name)
+  const on = (machine: string) => ({configDir: at(machine), env: {HOME: at(`${machine}/home`)}})
+  beforeEach(() => {
     for (const name of ['old', 'new', 'photos']) fs.mkdirSync(at(name))
 
     fs.writeFileSync(at('photos/cat.jpg'), 'cat')
     configure()
-  })
-  afterEach(async () => {
-    await cluster.stop()
-    fs.rmSync(home, {recursive: true, force: true})
   })
 
   function configure(backup: object = {}): void {
@@ -42,12 +35,6 @@ describe('the recovery bundle and the kit', () => {
     fs.writeFileSync(at('old/homelab-autopilot.yaml'), `# SECRET\n${JSON.stringify(config)}`, {mode: 0o600})
   }
 
-  async function run(line: string, exitCode = 0, machine = 'old') {
-    const outcome = await cluster.run(['autopilot', ...line.split(' ')], {configDir: at(machine), cwd: home})
-    expect(outcome.exitCode, `${line}\n${outcome.stdout}${outcome.stderr}`).to.equal(exitCode)
-    return outcome
-  }
-
   const archives = (root: string): string[] =>
     fs
       .readdirSync(at(`${root}/_cluster`))
@@ -55,50 +42,52 @@ describe('the recovery bundle and the kit', () => {
       .map((name) => at(`${root}/_cluster/${name}`))
 
   it('stores a bundle without secrets at plain destinations, and again only after a change', async () => {
-    await run('backup run photos')
-    await run('backup run')
+    await homelab.run('autopilot backup run photos')
+    await homelab.run('autopilot backup run')
     expect(archives('usb')).to.have.length(1)
     expect(fs.readFileSync(archives('usb')[0]!, 'utf8'))
       .to.contain('notifications.0.url')
       .and.not.contain('SECRET')
     configure({schedule: '04:00'})
-    await run('backup run photos')
+    await homelab.run('autopilot backup run photos')
     expect([archives('main').length, archives('usb').length]).to.deep.equal([2, 2])
-    expect((await run('status')).stderr).not.to.contain('recovery')
+    expect((await homelab.run('autopilot status')).stderr).not.to.contain('recovery')
 
     fs.rmSync(at('usb/_cluster'), {recursive: true})
-    expect((await run('status')).stderr).to.contain('usb has no recovery bundle')
-    await run('backup copy _cluster --to usb')
-    expect((await run('status')).stderr).not.to.contain('recovery')
+    expect((await homelab.run('autopilot status')).stderr).to.contain('usb has no recovery bundle')
+    await homelab.run('autopilot backup copy _cluster --to usb')
+    expect((await homelab.run('autopilot status')).stderr).not.to.contain('recovery')
   })
 
   it('stores its bundle again, once, after a trial of the kit has stored a newer one', async () => {
-    await run('backup run')
-    await run('recovery-kit --yes --to kit.yaml')
-    await run(`recover --kit kit.yaml --yes --map folder:${at('photos')}=${at('trial')}`, 0, 'new')
-    await run('backup run', 0, 'new')
-    await run('backup run')
+    await homelab.run('autopilot backup run')
+    await homelab.run('autopilot recovery-kit --yes --to kit.yaml')
+    await homelab.run(`autopilot recover --kit kit.yaml --yes --map folder:${at('photos')}=${at('trial')}`, on('new'))
+    await homelab.run('autopilot backup run', on('new'))
+    await homelab.run('autopilot backup run')
     const stored = archives('main')
-    await run('backup run')
+    await homelab.run('autopilot backup run')
     expect(archives('main')).to.deep.equal(stored)
 
     for (const name of ['old', 'new', 'photos', 'trial']) fs.rmSync(at(name), {recursive: true})
 
-    await run('recover --kit kit.yaml --yes', 0, 'replacement')
+    await homelab.run('autopilot recover --kit kit.yaml --yes', on('replacement'))
     expect(fs.readFileSync(at('photos/cat.jpg'), 'utf8')).to.equal('cat')
   })
 
   it('every command that chooses a copy names the destination that it could not list', async () => {
-    await run('backup run')
+    await homelab.run('autopilot backup run')
     fs.rmSync(at('photos'), {recursive: true})
     fs.renameSync(at('main'), at('unplugged'))
     for (const line of ['backup files photos', 'restore photos --to out', 'restore-test photos']) {
-      const {stderr, stdout} = await run(line)
+      const {stderr, stdout} = await homelab.run(`autopilot ${line}`)
       expect(stdout + stderr, line).to.match(/a newer backup may exist: .*main/)
     }
 
     fs.writeFileSync(at('main'), 'not a folder')
-    expect((await run('recover --from usb --dry-run')).stdout).to.match(/a newer backup may exist: .*main/)
+    expect((await homelab.run('autopilot recover --from usb --dry-run')).stdout).to.match(
+      /a newer backup may exist: .*main/,
+    )
   })
 
   it('stores the first bundle before the first backup starts', async () => {
@@ -110,39 +99,41 @@ describe('the recovery bundle and the kit', () => {
     }
     const config = {backup: {root: at('main'), compression: false}, services: [photos]}
     fs.writeFileSync(at('old/homelab-autopilot.yaml'), JSON.stringify(config))
-    await run('backup run')
+    await homelab.run('autopilot backup run')
     expect(archives('main')).to.have.length(1)
   })
 
   it('reminds of the kit only when a new one would differ', async () => {
-    await run('recovery-kit --yes')
-    await run('backup run')
+    await homelab.run('autopilot recovery-kit --yes')
+    await homelab.run('autopilot backup run')
     configure({schedule: '04:00'})
-    expect((await run('status')).stderr).not.to.contain('recovery-kit')
+    expect((await homelab.run('autopilot status')).stderr).not.to.contain('recovery-kit')
     configure({copies: [{name: 'usb', root: at('other'), services: ['photos']}], root: at('moved')})
-    await run('backup run')
-    expect((await run('status')).stderr).to.contain('the printed recovery kit is outdated')
-    await run('recovery-kit --yes')
-    expect((await run('status')).stderr).not.to.contain('recovery-kit')
-    await run('recovery-kit --yes --destination attic', 5)
+    await homelab.run('autopilot backup run')
+    expect((await homelab.run('autopilot status')).stderr).to.contain('the printed recovery kit is outdated')
+    await homelab.run('autopilot recovery-kit --yes')
+    expect((await homelab.run('autopilot status')).stderr).not.to.contain('recovery-kit')
+    await homelab.run('autopilot recovery-kit --yes --destination attic', {exitCode: 5})
   })
 
   it('recovers from the kit on an empty machine, and refuses a bundle that it cannot verify', async () => {
-    await run('backup run')
-    await run('recovery-kit --yes --destination usb --to kit.yaml')
+    await homelab.run('autopilot backup run')
+    await homelab.run('autopilot recovery-kit --yes --destination usb --to kit.yaml')
     expect(fs.statSync(at('kit.yaml')).mode & 0o077).to.equal(0)
     const key = fs.readFileSync(at('old/secrets/backup-key'), 'utf8')
     for (const name of ['old', 'main', 'photos']) fs.rmSync(at(name), {recursive: true})
 
     fs.renameSync(at('usb'), at('mounted'))
-    expect((await run('recover --kit kit.yaml --yes', 5, 'new')).stderr)
+    expect((await homelab.run('autopilot recover --kit kit.yaml --yes', {...on('new'), exitCode: 5})).stderr)
       .to.contain('no recovery bundle (config backup) found')
       .and.contain('Check the recovery kit')
-    expect((await run('recover --from mounted --yes', 8, 'new')).stderr).to.contain('cannot verify the signature')
+    expect(
+      (await homelab.run('autopilot recover --from mounted --yes', {...on('new'), exitCode: 8})).stderr,
+    ).to.contain('cannot verify the signature')
 
     const typed = fs.readFileSync(at('kit.yaml'), 'utf8').replace(at('usb'), at('mounted'))
     fs.writeFileSync(at('kit.yaml'), typed)
-    await run('recover --kit kit.yaml --yes', 0, 'new')
+    await homelab.run('autopilot recover --kit kit.yaml --yes', on('new'))
     expect(fs.readFileSync(at('photos/cat.jpg'), 'utf8')).to.equal('cat')
     expect(fs.readFileSync(at('new/secrets/backup-key'), 'utf8')).to.equal(key)
     const installed = parse(fs.readFileSync(at('new/homelab-autopilot.yaml'), 'utf8'))
@@ -151,29 +142,31 @@ describe('the recovery bundle and the kit', () => {
 
   describe('if only a copy has survived', () => {
     beforeEach(async () => {
-      await run('backup run')
-      await run('recovery-kit --yes --destination usb --to kit.yaml')
+      await homelab.run('autopilot backup run')
+      await homelab.run('autopilot recovery-kit --yes --destination usb --to kit.yaml')
       for (const name of ['old', 'main', 'photos']) fs.rmSync(at(name), {recursive: true})
     })
 
     async function expectBackupsIn(root: string): Promise<void> {
-      await run('backup run', 0, 'new')
-      await run('status', 0, 'new')
+      await homelab.run('autopilot backup run', on('new'))
+      await homelab.run('autopilot status', on('new'))
       expect(fs.readdirSync(at(root))).to.include('photos')
       expect(fs.existsSync(at('main'))).to.equal(false)
     }
 
     it('recover --map replaces the lost backup folder, but not with the folder of the copy', async () => {
-      const recover = `recover --kit kit.yaml --yes --map folder:${at('main')}`
-      expect((await run(`${recover}=usb`, 2, 'new')).stderr).to.contain(`it overlaps with ${at('usb')}`)
-      expect((await run(`${recover}=disk`, 0, 'new')).stdout).not.to.contain('Reconnect or replace')
+      const recover = `autopilot recover --kit kit.yaml --yes --map folder:${at('main')}`
+      expect((await homelab.run(`${recover}=usb`, {...on('new'), exitCode: 2})).stderr).to.contain(
+        `it overlaps with ${at('usb')}`,
+      )
+      expect((await homelab.run(`${recover}=disk`, on('new'))).stdout).not.to.contain('Reconnect or replace')
       await expectBackupsIn('disk')
     })
 
     it('recover asks for a new backup folder until it is outside the recovered files', async () => {
       const answers = ['y', at('photos/backups'), at('disk'), 'y', 'n']
       const argv = ['autopilot', 'recover', '--kit', at('kit.yaml')]
-      const {stderr, stdout} = await answer(cluster, argv, {configDir: at('new')}, answers)
+      const {stderr, stdout} = await answer(homelab.cluster, argv, {configDir: at('new')}, answers)
       expect(stdout + stderr).to.contain('overlaps')
       await expectBackupsIn('disk')
     })
@@ -185,7 +178,7 @@ describe('the recovery bundle and the kit', () => {
     function as(user: 'new' | 'old', line: string, exitCode = 0): string {
       const env = {PATH: process.env['PATH'], HOME: at(user), HOMELAB_CONFIG_DIR: at(user)}
       const words = [PROGRAM, 'autopilot', ...line.split(' ')]
-      const {status, stderr, stdout} = spawnSync(RUNTIME, words, {cwd: home, env, encoding: 'utf8'})
+      const {status, stderr, stdout} = spawnSync(RUNTIME, words, {cwd: homelab.folder.path, env, encoding: 'utf8'})
       expect(status, `${line}\n${stdout}${stderr}`).to.equal(exitCode)
       return stdout + stderr
     }
@@ -227,20 +220,22 @@ describe('the recovery bundle and the kit', () => {
   it('puts the config and the backup storages into the kit if no destination can hold a bundle', async () => {
     const config = {backup: {storage: 'nas'}, services: [{name: 'dns', type: 'lxc'}]}
     fs.writeFileSync(at('old/homelab-autopilot.yaml'), JSON.stringify(config))
-    await run('recovery-kit --yes --to kit.yaml')
+    await homelab.run('autopilot recovery-kit --yes --to kit.yaml')
     const kit = expectOk(readKit(at('kit.yaml')))
     expect(kit.config).to.have.keys('homelab-autopilot.yaml')
     expect(kit).not.to.have.property('guests')
     expect(fs.readFileSync(at('kit.yaml'), 'utf8')).to.contain('ssh-copy-id root@ADDRESS')
     expect(kit.storages?.map(({storage}) => storage)).to.include('nas')
-    expect((await run('drill recover', 5)).stderr).to.contain('no destination holds a recovery bundle')
+    expect((await homelab.run('autopilot drill recover', {exitCode: 5})).stderr).to.contain(
+      'no destination holds a recovery bundle',
+    )
   })
 
   it('prints no logins from the shell that the destination does not use', async () => {
     fs.writeFileSync(at('old/password'), 'horse', {mode: 0o600})
     configure({copies: [{name: 'cloud', repository: 'b2:bucket', repository_password_file: 'password'}]})
     const env = {AWS_SECRET_ACCESS_KEY: 'for work', B2_ACCOUNT_KEY: 'for backups'}
-    const {stdout} = await cluster.run(['autopilot', 'recovery-kit', '--yes'], {configDir: at('old'), env})
+    const {stdout} = await homelab.run('autopilot recovery-kit --yes', {env})
     expect(stdout).to.contain('for backups').and.not.contain('for work')
   })
 
@@ -254,7 +249,7 @@ describe('the recovery bundle and the kit', () => {
       AWS_SECRET_ACCESS_KEY: 'for work',
       RCLONE_CONFIG_WORK_TOKEN: 'for work',
     }
-    const {stdout} = await cluster.run(['autopilot', 'recovery-kit', '--yes'], {configDir: at('old'), cwd: home, env})
+    const {stdout} = await homelab.run('autopilot recovery-kit --yes', {env})
     expect(stdout).to.contain('for backups').and.contain('remote = b2:lab').and.not.contain('for work')
     expect(stdout)
       .to.contain('can read all backups at cloud, and delete them')
@@ -266,7 +261,7 @@ describe('the recovery bundle and the kit', () => {
     const ssh = {config: 'Host attic\n  port 2223\n', known_hosts: 'attic ssh-ed25519 TYPO\n', key: 'TYPO\n'}
     fs.mkdirSync(at('.ssh'))
     fs.writeFileSync(at('.ssh/config'), 'Host mine\n')
-    const remove = expectOk(installSsh({destination: 'attic', ssh}, {home} as AppEnvironment))
+    const remove = expectOk(installSsh({destination: 'attic', ssh}, {home: homelab.folder.path} as AppEnvironment))
     expect(fs.readdirSync(at('.ssh'))).to.have.members(['attic.key', 'config', 'known_hosts'])
     expectOk(remove())
     expect(fs.readdirSync(at('.ssh'))).to.deep.equal(['config'])
@@ -276,7 +271,9 @@ describe('the recovery bundle and the kit', () => {
   it('says how to pass the password of a local repository to --from', async () => {
     fs.mkdirSync(at('disk/keys'), {recursive: true})
     fs.writeFileSync(at('disk/config'), '')
-    expect((await run('recover --from disk --yes', 78, 'new')).stderr).to.contain('Set RESTIC_PASSWORD')
+    expect((await homelab.run('autopilot recover --from disk --yes', {...on('new'), exitCode: 78})).stderr).to.contain(
+      'Set RESTIC_PASSWORD',
+    )
   })
 
   it('reads back a login with any characters and files', () => {
@@ -291,8 +288,8 @@ describe('the recovery bundle and the kit', () => {
     const kit = expectOk(readKit(at('kit.yaml')))
     expect(kit).to.deep.equal(content)
     const {files, keys} = destinationConfig(kit)
-    expectOk(writeFiles(home, files, 'keep', {unique: () => 'x'} as AppEnvironment))
-    const reading = {file: at('config.yaml'), home, env: {}, timeZone: 'UTC'}
+    expectOk(writeFiles(homelab.folder.path, files, 'keep', {unique: () => 'x'} as AppEnvironment))
+    const reading = {file: at('config.yaml'), home: homelab.folder.path, env: {}, timeZone: 'UTC'}
     const {RCLONE_CONFIG: file = '', ...read} = expectOk(variablesOf(keys['environment_file']!, reading)())
     expect([read, fs.readFileSync(file, 'utf8')]).to.deep.equal([variables, '[drive]\n'])
   })

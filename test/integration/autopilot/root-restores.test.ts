@@ -1,5 +1,3 @@
-import fs from 'node:fs'
-import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
 import type {Recovery, RestoreProgress} from '../../../src/autopilot/core/drivers/restorer.js'
@@ -7,49 +5,41 @@ import {recoverGuest} from '../../../src/autopilot/platforms/proxmox/recover-gue
 import {nodeShell} from '../../../src/cli/node/node-shell.js'
 import {nodeCommand} from '../../../src/domain/shell/node-commands.js'
 import {guestService} from '../../helpers/autopilot/storage-lab.js'
+import {useHomelab} from '../../helpers/fixture.js'
 import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {pveFor} from '../../helpers/proxmox/cluster.js'
 import {expectErr, expectOk} from '../../helpers/result.js'
 
 const [HOME_ASSISTANT, WINDOWS, NAS, TALOS, MEDIA, VPN, UNLIMITED] = [100, 101, 102, 104, 200, 204, 205]
 const [ROUTER, DNS] = [103, 202]
 
 describe('restores of guests that need root', () => {
-  let cluster: TestCluster
-  let home: string
+  const homelab = useHomelab({
+    cluster: {fixture: 'test/fixtures/odd-guests.json'},
+    defaults: () => ({env: {HOMELAB_POLL_INTERVAL: '5ms'}}),
+  })
   let brokenSsh: FakeSsh
-  beforeEach(async () => {
-    cluster = await startCluster({fixture: 'test/fixtures/odd-guests.json'})
-    home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-root-restore-'))
+  beforeEach(() => {
     brokenSsh = fakeSsh()
     brokenSsh.fail('Permission denied (publickey).')
   })
-  afterEach(async () => {
-    await cluster.stop()
-    brokenSsh.remove()
-    fs.rmSync(home, {recursive: true, force: true})
-  })
+  afterEach(() => brokenSsh.remove())
 
-  const guest = (vmid: number) => cluster.simulator.world.store.of('guests').get(vmid)
+  const guest = (vmid: number) => homelab.cluster.simulator.world.store.of('guests').get(vmid)
   /** The configuration without what each restore generates. */
   const settings = (vmid: number): object =>
     JSON.parse(JSON.stringify({...guest(vmid)?.config, vmgenid: undefined}).replaceAll(/-disk-\d/g, ''))
 
-  async function run(line: string, exitCode = 0, env: Readonly<Record<string, string>> = {}) {
-    const options = {configDir: home, cwd: home, env: {HOMELAB_POLL_INTERVAL: '5ms', ...env}}
-    const outcome = await cluster.run(line.split(' '), options)
-    expect(outcome.exitCode, `${line}\n${outcome.stdout}${outcome.stderr}`).to.equal(exitCode)
-    return outcome.stdout + outcome.stderr
-  }
-
   async function backUp(vmid: number): Promise<string> {
-    return (await run(`backup run ${vmid} --storage nas --json -q`)).match(/nas:backup[^"]+/)![0]
+    return (await homelab.run(`backup run ${vmid} --storage nas --json -q`)).output.match(/nas:backup[^"]+/)![0]
   }
 
   for (const vmid of [NAS, TALOS, MEDIA, UNLIMITED]) {
     it(`guest ${vmid} is overwritten with a token, and has all its settings again`, async () => {
       const before = settings(vmid)
-      const output = await run(`backup restore ${await backUp(vmid)} --in-place --stop --no-safety-copy --yes --json`)
+      const {output} = await homelab.run(
+        `backup restore ${await backUp(vmid)} --in-place --stop --no-safety-copy --yes --json`,
+      )
       expect(output).not.to.contain('differences')
       expect(settings(vmid)).to.deep.equal(before)
       expect(guest(vmid)?.run).not.to.equal(undefined)
@@ -57,7 +47,9 @@ describe('restores of guests that need root', () => {
   }
 
   it('a plan shows the settings from the backup that reach the node', async () => {
-    const plan = await run(`backup restore ${await backUp(WINDOWS)} --in-place --stop --dry-run -o table`)
+    const {output: plan} = await homelab.run(
+      `backup restore ${await backUp(WINDOWS)} --in-place --stop --dry-run -o table`,
+    )
     for (const line of ['as root over SSH', 'args: -cpu', 'hookscript: local:', 'hostpci0: 0000:c5']) {
       expect(plan).to.contain(line)
     }
@@ -67,36 +59,39 @@ describe('restores of guests that need root', () => {
     const before = settings(NAS)
     const volume = await backUp(NAS)
     const restore = `backup restore ${volume} --in-place --stop --yes --json`
-    const refusal = await cluster.run(restore.split(' '), {configDir: home, cwd: home, env: brokenSsh.env})
-    expect(refusal.exitCode, refusal.stderr).to.equal(4)
+    const refusal = await homelab.run(restore, {env: brokenSsh.env, exitCode: 4})
     expect(guest(NAS)?.run).not.to.equal(undefined)
     const {command} = (refusal.json() as {error: {details: {command: string}}}).error.details
     expect(command).to.contain(`qmrestore ${volume} 102 --force 1 && qm set 102 --scsi1 /dev/disk/by-id/`)
-    await run(`vm stop ${NAS} --yes`)
-    const ssh = nodeShell({} as never, pveFor(cluster), undefined)
+    await homelab.run(`vm stop ${NAS} --yes`)
+    const ssh = nodeShell({} as never, pveFor(homelab.cluster), undefined)
     expect((await ssh('pve1', nodeCommand('anyCommand', 'sh', '-c', command))).isOk()).to.equal(true)
     expect(settings(NAS)).to.deep.include(before)
   })
 
   it('a copy made with a token reports the raw LXC options that it lacks', async () => {
-    const output = await run(`backup restore ${await backUp(VPN)} --as vpn-copy -o table`)
+    const {output} = await homelab.run(`backup restore ${await backUp(VPN)} --as vpn-copy -o table`)
     expect(output).to.contain('lxc.mount.entry was not restored: /dev/net/tun')
   })
 
   it('the API leaves an empty VM when a token restores a USB device', async () => {
     const archive = await backUp(HOME_ASSISTANT)
-    await cluster.run(['api', 'post', '/nodes/pve1/qemu', '-d', 'vmid=555', '-d', `archive=${archive}`, '--wait'])
+    await homelab.run(`api post /nodes/pve1/qemu -d vmid=555 -d archive=${archive} --wait`, {exitCode: 7})
     expect(guest(555)?.config).to.deep.equal({})
   })
 
   it('a missing bind-mount folder stops a restore before the container does, and fails pct restore', async () => {
     const volume = await backUp(MEDIA)
-    cluster.simulator.world.store.of('nodes').update('pve1', {missingPaths: ['/mnt/films']})
-    const {stderr} = await cluster.run(['backup', 'restore', volume, '--in-place', '--stop', '--yes'])
+    homelab.cluster.simulator.world.store.of('nodes').update('pve1', {missingPaths: ['/mnt/films']})
+    const {stderr} = await homelab.run(`backup restore ${volume} --in-place --stop --yes`, {exitCode: 8})
     expect(stderr).to.contain('mp0 mounts /mnt/films, which does not exist on pve1')
     expect(guest(MEDIA)?.run).not.to.equal(undefined)
     const words = ['pct', 'restore', '555', volume, '--rootfs', 'tank:18', '--mp0', '/mnt/films,mp=/films']
-    const refused = await nodeShell({} as never, pveFor(cluster), undefined)('pve1', nodeCommand('restore', ...words))
+    const refused = await nodeShell(
+      {} as never,
+      pveFor(homelab.cluster),
+      undefined,
+    )('pve1', nodeCommand('restore', ...words))
     expect(expectErr(refused).message).to.contain("directory '/mnt/films' does not exist")
     expect(guest(555)).to.equal(undefined)
   })
@@ -107,31 +102,33 @@ describe('restores of guests that need root', () => {
       {name: 'tailscale', type: 'lxc'},
       {name: 'adguard', type: 'lxc'},
     ]
-    const file = {state_dir: path.join(home, 'state'), backup: {storage: 'nas'}, services}
-    fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), JSON.stringify(file))
-    await run('autopilot backup run')
-    const status = await run('autopilot status -o table', 10, brokenSsh.env)
+    const file = {state_dir: path.join(homelab.folder.path, 'state'), backup: {storage: 'nas'}, services}
+    homelab.folder.write('homelab-autopilot.yaml', JSON.stringify(file))
+    await homelab.run('autopilot backup run')
+    const {output: status} = await homelab.run('autopilot status -o table', {env: brokenSsh.env, exitCode: 10})
     expect(status).to.contain('cannot restore some settings of haos16.2 (usb0, usb1), tailscale (lxc.cgroup2')
-    await run('autopilot status adguard', 0, brokenSsh.env)
-    await run('autopilot status')
+    await homelab.run('autopilot status adguard', {env: brokenSsh.env})
+    await homelab.run('autopilot status')
   })
 
   it('status only warns about the options of an OCI image while SSH fails', async () => {
     const lxc = [['lxc.signal.halt', 'SIGTERM']] as never
-    cluster.simulator.world.store.of('guests').update(DNS, {config: {...guest(DNS)!.config, lxc}})
+    homelab.cluster.simulator.world.store.of('guests').update(DNS, {config: {...guest(DNS)!.config, lxc}})
     const file = {
-      state_dir: path.join(home, 'state'),
+      state_dir: path.join(homelab.folder.path, 'state'),
       backup: {storage: 'nas'},
       services: [{name: 'adguard', type: 'lxc'}],
     }
-    fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), JSON.stringify(file))
-    await run('autopilot backup run')
-    expect(await run('autopilot status -o table', 0, brokenSsh.env)).to.contain('adguard (lxc.signal.halt)')
+    homelab.folder.write('homelab-autopilot.yaml', JSON.stringify(file))
+    await homelab.run('autopilot backup run')
+    expect((await homelab.run('autopilot status -o table', {env: brokenSsh.env})).output).to.contain(
+      'adguard (lxc.signal.halt)',
+    )
   })
 
   describe('on a rebuilt cluster', () => {
     function recover(volume: string, recovery: Partial<Recovery>, progress: RestoreProgress = {}) {
-      const pve = pveFor(cluster)
+      const pve = pveFor(homelab.cluster)
       const attempt = {
         pve,
         volume,
@@ -153,7 +150,7 @@ describe('restores of guests that need root', () => {
 
     it('a container gets the user of its image once, also if the recovery is resumed', async () => {
       const image = {env: 'A=b', lxc: [['lxc.init.uid', '1001']] as never}
-      cluster.simulator.world.store.of('guests').update(DNS, {config: {...guest(DNS)!.config, ...image}})
+      homelab.cluster.simulator.world.store.of('guests').update(DNS, {config: {...guest(DNS)!.config, ...image}})
       const volume = await backUp(DNS)
       const progress = {}
       for (const _attempt of [1, 2]) {
@@ -175,12 +172,12 @@ describe('restores of guests that need root', () => {
       expect(settings(555)).to.include({net0: 'virtio=BC:24:11:00:01:01,bridge=vmbr1,firewall=1'})
       expect(settings(555)).to.include.keys('hostpci0').and.not.have.any.keys('hostpci1', 'usb0')
       expect(guest(555)?.config['scsi0']).to.match(/^tank:/)
-      const tasks = [...cluster.simulator.world.store.of('tasks').keys()]
+      const tasks = [...homelab.cluster.simulator.world.store.of('tasks').keys()]
       expect(tasks.filter((upid) => upid.includes(':qmrestore:'))).to.have.length(1)
     })
 
     async function backUpWith(vmid: number, lines: Record<string, string>): Promise<string> {
-      cluster.simulator.world.store.of('guests').update(vmid, {config: {...guest(vmid)?.config, ...lines}})
+      homelab.cluster.simulator.world.store.of('guests').update(vmid, {config: {...guest(vmid)?.config, ...lines}})
       return backUp(vmid)
     }
 
@@ -209,7 +206,7 @@ describe('restores of guests that need root', () => {
     })
 
     it('the disks of one VM go to different storages', async () => {
-      await run(`vm disk move ${HOME_ASSISTANT} efidisk0 nas`)
+      await homelab.run(`vm disk move ${HOME_ASSISTANT} efidisk0 nas`)
       expectOk(await recover(await backUp(HOME_ASSISTANT), {storages: {'local-lvm': 'tank'}}))
       expect(guest(555)?.config['scsi0']).to.match(/^tank:/)
       expect(guest(555)?.config['efidisk0']).to.match(/^nas:/)
@@ -218,9 +215,9 @@ describe('restores of guests that need root', () => {
     it('the empty VM of a failed attempt is replaced, but an existing guest never is', async () => {
       const volume = await backUp(HOME_ASSISTANT)
       const progress = {}
-      cluster.simulator.world.tasks.fault = () => ({kind: 'fail', text: 'no space left'})
+      homelab.cluster.simulator.world.tasks.fault = () => ({kind: 'fail', text: 'no space left'})
       expect(expectErr(await recover(volume, {}, progress))).to.include({isPartial: true})
-      cluster.simulator.world.tasks.fault = () => undefined
+      homelab.cluster.simulator.world.tasks.fault = () => undefined
       expectOk(await recover(volume, {}, progress))
       expect(expectErr(await recover(volume, {vmid: NAS}))).to.include({kind: 'vmid-conflict'})
     })

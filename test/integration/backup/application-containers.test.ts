@@ -4,11 +4,11 @@ import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 import sinon from 'sinon'
 import {withUploadMark} from '../../../src/domain/backup/upload-mark.js'
+import {shellWord} from '../../../src/domain/text/shell-words.js'
 import {AccessRepository} from '../../../src/repositories/access/access.js'
 import {BackupRepository} from '../../../src/repositories/storage/backups.js'
-import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {useHomelab, type CommandOptions} from '../../helpers/fixture.js'
 import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ROOT_LOGIN} from '../../helpers/resources/whole-cluster.js'
 
 const PASSWORD = 'correct-horse'
@@ -31,40 +31,33 @@ const TEST = 'backup test 200 --boot-timeout 1s --keep --yes'
 
 describe('backups of a container from an OCI image', function () {
   this.timeout(60_000)
-  let cluster: TestCluster
-  let home: ConfigFolder
+  const homelab = useHomelab({cluster: {pveVersion: '9.2'}})
   let brokenSsh: FakeSsh
-  beforeEach(async () => {
-    cluster = await startCluster({pveVersion: '9.2'})
-    home = new ConfigFolder()
+  beforeEach(() => {
     brokenSsh = fakeSsh()
     brokenSsh.fail('Permission denied (publickey).')
     // Otherwise a backup test would depend on the time of day.
-    const jobs = cluster.simulator.world.store.of('backupJobs')
+    const jobs = homelab.cluster.simulator.world.store.of('backupJobs')
     for (const id of jobs.keys()) jobs.delete(id)
   })
-  afterEach(async () => {
+  afterEach(() => {
     sinon.restore()
-    await cluster.stop()
-    home.remove()
     brokenSsh.remove()
   })
 
-  const guests = () => cluster.simulator.world.store.of('guests')
+  const guests = () => homelab.cluster.simulator.world.store.of('guests')
   const config = (vmid: number) => guests().get(vmid)!.config
 
   /** Runs a command, and checks that it does not print the password. */
-  async function run(line: string, env: Readonly<Record<string, string>> = {}, exitCode = 0) {
-    const outcome = await cluster.run(['proxmox', ...line.split(' ')], {configDir: home.path, cwd: home.path, env})
-    const output = outcome.stdout + outcome.stderr
-    expect(outcome.exitCode, `${line}\n${output}`).to.equal(exitCode)
-    expect(output, line).not.to.contain(PASSWORD)
-    return {...outcome, output}
+  async function runWithoutLeak(line: string, options?: CommandOptions) {
+    const outcome = await homelab.run(line, options)
+    expect(outcome.output, line).not.to.contain(PASSWORD)
+    return outcome
   }
 
   async function backUp(lxc: string[][], env = ENV): Promise<string> {
     guests().update(200, {config: {...config(200), entrypoint: '/entrypoint.sh', env, lxc: lxc as never}})
-    return (await run('backup run 200 --storage nas --json')).json().volume
+    return (await runWithoutLeak('backup run 200 --storage nas --json')).json().volume
   }
 
   for (const [route, line, vmid] of [
@@ -74,15 +67,15 @@ describe('backups of a container from an OCI image', function () {
   ] as const) {
     it(`${route} keeps the variables, the user and the working directory`, async () => {
       await backUp(INIT)
-      await run(`${line} --dry-run --json`)
-      const {output} = await run(`${line} --json`)
+      await runWithoutLeak(`${line} --dry-run --json`)
+      const {output} = await runWithoutLeak(`${line} --json`)
       expect(output).not.to.match(/differences|lxc\.|skipping/)
       expect(config(vmid)).to.deep.include({env: ENV, lxc: INIT})
     })
 
     it(`${route} without SSH keeps the variables, and names the missing options`, async () => {
       await backUp(INIT)
-      const {output} = await run(`${line} --json`, brokenSsh.env)
+      const {output} = await runWithoutLeak(`${line} --json`, {env: brokenSsh.env})
       expect(output).to.contain('lacks lxc.init.uid, lxc.init.gid')
       expect(config(vmid)).to.include({env: ENV}).and.not.have.property('lxc')
     })
@@ -90,78 +83,82 @@ describe('backups of a container from an OCI image', function () {
 
   it('an upload keeps the harmless options, and brings no others along', async () => {
     const volume = await backUp([...RISKY, ...INIT])
-    await cluster.run(['api', 'put', `/nodes/pve1/storage/nas/content/${volume}`, '-d', `notes=${withUploadMark('')}`])
-    await run(`backup restore ${volume} --as copy --vmid 555 --yes`)
+    await homelab.run(`api put /nodes/pve1/storage/nas/content/${volume} -d notes=${shellWord(withUploadMark(''))}`)
+    await runWithoutLeak(`backup restore ${volume} --as copy --vmid 555 --yes`)
     expect(config(555)).to.deep.include({env: ENV, lxc: INIT})
-    const {output} = await run(`backup restore ${volume} --as other`, ROOT_LOGIN, 2)
+    const {output} = await runWithoutLeak(`backup restore ${volume} --as other`, {env: ROOT_LOGIN, exitCode: 2})
     expect(output).to.contain(': lxc.environment, lxc.hook.pre-start, lxc.init.cmd. Trust it')
   })
 
   it('a backup test as root@pam removes only the risky options', async () => {
     await backUp([...RISKY, ...INIT])
-    await run(TEST, ROOT_LOGIN)
+    await runWithoutLeak(TEST, {env: ROOT_LOGIN})
     expect(config(900_000)).to.deep.include({env: ENV, lxc: INIT})
   })
 
   it('a harmless option cannot hide another one behind a carriage return', async () => {
     await backUp([['lxc.init.cwd', '/\rlxc.hook.pre-start = /bin/evil']])
-    expect((await run(IN_PLACE, ROOT_LOGIN, 8)).output).to.contain('carriage return')
+    expect((await runWithoutLeak(IN_PLACE, {env: ROOT_LOGIN, exitCode: 8})).output).to.contain('carriage return')
   })
 
-  for (const [lxc, result] of [
-    [INIT, 'unconfirmed'],
-    [[HALT], 'failed'],
+  for (const [lxc, result, exitCode] of [
+    [INIT, 'unconfirmed', 9],
+    [[HALT], 'failed', 10],
   ] as const) {
     it(`a test guest that lacks ${lxc[0]![0]} and does not boot is ${result}`, async () => {
-      await cluster.simulator.faults.add({kind: 'boot-hang', vmid: 200})
+      await homelab.cluster.simulator.faults.add({kind: 'boot-hang', vmid: 200})
       await backUp([...lxc])
-      const tested = await cluster.run(`${TEST} --json`.split(' '), {configDir: home.path, env: brokenSsh.env})
-      expect(tested.json().results[0].result).to.equal(result)
+      const tested = await homelab.json(TEST, {env: brokenSsh.env, exitCode})
+      expect(tested.results[0].result).to.equal(result)
     })
   }
 
   it('variables that the server has dropped are named, unless the login could not see them', async () => {
-    await run('backup run 200 --storage nas')
-    const saved = (await run('backup config 200 -o table')).stdout
+    await runWithoutLeak('backup run 200 --storage nas')
+    const saved = (await runWithoutLeak('backup config 200 -o table')).stdout
     sinon
       .stub(BackupRepository.prototype, 'config')
       .returns(okAsync(`${saved}\nlxc.environment.runtime: A=${PASSWORD}\n`))
-    expect((await run(`${IN_PLACE} --json`)).json().differences).to.deep.equal([{key: 'env', saved: 'A'}])
+    expect((await runWithoutLeak(`${IN_PLACE} --json`)).json().differences).to.deep.equal([{key: 'env', saved: 'A'}])
 
     const permissions = sinon.stub(AccessRepository.prototype, 'permissions').callThrough()
     permissions.withArgs('/vms/555').returns(okAsync({}))
-    expect((await run('backup restore 200 --as copy --vmid 555 --json')).json()).not.to.have.property('differences')
+    expect((await runWithoutLeak('backup restore 200 --as copy --vmid 555 --json')).json()).not.to.have.property(
+      'differences',
+    )
   })
 
   it('a restore refuses to replace the variables', async () => {
     await backUp(INIT)
-    await run(`${IN_PLACE} --set env=A=${PASSWORD} --dry-run --json`, {}, 2)
+    await runWithoutLeak(`${IN_PLACE} --set env=A=${PASSWORD} --dry-run --json`, {exitCode: 2})
   })
 
   it('a password survives export, apply, backup, test and restore, and is never shown', async () => {
     guests().update(100, {config: {...config(100), name: 'old-db'}})
-    await cluster.simulator.advance(60)
+    await homelab.cluster.simulator.advance(60)
     const create = 'lxc create db --oci postgres:17 --env POSTGRES_PASSWORD --storage local-lvm --json'
-    const {vmid} = (await run(create, {POSTGRES_PASSWORD: PASSWORD})).json()
+    const {vmid} = (await runWithoutLeak(create, {env: {POSTGRES_PASSWORD: PASSWORD}})).json()
     const {entrypoint, env, lxc} = config(vmid)
     expect(env).to.contain(`POSTGRES_PASSWORD=${PASSWORD}`).and.to.contain('PATH=')
 
-    await run('export --to cluster')
-    const entries = fs.readdirSync(path.join(home.path, 'cluster'), {recursive: true, withFileTypes: true})
+    await runWithoutLeak('export --to cluster')
+    const entries = fs.readdirSync(path.join(homelab.folder.path, 'cluster'), {recursive: true, withFileTypes: true})
     const files = entries.filter((entry) => entry.isFile()).map(({name, parentPath}) => path.join(parentPath, name))
     const exported = files.map((file) => fs.readFileSync(file, 'utf8')).join('\n')
     expect(exported).to.contain(entrypoint).and.not.to.contain(PASSWORD)
 
-    await run('lxc set db memory=768')
-    await run('apply -f cluster --yes')
-    await run('diff -f cluster')
+    await runWithoutLeak('lxc set db memory=768')
+    await runWithoutLeak('apply -f cluster --yes')
+    await runWithoutLeak('diff -f cluster')
 
-    await run('backup run db --storage nas')
-    const tested = await run('backup test db --boot-timeout 1s --yes --json')
+    await runWithoutLeak('backup run db --storage nas')
+    const tested = await runWithoutLeak('backup test db --boot-timeout 1s --yes --json')
     expect(tested.json().results[0]).to.deep.include({result: 'booted', warnings: []})
 
-    await run('lxc delete db --force --yes')
-    expect((await run(`backup restore ${vmid} --vmid ${vmid} -o table`)).output).not.to.contain('not restored')
+    await runWithoutLeak('lxc delete db --force --yes')
+    expect((await runWithoutLeak(`backup restore ${vmid} --vmid ${vmid} -o table`)).output).not.to.contain(
+      'not restored',
+    )
     expect(config(vmid)).to.deep.include({entrypoint, env, lxc})
   })
 })

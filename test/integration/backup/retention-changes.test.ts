@@ -1,121 +1,108 @@
-import fs from 'node:fs'
-import os from 'node:os'
-import path from 'node:path'
 import {expect} from 'chai'
 import {optionText} from '../../../src/domain/job/job.js'
 import {demoBackups} from '../../../src/simulator/fixtures/demo-backups.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 
 const POLICY = 'keep-daily=7,keep-weekly=4'
 
 describe('changing the retention of backups', () => {
-  let cluster: TestCluster
-  let configDir: string
-
   // The VM db has five daily backups on nas.
-  beforeEach(async () => {
-    const options = {vmid: '100', storage: 'nas', 'prune-backups': POLICY}
-    const backupJobs = [{id: 'nightly', schedule: '02:00', pastRuns: 5, options}]
-    cluster = await startCluster({fixture: {...demoBackups, backupJobs}})
-    configDir = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-retention-'))
-  })
+  const options = {vmid: '100', storage: 'nas', 'prune-backups': POLICY}
+  const backupJobs = [{id: 'nightly', schedule: '02:00', pastRuns: 5, options}]
+  const homelab = useHomelab({cluster: {fixture: {...demoBackups, backupJobs}}})
 
-  afterEach(async () => {
-    await cluster.stop()
-    fs.rmSync(configDir, {recursive: true})
-  })
-
-  const run = (line: string) => cluster.run(['proxmox', ...line.split(' ')], {configDir})
   const policy = () =>
-    optionText('prune-backups', cluster.simulator.world.store.of('backupJobs').get('nightly')?.['prune-backups'])
+    optionText(
+      'prune-backups',
+      homelab.cluster.simulator.world.store.of('backupJobs').get('nightly')?.['prune-backups'],
+    )
   const backups = () =>
-    [...cluster.simulator.world.store.of('volumes').values()].filter(({volid}) => volid.startsWith('nas:backup/'))
-
-  async function done(line: string): Promise<string> {
-    const {exitCode, stderr, stdout} = await run(line)
-    expect(exitCode, `${line}: ${stderr}`).to.equal(0)
-    return stdout + stderr
-  }
+    [...homelab.cluster.simulator.world.store.of('volumes').values()].filter(({volid}) =>
+      volid.startsWith('nas:backup/'),
+    )
 
   /** Runs a command that needs a confirmation, without a terminal. */
   async function asks(line: string): Promise<string> {
-    cluster.requests.length = 0
-    const {exitCode, stderr} = await run(line)
-    expect(exitCode, `${line}: ${stderr}`).to.equal(2)
+    homelab.cluster.requests.length = 0
+    const {stderr} = await homelab.run(line, {exitCode: 2})
     expect(stderr).to.contain('--yes')
-    expect(cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
+    expect(homelab.cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
     return stderr
   }
 
   async function setNodePolicy(node: string, rules: string): Promise<void> {
     const data = JSON.stringify({'prune-backups': rules})
-    await cluster.simulator.faults.add({kind: 'answer', path: `/nodes/${node}/vzdump/defaults`, times: 'always', data})
+    await homelab.cluster.simulator.faults.add({
+      kind: 'answer',
+      path: `/nodes/${node}/vzdump/defaults`,
+      times: 'always',
+      data,
+    })
   }
 
   it('changes one rule of a job, and replaces the policy only with --keep', async () => {
-    await done('job set nightly --keep-daily 14')
+    await homelab.run('job set nightly --keep-daily 14')
     expect(policy()).to.equal('keep-daily=14,keep-weekly=4')
-    await done('job set nightly --keep keep-last=30')
+    await homelab.run('job set nightly --keep keep-last=30')
     expect(policy()).to.equal('keep-last=30')
-    await done('job set nightly --keep-last 0')
+    await homelab.run('job set nightly --keep-last 0')
     expect(policy()).to.equal('keep-all=1')
   })
 
   it('changes one rule of the policy that a job inherits from its storage, or else from its node', async () => {
     await setNodePolicy('pve1', 'keep-last=20')
-    await done('job set nightly --unset keep')
-    await done('job set nightly --keep-daily 14')
+    await homelab.run('job set nightly --unset keep')
+    await homelab.run('job set nightly --keep-daily 14')
     expect(policy()).to.equal('keep-daily=14,keep-last=20')
-    await done('storage set nas prune-backups=keep-last=30')
-    await done('job set nightly --unset keep')
-    await done('job set nightly --keep-daily 14')
+    await homelab.run('storage set nas prune-backups=keep-last=30')
+    await homelab.run('job set nightly --unset keep')
+    await homelab.run('job set nightly --keep-daily 14')
     expect(policy()).to.equal('keep-daily=14,keep-last=30')
   })
 
   it('refuses to change one rule if the nodes of a job have different policies', async () => {
-    await done('job set nightly --unset keep --add git')
+    await homelab.run('job set nightly --unset keep --add git')
     await setNodePolicy('pve2', 'keep-last=20')
-    const {exitCode, stderr} = await run('job set nightly --keep-daily 14 --yes')
-    expect(exitCode).to.equal(8)
+    const {stderr} = await homelab.run('job set nightly --keep-daily 14 --yes', {exitCode: 8})
     expect(stderr).to.contain('keep-all=1 and keep-last=20').and.contain('--keep ')
   })
 
   it('announces exactly the backups that the next run of a job deletes', async () => {
     const [first, second] = backups().toSorted((a, b) => a.ctime - b.ctime)
-    await done(`backup protect ${first!.volid}`)
+    await homelab.run(`backup protect ${first!.volid}`)
     const date = new Date(second!.ctime * 1000).toLocaleDateString('sv-SE')
     const warning = `deletes 3 backups on nas that would otherwise be kept, back to ${date}`
     expect(await asks('job set nightly --keep keep-last=2')).to.contain(warning)
-    expect(await done('job set nightly --keep keep-last=2 --dry-run')).to.contain(warning)
-    await done('job set nightly --keep keep-last=2 --yes')
-    await done('job run nightly')
+    expect((await homelab.run('job set nightly --keep keep-last=2 --dry-run')).output).to.contain(warning)
+    await homelab.run('job set nightly --keep keep-last=2 --yes')
+    await homelab.run('job run nightly')
     expect(backups()).to.have.length(5 + 1 - 3)
   })
 
   it('does not ask if a smaller policy keeps all backups of the guests of the job', async () => {
-    await done('job set nightly --keep-daily 6 --keep-weekly 0')
-    await done('job set nightly git --keep-daily 1')
+    await homelab.run('job set nightly --keep-daily 6 --keep-weekly 0')
+    await homelab.run('job set nightly git --keep-daily 1')
   })
 
   it("asks before a storage's policy applies to backups that it would delete", async () => {
     expect(await asks('storage set nas prune-backups=keep-last=2')).to.contain('4 backups on nas')
-    await done('storage set nas prune-backups=keep-last=2 --yes')
+    await homelab.run('storage set nas prune-backups=keep-last=2 --yes')
     expect(await asks('job set nightly --unset keep')).to.contain('4 backups on nas')
-    await done('job set nightly --storage local --unset keep')
+    await homelab.run('job set nightly --storage local --unset keep')
     expect(await asks('job set nightly --storage nas')).to.contain('4 backups on nas')
   })
 
   it("asks before a storage falls back to a node's smaller policy", async () => {
-    await done('storage set nas prune-backups=keep-all=1')
+    await homelab.run('storage set nas prune-backups=keep-all=1')
     await setNodePolicy('pve1', 'keep-last=1')
     expect(await asks('storage set nas --unset prune-backups')).to.contain('5 backups on nas')
   })
 
   const UNSEEN = {
-    'the storage is offline': () => cluster.simulator.faults.add({kind: 'storage-offline', storage: 'nas'}),
-    'the storage is disabled': () => done('storage disable nas'),
+    'the storage is offline': () => homelab.cluster.simulator.faults.add({kind: 'storage-offline', storage: 'nas'}),
+    'the storage is disabled': () => homelab.run('storage disable nas'),
     'the list is denied': () =>
-      cluster.simulator.faults.add({
+      homelab.cluster.simulator.faults.add({
         kind: 'fail',
         status: 403,
         times: 'always',
@@ -125,23 +112,22 @@ describe('changing the retention of backups', () => {
   for (const [reason, hide] of Object.entries(UNSEEN)) {
     it(`asks whenever a policy keeps less while ${reason}`, async () => {
       await hide()
-      await done('job set nightly --keep-daily 14')
+      await homelab.run('job set nightly --keep-daily 14')
       expect(await asks('job set nightly --keep-daily 13')).to.contain('cannot be listed')
       expect(await asks('storage set nas prune-backups=keep-last=99')).to.contain('cannot be listed')
     })
   }
 
   it('warns in apply, with the policy that a job inherits from a storage in the same plan', async () => {
-    const file = path.join(configDir, 'cluster.yaml')
     const documents = ['kind: storage\nname: nas\nkeep: keep-last=2', 'kind: backup-job\nname: nightly\nkeep: null']
-    fs.writeFileSync(file, documents.join('\n---\n'))
-    const output = await done(`apply -f ${file} --dry-run`)
+    const file = homelab.folder.write('cluster.yaml', documents.join('\n---\n'))
+    const {output} = await homelab.run(`apply -f ${file} --dry-run`)
     expect(output.match(/deletes 4 backups on nas/g)).to.have.length(2)
   })
 
   it('warns before undo returns to a smaller policy', async () => {
-    await done('job set nightly --keep keep-last=2 --yes')
-    await done('job set nightly --keep-last 9')
+    await homelab.run('job set nightly --keep keep-last=2 --yes')
+    await homelab.run('job set nightly --keep-last 9')
     expect(await asks('undo')).to.contain('deletes 4 backups on nas')
   })
 })

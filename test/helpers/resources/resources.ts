@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import type {RunOutcome} from '../cli/run-command.js'
+import type {RunOptions, RunOutcome} from '../cli/run-command.js'
 import type {TestCluster} from '../proxmox/cluster.js'
 
 /** A folder of resource files with its own configuration and history, and the commands that work on it. */
@@ -25,13 +25,14 @@ export class ResourceFolder {
     return fs.readFileSync(path.join(this.path, name), 'utf8')
   }
 
+  /** The options with which commands run next to the folder. */
+  runOptions(env: RunOptions['env'] = {}): RunOptions {
+    return {configDir: this.configDir, cwd: this.#root, env: {HOMELAB_POLL_INTERVAL: '5ms', ...env}}
+  }
+
   /** Runs any command next to the folder, which is named `cluster`. */
   async run(argv: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<RunOutcome> {
-    return this.cluster.run(argv, {
-      configDir: this.configDir,
-      cwd: this.#root,
-      env: {HOMELAB_POLL_INTERVAL: '5ms', ...env},
-    })
+    return this.cluster.run(argv, this.runOptions(env))
   }
 
   export(...argv: string[]): Promise<RunOutcome> {

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 import {keepState} from '../../helpers/proxmox/needed-privileges.js'
 
 const GIB = 2 ** 30
@@ -9,20 +9,16 @@ const SPREAD = 'vm create k3s base --count 3 --start'
 const NODES = ['pve1', 'pve2', 'pve3']
 
 describe('creating guests from a template on local storage', () => {
-  let cluster: TestCluster
+  const homelab = useHomelab({
+    cluster: 'manual',
+    shared: true,
+    defaults: () => ({env: {HOMELAB_POLL_INTERVAL: '10ms'}}),
+  })
   let reset: () => void
 
-  const run = (line: string, stdin = '') =>
-    cluster.run(['proxmox', ...line.split(' '), '--json', '--poll-interval', '10ms'], {stdin})
   const guests = () =>
-    [...cluster.simulator.world.store.of('guests').values()].filter(({config}) => !config['template'])
+    [...homelab.cluster.simulator.world.store.of('guests').values()].filter(({config}) => !config['template'])
   const nodes = () => guests().map(({node}) => node)
-
-  async function succeed(line: string, stdin?: string): Promise<string> {
-    const {exitCode, stdout} = await run(line, stdin)
-    expect(exitCode, stdout).to.equal(0)
-    return stdout
-  }
 
   before(async () => {
     const thin = {
@@ -40,7 +36,7 @@ describe('creating guests from a template on local storage', () => {
       net0: 'virtio=BC:24:11:00:00:01,bridge=vmbr0',
     }
     const container = {hostname: 'small', template: 1, rootfs: 'thin:base-9001-disk-0,size=1G'}
-    cluster = await startCluster({
+    await homelab.startCluster({
       pveVersion: '9.3',
       fixture: {
         ...demo,
@@ -60,33 +56,32 @@ describe('creating guests from a template on local storage', () => {
         ],
       },
     })
-    reset = keepState(cluster)
+    reset = keepState(homelab.cluster)
   })
   afterEach(() => {
-    cluster.intercept = undefined
+    homelab.cluster.intercept = undefined
     reset()
   })
-  after(() => cluster.stop())
 
   it('ends with one running VM on each node, also after an interruption at any write', async function () {
     this.timeout(120_000)
     const line = `${SPREAD} --parallel 1`
-    cluster.requests.length = 0
-    await succeed(line)
+    homelab.cluster.requests.length = 0
+    await homelab.json(line)
     expect(nodes()).to.have.members(NODES)
-    const writes = cluster.requests.filter(({method}) => method !== 'GET')
+    const writes = homelab.cluster.requests.filter(({method}) => method !== 'GET')
     for (const [index, {path}] of writes.entries()) {
       reset()
       let seen = 0
       // The server carries out this write, and then nothing arrives, as if the command had been killed.
-      cluster.intercept = ({method}) => {
+      homelab.cluster.intercept = ({method}) => {
         if (seen > index) return {answer: BROKEN}
         return method !== 'GET' && seen++ === index ? {replace: BROKEN} : undefined
       }
 
-      expect((await run(line)).exitCode, path).not.to.equal(0)
-      cluster.intercept = undefined
-      await succeed(`${line} --if-not-exists`)
+      expect((await homelab.run(`${line} --json`, {exitCode: 'any'})).exitCode, path).not.to.equal(0)
+      homelab.cluster.intercept = undefined
+      await homelab.json(`${line} --if-not-exists`)
       expect(nodes(), path).to.have.members(NODES)
       expect(
         guests().filter((guest) => guest.run),
@@ -97,37 +92,39 @@ describe('creating guests from a template on local storage', () => {
   })
 
   it('spreads the clones of a container template', async () => {
-    await succeed('lxc create app small --count 3 --start --parallel 1')
+    await homelab.json('lxc create app small --count 3 --start --parallel 1')
     expect(nodes()).to.have.members(NODES)
   })
 
   it('spreads the clones of a template that it has just built', async () => {
-    await succeed('vm create k3s debian-12 --count 3 --start')
+    await homelab.json('vm create k3s debian-12 --count 3 --start')
     expect(nodes()).to.have.members(NODES)
   })
 
   it('uploads the seed image to the final node', async () => {
-    cluster.requests.length = 0
-    await succeed('vm create web base --node pve3 --user-data -', '#cloud-config\ntimezone: UTC\n')
-    expect(cluster.requests.find(({path}) => path.endsWith('/upload'))?.path).to.contain('/pve3/')
+    homelab.cluster.requests.length = 0
+    await homelab.json('vm create web base --node pve3 --user-data -', {stdin: '#cloud-config\ntimezone: UTC\n'})
+    expect(homelab.cluster.requests.find(({path}) => path.endsWith('/upload'))?.path).to.contain('/pve3/')
     expect(guests()[0]?.config['ide2']).to.match(/^ssd:.*cloudinit/)
   })
 
   it('previews the migration, and the storage on the final node', async () => {
     const line = 'vm create web base --node pve3 --disk 2GiB'
-    expect(await succeed(`${line} --dry-run`))
+    expect((await homelab.run(`${line} --dry-run --json`)).stdout)
       .to.contain('migrate from pve1 to pve3')
       .and.contain('go to ssd')
-    expect(await succeed(`${line} --print-native`)).to.match(
+    expect((await homelab.run(`${line} --print-native --json`)).stdout).to.match(
       /qm clone.*qm migrate 100 pve3 --targetstorage ssd.*ssd:2/s,
     )
-    expect((await run(`${line} --storage tank`)).json().error.message).to.contain('can migrate to tank')
+    expect((await homelab.json(`${line} --storage tank`, {exitCode: 8})).error.message).to.contain(
+      'can migrate to tank',
+    )
     expect(nodes()).to.deep.equal([])
   })
 
   it('does not migrate single VMs, linked clones or finished VMs', async () => {
     for (const rest of ['k3s base --count 2 --linked', 'k3s-3 base', 'k3s-3 base --node pve2 --if-not-exists']) {
-      await succeed(`vm create ${rest}`)
+      await homelab.json(`vm create ${rest}`)
     }
 
     expect(nodes()).to.deep.equal(['pve1', 'pve1', 'pve1'])
@@ -135,14 +132,14 @@ describe('creating guests from a template on local storage', () => {
 
   it("keeps clones on the template's node if the login may only migrate other guests", async () => {
     const answer = {status: 200, reason: 'OK', body: JSON.stringify({data: {'/vms/9000': {'VM.Migrate': 1}}})}
-    cluster.intercept = ({path}) => (path.endsWith('/access/permissions') ? {answer} : undefined)
-    expect((await run(SPREAD)).stderr).to.match(/all guests are placed on pve1.*VM.Migrate/)
-    expect((await run('vm create web base --node pve2')).json().error.message).to.contain('VM.Migrate')
+    homelab.cluster.intercept = ({path}) => (path.endsWith('/access/permissions') ? {answer} : undefined)
+    expect((await homelab.run(`${SPREAD} --json`)).stderr).to.match(/all guests are placed on pve1.*VM.Migrate/)
+    expect((await homelab.json('vm create web base --node pve2', {exitCode: 8})).error.message).to.contain('VM.Migrate')
     expect(nodes()).to.deep.equal(['pve1', 'pve1', 'pve1'])
   })
 
   it('includes VM.Migrate in the role only if a clone may be migrated', async () => {
-    const role = async (flags: string) => (await cluster.run(['auth', 'role', `vm create ${flags}`, '--json'])).stdout
+    const role = async (flags: string) => (await homelab.run(`auth role 'vm create ${flags}' --json`)).stdout
     for (const flags of ['--count 3', '--node pve2']) expect(await role(flags)).to.contain('VM.Migrate')
 
     for (const flags of ['--count 3 --linked', '--node auto']) expect(await role(flags)).not.to.contain('VM.Migrate')
@@ -159,18 +156,15 @@ describe('creating guests from a template on local storage', () => {
       ['pve2', /qmigrate.*status$/, problems],
       ['pve2', /start$/, BROKEN],
     ] as const) {
-      cluster.intercept = ({path}) => (request.test(path) && nodes().includes(node) ? {answer} : undefined)
-      const {json} = await run('vm create web base --node pve2 --start --rm-on-failure')
-      expect(json().error.message).to.contain('was removed')
+      homelab.cluster.intercept = ({path}) => (request.test(path) && nodes().includes(node) ? {answer} : undefined)
+      const result = await homelab.json('vm create web base --node pve2 --start --rm-on-failure', {exitCode: 11})
+      expect(result.error.message).to.contain('was removed')
       expect(nodes()).to.deep.equal([])
     }
   })
 
   it('a clone that needs a migration says how to avoid it', async () => {
-    const output = async (node: string) => {
-      const {stderr, stdout} = await cluster.run(['proxmox', 'vm', 'create', `on-${node}`, 'base', '--node', node])
-      return stdout + stderr
-    }
+    const output = async (node: string) => (await homelab.run(`vm create on-${node} base --node ${node}`)).output
 
     expect(await output('pve2')).to.contain('template build --nodes all')
     expect(await output('pve1')).not.to.contain('template build')

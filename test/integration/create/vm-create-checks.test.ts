@@ -1,76 +1,64 @@
 import {expect} from 'chai'
 import {volumeKey} from '../../../src/simulator/kernel/state.js'
+import {useHomelab} from '../../helpers/fixture.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {SCHEMA_RELEASE} from '../../helpers/proxmox/releases.js'
 
 describe('what Proxmox VE would refuse when a guest is created', () => {
-  let cluster: TestCluster
+  const homelab = useHomelab({shared: true})
 
-  before(async () => {
-    cluster = await startCluster()
+  beforeEach(() => {
+    homelab.cluster.requests.length = 0
   })
 
-  after(() => cluster.stop())
-
-  const run = async (...argv: string[]) => {
-    cluster.requests.length = 0
-    const {json, exitCode} = await cluster.run(['proxmox', ...argv, '--json'])
-    return {exitCode, result: json()}
-  }
-
-  const onlyGets = () => cluster.requests.every(({method}) => method === 'GET')
+  const onlyGets = () => homelab.cluster.requests.every(({method}) => method === 'GET')
 
   for (const [kind, source] of [
-    ['a new VM', ['--empty', '--storage', 'local-lvm']],
-    ['a clone', ['ubuntu-22.04']],
+    ['a new VM', '--empty --storage local-lvm'],
+    ['a clone', 'ubuntu-22.04'],
   ] as const) {
     it(`${kind}: starts only on a node with its cloud-init files`, async () => {
       const volid = `local:snippets/${kind === 'a clone' ? 'clone' : 'new'}.yml`
-      const using = (file: string, ...flags: string[]) =>
-        run('vm', 'create', 'web', ...source, '--cicustom', `user=${file}`, '--dry-run', ...flags)
-      const create = (...flags: string[]) => using(volid, '--start', ...flags)
-      const nowhere = await using('none:snippets/web.yml', '--start')
-      expect(nowhere.exitCode, JSON.stringify(nowhere.result)).to.equal(8)
-      expect(nowhere.result.error.message).to.contain('storage none not available')
-      const missing = await create()
-      expect(missing.exitCode, JSON.stringify(missing.result)).to.equal(8)
-      expect(missing.result.error.message).to.contain(`file ${volid} not found`)
-      const stopped = await using(volid)
-      expect(stopped.result.warnings.join()).to.contain(`file ${volid} not found`)
+      const using = (file: string) => `vm create web ${source} --cicustom user=${file} --dry-run`
+      const create = `${using(volid)} --start`
+      const nowhere = await homelab.json(`${using('none:snippets/web.yml')} --start`, {exitCode: 8})
+      expect(nowhere.error.message).to.contain('storage none not available')
+      const missing = await homelab.json(create, {exitCode: 8})
+      expect(missing.error.message).to.contain(`file ${volid} not found`)
+      const stopped = await homelab.json(using(volid))
+      expect(stopped.warnings.join()).to.contain(`file ${volid} not found`)
       const file = {volid, node: 'pve2', storage: 'local', content: 'snippets', format: 'snippet'}
-      cluster.simulator.world.store.of('volumes').put(volumeKey(file), {...file, size: 100, used: 100, ctime: 1})
-      expect((await create()).result.node).to.equal('pve2')
-      expect((await using(volid)).result.node).to.equal('pve2')
-      const elsewhere = await create('--node', 'pve1')
-      expect(elsewhere.exitCode).to.equal(8)
-      expect(elsewhere.result.error.message).to.contain('pve1').and.to.contain(volid)
+      homelab.cluster.simulator.world.store
+        .of('volumes')
+        .put(volumeKey(file), {...file, size: 100, used: 100, ctime: 1})
+      expect((await homelab.json(create)).node).to.equal('pve2')
+      expect((await homelab.json(using(volid))).node).to.equal('pve2')
+      const elsewhere = await homelab.json(`${create} --node pve1`, {exitCode: 8})
+      expect(elsewhere.error.message).to.contain('pve1').and.to.contain(volid)
       expect(onlyGets()).to.equal(true)
     })
   }
 
   it('refuses a pool that does not exist', async () => {
-    for (const argv of [
-      ['vm', 'create', 'web', '--empty', '--storage', 'local-lvm'],
-      ['vm', 'create', 'web', 'ubuntu-22.04'],
-      ['lxc', 'create', 'web', 'debian-12', '--storage', 'local-lvm'],
-      ['vm', 'clone', 'git', 'web'],
+    for (const line of [
+      'vm create web --empty --storage local-lvm',
+      'vm create web ubuntu-22.04',
+      'lxc create web debian-12 --storage local-lvm',
+      'vm clone git web',
     ]) {
-      const {exitCode, result} = await run(...argv, '--pool', 'nowhere')
-      expect(exitCode, JSON.stringify(result)).to.equal(5)
+      const result = await homelab.json(`${line} --pool nowhere`, {exitCode: 5})
       expect(result.error.message).to.contain('nowhere')
       expect(onlyGets()).to.equal(true)
     }
   })
 
-  for (const [noun, argv, volume] of [
-    ['vm', ['--empty', '--disk'], 'local-lvm:vm-100-disk-0'],
-    ['vm', ['ubuntu-22.04', '--disk'], 'local-lvm:vm-100-disk-0'],
-    ['lxc', ['debian-12', '--storage', 'local-lvm', '--mount'], 'local-lvm:vm-200-disk-0,mp=/data'],
+  for (const [noun, flags, volume] of [
+    ['vm', '--empty --disk', 'local-lvm:vm-100-disk-0'],
+    ['vm', 'ubuntu-22.04 --disk', 'local-lvm:vm-100-disk-0'],
+    ['lxc', 'debian-12 --storage local-lvm --mount', 'local-lvm:vm-200-disk-0,mp=/data'],
   ] as const) {
-    it(`${noun} ${argv[0]}: never uses the disk of another guest`, async () => {
-      const {exitCode, result} = await run(noun, 'create', 'web', ...argv, volume, '--node', 'pve1')
-      expect(exitCode, JSON.stringify(result)).to.equal(8)
+    it(`${noun} ${flags.split(' ')[0]}: never uses the disk of another guest`, async () => {
+      const result = await homelab.json(`${noun} create web ${flags} ${volume} --node pve1`, {exitCode: 8})
       expect(result.error.message).to.contain(`belongs to guest ${noun === 'vm' ? 100 : 200}`)
       expect(onlyGets()).to.equal(true)
     })
@@ -78,11 +66,9 @@ describe('what Proxmox VE would refuse when a guest is created', () => {
 })
 
 describe('what the schema rejects when a guest is created', () => {
-  let cluster: TestCluster
-  before(async () => void (cluster = await startCluster({pveVersion: SCHEMA_RELEASE})))
-  after(() => cluster.stop())
+  const homelab = useHomelab({cluster: {pveVersion: SCHEMA_RELEASE}, shared: true})
 
-  const {refused} = stepsOn(() => cluster)
+  const {refused} = stepsOn(() => homelab.cluster)
 
   for (const [argv, field, reason] of [
     [['vm', 'create', 'x', '--empty', '--storage', 'nas', '--set', 'hotplug=dsik'], '--set hotplug', "feature 'dsik'"],

@@ -1,72 +1,34 @@
-import fs from 'node:fs'
-import os from 'node:os'
-import path from 'node:path'
 import {expect} from 'chai'
-import type {RunOptions} from '../../helpers/cli/run-command.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ5C5f/1E5oS+2uVY0yCwO6mBvQbiZsJQdr1cSrwCq ann@lab'
 
 for (const pveVersion of RELEASES) {
   describe(`cloudinit, Proxmox VE ${pveVersion}`, () => {
-    let cluster: TestCluster
-    let folder: string
+    const homelab = useHomelab({cluster: {pveVersion}})
 
-    beforeEach(async () => {
-      cluster = await startCluster({pveVersion})
-      folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-cloudinit-'))
-      fs.writeFileSync(path.join(folder, 'id.pub'), `${KEY}\n`)
-    })
-
-    afterEach(async () => {
-      await cluster.stop()
-      fs.rmSync(folder, {recursive: true, maxRetries: 10})
-    })
-
-    const run = async (argv: readonly string[], options: RunOptions = {}) => {
-      const {json, ...rest} = await cluster.run(['proxmox', 'vm', ...argv, '--json'], options)
-      return {...rest, result: json()}
-    }
-
-    const configOf = (vmid: number) => cluster.simulator.world.store.of('guests').get(vmid)!.config
+    const configOf = (vmid: number) => homelab.cluster.simulator.world.store.of('guests').get(vmid)!.config
     /** db runs; it gets the drive that the demo's VMs lack. */
-    const giveDrive = () => run(['config', 'set', 'db', 'ide2=nas:cloudinit'])
-    const restart = () => run(['reboot', 'db'])
+    const giveDrive = () => homelab.json('vm config set db ide2=nas:cloudinit')
+    const restart = () => homelab.json('vm reboot db')
 
     it('sets user, keys, addresses and name servers, and shows them in plain text', async () => {
-      const words = [
-        '--user',
-        'admin',
-        '--ssh-key',
-        path.join(folder, 'id.pub'),
-        '--ip',
-        '192.0.2.5/24',
-        '--gateway',
-        '192.0.2.1',
-      ]
-      const set = await run([
-        'cloudinit',
-        'set',
-        'scratch',
-        ...words,
-        '--dns',
-        '192.0.2.53',
-        '--search',
-        'lab.example',
-        '--no-upgrade',
-      ])
-      expect(set.exitCode).to.equal(0)
-      expect(set.result).to.include({changed: true, noCloudInitDrive: true, cloudInitSlot: 'scsi30'})
+      const keyFile = homelab.folder.write('id.pub', `${KEY}\n`)
+      const flags = `--user admin --ssh-key ${keyFile} --ip 192.0.2.5/24 --gateway 192.0.2.1`
+      const set = await homelab.json(
+        `vm cloudinit set scratch ${flags} --dns 192.0.2.53 --search lab.example --no-upgrade`,
+      )
+      expect(set).to.include({changed: true, noCloudInitDrive: true, cloudInitSlot: 'scsi30'})
       expect(configOf(103)).to.include({
         ciuser: 'admin',
         ipconfig0: 'ip=192.0.2.5/24,gw=192.0.2.1',
         sshkeys: encodeURIComponent(KEY),
         ciupgrade: 0,
       })
-      const again = await run(['cloudinit', 'set', 'scratch', ...words, '--no-upgrade'])
-      expect(again.result).to.include({changed: false})
-      const {values} = (await run(['cloudinit', 'show', 'scratch'])).result
+      const again = await homelab.json(`vm cloudinit set scratch ${flags} --no-upgrade`)
+      expect(again).to.include({changed: false})
+      const {values} = await homelab.json('vm cloudinit show scratch')
       expect(values).to.deep.equal({
         ciupgrade: false,
         ciuser: 'admin',
@@ -75,88 +37,82 @@ for (const pveVersion of RELEASES) {
         searchdomain: 'lab.example',
         sshkeys: KEY,
       })
-      expect((await run(['cloudinit', 'set', 'scratch', '--ip6', 'auto'])).result.changes[0].after).to.equal(
+      expect((await homelab.json('vm cloudinit set scratch --ip6 auto')).changes[0].after).to.equal(
         'ip=192.0.2.5/24,gw=192.0.2.1,ip6=auto',
       )
     })
 
     it('takes the password from stdin and shows it nowhere', async () => {
-      const set = await run(['cloudinit', 'set', 'scratch', '--password-stdin', '--debug'], {
+      const set = await homelab.run('vm cloudinit set scratch --password-stdin --debug --json', {
         stdin: 'Sesame-öffne+dich 1\n',
       })
-      expect(set.exitCode).to.equal(0)
       expect(set.stdout + set.stderr)
         .not.to.contain('Sesame')
         .and.not.to.contain('dich')
       expect(configOf(103)['cipassword']).to.match(/^\$5\$/)
-      expect((await run(['config', 'show', 'scratch'])).result.config.cipassword).to.equal('**********')
-      expect((await run(['cloudinit', 'set', 'scratch', '--password-stdin'], {stdin: '\n'})).exitCode).to.equal(2)
+      expect((await homelab.json('vm config show scratch')).config.cipassword).to.equal('**********')
+      await homelab.json('vm cloudinit set scratch --password-stdin', {exitCode: 2, stdin: '\n'})
     })
 
     it('reports the changes that a running VM does not see yet, and regenerates its drive', async () => {
       await giveDrive()
       await restart()
-      const set = await run(['cloudinit', 'set', 'db', '--user', 'admin'])
-      expect(set.result).to.include({changed: true, pendingCloudInit: true})
-      const before = (await run(['cloudinit', 'show', 'db'])).result
+      const set = await homelab.json('vm cloudinit set db --user admin')
+      expect(set).to.include({changed: true, pendingCloudInit: true})
+      const before = await homelab.json('vm cloudinit show db')
       expect(before).to.include({drive: 'ide2'})
       expect(before.pending).to.deep.equal([{key: 'ciuser', pending: 'admin', deleted: false}])
-      const {stdout} = await cluster.run(['proxmox', 'vm', 'cloudinit', 'set', 'db', '--user', 'root'])
+      const {stdout} = await homelab.run('vm cloudinit set db --user root')
       expect(stdout).to.contain('homelab proxmox vm cloudinit regenerate db')
-      expect((await run(['cloudinit', 'regenerate', 'db'])).result).to.include({name: 'db', changed: true})
-      expect((await run(['cloudinit', 'show', 'db'])).result.pending).to.deep.equal([])
+      expect(await homelab.json('vm cloudinit regenerate db')).to.include({name: 'db', changed: true})
+      expect((await homelab.json('vm cloudinit show db')).pending).to.deep.equal([])
     })
 
     it('does not regenerate a missing cloud-init drive', async () => {
-      const {exitCode, result} = await run(['cloudinit', 'regenerate', 'scratch'])
-      expect(exitCode).to.equal(8)
+      const result = await homelab.json('vm cloudinit regenerate scratch', {exitCode: 8})
       expect(result.error.hint).to.contain('scsi30=STORAGE:cloudinit')
-      expect(cluster.requests.some(({method}) => method !== 'GET')).to.equal(false)
+      expect(homelab.cluster.requests.some(({method}) => method !== 'GET')).to.equal(false)
     })
 
     it('dumps each file', async () => {
-      await run(['cloudinit', 'set', 'scratch', '--user', 'admin', '--ip', '192.0.2.5/24'])
-      const {stdout} = await cluster.run(['proxmox', 'vm', 'cloudinit', 'dump', 'scratch', 'user'])
+      await homelab.json('vm cloudinit set scratch --user admin --ip 192.0.2.5/24')
+      const {stdout} = await homelab.run('vm cloudinit dump scratch user')
       expect(stdout)
         .to.match(/^#cloud-config\n/)
         .and.match(/^user: admin$/m)
-      expect((await run(['cloudinit', 'dump', 'scratch', 'network'])).result.text).to.contain("address: '192.0.2.5'")
-      expect((await run(['cloudinit', 'dump', 'scratch', 'meta'])).result.text).to.contain('instance-id:')
-      expect((await run(['cloudinit', 'dump', 'scratch', 'vendor'])).exitCode).to.equal(2)
+      expect((await homelab.json('vm cloudinit dump scratch network')).text).to.contain("address: '192.0.2.5'")
+      expect((await homelab.json('vm cloudinit dump scratch meta')).text).to.contain('instance-id:')
+      await homelab.json('vm cloudinit dump scratch vendor', {exitCode: 2})
     })
 
     it('plans without changing anything and without showing the password', async () => {
-      const {result, stdout} = await run(['cloudinit', 'set', 'scratch', '--user', 'admin', '--password-stdin', '-n'], {
+      const {json, stdout} = await homelab.run('vm cloudinit set scratch --user admin --password-stdin -n --json', {
         stdin: 'Sesame1\n',
       })
-      expect(result.changes).to.deep.equal([
+      expect(json().changes).to.deep.equal([
         {key: 'ciuser', after: 'admin'},
         {key: 'cipassword', after: '**********'},
       ])
       expect(stdout).not.to.contain('Sesame')
-      expect(cluster.requests.some(({method}) => method !== 'GET')).to.equal(false)
+      expect(homelab.cluster.requests.some(({method}) => method !== 'GET')).to.equal(false)
     })
 
     it('works on a selection', async () => {
-      const {exitCode, result} = await run(['cloudinit', 'set', '-l', 'status=running', '--ssh-key', '-'], {
-        stdin: `${KEY}\n`,
-      })
-      expect(exitCode).to.equal(0)
+      const result = await homelab.json('vm cloudinit set -l status=running --ssh-key -', {stdin: `${KEY}\n`})
       expect(result.summary).to.deep.equal({ok: 3, failed: 0})
     })
 
-    for (const [what, words, stdin] of [
-      ['nothing at all', [], ''],
-      ['an address without a prefix', ['--ip', '192.0.2.5'], ''],
-      ['a gateway for a VM without an address', ['--gateway', '192.0.2.1'], ''],
-      ['a private key', ['--ssh-key', '-'], '-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n'],
-      ['stdin for two things', ['--ssh-key', '-', '--password-stdin'], KEY],
+    for (const [what, flags, stdin] of [
+      ['nothing at all', '', ''],
+      ['an address without a prefix', '--ip 192.0.2.5', ''],
+      ['a gateway for a VM without an address', '--gateway 192.0.2.1', ''],
+      ['a private key', '--ssh-key -', '-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n'],
+      ['stdin for two things', '--ssh-key - --password-stdin', KEY],
     ] as const) {
       it(`refuses ${what}`, async () => {
-        const {exitCode, result} = await run(['cloudinit', 'set', 'scratch', ...words], {stdin})
-        expect(exitCode).to.equal(2)
+        const result = await homelab.json(`vm cloudinit set scratch ${flags}`, {exitCode: 2, stdin})
         expect(result.error.hint).to.be.a('string')
-        expect(cluster.requests.some(({method}) => method !== 'GET')).to.equal(false)
+        expect(homelab.cluster.requests.some(({method}) => method !== 'GET')).to.equal(false)
       })
     }
   })

@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab, type CommandOptions} from '../../helpers/fixture.js'
 import {ResourceFolder} from '../../helpers/resources/resources.js'
 
 const SECRET = 'correct-horse'
@@ -49,81 +49,80 @@ const ROUTES: readonly Route[] = [
 ]
 
 describe("a container's variables as secrets", () => {
-  let cluster: TestCluster
+  const app = {vmid: 600, type: 'lxc', node: 'pve1', config: APP} as const
+  const homelab = useHomelab({
+    cluster: {fixture: {...demo, guests: [...demo.guests!, app]}},
+    defaults: () => folder.runOptions(),
+  })
   let folder: ResourceFolder
 
-  beforeEach(async () => {
-    const app = {vmid: 600, type: 'lxc', node: 'pve1', config: APP} as const
-    cluster = await startCluster({fixture: {...demo, guests: [...demo.guests!, app]}})
-    folder = new ResourceFolder(cluster)
+  beforeEach(() => {
+    folder = new ResourceFolder(homelab.cluster)
   })
 
-  afterEach(async () => {
-    await cluster.stop()
-    folder.remove()
-  })
+  afterEach(() => folder.remove())
 
   /** Runs a command, and checks that even its debug output has no secret. */
-  async function run(line: string, exitCode = 0, env = {}): Promise<string> {
-    const outcome = await folder.run([...line.split(' '), '--debug'], env)
-    const output = outcome.stdout + outcome.stderr
-    expect(outcome.exitCode, `${line}\n${output}`).to.equal(exitCode)
+  async function runWithoutLeak(line: string, options?: CommandOptions): Promise<string> {
+    const {output} = await homelab.run(`${line} --debug`, options)
     expect(output, line).not.to.contain(SECRET)
     return output
   }
 
   async function config(): Promise<object> {
-    return (await folder.run(['lxc', 'config', 'show', 'app', '--json'])).json().config
+    return (await homelab.json('lxc config show app')).config
   }
 
-  for (const {exitCode, given = [], line, shows} of ROUTES) {
+  for (const {exitCode = 0, given = [], line, shows} of ROUTES) {
     it(`"${line}" prints no value of a variable`, async () => {
-      for (const step of given) await run(step)
+      for (const step of given) await runWithoutLeak(step)
 
-      await run(line, exitCode)
-      const json = await run(`${line} --json`, exitCode)
+      await runWithoutLeak(line, {exitCode})
+      const json = await runWithoutLeak(`${line} --json`, {exitCode})
       if (shows !== undefined) expect(json).to.contain(shows)
     })
   }
 
   it('an export has no values, and applying it keeps the variables', async () => {
-    await run('export lxc app --to cluster')
+    await runWithoutLeak('export lxc app --to cluster')
     const text = folder.read('containers/app.yaml')
     expect(text).to.contain('variables: [PATH, DB_PASSWORD]').and.not.contain(SECRET)
-    await run('diff -f cluster')
-    expect(await run('export lxc app --to cluster')).to.contain('1 unchanged')
+    await runWithoutLeak('diff -f cluster')
+    expect(await runWithoutLeak('export lxc app --to cluster')).to.contain('1 unchanged')
 
     folder.write('containers/app.yaml', `${text}cores: 3\n`)
-    await run('apply -f cluster --yes')
+    await runWithoutLeak('apply -f cluster --yes')
     expect(await config()).to.include({cores: 3, env: ENV})
   })
 
   it('apply warns that a recreated container lacks its variables', async () => {
-    await run('export lxc app --to cluster')
-    await run('lxc delete app --yes')
+    await runWithoutLeak('export lxc app --to cluster')
+    await runWithoutLeak('lxc delete app --yes')
 
-    expect(await run('apply -f cluster --empty-disks --yes', 9)).to.match(/variables will be missing.*DB_PASSWORD/)
+    expect(await runWithoutLeak('apply -f cluster --empty-disks --yes', {exitCode: 9})).to.match(
+      /variables will be missing.*DB_PASSWORD/,
+    )
     expect(await config()).not.to.have.property('env')
   })
 
   it('apply refuses a file that would replace the variables', async () => {
     folder.write('app.yaml', `{kind: lxc, name: app, options: {env: A=${SECRET}}}`)
 
-    await run('diff -f cluster --all --json', 1)
-    expect(await run('apply -f cluster --yes', 8)).to.contain('files cannot change variables')
+    await runWithoutLeak('diff -f cluster --all --json', {exitCode: 1})
+    expect(await runWithoutLeak('apply -f cluster --yes', {exitCode: 8})).to.contain('files cannot change variables')
   })
 
   for (const change of [CHANGE, 'lxc config set app --unset env']) {
     it(`undo restores the variables after "${change}"`, async () => {
-      await run(change)
-      await run('undo --yes')
+      await runWithoutLeak(change)
+      await runWithoutLeak('undo --yes')
       expect(await config()).to.include({env: ENV})
     })
   }
 
   it('config edit hides the values, and never saves their masks', async () => {
     const edit = (script: string, exitCode: number) =>
-      run('lxc config edit app --yes', exitCode, {EDITOR: `sed -i '${script}'`, TMPDIR: folder.path})
+      runWithoutLeak('lxc config edit app --yes', {exitCode, env: {EDITOR: `sed -i '${script}'`, TMPDIR: folder.path}})
 
     await edit(`w ${folder.path}/seen`, 0)
     expect(folder.read('seen')).to.contain('DB_PASSWORD').and.not.contain(SECRET)
@@ -135,19 +134,19 @@ describe("a container's variables as secrets", () => {
 
   it('a server error that quotes a variable is redacted', async () => {
     const answer = {status: 500, reason: `bad DB_PASSWORD=a,b=${SECRET}`, body: ''}
-    cluster.intercept = ({method}) => (method === 'PUT' ? {answer} : undefined)
+    homelab.cluster.intercept = ({method}) => (method === 'PUT' ? {answer} : undefined)
 
-    expect(await run('lxc set app --env TZ=UTC', 1)).to.contain('bad [redacted]')
+    expect(await runWithoutLeak('lxc set app --env TZ=UTC', {exitCode: 1})).to.contain('bad [redacted]')
   })
 
   it('the log of a restore task has no values', async () => {
-    await run(BACKUP)
-    const {volume} = (await folder.run(['backup', 'config', 'app@latest', '--json'])).json()
-    const started = await run(
+    await runWithoutLeak(BACKUP)
+    const {volume} = await homelab.json('backup config app@latest')
+    const started = await runWithoutLeak(
       `api post /nodes/pve1/lxc -d vmid=601 -d restore=1 -d storage=local-lvm -d ostemplate=${volume}`,
     )
 
-    expect(await run(`task log ${/UPID:[^\s"]+/.exec(started)![0]} --follow`)).to.contain('TOKEN=')
+    expect(await runWithoutLeak(`task log ${/UPID:[^\s"]+/.exec(started)![0]} --follow`)).to.contain('TOKEN=')
   })
 
   it("the recovery bundle, the kit and the dashboard's database have no values", async () => {
@@ -155,8 +154,8 @@ describe("a container's variables as secrets", () => {
     const settings = {backup: {root, storage: 'nas', compression: false}, services: [{name: 'app', type: 'lxc'}]}
     fs.writeFileSync(path.join(folder.configDir, 'homelab-autopilot.yaml'), JSON.stringify(settings))
 
-    await run('autopilot backup run')
-    await run('autopilot recovery-kit --yes')
+    await runWithoutLeak('autopilot backup run')
+    await runWithoutLeak('autopilot recovery-kit --yes')
 
     const entries = fs.readdirSync(path.dirname(folder.path), {recursive: true, withFileTypes: true})
     const files = entries.filter((entry) => entry.isFile()).map(({name, parentPath}) => path.join(parentPath, name))

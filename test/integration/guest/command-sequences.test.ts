@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {seededRandom} from '../../helpers/autopilot/inspected-service.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab, type Fixture} from '../../helpers/fixture.js'
 import {scaled} from '../../helpers/rounds/scale.js'
 
 const VMID = 100
@@ -24,38 +24,36 @@ const DELETE = 'vm delete db --force --yes'
 const UNSUITABLE = /not running|is paused|\(suspended\)|already has a snapshot|has no snapshot/
 
 describe('commands that follow each other without a pause', () => {
-  let cluster: TestCluster
-  beforeEach(async () => {
-    cluster = await startCluster({pveVersion: '9.3', speed: 'stepped'})
+  const homelab: Fixture = useHomelab({
+    cluster: {pveVersion: '9.3', speed: 'stepped'},
+    defaults: () => ({runtime: steppedTime()}),
   })
-  afterEach(() => cluster.stop())
 
   /** Time passes only while a command waits. */
-  function run(line: string) {
-    const {simulator} = cluster
-    const runtime = {
+  function steppedTime() {
+    const {simulator} = homelab.cluster
+    return {
       now: () => simulator.world.clock.nowMs(),
       random: () => 0.5,
       // Longer sleeps are timers that run beside a request. They never fire, because a response takes no time.
       sleep: (milliseconds: number) =>
         milliseconds < 5000 ? simulator.advance(milliseconds / 1000) : new Promise<void>(() => {}),
     }
-    return cluster.run(['proxmox', ...line.split(' '), '--json'], {runtime})
   }
 
   function actualStatus(): string {
-    const guest = cluster.simulator.world.store.of('guests').get(VMID)
+    const guest = homelab.cluster.simulator.world.store.of('guests').get(VMID)
     if (guest === undefined) return 'deleted'
     if (guest.run === undefined) return 'stopped'
     return guest.run.paused ? 'paused' : 'running'
   }
 
   async function checkSequence(lines: readonly string[]): Promise<void> {
-    const {store} = cluster.simulator.world
+    const {store} = homelab.cluster.simulator.world
     let history = ''
     for (const line of ['snapshot create db base', ...lines, DELETE]) {
       history += `${line}; `
-      const {exitCode, json} = await run(line)
+      const {exitCode, json} = await homelab.run(`${line} --json`, {exitCode: 'any'})
       const {deleted = [], error, name, status, volume} = json()
       if (exitCode !== 0) {
         expect(error.message, history).to.match(UNSUITABLE)
@@ -98,7 +96,7 @@ describe('commands that follow each other without a pause', () => {
       ROLLBACK,
     ]
     await checkSequence(lines.flatMap((line) => [ROLLBACK, line]))
-    const {store, tasks} = cluster.simulator.world
+    const {store, tasks} = homelab.cluster.simulator.world
     const locked = [...store.of('tasks').values()].filter(({upid}) =>
       tasks.log(upid)?.join().includes("can't lock file"),
     )
@@ -114,11 +112,10 @@ describe('commands that follow each other without a pause', () => {
   })
 
   it('a migration outlasts the lock after a rollback', async () => {
-    await run('vm create web ubuntu-22.04 --node pve1 --linked --start')
-    await run('snapshot create web base')
-    await run('snapshot rollback web base --start --yes')
-    const {json, stderr} = await run('vm migrate web --to pve2')
-    expect(json(), stderr).to.include({node: 'pve2'})
+    await homelab.json('vm create web ubuntu-22.04 --node pve1 --linked --start')
+    await homelab.json('snapshot create web base')
+    await homelab.json('snapshot rollback web base --start --yes')
+    expect(await homelab.json('vm migrate web --to pve2')).to.include({node: 'pve2'})
   })
 
   it('a clone keeps its VMID while its source is locked', async () => {
@@ -128,17 +125,17 @@ describe('commands that follow each other without a pause', () => {
       body: '',
     }
     let attempts = 0
-    cluster.intercept = ({path}) => (path.endsWith('/clone') && ++attempts <= 6 ? {answer} : undefined)
-    expect((await run('vm clone 9000 web --linked')).json()).to.include({vmid: 104})
+    homelab.cluster.intercept = ({path}) => (path.endsWith('/clone') && ++attempts <= 6 ? {answer} : undefined)
+    expect(await homelab.json('vm clone 9000 web --linked')).to.include({vmid: 104})
   })
 
   it('a reboot fails with the reason why the VM did not start again', async () => {
-    await cluster.simulator.faults.add({
+    await homelab.cluster.simulator.faults.add({
       kind: 'task-fail',
       type: 'qmstart',
       text: 'MAX 2 vcpus allowed per VM on this node',
     })
-    const {error} = (await run('vm reboot db')).json()
+    const {error} = await homelab.json('vm reboot db', {exitCode: 7})
     expect(error.message).to.contain('after its shutdown failed: MAX 2 vcpus')
     expect(error.upid).to.contain(':qmstart:100:root@pam:')
     expect(actualStatus()).to.equal('stopped')

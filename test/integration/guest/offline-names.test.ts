@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {allCommands} from '../../helpers/cli/run-command.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 
 /** Values of required arguments, other than the guest. */
 const ARGUMENTS: Record<string, string> = {
@@ -87,30 +87,19 @@ async function lookups(): Promise<string[]> {
 }
 
 describe('guests of a node that has been offline for ten minutes', () => {
-  let cluster: TestCluster
-
-  const run = (line: string) => cluster.run(['proxmox', ...line.split(' ')])
-
-  async function succeed(line: string) {
-    const outcome = await run(line)
-    expect(outcome.exitCode, `${line}: ${outcome.stdout}${outcome.stderr}`).to.equal(0)
-    return outcome
-  }
+  const homelab = useHomelab({shared: true})
 
   before(async () => {
-    cluster = await startCluster()
-    await succeed('pool create lab --if-not-exists')
-    await succeed('vm create app ubuntu-22.04 --node pve2 --vmid 500')
-    await succeed('lxc create box debian-12 --node pve2')
-    await succeed('lxc create visible debian-12 --node pve1')
-    await succeed('vm create saved ubuntu-22.04 --node pve2 --vmid 501')
-    await succeed('backup run saved visible --storage nas')
-    await cluster.simulator.powerOff('pve2')
-    await cluster.simulator.advance(600)
-    cluster.requests.length = 0
+    await homelab.run('pool create lab --if-not-exists')
+    await homelab.run('vm create app ubuntu-22.04 --node pve2 --vmid 500')
+    await homelab.run('lxc create box debian-12 --node pve2')
+    await homelab.run('lxc create visible debian-12 --node pve1')
+    await homelab.run('vm create saved ubuntu-22.04 --node pve2 --vmid 501')
+    await homelab.run('backup run saved visible --storage nas')
+    await homelab.cluster.simulator.powerOff('pve2')
+    await homelab.cluster.simulator.advance(600)
+    homelab.cluster.requests.length = 0
   })
-
-  after(() => cluster.stop())
 
   it('every command that looks up or ensures a name fails with the offline node, and changes nothing', async () => {
     const creations = [...CREATIONS, 'vm import local:import/app.ova --name app', 'template build debian-13 --name app']
@@ -118,58 +107,56 @@ describe('guests of a node that has been offline for ten minutes', () => {
     expect(lines).to.include.members(['vm show app', 'lxc show box', 'backup list app'])
     const wrong: string[] = []
     for (const line of lines) {
-      const {exitCode, stderr, stdout} = await run(line)
-      const output = stdout + stderr
+      const {exitCode, output} = await homelab.run(line, {exitCode: 'any'})
       if (exitCode === 0 || !output.includes('offline') || !output.includes('pve2')) wrong.push(`${line}: ${output}`)
     }
 
     expect(wrong).to.deep.equal([])
-    expect(cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
+    expect(homelab.cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
   }).timeout(120_000)
 
   for (const line of CREATIONS) {
     it(`${line} only warns without --if-not-exists, or with --vmid or --allow-duplicate`, async () => {
       for (const flags of ['', ' --if-not-exists --vmid 600', ' --if-not-exists --allow-duplicate']) {
-        const {stderr} = await succeed(`${line} --dry-run${flags}`)
+        const {stderr} = await homelab.run(`${line} --dry-run${flags}`)
         expect(stderr).to.match(/cannot tell whether "\w+" already exists.*pve2/)
       }
     })
   }
 
   it('--if-not-exists does not suggest another VMID if a nameless guest has the requested one', async () => {
-    const refused = await run('vm create app ubuntu-22.04 --if-not-exists --vmid 500 --json')
-    expect(refused.json().error).to.include({code: 'node-offline', hint: 'Try again when the node is back'})
+    const refused = await homelab.json('vm create app ubuntu-22.04 --if-not-exists --vmid 500', {exitCode: 8})
+    expect(refused.error).to.include({code: 'node-offline', hint: 'Try again when the node is back'})
   })
 
   it('apply does not create a guest whose file has only a name', async () => {
     const stdin = 'kind: vm\nname: app\ntemplate: ubuntu-22.04\n'
-    const {exitCode, stderr, stdout} = await cluster.run(['proxmox', 'apply', '-f', '-', '--yes'], {stdin})
-    expect(stdout + stderr).to.contain('cannot tell whether a guest is named app: node pve2 is offline')
-    expect(exitCode).not.to.equal(0)
+    const {output} = await homelab.run('apply -f - --yes', {stdin, exitCode: 9})
+    expect(output).to.contain('cannot tell whether a guest is named app: node pve2 is offline')
   })
 
   it('--if-not-exists still accepts a guest of an online node', async () => {
     for (const line of ['lxc create visible debian-12', 'backup restore saved --as visible']) {
-      expect((await succeed(`${line} --if-not-exists --json`)).json()).to.include({changed: false})
+      expect(await homelab.json(`${line} --if-not-exists`)).to.include({changed: false})
     }
   })
 
   for (const command of ['backup prune --keep-last 1 --trust-server --yes', 'backup list']) {
     it(`${command} does not select a nameless guest that name!= may exclude`, async () => {
-      const refused = await run(`${command} -l name!=saved --json`)
-      expect(refused.json().error, refused.stdout).to.include({code: 'node-offline'})
-      const selector = /-l '(.+)'$/.exec(refused.json().error.hint)?.[1]
+      const refused = await homelab.json(`${command} -l name!=saved`, {exitCode: 8})
+      expect(refused.error).to.include({code: 'node-offline'})
+      const selector = /-l '(.+)'$/.exec(refused.error.hint)?.[1]
       expect(selector).to.equal('name!=saved,node!=pve2')
-      expect((await succeed(`${command} -l ${selector} --json`)).stdout)
+      expect((await homelab.run(`${command} -l ${selector} --json`)).stdout)
         .to.contain('vzdump-lxc-')
         .and.not.contain('vzdump-qemu-501')
     })
   }
 
   it('backup list finds a nameless guest by the notes of its backups, but backup prune needs its VMID', async () => {
-    const listed = await succeed('backup list saved --json')
-    expect(listed.json().map(({vmid}: {vmid: number}) => vmid)).to.deep.equal([501])
-    const pruned = await run('backup prune saved --keep-last 1 --yes --json')
-    expect(pruned.json().error.hint).to.match(/501.* on pve2/)
+    const listed = await homelab.json('backup list saved')
+    expect(listed.map(({vmid}: {vmid: number}) => vmid)).to.deep.equal([501])
+    const pruned = await homelab.json('backup prune saved --keep-last 1 --yes', {exitCode: 5})
+    expect(pruned.error.hint).to.match(/501.* on pve2/)
   })
 })

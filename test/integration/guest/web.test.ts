@@ -1,23 +1,14 @@
 import fs from 'node:fs'
-import os from 'node:os'
 import path from 'node:path'
 import {setTimeout} from 'node:timers/promises'
 import {expect} from 'chai'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 
 describe('--web', () => {
-  let cluster: TestCluster
-  let folder: string
-  const run = (line: string, BROWSER = '/no/browser') => cluster.run(line.split(' '), {env: {BROWSER}})
-
-  before(async () => {
-    cluster = await startCluster({fixture: 'demo-backups'})
-    folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-web-'))
-  })
-
-  after(async () => {
-    fs.rmSync(folder, {recursive: true})
-    await cluster.stop()
+  const homelab = useHomelab({
+    cluster: {fixture: 'demo-backups'},
+    shared: true,
+    defaults: () => ({env: {BROWSER: '/no/browser'}}),
   })
 
   for (const [line, page] of Object.entries({
@@ -27,16 +18,16 @@ describe('--web', () => {
     'lxc console dns': '/?console=lxc&xtermjs=1&vmid=200&vmname=dns&node=pve1',
   })) {
     it(`${line} prints the address without a browser`, async () => {
-      const {url} = (await run(`${line} --web --json`)).json()
+      const {url} = await homelab.json(`${line} --web`)
       expect(url.replace(/^https:\/\/127\.0\.0\.1:\d+/, '')).to.equal(page)
-      expect(await run(`${line} --web`)).to.include({exitCode: 0, stdout: `${url}\n`})
+      expect(await homelab.run(`${line} --web`)).to.include({stdout: `${url}\n`})
     })
   }
 
   it('gives the browser the address, and no credentials', async () => {
-    const file = path.join(folder, 'seen')
+    const file = path.join(homelab.folder.path, 'seen')
     const browser = `/bin/sh -c '(echo "$1"; env) > "$0.part"; mv "$0.part" "$0"' ${file}`
-    const {stdout, stderr} = await run('vm console db --web', browser)
+    const {stdout, stderr} = await homelab.run('vm console db --web', {env: {BROWSER: browser}})
     expect(stderr).to.include('in your browser')
     while (!fs.existsSync(file)) await setTimeout(10)
     expect(fs.readFileSync(file, 'utf8')).to.include(stdout).and.not.include('HOMELAB_TOKEN')
@@ -44,7 +35,7 @@ describe('--web', () => {
 
   it('refuses the flags of a text console', async () => {
     for (const flag of ['--stdin', '--serial serial0']) {
-      expect(await run(`vm console db --web ${flag}`)).to.include({exitCode: 2, stdout: ''})
+      expect(await homelab.run(`vm console db --web ${flag}`, {exitCode: 2})).to.include({stdout: ''})
     }
   })
 })

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 import {send} from '../../helpers/resources/resource-lab.js'
 import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 
@@ -8,20 +8,20 @@ const GUEST = '/nodes/pve1/qemu/100/firewall'
 const accept = (values: Record<string, string>) => ({type: 'in', action: 'ACCEPT', enable: 1, ...values})
 
 describe('side effects of firewall, network and access commands', () => {
-  let cluster: TestCluster
-  const run = (line: string, env = {}) => cluster.run(['proxmox', ...line.split(' ')], {env})
+  const homelab = useHomelab()
 
   beforeEach(async () => {
-    cluster = await startCluster()
-    await send(cluster, `POST ${CLUSTER}/aliases`, {name: 'Office', cidr: '192.0.2.0/24'})
-    await send(cluster, `POST ${CLUSTER}/ipset`, {name: 'trusted'})
-    await send(cluster, `POST ${CLUSTER}/groups`, {group: 'web'})
+    await send(homelab.cluster, `POST ${CLUSTER}/aliases`, {name: 'Office', cidr: '192.0.2.0/24'})
+    await send(homelab.cluster, `POST ${CLUSTER}/ipset`, {name: 'trusted'})
+    await send(homelab.cluster, `POST ${CLUSTER}/groups`, {group: 'web'})
   })
-  afterEach(() => cluster.stop())
 
   async function expectRefusal(line: string, message: string, env = {}): Promise<void> {
-    const writes = await writesDuring(cluster, async () => {
-      expect((await run(`firewall ${line} --yes --json`, env)).json().error).to.include({code: 'refused', message})
+    const writes = await writesDuring(homelab.cluster, async () => {
+      expect((await homelab.json(`firewall ${line} --yes`, {env, exitCode: 8})).error).to.include({
+        code: 'refused',
+        message,
+      })
     })
     expect(writes).to.deep.equal([])
   }
@@ -59,15 +59,15 @@ describe('side effects of firewall, network and access commands', () => {
     ],
   ] as const) {
     it(`${line} needs --force while ${request} refers to it`, async () => {
-      await send(cluster, `POST ${request}`, values)
+      await send(homelab.cluster, `POST ${request}`, values)
       await expectRefusal(line, message)
-      const forced = await run(`firewall ${line} --yes --force`)
-      expect(forced.exitCode, forced.stderr).to.equal(0)
+      const forced = await homelab.run(`firewall ${line} --yes --force`)
       expect(forced.stderr).to.contain(message)
     })
   }
 
   it('refuses to delete an alias that the firewall of a VNet uses', async () => {
+    const {cluster} = homelab
     await send(cluster, 'POST /cluster/sdn/zones', {zone: 'lab', type: 'simple'})
     await send(cluster, 'POST /cluster/sdn/vnets', {vnet: 'guests', zone: 'lab'})
     await send(cluster, 'POST /cluster/sdn/vnets/guests/firewall/rules', accept({type: 'forward', source: 'office'}))
@@ -75,13 +75,14 @@ describe('side effects of firewall, network and access commands', () => {
   })
 
   it("tells a guest's alias from the cluster's alias with the same name", async () => {
-    await send(cluster, `POST ${GUEST}/aliases`, {name: 'office', cidr: '198.51.100.0/24'})
-    await send(cluster, `POST ${GUEST}/rules`, accept({source: 'office'}))
+    await send(homelab.cluster, `POST ${GUEST}/aliases`, {name: 'office', cidr: '198.51.100.0/24'})
+    await send(homelab.cluster, `POST ${GUEST}/rules`, accept({source: 'office'}))
     await expectRefusal('alias delete office --guest db', 'alias office is still used by a rule of firewall guest/100')
-    expect(await run('firewall alias delete Office --yes')).to.include({exitCode: 0, stderr: ''})
+    expect(await homelab.run('firewall alias delete Office --yes')).to.include({stderr: ''})
   })
 
   it("checks a guest's rules for a login that cannot read the cluster's firewall", async () => {
+    const {cluster} = homelab
     await send(cluster, `POST ${GUEST}/aliases`, {name: 'lan', cidr: '198.51.100.0/24'})
     await send(cluster, `POST ${GUEST}/rules`, accept({source: 'lan'}))
     const {value} = await send(cluster, 'POST /access/users/root@pam/token/db')
@@ -91,15 +92,14 @@ describe('side effects of firewall, network and access commands', () => {
   })
 
   it('warns about a firewall that cannot be read', async () => {
-    cluster.intercept = ({path}) => (path === `${GUEST}/rules` ? {drop: 'before'} : undefined)
-    const {exitCode, stderr} = await run('firewall alias delete Office --yes')
+    homelab.cluster.intercept = ({path}) => (path === `${GUEST}/rules` ? {drop: 'before'} : undefined)
+    const {stderr} = await homelab.run('firewall alias delete Office --yes')
     expect(stderr).to.contain('could not check whether these firewalls use alias Office: guest/100')
-    expect(exitCode).to.equal(0)
   })
 
   it('apply refuses to rename an alias without its rules, but moves one to a guest', async () => {
-    await send(cluster, `POST ${GUEST}/rules`, accept({source: 'office'}))
-    const folder = new ResourceFolder(cluster)
+    await send(homelab.cluster, `POST ${GUEST}/rules`, accept({source: 'office'}))
+    const folder = new ResourceFolder(homelab.cluster)
     try {
       const renamed = 'kind: firewall\nname: cluster\naliases: {office: null, bureau: 192.0.2.0/24}\n'
       expect((await folder.write('all.yaml', renamed).apply()).stderr).to.contain('alias Office is still used')
@@ -111,10 +111,10 @@ describe('side effects of firewall, network and access commands', () => {
   })
 
   it("rule list shows the server's errors", async () => {
-    await send(cluster, `POST ${CLUSTER}/rules`, accept({source: '+trusted'}))
-    await send(cluster, `DELETE ${CLUSTER}/ipset/trusted`)
-    expect((await run('firewall rule list --json')).json()[0].errors).to.deep.equal(["source: no such ipset 'trusted'"])
-    expect((await run('firewall rule list -o table')).stdout).to.contain("source: no such ipset 'trusted'")
+    await send(homelab.cluster, `POST ${CLUSTER}/rules`, accept({source: '+trusted'}))
+    await send(homelab.cluster, `DELETE ${CLUSTER}/ipset/trusted`)
+    expect((await homelab.json('firewall rule list'))[0].errors).to.deep.equal(["source: no such ipset 'trusted'"])
+    expect((await homelab.run('firewall rule list -o table')).stdout).to.contain("source: no such ipset 'trusted'")
   })
 
   for (const [bare, full] of [
@@ -123,37 +123,36 @@ describe('side effects of firewall, network and access commands', () => {
   ]) {
     it(`${full} equals ${bare} in IP sets and rules`, async () => {
       const rule = 'firewall rule add --direction in --action ACCEPT --if-not-exists --source'
-      await run(`firewall ipset add trusted ${full}`)
-      await run(`${rule} ${bare}`)
-      await run(`firewall allow db 22/tcp --from ${bare}`)
-      const writes = await writesDuring(cluster, async () => {
+      await homelab.run(`firewall ipset add trusted ${full}`)
+      await homelab.run(`${rule} ${bare}`)
+      await homelab.run(`firewall allow db 22/tcp --from ${bare}`)
+      const writes = await writesDuring(homelab.cluster, async () => {
         for (const line of [
           `firewall ipset add trusted ${full} --if-not-exists`,
           `${rule} ${full}`,
           `firewall allow db 22/tcp --from ${full}`,
         ]) {
-          expect((await run(line)).exitCode, line).to.equal(0)
+          await homelab.run(line)
         }
       })
       expect(writes).to.deep.equal([])
-      await run(`firewall ipset remove trusted ${full} --yes --if-exists`)
-      expect(await send(cluster, `GET ${CLUSTER}/ipset/trusted`)).to.deep.equal([])
+      await homelab.run(`firewall ipset remove trusted ${full} --yes --if-exists`)
+      expect(await send(homelab.cluster, `GET ${CLUSTER}/ipset/trusted`)).to.deep.equal([])
     })
   }
 
   it('network set warns that it ends DHCP, also in a dry run', async () => {
     const active = {type: 'eth', method: 'dhcp', method6: 'manual', families: ['inet']}
-    cluster.simulator.world.store.of('network').put('pve1/eno9', {node: 'pve1', iface: 'eno9', active})
+    homelab.cluster.simulator.world.store.of('network').put('pve1/eno9', {node: 'pve1', iface: 'eno9', active})
     const line = 'network set eno9 --node pve1 --comment uplink'
-    expect((await run(`${line} --dry-run`)).stderr).to.contain('ends DHCP for IPv4')
-    expect((await run(line)).stderr).to.contain('ends DHCP for IPv4')
-    expect(await send(cluster, 'GET /nodes/pve1/network/eno9')).to.include({method: 'manual'})
-    expect((await run(line)).stderr).not.to.contain('DHCP')
+    expect((await homelab.run(`${line} --dry-run`)).stderr).to.contain('ends DHCP for IPv4')
+    expect((await homelab.run(line)).stderr).to.contain('ends DHCP for IPv4')
+    expect(await send(homelab.cluster, 'GET /nodes/pve1/network/eno9')).to.include({method: 'manual'})
+    expect((await homelab.run(line)).stderr).not.to.contain('DHCP')
   })
 
   it('refuses to set and unset a field at once', async () => {
-    const {exitCode, stderr} = await run('firewall alias set Office --comment new --unset comment')
+    const {stderr} = await homelab.run('firewall alias set Office --comment new --unset comment', {exitCode: 2})
     expect(stderr).to.contain('cannot set and unset comment at once')
-    expect(exitCode).to.equal(2)
   })
 })

@@ -3,7 +3,8 @@ import path from 'node:path'
 import {expect} from 'chai'
 import type {ResourceReport} from '../../../src/services/resource/report.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
+import {pveFor} from '../../helpers/proxmox/cluster.js'
 import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 import {expectOk} from '../../helpers/result.js'
 
@@ -26,24 +27,23 @@ const EXPORTED = {
 }
 
 describe('the lifecycle of guests in resource files', () => {
-  let cluster: TestCluster
   let folder: ResourceFolder
   let pve: ReturnType<typeof pveFor>
-  before(async () => {
-    cluster = await startCluster()
-    Object.assign(cluster.env, {HOMELAB_POLL_INTERVAL: '1ms'})
-    pve = pveFor(cluster)
+  const homelab = useHomelab({
+    shared: true,
+    defaults: () => folder.runOptions(),
+  })
+  before(() => {
+    Object.assign(homelab.cluster.env, {HOMELAB_POLL_INTERVAL: '1ms'})
+    pve = pveFor(homelab.cluster)
   })
   beforeEach(async () => {
-    await cluster.simulator.reset('demo')
-    cluster.intercept = undefined
-    folder = new ResourceFolder(cluster)
+    await homelab.cluster.simulator.reset('demo')
+    homelab.cluster.intercept = undefined
+    folder = new ResourceFolder(homelab.cluster)
   })
   afterEach(() => folder.remove())
-  after(async () => {
-    pve.connection.close()
-    await cluster.stop()
-  })
+  after(() => pve.connection.close())
 
   const get = async <T = Config>(to: string) => expectOk(await pve.connection.request('get', to, {})).data as T
   const describeAs = (...documents: object[]) =>
@@ -61,17 +61,11 @@ describe('the lifecycle of guests in resource files', () => {
     return Object.fromEntries(await Promise.all(rows.filter(({vmid}) => vmid !== undefined).map(read)))
   }
 
-  async function run(...argv: string[]): Promise<string> {
-    const {exitCode, stderr, stdout} = await folder.run(argv)
-    expect(exitCode, stdout + stderr).to.equal(0)
-    return stdout + stderr
-  }
-
-  const apply = (...flags: string[]) => run('apply', '-f', 'cluster', '--yes', ...flags)
+  const apply = (flags = '') => homelab.run(`apply -f cluster --yes ${flags}`)
 
   async function refusal(...flags: string[]): Promise<string> {
     let text = ''
-    const writes = await writesDuring(cluster, async () => {
+    const writes = await writesDuring(homelab.cluster, async () => {
       const {exitCode, stderr} = await folder.apply(...flags)
       expect(exitCode, stderr).not.to.equal(0)
       text = stderr
@@ -90,14 +84,14 @@ describe('the lifecycle of guests in resource files', () => {
         disks: {scsi0: {storage: 'local-lvm', size: '10GiB'}, scsi3: {storage: 'local-lvm', size: '1GiB'}},
         nets: {net1: {bridge: 'vmbr0', mac: 'BC:24:11:00:77:01'}},
       })
-      const writes = await writesDuring(cluster, apply)
+      const writes = await writesDuring(homelab.cluster, apply)
       expect(writes.at(-2)).to.equal('POST /nodes/pve1/qemu/104/status/start')
       const {104: web} = await guests()
       expect(web).to.include({cores: 3, status: 'running', net1: 'virtio=BC:24:11:00:77:01,bridge=vmbr0'})
       expect(web).to.include.keys('ide2', 'net0', 'scsi3').and.not.to.have.property('unused0')
       expect(web?.['scsi0']).to.match(/^local-lvm:.*size=10G/)
       expect(web?.['description']).to.match(/^<!-- homelab: 104 created \S+ set=cluster-\w+ -->$/)
-      expect(await writesDuring(cluster, apply)).to.deep.equal([])
+      expect(await writesDuring(homelab.cluster, apply)).to.deep.equal([])
     })
 
     it('adds no default device next to those of the file', async () => {
@@ -141,9 +135,9 @@ describe('the lifecycle of guests in resource files', () => {
         HOMELAB_TOKEN_SECRET: 'aaaaaaaa-0000-4000-8000-000000000002',
       }
       describeAs(WEB)
-      const [report] = (await folder.run(['diff', '-f', 'cluster', '--json'], env)).json().resources
+      const [report] = (await homelab.json('diff -f cluster', {env, exitCode: 1})).resources
       expect(report).to.include({action: 'create'}).and.not.to.have.property('problems')
-      expect((await folder.run(['apply', '-f', 'cluster', '--yes'], env)).exitCode).to.equal(4)
+      await homelab.run('apply -f cluster --yes', {env, exitCode: 4})
     })
 
     it('uses a machine class and the source only at creation', async () => {
@@ -159,7 +153,7 @@ describe('the lifecycle of guests in resource files', () => {
       expect((await guests())[104]).to.include({cores: 5})
       configure(6)
       describeAs({kind: 'vm', name: 'web', class: 'small', template: 'debian-12'})
-      expect(await writesDuring(cluster, apply)).to.deep.equal([])
+      expect(await writesDuring(homelab.cluster, apply)).to.deep.equal([])
     })
 
     it('accepts guest files without kind, and numbers guests around the VMIDs that other files name', async () => {
@@ -178,9 +172,8 @@ describe('the lifecycle of guests in resource files', () => {
 
     it('checks kind in the files of the create commands', async () => {
       describeAs(WEB)
-      await run('vm', 'create', '-f', 'cluster/a.yaml', '--dry-run')
-      const {exitCode, stderr} = await folder.run(['lxc', 'create', '-f', 'cluster/a.yaml'])
-      expect(exitCode).to.equal(2)
+      await homelab.run('vm create -f cluster/a.yaml --dry-run')
+      const {stderr} = await homelab.run('lxc create -f cluster/a.yaml', {exitCode: 2})
       expect(stderr).to.contain('kind')
     })
 
@@ -207,14 +200,14 @@ describe('the lifecycle of guests in resource files', () => {
 
     it('deletes a guest with rmOnFailure whose start fails', async () => {
       describeAs({...WEB, start: true, rmOnFailure: true})
-      cluster.intercept = (request) =>
+      homelab.cluster.intercept = (request) =>
         request.path.endsWith('/start') ? {answer: {status: 500, reason: 'no', body: ''}} : undefined
-      expect((await folder.apply()).exitCode).to.equal(11)
+      await homelab.run('apply -f cluster --yes', {exitCode: 11})
       expect(await guests()).not.to.have.property('104')
     })
 
     it('creates a guest whose old name the cluster still shows for a reused VMID', async () => {
-      await run('vm', 'delete', 'scratch', '--yes')
+      await homelab.run('vm delete scratch --yes')
       describeAs({...WEB, vmid: 103, node: 'pve2'}, {...WEB, name: 'scratch'})
       await apply()
       const all = await guests()
@@ -241,9 +234,9 @@ describe('the lifecycle of guests in resource files', () => {
 
   describe('creation without a source', () => {
     it('creation without a source is refused without --empty-disks, and suggests the restore command', async () => {
-      await run('backup', 'run', 'scratch', '--storage', 'nas')
+      await homelab.run('backup run scratch --storage nas')
       await folder.export('vm', 'scratch')
-      await run('vm', 'delete', 'scratch', '--yes')
+      await homelab.run('vm delete scratch --yes')
       expect(await refusal()).to.match(/backup restore nas:backup\/vzdump-qemu-103\S+ --vmid 103.*--empty-disks/)
     })
 
@@ -251,19 +244,19 @@ describe('the lifecycle of guests in resource files', () => {
       // The API no longer accepts an ISO image as a disk.
       const text = fs.readFileSync('test/fixtures/odd-guests.json', 'utf8').replace('media=disk', 'media=cdrom')
       const odd = JSON.parse(text) as Fixture
-      await cluster.simulator.reset(odd)
+      await homelab.cluster.simulator.reset(odd)
       const before = await guests()
       await folder.export('vm')
       await folder.export('lxc')
-      await cluster.simulator.reset({...odd, guests: [], pools: []})
+      await homelab.cluster.simulator.reset({...odd, guests: [], pools: []})
       expect(await refusal('--empty-disks'))
         .to.contain('only root@pam')
         .and.to.contain('qm set 101 --args')
 
-      const applied = await folder.run(
-        ['apply', '-f', 'cluster', '--yes', '--empty-disks', '--allow-root-options', '--json'],
-        AS_ROOT,
-      )
+      const applied = await homelab.run('apply -f cluster --yes --empty-disks --allow-root-options --json', {
+        env: AS_ROOT,
+        exitCode: 9,
+      })
       const remaining = applied.json<{remaining?: ResourceReport[]}>().remaining
       const keys = remaining?.flatMap(({differences = []}) => differences.map(({key}) => key))
       expect([...new Set(keys)], applied.stdout).to.deep.equal(['options.lxc'])
@@ -280,6 +273,7 @@ describe('the lifecycle of guests in resource files', () => {
   }
   for (const [what, document] of Object.entries(interrupted)) {
     it(`finishes ${what} after an interruption at any write`, async () => {
+      const {cluster} = homelab
       describeAs(document)
       const endState = async () => ({
         guests: JSON.stringify(comparable(await guests(), ['meta', 'net0', 'smbios1', 'vmgenid'])),
@@ -308,20 +302,18 @@ describe('the lifecycle of guests in resource files', () => {
   describe('deletion', () => {
     it('prunes only the guests that the set has created, not their clones or adopted guests', async () => {
       describeAs(WEB, {kind: 'vm', name: 'scratch', cores: 2})
-      await apply('--set', 'lab')
-      await run('vm', 'set', 'web', '--description', 'mine')
-      await run('api', 'post', '/nodes/pve1/qemu/104/clone', '-d', 'newid=105', '-d', 'name=copy')
+      await apply('--set lab')
+      await homelab.run('vm set web --description mine')
+      await homelab.run('api post /nodes/pve1/qemu/104/clone -d newid=105 -d name=copy')
       describeAs({kind: 'vm', name: 'db'})
-      expect(await writesDuring(cluster, () => apply('--set', 'other', '--prune'))).to.deep.equal([])
+      expect(await writesDuring(homelab.cluster, () => apply('--set other --prune'))).to.deep.equal([])
       expect(await refusal('--set', 'lab', '--prune')).to.contain('no backup of this guest')
-      await run('backup', 'run', 'web', '--storage', 'nas')
-      await apply('--set', 'lab', '--prune')
+      await homelab.run('backup run web --storage nas')
+      await apply('--set lab --prune')
       expect(await guests())
         .to.include.keys('103', '105')
         .and.not.to.have.property('104')
-      expect(await folder.run(['undo', '--yes']).then(({stderr, stdout}) => stdout + stderr)).to.contain(
-        'backup restore',
-      )
+      expect((await homelab.run('undo --yes', {exitCode: 8})).output).to.contain('backup restore')
     })
 
     it('prunes a container template together with its linked clone', async () => {
@@ -332,37 +324,37 @@ describe('the lifecycle of guests in resource files', () => {
       await apply()
       expect((await guests())[105]?.['net0']).to.match(/ip=dhcp,tag=7/)
       describeAs({kind: 'vm', name: 'db'})
-      await apply('--prune', '--allow-no-backup')
+      await apply('--prune --allow-no-backup')
       expect(await guests()).not.to.have.any.keys('104', '105')
     })
 
     it('needs a recent backup that contains all disks', async () => {
-      await run('backup', 'run', 'scratch', '--storage', 'nas')
-      await run('vm', 'config', 'set', 'scratch', 'scsi1=nas:1,backup=0')
+      await homelab.run('backup run scratch --storage nas')
+      await homelab.run('vm config set scratch scsi1=nas:1,backup=0')
       describeAs({kind: 'vm', name: 'scratch', absent: true})
       expect(await refusal()).to.contain('its newest backup does not contain scsi1')
       describeAs({kind: 'vm', name: 'scratch', disks: {scsi1: {backup: true}}})
       await apply()
       describeAs({kind: 'vm', name: 'scratch', absent: true})
       expect(await refusal()).to.contain('its newest backup does not contain scsi1')
-      await cluster.simulator.advance(25 * 3600)
+      await homelab.cluster.simulator.advance(25 * 3600)
       expect(await refusal()).to.contain('older than 24 hours')
       await apply('--allow-no-backup')
       expect(await guests()).not.to.have.property('103')
     })
 
     it('accepts a backup with all disks of a container, but not one without a disk whose removal is pending', async () => {
-      await run('lxc', 'config', 'set', 'dns', 'mp0=local-lvm:1,mp=/photos')
-      await run('backup', 'run', 'dns', 'proxy', '--storage', 'nas')
-      await run('api', 'put', '/nodes/pve1/lxc/200/config', '-d', 'delete=mp0')
+      await homelab.run('lxc config set dns mp0=local-lvm:1,mp=/photos')
+      await homelab.run('backup run dns proxy --storage nas')
+      await homelab.run('api put /nodes/pve1/lxc/200/config -d delete=mp0')
       describeAs({kind: 'lxc', name: 'dns', absent: true})
       expect(await refusal()).to.contain('its newest backup does not contain mp0')
       describeAs({kind: 'lxc', name: 'proxy', absent: true})
-      expect(await apply()).to.contain('1 deleted')
+      expect((await apply()).output).to.contain('1 deleted')
     })
 
     it('spares a protected guest, and another guest that has the VMID by now', async () => {
-      await run('vm', 'config', 'set', 'db', 'protection=1')
+      await homelab.run('vm config set db protection=1')
       describeAs({kind: 'vm', name: 'db', absent: true}, {kind: 'vm', name: 'old', vmid: 103, absent: true})
       expect(await refusal('--allow-no-backup'))
         .to.contain('is protected')
@@ -372,10 +364,10 @@ describe('the lifecycle of guests in resource files', () => {
     it('undoes a creation only if the guest has never run', async () => {
       describeAs(WEB, EXPORTED, {...WEB, name: 'used', start: true})
       await apply('--empty-disks')
-      await run('vm', 'stop', 'used', '--yes')
-      const {stderr, stdout} = await folder.run(['undo', '--yes'])
-      expect(stdout + stderr).to.contain('homelab proxmox vm delete 104')
-      expect(await guests(), stdout + stderr)
+      await homelab.run('vm stop used --yes')
+      const {output} = await homelab.run('undo --yes')
+      expect(output).to.contain('homelab proxmox vm delete 104')
+      expect(await guests(), output)
         .to.include.keys('104')
         .and.not.to.have.any.keys('105', '300')
     })
@@ -388,7 +380,7 @@ describe('the lifecycle of guests in resource files', () => {
         {kind: 'vm', name: 'db', state: 'stopped'},
         {kind: 'lxc', name: 'playground', state: 'running'},
       )
-      const writes = await writesDuring(cluster, () => apply('--restart'))
+      const writes = await writesDuring(homelab.cluster, () => apply('--restart'))
       expect(writes.filter((write) => write.includes('/status/'))).to.deep.equal([
         'POST /nodes/pve1/qemu/100/status/shutdown',
         'POST /nodes/pve3/lxc/202/status/start',
@@ -396,10 +388,10 @@ describe('the lifecycle of guests in resource files', () => {
     })
 
     it('the power state of an HA guest changes through the HA manager', async () => {
-      await run('api', 'post', '/cluster/ha/resources', '-d', 'sid=vm:101', '-d', 'state=started')
-      await cluster.simulator.advance(60)
+      await homelab.run('api post /cluster/ha/resources -d sid=vm:101 -d state=started')
+      await homelab.cluster.simulator.advance(60)
       describeAs({kind: 'vm', name: 'git', state: 'stopped'})
-      expect(await apply()).to.contain('HA resource to stopped')
+      expect((await apply()).output).to.contain('HA resource to stopped')
       expect((await guests())[101]).to.include({status: 'stopped'})
     })
 
@@ -414,12 +406,14 @@ describe('the lifecycle of guests in resource files', () => {
 })
 
 describe('apply while the task of an interrupted run still creates a guest', () => {
+  const homelab = useHomelab({cluster: {speed: 'stepped'}})
+
   it('waits for the task instead of creating a second guest', async () => {
-    const cluster = await startCluster({speed: 'stepped'})
+    const {cluster} = homelab
     const folder = new ResourceFolder(cluster)
     try {
       folder.write('a.yaml', '{kind: lxc, name: files, template: debian-12, storage: local-lvm}')
-      await folder.run(['lxc', 'create', '-f', 'cluster/a.yaml', '--no-wait'])
+      await homelab.run(`lxc create -f ${folder.path}/a.yaml --no-wait`, {configDir: folder.configDir})
       let polls = 0
       cluster.intercept = (request) =>
         request.path === '/cluster/tasks' && ++polls > 1
@@ -429,7 +423,6 @@ describe('apply while the task of an interrupted run still creates a guest', () 
       expect(polls).to.equal(2)
     } finally {
       folder.remove()
-      await cluster.stop()
     }
   })
 })

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab, type CommandOptions} from '../../helpers/fixture.js'
 import {buildResources, LAB_ENV, LAB_SECRET, rawResources, send} from '../../helpers/resources/resource-lab.js'
 import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 
@@ -9,39 +9,39 @@ const NO_RIGHTS = {
 }
 
 describe('the cluster-wide resource kinds', () => {
-  let cluster: TestCluster
   let folder: ResourceFolder
 
   // Starting a cluster costs more than a test, so the tests share one and change different objects.
+  const homelab = useHomelab({
+    cluster: {pveVersion: '9.3'},
+    shared: true,
+    defaults: () => folder.runOptions(),
+  })
+
   before(async () => {
-    cluster = await startCluster({pveVersion: '9.3'})
-    folder = new ResourceFolder(cluster)
-    await buildResources(cluster)
+    folder = new ResourceFolder(homelab.cluster)
+    await buildResources(homelab.cluster)
   })
-  after(async () => {
-    await cluster.stop()
-    folder.remove()
-  })
+  after(() => folder.remove())
 
-  const get = (path: string) => send(cluster, `GET ${path}`)
+  const get = (path: string) => send(homelab.cluster, `GET ${path}`)
 
-  async function run(documents: readonly string[], argv: readonly string[], env = {}) {
+  /** Writes the documents to the folder, and runs a command on it. */
+  function withDocuments(documents: readonly string[], line: string, options: CommandOptions = {}) {
     folder.write('test.yaml', documents.map((text) => `{${text}}\n`).join('---\n'))
-    const {exitCode, stderr, stdout} = await folder.run([...argv, '-f', 'cluster'], {...LAB_ENV, ...env})
-    return {exitCode, output: stdout + stderr}
+    return homelab.run(`${line} -f cluster`, {...options, env: {...LAB_ENV, ...options.env}})
   }
 
   /** Applies documents in YAML's flow style. `apply` only succeeds if nothing differs afterwards. */
   async function apply(...documents: string[]): Promise<string> {
-    const {exitCode, output} = await run(documents, ['apply', '--yes'])
-    expect(exitCode, output).to.equal(0)
+    const {output} = await withDocuments(documents, 'apply --yes')
     return output
   }
 
   async function expectRefusal(documents: readonly string[], message: string): Promise<void> {
     let output = ''
-    const writes = await writesDuring(cluster, async () => {
-      const outcome = await run(documents, ['apply', '--yes'])
+    const writes = await writesDuring(homelab.cluster, async () => {
+      const outcome = await withDocuments(documents, 'apply --yes', {exitCode: 'any'})
       expect(outcome.exitCode, outcome.output).not.to.equal(0)
       output = outcome.output
     })
@@ -99,7 +99,7 @@ describe('the cluster-wide resource kinds', () => {
 
   it('protects the groups and roles through which the login has rights, but allows to extend them', async () => {
     await apply('kind: group, name: bots', 'kind: user, name: automation@pve, groups: [bots]')
-    await send(cluster, 'PUT /access/acl', {path: '/', groups: 'bots', roles: 'Operator'})
+    await send(homelab.cluster, 'PUT /access/acl', {path: '/', groups: 'bots', roles: 'Operator'})
     await expectRefusal(['kind: group, name: bots, absent: true'], 'the login of this run')
     await expectRefusal(['kind: user, name: automation@pve, groups: null'], 'the login of this run')
     await expectRefusal(['kind: role, name: Operator, privileges: [VM.Audit]'], 'the login of this run')
@@ -113,13 +113,13 @@ describe('the cluster-wide resource kinds', () => {
   it('reports what a login cannot see as unknown, and never as missing', async () => {
     const names = ['storage nas', 'pool lab', 'acl /', 'user ann@pve', 'group family', 'replication 150-0']
     const documents = [...names, 'usb-mapping zigbee'].map((text) => `kind: ${text.replace(' ', ', name: ')}`)
-    await run([...documents, 'kind: cluster, keyboard: null'], ['diff'])
-    const {resources} = (await folder.run(['diff', '-f', 'cluster', '--json'], NO_RIGHTS)).json()
+    await withDocuments([...documents, 'kind: cluster, keyboard: null'], 'diff', {exitCode: 1})
+    const {resources} = await homelab.json('diff -f cluster', {env: NO_RIGHTS, exitCode: 1})
     expect(resources.map(({action}: {action: string}) => action)).to.deep.equal(Array(8).fill('unknown'))
   })
 
   it('accepts other spellings of the present values without a write', async () => {
-    const writes = await writesDuring(cluster, () =>
+    const writes = await writesDuring(homelab.cluster, () =>
       apply(
         'kind: storage, name: files, path: /srv/files/, content: [backup, iso], keep: "keep-last=3,keep-weekly=2"',
         'kind: cluster, registeredTags: [secure, backup], migration: "network=10.0.0.0/24,type=insecure"',
@@ -165,7 +165,7 @@ describe('the cluster-wide resource kinds', () => {
 
   it('warns about references that Proxmox VE does not check, and about the power state under HA', async () => {
     const documents = ['kind: backup-job, name: nightly, storage: gone', 'kind: ha-resource, name: "vm:103"']
-    const {output} = await run(documents, ['diff'])
+    const {output} = await withDocuments(documents, 'diff', {exitCode: 1})
     expect(output).to.include('storage gone does not exist').and.to.include('HA starts the guest')
   })
 
@@ -177,7 +177,7 @@ describe('the cluster-wide resource kinds', () => {
       header: headerOf(LAB_SECRET),
       secret: ['name=signature'],
     })
-    await run([`${hook}, headerSecretEnv: NEW`], ['apply', '--yes', '--secrets'], {NEW: 'new'})
+    await withDocuments([`${hook}, headerSecretEnv: NEW`], 'apply --yes --secrets', {env: {NEW: 'new'}})
     expect((await get('/cluster/notifications/endpoints/webhook/hook')).header).to.deep.equal(headerOf('new'))
   })
 
@@ -186,8 +186,8 @@ describe('the cluster-wide resource kinds', () => {
       'kind: user, name: ann@pve, passwordEnv: LAB_SECRET',
       'kind: storage, name: vault, encryptionKeyEnv: LAB_KEY',
     ]
-    const writes = await writesDuring(cluster, async () => {
-      expect((await run(documents, ['apply', '--yes', '--secrets'])).exitCode).to.equal(0)
+    const writes = await writesDuring(homelab.cluster, async () => {
+      await withDocuments(documents, 'apply --yes --secrets')
     })
     expect(writes).to.deep.equal([])
   })
@@ -198,8 +198,8 @@ describe('the cluster-wide resource kinds', () => {
   })
 
   it('sees no difference in a replication job that was reversed by a migration', async () => {
-    await send(cluster, 'PUT /cluster/replication/150-0', {source: 'pve3'})
-    expect((await run(['kind: replication, name: 150-0, target: pve3'], ['diff'])).exitCode).to.equal(0)
+    await send(homelab.cluster, 'PUT /cluster/replication/150-0', {source: 'pve3'})
+    await withDocuments(['kind: replication, name: 150-0, target: pve3'], 'diff')
   })
 
   it('reaches the same state if a change of permissions and pool members is interrupted at any write', async () => {
@@ -209,7 +209,7 @@ describe('the cluster-wide resource kinds', () => {
     ]
     const [before, after] = [state('[PVEAuditor, PVEVMUser]', 'nas'), state('[PVEVMAdmin]', 'local')]
     await apply(...before)
-    const {length} = await writesDuring(cluster, () => apply(...after))
+    const {length} = await writesDuring(homelab.cluster, () => apply(...after))
     const read = async () => {
       const {comment, members} = await get('/pools/lab')
       return [await get('/access/acl'), comment, members.map(({id}: {id: string}) => id)]
@@ -219,10 +219,10 @@ describe('the cluster-wide resource kinds', () => {
     for (let allowed = 1; allowed < length; allowed++) {
       await apply(...before)
       let writes = 0
-      cluster.intercept = ({method}) =>
+      homelab.cluster.intercept = ({method}) =>
         method !== 'GET' && ++writes > allowed ? {answer: {status: 500, reason: 'stopped', body: ''}} : undefined
-      expect((await run(after, ['apply', '--yes'])).exitCode).not.to.equal(0)
-      cluster.intercept = undefined
+      await withDocuments(after, 'apply --yes', {exitCode: 1})
+      homelab.cluster.intercept = undefined
       expect((await get('/access/acl')).some(({path}: {path: string}) => path === '/vms/102')).to.equal(true)
       await apply(...after)
       expect(await read()).to.deep.equal(expected)
@@ -230,11 +230,10 @@ describe('the cluster-wide resource kinds', () => {
   })
 
   it('restores the tokens and permissions of a deleted user with undo', async () => {
-    const before = await rawResources(cluster)
-    expect((await folder.run(['proxmox', 'user', 'delete', 'ann@pve', '--yes'])).exitCode).to.equal(0)
-    const {exitCode, stderr, stdout} = await folder.run(['undo', '--yes'])
-    expect(exitCode, stdout + stderr).to.equal(0)
-    expect(await rawResources(cluster)).to.deep.equal(before)
+    const before = await rawResources(homelab.cluster)
+    await homelab.run('user delete ann@pve --yes')
+    await homelab.run('undo --yes')
+    expect(await rawResources(homelab.cluster)).to.deep.equal(before)
   })
 
   it('deletes resources that depend on each other in one run', async () => {

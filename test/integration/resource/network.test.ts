@@ -4,7 +4,8 @@ import type {Values} from '../../../src/domain/entry/kind.js'
 import {demo, empty} from '../../../src/simulator/fixtures/demo.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
 import type {SimulatorOptions} from '../../../src/simulator/start-simulator.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
+import {pveFor} from '../../helpers/proxmox/cluster.js'
 import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 import {expectOk} from '../../helpers/result.js'
 
@@ -46,32 +47,27 @@ const SDN = [
 const SDN_PATHS = ['zones', 'vnets', 'vnets/guests/subnets'].map((end) => `/cluster/sdn/${end}`)
 
 describe('nodes, interfaces and the SDN in resource files', () => {
-  let server: TestCluster
+  const homelab = useHomelab({
+    cluster: {fixture: FIXTURE},
+    defaults: () => folder.runOptions(),
+  })
   let folder: ResourceFolder
 
-  const start = async (options: SimulatorOptions = {}) => {
-    server = await startCluster({fixture: FIXTURE, ...options})
-    folder = new ResourceFolder(server)
-  }
-
   const restart = async (options: SimulatorOptions = {}) => {
-    await server.stop()
-    server = await startCluster({fixture: FIXTURE, ...options})
-    folder.cluster = server
+    folder.cluster = await homelab.startCluster({fixture: FIXTURE, ...options})
   }
 
-  beforeEach(() => start())
-  afterEach(async () => {
-    folder.remove()
-    await server.stop()
+  beforeEach(() => {
+    folder = new ResourceFolder(homelab.cluster)
   })
+  afterEach(() => folder.remove())
 
   const write = (documents: readonly string[]) => folder.write('all.yaml', documents.join('\n---\n'))
-  const run = (command: string) => succeeds(() => folder.run(command.split(' ')))
+  const writesOfUndo = () => writesDuring(homelab.cluster, () => homelab.run('undo --yes'))
 
   /** Returns the write requests. */
   const succeeds = (command: () => ReturnType<ResourceFolder['run']>) =>
-    writesDuring(server, async () => {
+    writesDuring(homelab.cluster, async () => {
       const {exitCode, stderr, stdout} = await command()
       expect(exitCode, stdout + stderr).to.equal(0)
     })
@@ -80,7 +76,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
   /** Returns the error message of a run that must not write. */
   async function refusal(...documents: string[]): Promise<string> {
     let text = ''
-    const writes = await writesDuring(server, async () => {
+    const writes = await writesDuring(homelab.cluster, async () => {
       const {exitCode, stderr} = await write(documents).apply()
       expect(exitCode, stderr).not.to.equal(0)
       text = stderr.replaceAll(/\s+/g, ' ')
@@ -91,7 +87,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
 
   /** The answers of the API without generated values, and the staged changes of a node. */
   async function raw(...paths: string[]) {
-    const {connection} = pveFor(server)
+    const {connection} = pveFor(homelab.cluster)
     const replies = await Promise.all(paths.map((path) => connection.request('get', path, {})))
     return replies.map((reply) => {
       const {changes = '', data} = expectOk(reply)
@@ -107,7 +103,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
   function dieAt(number: number): void {
     const broken = {status: 500, reason: 'killed', body: ''}
     let count = 0
-    server.intercept = ({method}) => {
+    homelab.cluster.intercept = ({method}) => {
       if (method === 'GET' || ++count < number) return undefined
       return count === number ? {replace: broken} : {answer: broken}
     }
@@ -116,7 +112,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
   async function interrupted(number: number, documents: readonly string[]): Promise<void> {
     dieAt(number)
     expect((await write(documents).apply()).exitCode).not.to.equal(0)
-    server.intercept = undefined
+    homelab.cluster.intercept = undefined
   }
 
   for (const version of ['8.4', '9.3'] as const) {
@@ -213,7 +209,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
     const before = await network()
     await apply(...MOVE)
     expect(await row('br1.20')).to.include({gateway: '192.0.2.1'})
-    await run('undo --yes')
+    await homelab.run('undo --yes')
     expect(await network()).to.deep.equal(before)
   })
 
@@ -235,7 +231,12 @@ describe('nodes, interfaces and the SDN in resource files', () => {
   }
 
   it('apply reloads the network again until a failed reload succeeds', async () => {
-    await server.simulator.faults.add({kind: 'task-fail', type: 'srvreload', text: 'ifreload failed', times: 2})
+    await homelab.cluster.simulator.faults.add({
+      kind: 'task-fail',
+      type: 'srvreload',
+      text: 'ifreload failed',
+      times: 2,
+    })
     expect((await write([bridge('vmbr5')]).apply()).exitCode).to.equal(7)
     expect((await folder.diff()).stdout).to.contain('the last reload failed')
     expect((await folder.apply()).exitCode).to.equal(7)
@@ -244,7 +245,12 @@ describe('nodes, interfaces and the SDN in resource files', () => {
   })
 
   it('apply reloads the SDN again until every node has reloaded', async () => {
-    await server.simulator.faults.add({kind: 'task-fail', type: 'srvreload', text: 'ifreload failed', times: 1})
+    await homelab.cluster.simulator.faults.add({
+      kind: 'task-fail',
+      type: 'srvreload',
+      text: 'ifreload failed',
+      times: 1,
+    })
     expect((await write(SDN).apply()).exitCode).to.equal(7)
     expect(await apply(...SDN)).to.deep.equal(['PUT /cluster/sdn'])
     expect(await apply(...SDN)).to.deep.equal([])
@@ -253,24 +259,25 @@ describe('nodes, interfaces and the SDN in resource files', () => {
   for (const seesTasks of [true, false]) {
     it(`sdn apply names each failed reload, ${seesTasks ? 'with' : 'without'} access to the nodes' tasks`, async () => {
       const answer = {status: 200, reason: 'OK', body: '{"data":[]}'}
-      server.intercept = ({path}) => (!seesTasks && /\/tasks(?:\?|$)/.test(path) ? {answer} : undefined)
-      await server.simulator.faults.add({kind: 'task-fail', type: 'srvreload', text: 'no such device', times: 2})
-      await run('sdn zone create lab --type simple')
-      const {exitCode, json} = await server.run(['sdn', 'apply', '--yes', '--json'])
-      expect(exitCode).to.equal(7)
-      expect(json().error.message).to.equal(
-        'the network reload failed on pve1: no such device; on pve2: no such device',
-      )
-      await run('sdn zone create office --type simple --apply --yes')
+      homelab.cluster.intercept = ({path}) => (!seesTasks && /\/tasks(?:\?|$)/.test(path) ? {answer} : undefined)
+      await homelab.cluster.simulator.faults.add({
+        kind: 'task-fail',
+        type: 'srvreload',
+        text: 'no such device',
+        times: 2,
+      })
+      await homelab.run('sdn zone create lab --type simple')
+      const {error} = await homelab.json('sdn apply --yes', {exitCode: 7})
+      expect(error.message).to.equal('the network reload failed on pve1: no such device; on pve2: no such device')
+      await homelab.run('sdn zone create office --type simple --apply --yes')
     })
   }
 
   it('sdn apply warns about a node that is offline', async () => {
-    await server.simulator.powerOff('pve3')
-    await server.simulator.advance(60)
-    await run('sdn zone create lab --type simple')
-    const {exitCode, stderr} = await server.run(['sdn', 'apply', '--yes'])
-    expect(exitCode, stderr).to.equal(0)
+    await homelab.cluster.simulator.powerOff('pve3')
+    await homelab.cluster.simulator.advance(60)
+    await homelab.run('sdn zone create lab --type simple')
+    const {stderr} = await homelab.run('sdn apply --yes')
     expect(stderr).to.contain('pve3 is offline and has not reloaded its network')
   })
 
@@ -291,7 +298,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
   })
 
   it('reports staged values as pending, and refuses to reload them', async () => {
-    await run('network set vmbr0 --node pve1 --comment theirs')
+    await homelab.run('network set vmbr0 --node pve1 --comment theirs')
     const {exitCode, stdout} = await write([iface('vmbr0', 'comment: theirs')]).diff('--json')
     expect(exitCode).to.equal(0)
     expect(JSON.parse(stdout).resources[0].pending).to.deep.equal({until: 'reload', keys: ['comment']})
@@ -299,7 +306,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
     expect(await refusal(SDN[0]!)).to.contain('pve1 has staged network changes')
     await apply(bridge('vmbr1', 'pve2'))
 
-    await run('sdn zone create theirs --type simple')
+    await homelab.run('sdn zone create theirs --type simple')
     expect(await refusal(SDN[0]!)).to.contain('the SDN has staged changes')
   })
 
@@ -307,22 +314,22 @@ describe('nodes, interfaces and the SDN in resource files', () => {
     const ours = [iface('vmbr0', 'comment: ours'), bridge('vmbr1')]
     await interrupted(2, ours)
     expect(await refusal(bridge('vmbr2'))).to.contain('has staged network changes')
-    await run('network set eno2 --node pve1 --mtu 1400')
+    await homelab.run('network set eno2 --node pve1 --mtu 1400')
     expect(await refusal(...ours)).to.contain('has staged network changes')
-    await run('network revert --node pve1 --yes')
-    await run('network set vmbr0 --node pve1 --comment theirs')
+    await homelab.run('network revert --node pve1 --yes')
+    await homelab.run('network set vmbr0 --node pve1 --comment theirs')
     expect(await refusal(...ours)).to.contain('has staged network changes')
   })
 
   it('reloads for an undo only if the change was in effect', async () => {
     const before = await network()
-    await run('network set vmbr0 --node pve1 --comment LAN')
-    expect(await run('undo --yes')).not.to.include('PUT /nodes/pve1/network')
+    await homelab.run('network set vmbr0 --node pve1 --comment LAN')
+    expect(await writesOfUndo()).not.to.include('PUT /nodes/pve1/network')
     expect(await network()).to.deep.equal(before)
 
-    await run('network set vmbr0 --node pve1 --comment LAN')
-    await run('network apply --node pve1 --yes')
-    expect(await run('undo --yes')).to.include('PUT /nodes/pve1/network')
+    await homelab.run('network set vmbr0 --node pve1 --comment LAN')
+    await homelab.run('network apply --node pve1 --yes')
+    expect(await writesOfUndo()).to.include('PUT /nodes/pve1/network')
     expect(await network()).to.deep.equal(before)
   })
 
@@ -330,7 +337,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
     const before = await network()
     await interrupted(4, MOVE)
     fs.rmSync(`${folder.configDir}/state/staged`, {recursive: true})
-    expect(await run('undo --yes')).not.to.include('PUT /nodes/pve1/network')
+    expect(await writesOfUndo()).not.to.include('PUT /nodes/pve1/network')
     expect(await network()).to.deep.equal(before)
   })
 
@@ -355,21 +362,21 @@ describe('nodes, interfaces and the SDN in resource files', () => {
       '{kind: sdn-fabric, name: mesh, options: {hello_interval: 3}}',
       '{kind: sdn-fabric-node, name: pve1, fabric: mesh, address: 10.8.0.2}',
     )
-    const {stdout} = await folder.run(['export'])
+    const {stdout} = await homelab.run('export')
     expect(stdout).to.contain('box.example').and.contain('10.8.0.2').and.not.contain('very-secret')
   })
 
   it('undoes the creation of an interface while another node is offline', async () => {
     await restart({offline: ['pve3']})
-    await folder.run('network create vmbr5 --node pve1 --type bridge'.split(' '))
-    expect((await folder.run(['undo', '--yes'])).stdout).to.contain('ok: 1 deleted')
+    await homelab.run('network create vmbr5 --node pve1 --type bridge')
+    expect((await homelab.run('undo --yes')).stdout).to.contain('ok: 1 deleted')
   })
 
   it('switches VLAN awareness off with "network set" and "network create"', async () => {
-    await folder.run('network create vmbr5 --node pve1 --type bridge --no-vlan-aware'.split(' '))
-    await folder.run('network create vmbr6 --node pve1 --type bridge --vlan-aware'.split(' '))
-    await folder.run('network set vmbr6 --node pve1 --no-vlan-aware'.split(' '))
-    const {stdout} = await folder.run(['export', 'interface', 'pve1/vmbr5', 'pve1/vmbr6'])
+    await homelab.run('network create vmbr5 --node pve1 --type bridge --no-vlan-aware')
+    await homelab.run('network create vmbr6 --node pve1 --type bridge --vlan-aware')
+    await homelab.run('network set vmbr6 --node pve1 --no-vlan-aware')
+    const {stdout} = await homelab.run('export interface pve1/vmbr5 pve1/vmbr6')
     expect(stdout).to.contain('vmbr6').and.not.to.contain('vlanAware')
   })
 
@@ -377,7 +384,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
     const options = ['wpa-ssid home', 'wpa-key-mgmt WPA-PSK', 'wpa-psk open sesame', 'wireless-key1 sesame']
     await restart({fixture: {...FIXTURE, networks: [...FIXTURE.networks!, {...nic('wlan0', 7), options}]}})
     await folder.export('interface')
-    const {stdout} = await folder.run(['export', 'interface'])
+    const {stdout} = await homelab.run('export interface')
     expect(stdout).to.contain('wpa-key-mgmt WPA-PSK').and.not.to.contain('sesame')
     expect((await folder.diff()).exitCode).to.equal(0)
   })
@@ -385,14 +392,14 @@ describe('nodes, interfaces and the SDN in resource files', () => {
   it('reports what is offline or hidden from the login as unknown', async () => {
     await restart({offline: ['pve3']})
     const actions = async (env = {}) => {
-      const {stdout} = await folder.run(['diff', '-f', 'cluster', '--json'], env)
+      const {stdout} = await homelab.run('diff -f cluster --json', {env, exitCode: 1})
       return (JSON.parse(stdout).resources as Values[]).map(({action}) => action)
     }
 
     write(['{kind: node, name: pve3}', bridge('vmbr0', 'pve3')])
     expect(await actions()).to.deep.equal(['unknown', 'unknown'])
 
-    const created = await pveFor(server).connection.request('post', '/access/users/root@pam/token/blind', {})
+    const created = await pveFor(homelab.cluster).connection.request('post', '/access/users/root@pam/token/blind', {})
     const secret = String((expectOk(created).data as Values)['value'])
     write([bridge('vmbr0'), ...SDN])
     expect(new Set(await actions({HOMELAB_TOKEN_ID: 'root@pam!blind', HOMELAB_TOKEN_SECRET: secret}))).to.deep.equal(

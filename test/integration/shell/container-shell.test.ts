@@ -2,7 +2,8 @@ import {expect} from 'chai'
 import type {Guest} from '../../../src/domain/guest.js'
 import {INIT_STATE_SCRIPT, parseInitState} from '../../../src/domain/restore-test/init-state.js'
 import {ContainerShellService} from '../../../src/services/shell/container-shell.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
+import {pveFor} from '../../helpers/proxmox/cluster.js'
 import {expectErr, expectOk} from '../../helpers/result.js'
 import {describeRealShell} from '../../helpers/terminal/real-shell.js'
 
@@ -11,29 +12,22 @@ describeRealShell('dash')
 
 describe('a container console in the simulator', () => {
   const guest: Guest = {vmid: 200, name: 'dns', type: 'lxc', node: 'pve1', status: 'running', template: false, tags: []}
-  let cluster: TestCluster
-
-  afterEach(() => cluster.stop())
+  const homelab = useHomelab({cluster: 'manual'})
 
   const run = (script: string) =>
-    pveFor(cluster)
+    pveFor(homelab.cluster)
       .service(ContainerShellService)
       .run(guest, script, {timeoutMs: 20_000, signal: new AbortController().signal})
   const initState = async () => parseInitState(expectOk(await run(INIT_STATE_SCRIPT)).output).state
 
-  async function proxmox(line: string): Promise<void> {
-    const {exitCode, stderr} = await cluster.run(['proxmox', ...line.split(' ')])
-    expect(exitCode, stderr).to.equal(0)
-  }
-
   async function useShell(): Promise<void> {
-    await proxmox('lxc config set dns cmode=shell')
+    await homelab.run('lxc config set dns cmode=shell')
     expect(expectErr(await run('true')).kind, 'while pending').to.equal('not-supported')
-    await proxmox('lxc reboot dns --yes')
+    await homelab.run('lxc reboot dns --yes')
   }
 
   it('runs scripts with a token on 9.2', async () => {
-    cluster = await startCluster({pveVersion: '9.3'})
+    await homelab.startCluster({pveVersion: '9.3'})
     await useShell()
     expect(expectOk(await run("hostname\necho 'ü !'\nexit 4"))).to.deep.equal({
       exitCode: 4,
@@ -44,14 +38,14 @@ describe('a container console in the simulator', () => {
   })
 
   it('is not supported with a token on 8.4', async () => {
-    cluster = await startCluster({pveVersion: '8.4'})
+    await homelab.startCluster({pveVersion: '8.4'})
     await useShell()
     expect(expectErr(await run('true')).kind).to.equal('not-supported')
   })
 
   it('works while init hangs', async () => {
-    cluster = await startCluster({pveVersion: '9.3'})
-    await cluster.simulator.faults.add({kind: 'boot-hang', vmid: 200})
+    await homelab.startCluster({pveVersion: '9.3'})
+    await homelab.cluster.simulator.faults.add({kind: 'boot-hang', vmid: 200})
     await useShell()
     expect(await initState()).to.equal('starting')
   })

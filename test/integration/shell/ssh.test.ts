@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {directEndpoint, hasRemoteCommand, setsOption} from '../../../src/domain/shell/ssh-command.js'
+import {useHomelab, type CommandOptions} from '../../helpers/fixture.js'
 import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
 import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 
@@ -9,23 +9,17 @@ const TIMEOUT = ['-o', 'ConnectTimeout=10']
 
 for (const pveVersion of RELEASES) {
   describe(`ssh to a guest on ${pveVersion}`, () => {
-    let cluster: TestCluster
+    const homelab = useHomelab({cluster: {pveVersion}, shared: true, defaults: () => ({env: ssh.env})})
     let ssh: FakeSsh
 
-    before(async () => {
-      cluster = await startCluster({pveVersion})
-    })
-    after(() => cluster.stop())
     beforeEach(() => {
       ssh = fakeSsh()
     })
     afterEach(() => ssh.remove())
 
-    const run = (...args: string[]) => cluster.run(['proxmox', ...args], {env: ssh.env})
-
     it('ssh connects to the address of a VM, and passes extra arguments on', async () => {
-      const done = await run('vm', 'ssh', 'db', '--user', 'debian', '--', '-L', '8080:localhost:80', 'echo', 'hi')
-      expect(done).to.include({stdout: 'hi\n', exitCode: 0})
+      const done = await homelab.run('vm ssh db --user debian -- -L 8080:localhost:80 echo hi')
+      expect(done).to.include({stdout: 'hi\n'})
       expect(ssh.calls()).to.deep.equal([
         [...TIMEOUT, '-l', 'debian', '10.0.0.101', '-L', '8080:localhost:80', 'echo', 'hi'],
       ])
@@ -33,45 +27,44 @@ for (const pveVersion of RELEASES) {
 
     it("ssh runs nothing if a flag could belong to the remote command, and shows '--' on Windows", async () => {
       for (const line of ['grep -v error log', 'df -h', 'sh -c id']) {
-        const refused = await run('vm', 'ssh', 'db', ...line.split(' '))
-        expect(refused, line).to.include({exitCode: 2, stdout: ''})
+        const refused = await homelab.run(`vm ssh db ${line}`, {exitCode: 2})
+        expect(refused, line).to.include({stdout: ''})
         expect(refused.stderr).to.include(`: homelab proxmox vm ssh db -- ${line.split(' ')[0]} ...`)
       }
 
-      const onWindows = await cluster.run(['vm', 'ssh', 'db', '-L', '80:db:80'], {runtime: {platform: 'win32'}})
+      const onWindows = await homelab.run('vm ssh db -L 80:db:80', {runtime: {platform: 'win32'}, exitCode: 2})
       expect(onWindows.stderr).to.include("type '--' with the quotes")
       expect(ssh.calls()).to.deep.equal([])
     })
 
     it('ssh keeps a connect timeout that the user has set', async () => {
-      await run('vm', 'ssh', 'db', '--', '-o', 'ConnectTimeout=60', 'true')
-      await run('vm', 'ssh', 'db', '--', '-oconnecttimeout=60', 'true')
+      await homelab.run('vm ssh db -- -o ConnectTimeout=60 true')
+      await homelab.run('vm ssh db -- -oconnecttimeout=60 true')
       expect(ssh.calls().map(([first]) => first)).to.deep.equal(['10.0.0.101', '10.0.0.101'])
     })
 
     it('ssh connects to the selected address of a container', async () => {
-      expect(await run('lxc', 'ssh', 'dns', '--cidr', '192.0.2.0/24')).to.include({exitCode: 0, stdout: ''})
+      expect(await homelab.run('lxc ssh dns --cidr 192.0.2.0/24')).to.include({stdout: ''})
       expect(ssh.calls()).to.deep.equal([[...TIMEOUT, '-l', 'root', '192.0.2.2']])
     })
 
     it('the command exits with the exit code of ssh, even if ssh itself fails', async () => {
-      expect(await run('vm', 'ssh', 'db', '--', 'exit 7')).to.include({exitCode: 7})
-      expect(await run('vm', 'ssh', 'db', '--', 'exit 255')).to.include({exitCode: 255})
-      const json = await run('lxc', 'ssh', 'dns', '--json', '--', 'echo out; exit 3')
-      expect(json.exitCode).to.equal(3)
+      await homelab.run('vm ssh db -- "exit 7"', {exitCode: 7})
+      await homelab.run('vm ssh db -- "exit 255"', {exitCode: 255})
+      const json = await homelab.run('lxc ssh dns --json -- "echo out; exit 3"', {exitCode: 3})
       expect(json.json()).to.deep.include({vmid: 200, exitCode: 3, stdout: 'out\n'})
       expect(json.json().address).to.include({address: '192.0.2.2', net: 'net0'})
     })
 
     it('a dry run prints the ssh command, and runs nothing', async () => {
-      expect(await run('vm', 'ssh', 'db', '--dry-run', '--no-input', '--', 'uname -a')).to.include({
+      expect(await homelab.run('vm ssh db --dry-run --no-input -- "uname -a"')).to.include({
         stdout: "ssh -o BatchMode=yes -o ConnectTimeout=10 10.0.0.101 'uname -a'\n",
       })
       expect(ssh.calls()).to.deep.equal([])
     })
 
     it('an ssh option is not accepted as a user name', async () => {
-      expect(await run('vm', 'ssh', 'db', '--user=-oProxyCommand=x')).to.include({exitCode: 2})
+      await homelab.run('vm ssh db --user=-oProxyCommand=x', {exitCode: 2})
       expect(ssh.calls()).to.deep.equal([])
     })
   })
@@ -80,17 +73,11 @@ for (const pveVersion of RELEASES) {
 describe('the login of vm ssh', () => {
   const notes =
     'homelab-template: image=alma-9 vmid=9000 built=2026-01-01 checksum=sha256:00 url=https://images.example/a'
-  let cluster: TestCluster
+  const homelab = useHomelab()
 
-  beforeEach(async () => {
-    cluster = await startCluster()
-  })
-  afterEach(() => cluster.stop())
-
-  const run = (...args: string[]) => cluster.run(['proxmox', ...args])
-  const preview = (...args: string[]) => run('vm', 'ssh', 'db', '--dry-run', ...args)
+  const preview = (flags = '', options?: CommandOptions) => homelab.run(`vm ssh db --dry-run ${flags}`, options)
   const configure = (values: Record<string, string>) => {
-    const guests = cluster.simulator.world.store.of('guests')
+    const guests = homelab.cluster.simulator.world.store.of('guests')
     guests.update(100, {config: {...guests.get(100)!.config, ...values}})
   }
 
@@ -101,18 +88,14 @@ describe('the login of vm ssh', () => {
     ] as const) {
       configure(values)
       expect((await preview()).stdout).to.include(` -l ${user} `)
-      expect((await run('ssh-config')).stdout).to.include(`User ${user}\n`)
+      expect((await homelab.run('ssh-config')).stdout).to.include(`User ${user}\n`)
     }
   })
 
   it('a user on the command line replaces the cloud-init user', async () => {
     configure({ciuser: 'ops'})
-    for (const args of [
-      ['--user', 'ann'],
-      ['--user', ''],
-      ['--', '-l', 'ann'],
-    ]) {
-      expect((await preview(...args)).stdout)
+    for (const args of ['--user ann', '--user ""', '-- -l ann']) {
+      expect((await preview(args)).stdout)
         .to.match(/^ssh /)
         .and.not.include('ops')
     }
@@ -120,19 +103,16 @@ describe('the login of vm ssh', () => {
 
   it('a proxy on the command line replaces the jump host', async () => {
     expect((await preview('--jump')).stdout).to.include('ProxyCommand')
-    expect((await preview('--jump', '--', '-J', 'gate')).stdout).to.equal(
-      'ssh -o ConnectTimeout=10 10.0.0.101 -J gate\n',
-    )
+    expect((await preview('--jump -- -J gate')).stdout).to.equal('ssh -o ConnectTimeout=10 10.0.0.101 -J gate\n')
   })
 
   it("the jump host is never used for a guest that reports a node's address", async () => {
-    const nodes = cluster.simulator.world.store.of('nodes')
+    const nodes = homelab.cluster.simulator.world.store.of('nodes')
     const {ip} = nodes.get('pve2')!
     nodes.update('pve2', {ip: '10.0.0.101'})
-    const direct = await preview('--jump', '--', '-o', 'HostKeyAlias=own')
-    const config = await cluster.run(['ssh-config', '--jump'])
+    await preview('--jump -- -o HostKeyAlias=own', {exitCode: 8})
+    const config = await homelab.run('ssh-config --jump')
     nodes.update('pve2', {ip})
-    expect(direct.exitCode).to.equal(8)
     expect(config.stdout).to.contain('Host dns').and.not.to.contain('10.0.0.101')
     expect(config.stderr).to.contain('address of a node')
   })
@@ -175,45 +155,41 @@ describe('the login of vm ssh', () => {
   })
 
   it('vm ssh waits for a new VM that is still booting', async () => {
-    const {vmid} = (await run('vm', 'create', 'web', 'ubuntu-22.04', '--start', '--json')).json<{vmid: number}>()
-    const guests = cluster.simulator.world.store.of('guests')
+    const {vmid} = await homelab.json('vm create web ubuntu-22.04 --start')
+    const guests = homelab.cluster.simulator.world.store.of('guests')
     const booted = guests.get(vmid)!.run!
     guests.update(vmid, {run: {...booted, isBootStuck: true}})
-    expect(await run('vm', 'ssh', 'web', '--timeout', '1ms', '--', 'hostname')).to.include({exitCode: 124})
-    expect((await run('vm', 'ssh', 'web', '--no-wait', '--', 'hostname')).stderr).to.include('vm wait web --for agent')
+    await homelab.run('vm ssh web --timeout 1ms -- hostname', {exitCode: 124})
+    expect((await homelab.run('vm ssh web --no-wait -- hostname', {exitCode: 6})).stderr).to.include(
+      'vm wait web --for agent',
+    )
 
     let polls = 0
-    cluster.intercept = ({path}) => {
+    homelab.cluster.intercept = ({path}) => {
       if (path.endsWith('/network-get-interfaces') && ++polls === 2) guests.update(vmid, {run: booted})
       return undefined
     }
 
-    expect(await run('vm', 'ssh', 'web', '--timeout', '1m', '--', 'hostname')).to.include({
-      exitCode: 0,
-      stdout: 'web\n',
-    })
-    expect(cluster.requests.filter(({path}) => path.endsWith('/agent/exec'))).to.have.length(2)
+    expect(await homelab.run('vm ssh web --timeout 1m -- hostname')).to.include({stdout: 'web\n'})
+    expect(homelab.cluster.requests.filter(({path}) => path.endsWith('/agent/exec'))).to.have.length(2)
   })
 })
 
 describe('vm ssh during the first boot', () => {
   const vmid = 150
-  let cluster: TestCluster
-  const run = (line: string) => cluster.run(['proxmox', ...line.split(' ')])
-  const refuse = (command: string) => cluster.simulator.faults.add({kind: 'agent-refusal', vmid, command})
+  const homelab = useHomelab()
+  const refuse = (command: string) => homelab.cluster.simulator.faults.add({kind: 'agent-refusal', vmid, command})
 
   beforeEach(async () => {
-    cluster = await startCluster()
-    await cluster.simulator.faults.add({kind: 'cloud-init-hang'})
-    await run(`vm create web ubuntu-22.04 --vmid ${vmid} --ip 192.0.2.50/24 --start --wait-for agent`)
+    await homelab.cluster.simulator.faults.add({kind: 'cloud-init-hang'})
+    await homelab.run(`vm create web ubuntu-22.04 --vmid ${vmid} --ip 192.0.2.50/24 --start --wait-for agent`)
   })
-  afterEach(() => cluster.stop())
 
   it('a remote command waits for cloud-init, also across a restart of the agent', async () => {
-    const guests = cluster.simulator.world.store.of('guests')
+    const guests = homelab.cluster.simulator.world.store.of('guests')
     const {cloudInit: _, ...finished} = guests.get(vmid)!.run!
     let commands = 0
-    cluster.intercept = ({path}) => {
+    homelab.cluster.intercept = ({path}) => {
       // The first two commands check for /run/nologin and for cloud-init.
       if (path.endsWith('/agent/exec') && ++commands > 2) {
         guests.update(vmid, {run: commands === 3 ? {...finished, isBootStuck: true} : finished})
@@ -222,7 +198,7 @@ describe('vm ssh during the first boot', () => {
       return undefined
     }
 
-    const {stderr, stdout} = await run('vm ssh web -- hostname')
+    const {stderr, stdout} = await homelab.run('vm ssh web -- hostname')
     expect(stdout).to.equal('web\n')
     expect(stderr).to.include('--no-wait').and.include('--no-upgrade')
     expect(commands).to.equal(4)
@@ -230,28 +206,30 @@ describe('vm ssh during the first boot', () => {
 
   it('a remote command times out only if the agent can show that cloud-init runs', async () => {
     const line = 'vm ssh web --timeout 1ms -- hostname'
-    expect(await run(line)).to.include({exitCode: 124, stdout: ''})
+    expect(await homelab.run(line, {exitCode: 124})).to.include({stdout: ''})
     await refuse('exec')
-    expect(await run(line)).to.include({exitCode: 124, stdout: ''})
+    expect(await homelab.run(line, {exitCode: 124})).to.include({stdout: ''})
     await refuse('file-open')
-    expect(await run(line)).to.include({exitCode: 0, stdout: 'web\n'})
+    expect(await homelab.run(line)).to.include({stdout: 'web\n'})
   })
 
   it('a shell, --no-wait and vm exec do not wait for cloud-init', async () => {
-    expect((await run('vm ssh web')).stderr)
+    expect((await homelab.run('vm ssh web', {exitCode: 8})).stderr)
       .to.include('still running')
       .and.include('cannot open an SSH session')
-    expect((await run('vm ssh web --no-wait -- hostname')).stdout).to.equal('web\n')
-    expect((await run('vm exec web -- hostname')).stdout).to.equal('web\n')
+    expect((await homelab.run('vm ssh web --no-wait -- hostname')).stdout).to.equal('web\n')
+    expect((await homelab.run('vm exec web -- hostname')).stdout).to.equal('web\n')
   })
 
   it('vm ssh uses the static address if the login may not ask the agent', async () => {
-    const {ask} = clientOf(cluster.simulator)
+    const {ask} = clientOf(homelab.cluster.simulator)
     await ask('POST', '/access/roles', {roleid: 'Viewer', privs: 'VM.Audit'})
     const {data} = await ask('POST', '/access/users/root@pam/token/viewer')
     await ask('PUT', '/access/acl', {path: '/', roles: 'Viewer', tokens: 'root@pam!viewer'})
     const env = {HOMELAB_TOKEN_ID: 'root@pam!viewer', HOMELAB_TOKEN_SECRET: data.value}
-    const {stderr, stdout} = await cluster.run(['vm', 'ssh', 'web', '--dry-run'], {env})
+    // A new config folder, because the usual one has the VM's host key.
+    const configDir = `${homelab.folder.path}/viewer`
+    const {stderr, stdout} = await homelab.run('vm ssh web --dry-run', {configDir, env})
     expect(stdout, stderr).to.include('192.0.2.50').and.not.include('HostKeyAlias')
   })
 })

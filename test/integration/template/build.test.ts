@@ -1,8 +1,9 @@
 import {expect} from 'chai'
 import {readProvenance} from '../../../src/domain/template/provenance.js'
 import {withWholeSeconds} from '../../../src/domain/time/output.js'
+import {useHomelab, type CommandOptions} from '../../helpers/fixture.js'
 import {ImageServer} from '../../helpers/network/image-server.js'
-import {startCluster, type Interceptor, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import type {Interceptor} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 const BROKEN = {answer: {status: 500, reason: 'disk quota exceeded', body: ''}}
@@ -11,32 +12,27 @@ type Template = {vmid: number; name: string; node: string}
 
 for (const pveVersion of RELEASES) {
   describe(`template build, on Proxmox VE ${pveVersion}`, () => {
-    let cluster: TestCluster
+    const homelab = useHomelab({cluster: {pveVersion}, defaults: () => ({configDir: web.configuration.path})})
     let web: ImageServer
 
     beforeEach(async () => {
-      cluster = await startCluster({pveVersion})
       web = await ImageServer.start()
     })
 
-    afterEach(async () => {
-      web.close()
-      await cluster.stop()
-    })
+    afterEach(() => web.close())
 
-    const run = (...argv: string[]) => cluster.run(['proxmox', ...argv, '--json'], {configDir: web.configuration.path})
-    const build = (...argv: string[]) => run('template', 'build', 'lab-1', '--poll-interval', '10ms', ...argv)
-    const vms = async (): Promise<number[]> => (await run('vm', 'list')).json().map(({vmid}: Template) => vmid)
+    const build = (flags: string, options?: CommandOptions) =>
+      homelab.run(`template build lab-1 --poll-interval 10ms ${flags} --json`, options)
+    const vms = async (): Promise<number[]> => (await homelab.json('vm list')).map(({vmid}: Template) => vmid)
     const images = async (node: string): Promise<string[]> =>
-      (await run('api', 'get', `/nodes/${node}/storage/local/content`))
-        .json()
-        .flatMap(({volid}: {volid: string}) => (volid.includes(':import/') ? [volid] : []))
-    const config = async (vmid: number) => (await run('vm', 'show', String(vmid))).json().config
-    const writes = () => cluster.requests.filter(({method}) => method !== 'GET')
+      (await homelab.json(`api get /nodes/${node}/storage/local/content`)).flatMap(({volid}: {volid: string}) =>
+        volid.includes(':import/') ? [volid] : [],
+      )
+    const config = async (vmid: number) => (await homelab.json(`vm show ${vmid}`)).config
+    const writes = () => homelab.cluster.requests.filter(({method}) => method !== 'GET')
 
     it('builds a template from an image without leftovers', async () => {
-      const {exitCode, json, stderr} = await build('--nodes', 'pve3')
-      expect(exitCode, JSON.stringify(json())).to.equal(0)
+      const {json, stderr} = await build('--nodes pve3')
       expect(json().summary).to.deep.equal({ok: 1, failed: 0})
       const [built] = json().results
       expect(built).to.include({target: 'pve3', ok: true, name: 'lab-1', node: 'pve3', template: true})
@@ -66,22 +62,20 @@ for (const pveVersion of RELEASES) {
         url: web.url,
       })
       expect(await images('pve3')).to.deep.equal([])
-      const clone = await run('vm', 'create', 'web', 'lab-1', '--start')
-      expect(clone.json()).to.include({name: 'web', node: 'pve3', status: 'running'})
-      expect(clone.json().source).to.include({kind: 'template', vmid: built.vmid})
+      const clone = await homelab.json('vm create web lab-1 --start')
+      expect(clone).to.include({name: 'web', node: 'pve3', status: 'running'})
+      expect(clone.source).to.include({kind: 'template', vmid: built.vmid})
     })
 
     it('gets a built-in image and its checksum from the simulator', async () => {
-      const {exitCode, json} = await run('template', 'build', 'rocky-9', '--node', 'pve3', '--poll-interval', '10ms')
-      expect(exitCode, JSON.stringify(json())).to.equal(0)
-      expect((await config(json().results[0].vmid)).scsi0).to.contain('size=10G')
+      const {results} = await homelab.json('template build rocky-9 --node pve3 --poll-interval 10ms')
+      expect((await config(results[0].vmid)).scsi0).to.contain('size=10G')
     })
 
     it('leaves nothing behind if the image does not match its published checksum', async () => {
       web.published = 'f'.repeat(64)
       const before = await vms()
-      const {exitCode, json} = await build('--node', 'pve3')
-      expect(exitCode).to.equal(7)
+      const {json} = await build('--node pve3', {exitCode: 7})
       const [{error}] = json().results
       expect(error.message).to.contain('checksum mismatch')
       expect(error.upid).to.contain(':download:')
@@ -91,29 +85,25 @@ for (const pveVersion of RELEASES) {
     })
 
     it('refuses a name that is taken, and says how to go on', async () => {
-      expect((await build('--nodes', 'pve3')).exitCode).to.equal(0)
-      await run('vm', 'create', 'plain', '--empty', '--node', 'pve3')
+      await build('--nodes pve3')
+      await homelab.json('vm create plain --empty --node pve3')
       const sent = writes().length
       const requested = web.requested.length
-      const again = await build('--nodes', 'pve3')
-      expect(again.exitCode).to.equal(6)
+      const again = await build('--nodes pve3', {exitCode: 6})
       expect(again.json().error.code).to.equal('already-exists')
       expect(again.json().error.hint).to.contain('homelab proxmox template refresh lab-1')
-      const anywhere = await build('--storage', 'local-lvm')
+      const anywhere = await build('--storage local-lvm', {exitCode: 6})
       expect(anywhere.json().error.hint).to.contain('for another node: --nodes NODE')
-      const some = await build('--nodes', 'pve2,pve3', '--storage', 'local-lvm')
-      expect(some.exitCode).to.equal(6)
+      const some = await build('--nodes pve2,pve3 --storage local-lvm', {exitCode: 6})
       expect(some.json().error.hint).to.contain('--nodes pve2;')
-      const other = await build('--name', 'plain', '--nodes', 'pve2', '--storage', 'local-lvm')
-      expect(other.exitCode).to.equal(6)
+      const other = await build('--name plain --nodes pve2 --storage local-lvm', {exitCode: 6})
       expect(other.json().error.message).to.contain('is not a VM template')
       expect(writes()).to.have.length(sent)
       expect(web.requested).to.have.length(requested)
     })
 
     it('a dry run sends only GET requests, and prints the native commands', async () => {
-      const {exitCode, json, stdout} = await build('--disk-size', '8GiB', '--storage', 'local-lvm', '--dry-run')
-      expect(exitCode, stdout).to.equal(0)
+      const {json} = await build('--disk-size 8GiB --storage local-lvm --dry-run')
       const plan = json()
       expect(plan).to.include({dryRun: true, name: 'lab-1', node: 'pve2', storage: 'local-lvm'})
       expect(plan.steps).to.deep.equal([
@@ -130,10 +120,7 @@ for (const pveVersion of RELEASES) {
         `delete local:import/${web.file}`,
       ])
       expect(plan.parameters.scsi0).to.match(/^local-lvm:0,import-from=local:import\/lab-cloudimg/)
-      const native = await cluster.run(
-        ['proxmox', 'template', 'build', 'lab-1', '--storage', 'local-lvm', '--print-native'],
-        {configDir: web.configuration.path},
-      )
+      const native = await homelab.run('template build lab-1 --storage local-lvm --print-native')
       const lines = native.stdout.trim().split('\n')
       expect(lines.map((line) => line.split(' ').slice(0, 2).join(' '))).to.deep.equal([
         ...['# on', 'pvesh create', 'qm create', 'qm resize', '# Not', 'qm set', ''],
@@ -147,64 +134,56 @@ for (const pveVersion of RELEASES) {
 }
 
 describe('template build on several nodes', () => {
-  let cluster: TestCluster
+  const homelab = useHomelab({defaults: () => ({configDir: web.configuration.path})})
   let web: ImageServer
 
   beforeEach(async () => {
-    cluster = await startCluster()
     web = await ImageServer.start()
   })
 
-  afterEach(async () => {
-    web.close()
-    await cluster.stop()
-  })
+  afterEach(() => web.close())
 
-  const run = (...argv: string[]) => cluster.run(['proxmox', ...argv, '--json'], {configDir: web.configuration.path})
-  const build = (...argv: string[]) => run('template', 'build', 'lab-1', '--poll-interval', '10ms', ...argv)
-  const vms = async (): Promise<number[]> => (await run('vm', 'list')).json().map(({vmid}: Template) => vmid)
+  const build = (flags: string, options?: CommandOptions) =>
+    homelab.run(`template build lab-1 --poll-interval 10ms ${flags} --json`, options)
+  const vms = async (): Promise<number[]> => (await homelab.json('vm list')).map(({vmid}: Template) => vmid)
   const named = async (name = 'lab-1'): Promise<string[]> =>
-    (await run('vm', 'list', '-l', `name=${name}`)).json().map(({node}: Template) => node)
+    (await homelab.json(`vm list -l name=${name}`)).map(({node}: Template) => node)
   const images = async (node: string): Promise<string[]> =>
-    (await run('api', 'get', `/nodes/${node}/storage/local/content`))
-      .json()
-      .flatMap(({volid}: {volid: string}) => (volid.includes(':import/') ? [volid] : []))
+    (await homelab.json(`api get /nodes/${node}/storage/local/content`)).flatMap(({volid}: {volid: string}) =>
+      volid.includes(':import/') ? [volid] : [],
+    )
 
   it('builds one template per node, each from an image on that node', async () => {
-    const {exitCode, json} = await build('--nodes', 'all', '--storage', 'local-lvm')
-    expect(exitCode, JSON.stringify(json())).to.equal(0)
+    const {json} = await build('--nodes all --storage local-lvm')
     expect(json().summary).to.deep.equal({ok: 3, failed: 0})
     expect((await named()).sort()).to.deep.equal(['pve1', 'pve2', 'pve3'])
     expect(new Set(json().results.map(({vmid}: Template) => vmid)).size).to.equal(3)
     expect(web.requested.filter((request) => request.endsWith('/SHA256SUMS'))).to.have.length(1)
     for (const node of ['pve1', 'pve2', 'pve3']) expect(await images(node), node).to.deep.equal([])
 
-    const clone = await run('vm', 'create', 'web', 'lab-1', '--node', 'pve2')
-    expect(clone.json()).to.include({node: 'pve2'})
+    const clone = await homelab.json('vm create web lab-1 --node pve2')
+    expect(clone).to.include({node: 'pve2'})
   })
 
   it('refuses a name that looks like a VMID', async () => {
-    const {exitCode, json} = await build('--name', '12345', '--storage', 'nas', '--dry-run')
-    expect(exitCode, JSON.stringify(json())).to.equal(6)
+    const {json} = await build('--name 12345 --storage nas --dry-run', {exitCode: 6})
     expect(json().error.message).to.contain('"12345" would be mistaken for a VMID')
   })
 
   it('builds one template on shared storage, and reports that it is enough', async () => {
-    const {exitCode, json, stderr} = await build('--nodes', 'pve1,pve2', '--storage', 'nas')
-    expect(exitCode, JSON.stringify(json())).to.equal(0)
+    const {json, stderr} = await build('--nodes pve1,pve2 --storage nas')
     expect(json().results).to.have.length(1)
     expect(json().results[0].serves).to.deep.equal(['pve1', 'pve2'])
     expect(stderr).to.contain('its storage is shared: one template is enough for pve1, pve2')
     expect(await named()).to.have.length(1)
-    const again = await build('--nodes', 'pve2', '--storage', 'nas')
-    expect(again.exitCode).to.equal(6)
+    await build('--nodes pve2 --storage nas', {exitCode: 6})
   })
 
   it('keeps an image that already existed or is to be kept', async () => {
-    expect((await build('--nodes', 'pve3', '--name', 'a', '--keep-image')).exitCode).to.equal(0)
+    await build('--nodes pve3 --name a --keep-image')
     const volume = `local:import/${web.file}`
     expect(await images('pve3')).to.deep.equal([volume])
-    const second = await build('--nodes', 'pve3', '--name', 'b')
+    const second = await build('--nodes pve3 --name b')
     expect(second.json().results[0].steps.map(({step}: {step: string}) => step)).to.deep.equal([
       'resize',
       'seed',
@@ -225,51 +204,45 @@ describe('template build on several nodes', () => {
       ['creation', ({method, path}) => (method === 'POST' && path.endsWith('/qemu') ? BROKEN : undefined)],
     ]
     for (const [what, intercept] of faults) {
-      cluster.intercept = intercept
-      const {exitCode} = await build('--nodes', 'pve3')
-      cluster.intercept = undefined
-      expect(exitCode, what).to.equal(what === 'conversion' ? 11 : 1)
+      homelab.cluster.intercept = intercept
+      await build('--nodes pve3', {exitCode: what === 'conversion' ? 11 : 1})
+      homelab.cluster.intercept = undefined
       expect(await vms(), what).to.deep.equal(before)
       expect(await images('pve3'), what).to.deep.equal([])
     }
   })
 
   it('reads a checksum file with a single entry under any name', async () => {
-    const {exitCode, json} = await run('template', 'build', 'other-1', '--nodes', 'pve3', '--poll-interval', '10ms')
-    expect(exitCode, JSON.stringify(json())).to.equal(0)
-    expect(json().results[0].image.checksum).to.equal(`sha256:${web.sha256}`)
+    const {results} = await homelab.json('template build other-1 --nodes pve3 --poll-interval 10ms')
+    expect(results[0].image.checksum).to.equal(`sha256:${web.sha256}`)
   })
 
   it('uses a given checksum, and reports if none can be read', async () => {
     web.closeLists()
-    const missing = await build('--nodes', 'pve3')
-    expect(missing.exitCode).to.equal(5)
+    const missing = await build('--nodes pve3', {exitCode: 5})
     expect(missing.json().error.message).to.contain('/SHA256SUMS: server returned 404')
     expect(missing.json().error.hint).to.contain('--checksum sha256:')
-    const given = await build('--nodes', 'pve3', '--checksum', `sha256:${web.sha256}`)
-    expect(given.exitCode, JSON.stringify(given.json())).to.equal(0)
+    await build(`--nodes pve3 --checksum sha256:${web.sha256}`)
   })
 
   it('builds from the images in the catalog', async () => {
-    const listed = (await run('template', 'catalog')).json()
+    const listed = await homelab.json('template catalog')
     expect(listed.map(({name}: {name: string}) => name)).to.include.members(['lab-1', 'ubuntu-24.04'])
-    const unknown = await run('template', 'build', 'ubuntu-24.40')
-    expect(unknown.exitCode).to.equal(5)
-    expect(unknown.json().error.hint).to.contain('Did you mean "ubuntu-24.04"?')
+    const unknown = await homelab.json('template build ubuntu-24.40', {exitCode: 5})
+    expect(unknown.error.hint).to.contain('Did you mean "ubuntu-24.04"?')
   })
 })
 
 describe('template build, on Proxmox VE 7.4', () => {
+  const homelab = useHomelab()
+
   it('template build is refused on 7.4 before any request', async () => {
-    const cluster = await startCluster()
     const body = JSON.stringify({data: {version: '7.4-3', release: '7.4', repoid: '12345678'}})
-    cluster.intercept = () => ({
+    homelab.cluster.intercept = () => ({
       answer: {status: 200, reason: 'OK', contentType: 'application/json;charset=UTF-8', body},
     })
-    const {exitCode, json} = await cluster.run(['proxmox', 'template', 'build', 'ubuntu-24.04', '--json'])
-    await cluster.stop()
-    expect(exitCode).to.equal(8)
-    expect(json().error.message).to.contain('requires Proxmox VE 8.4')
-    expect(cluster.requests.map(({method, path}) => `${method} ${path}`)).to.deep.equal(['GET /version'])
+    const {error} = await homelab.json('template build ubuntu-24.04', {exitCode: 8})
+    expect(error.message).to.contain('requires Proxmox VE 8.4')
+    expect(homelab.cluster.requests.map(({method, path}) => `${method} ${path}`)).to.deep.equal(['GET /version'])
   })
 })

@@ -3,38 +3,40 @@ import type {ServerResponse} from 'node:http'
 import path from 'node:path'
 import {expect} from 'chai'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
-import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
+import {useHomelab, type CommandOptions} from '../../helpers/fixture.js'
 import {selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
 import {httpsServer, type Received, type TestServer} from '../../helpers/network/https-server.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('logging in', () => {
-  let cluster: TestCluster
   let folder: ConfigFolder
-  before(async () => {
-    cluster = await startCluster({fixture: 'recorded'})
+  const homelab = useHomelab({
+    cluster: {fixture: 'recorded'},
+    shared: true,
+    loggedIn: false,
+    defaults: () => ({configDir: folder.path}),
   })
-  after(() => cluster.stop())
   beforeEach(() => {
     folder = new ConfigFolder()
-    cluster.requests.length = 0
+    homelab.cluster.requests.length = 0
   })
   afterEach(() => folder.remove())
 
-  const run = (argv: string[], options: RunOptions = {}) => runCommand(argv, {configDir: folder.path, ...options})
-  const login = (...flags: string[]) => ['auth', 'login', cluster.simulator.url, '--name', 'lab', ...flags]
-  const pin = () => cluster.simulator.fingerprint
-  const byToken = () =>
-    run(login('--fingerprint', pin(), '--token-id', cluster.simulator.tokenId, '--secret-stdin', '--json'), {
-      stdin: `${cluster.simulator.tokenSecret}\n`,
+  const login = (flags: string, options?: CommandOptions) =>
+    homelab.run(`auth login ${homelab.cluster.simulator.url} --name lab ${flags}`, options)
+  const pin = () => homelab.cluster.simulator.fingerprint
+  const byToken = (options?: CommandOptions) =>
+    login(`--fingerprint ${pin()} --token-id ${homelab.cluster.simulator.tokenId} --secret-stdin --json`, {
+      stdin: `${homelab.cluster.simulator.tokenSecret}\n`,
+      ...options,
     })
 
   it('wraps the text about an untrusted certificate, and shows it even with --quiet', async () => {
-    const {stderr} = await runCommand(login('--user', 'root@pam', '--quiet'), {terminalWidth: 80})
+    const {stderr} = await login('--user root@pam --quiet', {terminalWidth: 80, exitCode: 2})
     expect(stderr).to.contain('To compare the fingerprint, run on the node:\n    openssl s_client')
   })
 
   it('login tests the token, stores its secret separately, and never prints it', async () => {
+    const {cluster} = homelab
     const outcome = await byToken()
     expect(outcome.stderr).to.equal('')
     expect(outcome.json()).to.deep.include({
@@ -51,14 +53,14 @@ describe('logging in', () => {
       cluster.simulator.tokenSecret,
     )
 
-    const status = await run(['auth', 'status', '--json', '--debug'])
+    const status = await homelab.run('auth status --json --debug')
     expect(status.json()).to.deep.include({
       context: 'lab',
       endpoint: cluster.simulator.url,
       tokenId: cluster.simulator.tokenId,
     })
     expect(status.stdout + status.stderr).not.to.include(cluster.simulator.tokenSecret)
-    expect((await run(['context', 'test', 'lab'])).exitCode).to.equal(0)
+    await homelab.run('context test lab')
     for (const file of fs.readdirSync(path.join(folder.path, 'state'), {recursive: true, withFileTypes: true})) {
       if (!file.isFile()) continue
 
@@ -70,129 +72,116 @@ describe('logging in', () => {
 
   it('logout removes the login and its secret, and reports if there is none', async () => {
     await byToken()
-    expect((await run(['auth', 'logout', '--json'])).json()).to.deep.equal({
+    expect(await homelab.json('auth logout')).to.deep.equal({
       context: 'lab',
       changed: true,
       revoked: false,
     })
     expect(fs.readdirSync(path.join(folder.path, 'secrets'))).to.deep.equal([])
-    expect((await run(['auth', 'logout', '--json'])).json()).to.deep.equal({
+    expect(await homelab.json('auth logout')).to.deep.equal({
       context: 'lab',
       changed: false,
       revoked: false,
     })
-    const status = await run(['auth', 'status'])
-    expect(status.exitCode).to.equal(4)
-    expect(status.stderr).to.include(`homelab auth login ${cluster.simulator.url}`)
+    const status = await homelab.run('auth status', {exitCode: 4})
+    expect(status.stderr).to.include(`homelab auth login ${homelab.cluster.simulator.url}`)
   })
 
   it('login sends nothing to a server with a different certificate, and exits with 3 and both fingerprints', async () => {
     const other = Array.from({length: 32}, () => 'AB').join(':')
-    const {exitCode, stdout} = await run(
-      login('--fingerprint', other, '--token-id', 'a@pve!bb', '--secret-stdin', '--json'),
-      {stdin: 'x-secret\n'},
-    )
-    expect(exitCode).to.equal(3)
+    const {stdout} = await login(`--fingerprint ${other} --token-id a@pve!bb --secret-stdin --json`, {
+      stdin: 'x-secret\n',
+      exitCode: 3,
+    })
     const {error} = JSON.parse(stdout)
     expect(error.code).to.equal('certificate-changed')
-    expect(error.details).to.deep.equal({endpoint: cluster.simulator.url, expected: other, actual: pin()})
-    expect(cluster.requests).to.deep.equal([])
+    expect(error.details).to.deep.equal({endpoint: homelab.cluster.simulator.url, expected: other, actual: pin()})
+    expect(homelab.cluster.requests).to.deep.equal([])
     expect(fs.existsSync(folder.file)).to.equal(false)
   })
 
   it('login asks to confirm the fingerprint, and names the flag without a terminal', async () => {
-    const {exitCode, stderr, stdout} = await run(login('--token-id', 'a@pve!bb', '--secret-env', 'X'))
-    expect(exitCode).to.equal(2)
+    const {stderr, stdout} = await login('--token-id a@pve!bb --secret-env X', {exitCode: 2})
     expect(stdout).to.equal('')
     expect(stderr).to.include(`SHA-256 fingerprint  ${pin()}`).and.to.include(`--fingerprint ${pin()}`)
-    expect(cluster.requests).to.deep.equal([])
+    expect(homelab.cluster.requests).to.deep.equal([])
   })
 
   it('writes nothing when the server refuses the login: exit 4', async () => {
     const wrong = '00000000-0000-4000-8000-000000000000'
-    const {exitCode, stderr} = await run(
-      login('--fingerprint', pin(), '--token-id', cluster.simulator.tokenId, '--secret-stdin'),
-      {stdin: `${wrong}\n`},
+    const {stderr} = await login(
+      `--fingerprint ${pin()} --token-id ${homelab.cluster.simulator.tokenId} --secret-stdin`,
+      {stdin: `${wrong}\n`, exitCode: 4},
     )
-    expect(exitCode).to.equal(4)
     expect(stderr).not.to.include(wrong)
     expect(fs.existsSync(folder.file)).to.equal(false)
     expect(fs.existsSync(path.join(folder.path, 'secrets'))).to.equal(false)
   })
 
   it('a password login does not offer a token without a terminal', async () => {
-    const outcome = await run(login('--fingerprint', pin(), '--user', 'root@pam', '--secret-stdin', '--json'), {
-      stdin: 'rootpw123\n',
-    })
+    const outcome = await login(`--fingerprint ${pin()} --user root@pam --secret-stdin --json`, {stdin: 'rootpw123\n'})
     expect(outcome.json()).to.deep.include({user: 'root@pam', tokenCreated: false})
     expect(folder.read())
       .to.include('user: root@pam')
       .and.to.include('passwordFile: secrets/lab')
       .and.not.to.include('rootpw123')
-    expect((await run(['auth', 'status', '--json'])).json()).to.deep.include({user: 'root@pam'})
+    expect(await homelab.json('auth status')).to.deep.include({user: 'root@pam'})
   })
 
   it('login creates no token on the server if its secret could not be stored', async () => {
     folder.write('secrets', 'a file where the folder should be')
-    const outcome = await run(
-      login('--fingerprint', pin(), '--user', 'root@pam', '--create-token', '--secret-stdin', '--json'),
-      {stdin: 'rootpw123\n'},
-    )
-    expect(outcome.exitCode).to.equal(78)
-    expect(cluster.requests.filter(({path}) => path.includes('/token/'))).to.deep.equal([])
+    await login(`--fingerprint ${pin()} --user root@pam --create-token --secret-stdin --json`, {
+      stdin: 'rootpw123\n',
+      exitCode: 78,
+    })
+    expect(homelab.cluster.requests.filter(({path}) => path.includes('/token/'))).to.deep.equal([])
   })
 
   it('a wrong password is reported without further details', async () => {
-    const {exitCode, stderr} = await run(login('--fingerprint', pin(), '--user', 'root@pam', '--secret-stdin'), {
+    const {stderr} = await login(`--fingerprint ${pin()} --user root@pam --secret-stdin`, {
       stdin: 'rootpw124\n',
+      exitCode: 4,
     })
-    expect(exitCode).to.equal(4)
     expect(stderr).to.equal(
       'error: wrong user name or password\nhint: The user name includes its realm, e.g. root@pam or admin@pve\n',
     )
   })
 
   it('login stores a reference to the secret instead of the secret', async () => {
-    const env = {LAB_SECRET: cluster.simulator.tokenSecret}
-    const outcome = await run(
-      login('--fingerprint', pin(), '--token-id', cluster.simulator.tokenId, '--secret-env', 'LAB_SECRET', '--json'),
+    const env = {LAB_SECRET: homelab.cluster.simulator.tokenSecret}
+    await login(
+      `--fingerprint ${pin()} --token-id ${homelab.cluster.simulator.tokenId} --secret-env LAB_SECRET --json`,
       {env},
     )
-    expect(outcome.exitCode).to.equal(0)
     expect(folder.read()).to.include('secretEnv: LAB_SECRET')
     expect(fs.existsSync(path.join(folder.path, 'secrets'))).to.equal(false)
-    expect((await run(['auth', 'status'], {env})).exitCode).to.equal(0)
-    expect((await run(['auth', 'status'])).exitCode).to.equal(78)
+    await homelab.run('auth status', {env})
+    await homelab.run('auth status', {exitCode: 78})
   })
 
   it('login reuses a context of the same cluster, but never one of another cluster', async () => {
     await byToken()
     folder.write('config.yaml', `${folder.read()}# a remark\n`)
-    expect((await byToken()).exitCode).to.equal(0)
+    await byToken()
     expect(folder.read()).to.include('# a remark')
     folder.write('config.yaml', 'contexts: {lab: {endpoints: [other.lan]}}\n')
-    const {exitCode, stderr} = await byToken()
-    expect(exitCode).to.equal(6)
+    const {stderr} = await byToken({exitCode: 6})
     expect(stderr).to.include('context lab already exists for another cluster')
     expect(folder.read()).to.equal('contexts: {lab: {endpoints: [other.lan]}}\n')
   })
 
   for (const place of ['its own file', 'the config file']) {
     it(`login keeps the secret of a replaced token that was in ${place}`, async () => {
-      const {tokenSecret} = cluster.simulator
+      const {tokenSecret} = homelab.cluster.simulator
       await byToken()
       expect((await byToken()).stderr).to.equal('')
       if (place === 'the config file') {
         folder.write('config.yaml', folder.read().replace('secretFile: secrets/lab', `secret: ${tokenSecret}`))
       }
 
-      const {exitCode, stderr} = await run(
-        login('--fingerprint', pin(), '--user', 'root@pam', '--no-create-token', '--secret-stdin'),
-        {
-          stdin: 'rootpw123\n',
-        },
-      )
-      expect(exitCode, stderr).to.equal(0)
+      const {stderr} = await login(`--fingerprint ${pin()} --user root@pam --no-create-token --secret-stdin`, {
+        stdin: 'rootpw123\n',
+      })
       expect(stderr).not.to.contain(tokenSecret)
       const copy = /is kept in (\S+)/.exec(stderr)![1]!
       expect(fs.readFileSync(copy, 'utf8')).to.equal(`${tokenSecret}\n`)
@@ -201,18 +190,17 @@ describe('logging in', () => {
   }
 
   it('login rejects conflicting flags and invalid addresses before any request', async () => {
-    const exit = async (argv: string[]) => (await run(argv)).exitCode
-    expect(await exit(['auth', 'login', 'http://pve1.lan', '--user', 'a@pam'])).to.equal(2)
-    expect(await exit(login('--token-id', 'a@pve!bb', '--secret-env', 'X', '--role', 'PVEAdmin'))).to.equal(2)
-    expect(await exit(login('--user', 'a@pam', '--no-create-token', '--role', 'PVEAdmin'))).to.equal(2)
-    expect(await exit(login('--name', '../x'))).to.equal(2)
-    expect(cluster.requests).to.deep.equal([])
+    await homelab.run('auth login http://pve1.lan --user a@pam', {exitCode: 2})
+    await login('--token-id a@pve!bb --secret-env X --role PVEAdmin', {exitCode: 2})
+    await login('--user a@pam --no-create-token --role PVEAdmin', {exitCode: 2})
+    await login('--name ../x', {exitCode: 2})
+    expect(homelab.cluster.requests).to.deep.equal([])
   })
 })
 
 describe('logging in with a new API token', () => {
   const SECRET = '0f0f0f0f-aaaa-4bbb-8ccc-123456789abc'
-  let folder: ConfigFolder
+  const homelab = useHomelab({cluster: 'manual', loggedIn: false})
   let server: TestServer
   let answers: Record<string, (response: ServerResponse) => void>
   const data = (value: unknown) => (response: ServerResponse) => {
@@ -232,7 +220,6 @@ describe('logging in with a new API token', () => {
   })
 
   beforeEach(async () => {
-    folder = new ConfigFolder()
     answers = {
       'GET /access/permissions': data({'/': {'VM.Audit': 1}}),
       'GET /version': data({release: '8.4', repoid: 'x', version: '8.4.1'}),
@@ -257,35 +244,14 @@ describe('logging in with a new API token', () => {
       else response.writeHead(501).end()
     })
   })
-  afterEach(async () => {
-    await server.close()
-    folder.remove()
-  })
+  afterEach(() => server.close())
 
   const nameOf = ({method, url}: Received) =>
     `${method} ${decodeURIComponent(url.replace('/api2/json', '').replace(/\?.*/, ''))}`
-  const login = (...flags: string[]) =>
-    runCommand(
-      [
-        'auth',
-        'login',
-        server.url,
-        '--name',
-        'lab',
-        '--fingerprint',
-        certificate.fingerprint,
-        '--user',
-        'root@pam',
-        '--secret-stdin',
-        '--json',
-        '--debug',
-        ...flags,
-      ],
-      {
-        configDir: folder.path,
-        stdin: 'rootpw-hunter2\n',
-      },
-    )
+  const stdin = 'rootpw-hunter2\n'
+  const loginLine = (flags: string) =>
+    `auth login ${server.url} --name lab --fingerprint ${certificate.fingerprint} --user root@pam --secret-stdin --json --debug ${flags}`
+  const login = (flags: string, options?: CommandOptions) => homelab.run(loginLine(flags), {stdin, ...options})
   const bodyOf = (name: string) =>
     Object.fromEntries(new URLSearchParams(server.received.find((request) => nameOf(request) === name)?.body))
 
@@ -294,13 +260,13 @@ describe('logging in with a new API token', () => {
     expect(outcome.json()).to.deep.include({tokenId: 'root@pam!homelab', tokenCreated: true})
     expect(bodyOf('POST /access/users/root@pam/token/homelab')).to.deep.include({privsep: '0'})
     expect(server.received.map((request) => nameOf(request))).not.to.include('PUT /access/acl')
-    expect(fs.readFileSync(path.join(folder.path, 'secrets/lab'), 'utf8')).to.equal(`${SECRET}\n`)
-    const seen = outcome.stdout + outcome.stderr + folder.read()
+    expect(fs.readFileSync(path.join(homelab.folder.path, 'secrets/lab'), 'utf8')).to.equal(`${SECRET}\n`)
+    const seen = outcome.stdout + outcome.stderr + homelab.folder.read()
     expect(seen).not.to.include(SECRET).and.not.to.include('hunter2')
   })
 
   it('login creates a token with separate privileges, and grants it the role', async () => {
-    expect((await login('--role', 'PVEVMAdmin')).exitCode).to.equal(0)
+    await login('--role PVEVMAdmin')
     expect(bodyOf('POST /access/users/root@pam/token/homelab')).to.deep.include({privsep: '1'})
     expect(bodyOf('PUT /access/acl')).to.deep.equal({
       path: '/',
@@ -312,34 +278,31 @@ describe('logging in with a new API token', () => {
 
   it('removes the token again when the role cannot be granted', async () => {
     answers['PUT /access/acl'] = refuse
-    const {exitCode} = await login('--role', 'PVEVMAdmin')
-    expect(exitCode).to.equal(4)
+    await login('--role PVEVMAdmin', {exitCode: 4})
     expect(server.received.map((request) => nameOf(request))).to.include('DELETE /access/users/root@pam/token/homelab')
-    expect(fs.existsSync(folder.file)).to.equal(false)
+    expect(fs.existsSync(homelab.folder.file)).to.equal(false)
   })
 
   it('login names the leftover token if it cannot be removed, and exits with 12', async () => {
     answers['PUT /access/acl'] = refuse
     answers['DELETE /access/users/root@pam/token/homelab'] = refuse
-    const outcome = await login('--role', 'PVEVMAdmin')
-    expect(outcome.exitCode).to.equal(12)
+    const outcome = await login('--role PVEVMAdmin', {exitCode: 12})
     expect(outcome.json().error.hint).to.include("homelab proxmox token delete 'root@pam!homelab'")
   })
   it('login removes the token if the login cannot be saved, or explains how to remove it', async () => {
     const created = answers['POST /access/users/root@pam/token/homelab']!
     answers['POST /access/users/root@pam/token/homelab'] = (response) => {
-      folder.write('config.yaml', 'contexts: [')
+      homelab.folder.write('config.yaml', 'contexts: [')
       created(response)
     }
 
     const removal = 'DELETE /access/users/root@pam/token/homelab'
-    const removed = await login('--create-token')
-    expect([removed.exitCode, server.received.map((request) => nameOf(request)).at(-1)]).to.deep.equal([78, removal])
+    const removed = await login('--create-token', {exitCode: 78})
+    expect(server.received.map((request) => nameOf(request)).at(-1)).to.equal(removal)
     expect(removed.stdout).not.to.include('api delete')
-    fs.rmSync(folder.file)
+    fs.rmSync(homelab.folder.file)
     answers[removal] = refuse
-    const left = await login('--create-token')
-    expect(left.exitCode).to.equal(78)
+    const left = await login('--create-token', {exitCode: 78})
     expect(left.json().error.hint).to.include("homelab proxmox token delete 'root@pam!homelab'")
   })
 
@@ -347,8 +310,8 @@ describe('logging in with a new API token', () => {
     const creation = 'POST /access/users/root@pam/token/homelab'
     const removal = "homelab proxmox token delete 'root@pam!homelab'"
     answers[creation] = (response) => response.destroy()
-    expect((await login('--create-token')).json().error.hint).to.include(removal)
-    const running = login('--create-token')
+    expect((await login('--create-token', {exitCode: 12})).json().error.hint).to.include(removal)
+    const running = homelab.start(loginLine('--create-token'), {stdin})
     answers[creation] = () => running.signal('SIGINT')
     const interrupted = await running
     expect(interrupted.exitCode).to.equal(130)
@@ -357,7 +320,7 @@ describe('logging in with a new API token', () => {
 
   it('bidirectional control characters in certificate names are escaped', async () => {
     const hostile = await httpsServer(await selfSigned('x\u202Enal.1evp'), () => {})
-    const {stderr} = await runCommand(['auth', 'login', hostile.url, '--user', 'root@pam'], {configDir: folder.path})
+    const {stderr} = await homelab.run(`auth login ${hostile.url} --user root@pam`, {exitCode: 2})
     await hostile.close()
     expect(stderr).to.include('CN=x\\u{202e}nal.1evp').and.not.to.include('\u202E')
   })
@@ -366,7 +329,7 @@ describe('logging in with a new API token', () => {
     answers['GET /version'] = (response) => response.writeHead(200, 'OK\u009B31m').end('{"data":{}}')
     const {fingerprint} = certificate
     const env = {HOMELAB_ENDPOINTS: server.url, HOMELAB_FINGERPRINT: fingerprint, HOMELAB_TOKEN_ID: 'a@pve!bb'}
-    const {stderr} = await runCommand(['proxmox', 'api', 'get', '/version', '--debug'], {
+    const {stderr} = await homelab.run('api get /version --debug', {
       env: {...env, HOMELAB_TOKEN_SECRET: SECRET},
       stripAnsi: false,
     })
@@ -374,15 +337,15 @@ describe('logging in with a new API token', () => {
   })
 
   it('uses learned endpoints only where no other user could have written them', async () => {
-    expect((await login('--create-token')).exitCode).to.equal(0)
+    await login('--create-token')
     const other = await httpsServer(certificate, (request, response) => answers[nameOf(request)]?.(response))
     await server.close()
-    const [name = ''] = fs.readdirSync(path.join(folder.path, 'state/endpoints'))
+    const [name = ''] = fs.readdirSync(path.join(homelab.folder.path, 'state/endpoints'))
     const {fingerprint} = certificate
     const nodes = {pve2: {endpoint: other.url, fingerprint}, pve3: {endpoint: 'https://127.0.0.1:1', fingerprint}}
     const status = async (mode: number) => {
-      folder.write(`state/endpoints/${name}`, JSON.stringify({anchor: fingerprint, nodes}), mode)
-      return (await runCommand(['auth', 'status'], {configDir: folder.path})).exitCode
+      homelab.folder.write(`state/endpoints/${name}`, JSON.stringify({anchor: fingerprint, nodes}), mode)
+      return (await homelab.start('auth status')).exitCode
     }
 
     const [open, sent, own] = [await status(0o666), other.received.length, await status(0o600)]

@@ -1,9 +1,6 @@
 import fs from 'node:fs'
-import os from 'node:os'
-import path from 'node:path'
 import {expect} from 'chai'
-import {splitCommand} from '../../../src/domain/text/split-command.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab, type Fixture} from '../../helpers/fixture.js'
 
 const TOKEN = 'automation@pve!ci'
 
@@ -28,77 +25,68 @@ const SCRIPTS = [
 
 for (const pveVersion of ['8.4', '9.3'] as const) {
   describe(`roles for backups and snapshots on ${pveVersion}`, () => {
-    let cluster: TestCluster
+    const homelab: Fixture = useHomelab({
+      cluster: {fixture: 'demo-backups', pveVersion},
+      shared: true,
+      // Each command gets a new config folder, so that no cache can stand in for a privilege.
+      defaults: () => ({configDir: fs.mkdtempSync(`${homelab.folder.path}/command-`)}),
+    })
     let env: Record<string, string>
-
-    const run = (line: string, login = {}) => cluster.run(splitCommand(`${line} --json`)!, {env: login})
-
-    async function succeed(line: string, login = {}) {
-      const result = await run(line, login)
-      expect(result.exitCode, `${line}\n${result.stdout}`).to.equal(0)
-      return result
-    }
 
     /** Replaces the token's role by the one that `auth role` prints. */
     async function grantOnly(command: string, name: string): Promise<void> {
-      const acl = cluster.simulator.world.store.of('acl')
+      const acl = homelab.cluster.simulator.world.store.of('acl')
       for (const [key, {ugid}] of [...acl.entries()]) if (ugid === TOKEN) acl.delete(key)
 
-      const role = await succeed(`auth role "${command}" --name ${name} --token '${TOKEN}'`)
-      for (const line of role.json<{commands: string[]}>().commands) await succeed(line.replace(/^homelab /, ''))
+      const role = await homelab.json(`auth role "${command}" --name ${name} --token '${TOKEN}'`)
+      for (const line of role.commands) await homelab.json(line.replace(/^homelab /, ''))
     }
 
-    before(async () => {
-      cluster = await startCluster({fixture: 'demo-backups', pveVersion})
-    })
     beforeEach(async () => {
-      const token = await succeed('proxmox api post /access/users/automation@pve/token/ci')
-      env = {HOMELAB_TOKEN_ID: TOKEN, HOMELAB_TOKEN_SECRET: token.json<{value: string}>().value}
+      const token = await homelab.json('api post /access/users/automation@pve/token/ci')
+      env = {HOMELAB_TOKEN_ID: TOKEN, HOMELAB_TOKEN_SECRET: token.value}
     })
-    afterEach(() => cluster.simulator.reset())
-    after(() => cluster.stop())
+    afterEach(() => homelab.cluster.simulator.reset())
 
     for (const commands of SCRIPTS) {
       it(`the printed role is enough for: ${commands.join('; ')}`, async () => {
         for (const [index, command] of commands.entries()) {
           await grantOnly(command, `role${index}`)
-          const {stderr, stdout} = await succeed(`proxmox ${command}`, env)
+          const {stderr, stdout} = await homelab.run(`${command} --json`, {env})
           expect(stdout + stderr).not.to.match(/permission/i)
         }
       })
     }
 
     it('the printed roles are enough to download and upload a backup', async () => {
-      const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-transfer-'))
-      try {
-        await grantOnly('backup download', 'download')
-        const file = (await succeed(`backup download dns --to '${folder}'`, env)).json().path
-        await grantOnly('backup upload', 'upload')
-        await succeed(`backup upload '${file}' --storage local`, env)
-      } finally {
-        fs.rmSync(folder, {recursive: true})
-      }
+      await grantOnly('backup download', 'download')
+      const file = (await homelab.json(`backup download dns --to ${homelab.folder.path}`, {env})).path
+      await grantOnly('backup upload', 'upload')
+      await homelab.json(`backup upload ${file} --storage local`, {env})
     })
 
     it('a backup role can change the datacenter only with --bandwidth, which prints a warning', async () => {
       await grantOnly('backup run --mode snapshot --compress zstd', 'backup')
-      expect((await run('proxmox api put /cluster/options --data keyboard=fr', env)).exitCode).to.equal(4)
-      expect((await run('auth role "backup run --bandwidth"')).stderr).to.include("datacenter's settings")
+      await homelab.json('api put /cluster/options --data keyboard=fr', {env, exitCode: 4})
+      expect((await homelab.run('auth role "backup run --bandwidth" --json')).stderr).to.include(
+        "datacenter's settings",
+      )
     })
 
     it('auth check looks at the overwritten guest for an in-place restore', async () => {
-      const checked = await succeed('auth check "backup restore scratch --in-place"')
-      expect(checked.json().privileges).to.deep.include({privilege: 'VM.Backup', path: '/vms/103', granted: true})
+      const checked = await homelab.json('auth check "backup restore scratch --in-place"')
+      expect(checked.privileges).to.deep.include({privilege: 'VM.Backup', path: '/vms/103', granted: true})
     })
 
     it('auth role and auth check reject flags that the command does not have', async () => {
       for (const line of ['role "backup restore --inplace"', 'check "vm start db -Z"', 'role "vm create --no-cores"']) {
-        const {exitCode, stdout} = await run(`auth ${line}`)
-        expect(exitCode, line).to.equal(2)
+        const {stdout} = await homelab.run(`auth ${line} --json`, {exitCode: 2})
         expect(stdout).to.include('unknown flag')
       }
 
-      await succeed('auth role "backup run -n --json -c lab --no-wait --notes \'-x y\'" "vm exec db -- ls --all"')
+      await homelab.run(
+        `auth role "backup run -n --json -c lab --no-wait --notes '-x y'" "vm exec db -- ls --all" --json`,
+      )
     })
   })
 }

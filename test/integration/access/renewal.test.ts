@@ -3,77 +3,69 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {loginDigest} from '../../../src/autopilot/cli/cluster-context.js'
 import {LoginWatch} from '../../../src/autopilot/server/daemon/login-watch.js'
-import {ConfigFolder} from '../../helpers/cli/config-folder.js'
-import {runCommand} from '../../helpers/cli/run-command.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 
 describe('logging in again', () => {
   const WITH_PASSWORD = '--user root@pam --secret-stdin --create-token'
-  let cluster: TestCluster
-  let folder: ConfigFolder
+  const homelab = useHomelab({loggedIn: false, defaults: () => ({stdin: 'demo-root-password\n'})})
 
-  const run = (line: string) =>
-    runCommand(line.trim().split(' '), {configDir: folder.path, stdin: 'demo-root-password\n'})
-  const login = (flags = '', node = 'pve1') =>
-    run(
-      `auth login ${cluster.simulator.urls[node]} --json --fingerprint ${cluster.simulator.fingerprints[node]} ${flags}`,
-    )
-  const renew = (node = 'pve1') => cluster.simulator.faults.add({kind: 'certificate', node})
-  const works = async (context: string) => (await run(`auth status ${context}`)).exitCode === 0
-  const secrets = () => fs.readdirSync(path.join(folder.path, 'secrets'))
+  function login(flags = '', {node = 'pve1', exitCode = 0} = {}) {
+    const {fingerprints, urls} = homelab.cluster.simulator
+    return homelab.run(`auth login ${urls[node]} --json --fingerprint ${fingerprints[node]} ${flags}`, {exitCode})
+  }
+
+  const renew = (node = 'pve1') => homelab.cluster.simulator.faults.add({kind: 'certificate', node})
+  const works = async (context: string) =>
+    (await homelab.run(`auth status ${context}`, {exitCode: 'any'})).exitCode === 0
+  const secrets = () => fs.readdirSync(path.join(homelab.folder.path, 'secrets'))
 
   beforeEach(async () => {
-    cluster = await startCluster()
-    folder = new ConfigFolder()
     await login(`--name lab ${WITH_PASSWORD}`)
-  })
-  afterEach(async () => {
-    await cluster.stop()
-    folder.remove()
   })
 
   it('login renews every context at the address, and changes nothing else', async () => {
-    const old = cluster.simulator.fingerprint
+    const old = homelab.cluster.simulator.fingerprint
     expect((await login(`--name second ${WITH_PASSWORD}`)).json().tokenId).to.equal('root@pam!homelab-2')
-    await run(`context add elsewhere --endpoint other.lan --fingerprint ${old}`)
-    const before = folder.read()
+    await homelab.run(`context add elsewhere --endpoint other.lan --fingerprint ${old}`)
+    const before = homelab.folder.read()
     await renew()
     expect((await login()).json()).to.include({context: 'lab', loginKept: true})
-    const {fingerprint} = cluster.simulator
-    expect(folder.read()).to.equal(before.replace(old, fingerprint).replace(old, fingerprint))
+    const {fingerprint} = homelab.cluster.simulator
+    expect(homelab.folder.read()).to.equal(before.replace(old, fingerprint).replace(old, fingerprint))
     expect([await works('lab'), await works('second')]).to.deep.equal([true, true])
   })
 
   it('a login with a new name renews no other context, also when it fails or is repeated', async () => {
-    const old = cluster.simulator.fingerprint
+    const old = homelab.cluster.simulator.fingerprint
     await renew()
-    expect((await login('--name friend --token-id root@pam!none --secret-stdin')).exitCode).to.equal(4)
+    await login('--name friend --token-id root@pam!none --secret-stdin', {exitCode: 4})
     await login(`--name friend ${WITH_PASSWORD}`)
     const {stderr} = await login('--name friend')
-    expect(folder.read()).to.contain(old)
+    expect(homelab.folder.read()).to.contain(old)
     expect([await works('lab'), await works('friend')]).to.deep.equal([false, true])
-    expect(stderr).to.contain(`homelab auth login ${cluster.simulator.url} --name lab`)
+    expect(stderr).to.contain(`homelab auth login ${homelab.cluster.simulator.url} --name lab`)
     await login('--name lab')
     expect(await works('lab')).to.equal(true)
   })
 
   it('login renews no other context if the server rejects the saved token', async () => {
     await login(`--name second ${WITH_PASSWORD}`)
-    folder.write('secrets/lab', 'wrong\n')
+    homelab.folder.write('secrets/lab', 'wrong\n')
     await renew()
-    await login('--name lab')
+    await login('--name lab', {exitCode: 2})
     expect(await works('second')).to.equal(false)
   })
 
   it('login names the deployed autopilots that still have the old fingerprint', async () => {
     const records = ['lab', 'attic'].map((context) => ({file: `/etc/${context}.yaml`, name: 'pilot', context}))
-    const state = path.join(folder.path, 'state')
+    const state = path.join(homelab.folder.path, 'state')
     fs.mkdirSync(path.join(state, 'deployed'), {recursive: true})
     fs.writeFileSync(path.join(state, 'deployed/autopilots.json'), JSON.stringify(records))
     const advice = async () => {
-      const {fingerprint, url} = cluster.simulator
-      const options = {configDir: folder.path, env: {HOMELAB_STATE_DIR: state}}
-      const {stderr} = await runCommand(['auth', 'login', url, '--fingerprint', fingerprint], options)
+      const {fingerprint, url} = homelab.cluster.simulator
+      const {stderr} = await homelab.run(`auth login ${url} --fingerprint ${fingerprint}`, {
+        env: {HOMELAB_STATE_DIR: state},
+      })
       return stderr.match(/homelab autopilot deploy.*/g)
     }
 
@@ -83,16 +75,18 @@ describe('logging in again', () => {
   })
 
   it('login sends and saves nothing until the new fingerprint is confirmed', async () => {
+    const {cluster} = homelab
     const old = cluster.simulator.fingerprint
-    const before = folder.read()
+    const before = homelab.folder.read()
     await renew()
     cluster.requests.length = 0
-    for (const flags of ['', '--yes', `--fingerprint ${old}`]) {
-      expect((await run(`auth login ${cluster.simulator.url} ${flags}`)).exitCode).not.to.equal(0)
-    }
+    const line = `auth login ${cluster.simulator.url}`
+    await homelab.run(line, {exitCode: 2})
+    await homelab.run(`${line} --yes`, {exitCode: 2})
+    await homelab.run(`${line} --fingerprint ${old}`, {exitCode: 3})
 
     expect(cluster.requests).to.deep.equal([])
-    expect(folder.read()).to.equal(before)
+    expect(homelab.folder.read()).to.equal(before)
   })
 
   it('a repeated login creates a token only for another role', async () => {
@@ -105,63 +99,67 @@ describe('logging in again', () => {
   })
 
   it('login replaces a token that the server rejects', async () => {
-    folder.write('secrets/lab', 'wrong\n')
+    homelab.folder.write('secrets/lab', 'wrong\n')
     expect((await login(WITH_PASSWORD)).json()).to.include({context: 'lab', tokenCreated: true})
     expect(await works('lab')).to.equal(true)
   })
 
   it('login at a fallback endpoint keeps the fingerprint of the first one', async () => {
-    const {url, urls} = cluster.simulator
+    const {folder} = homelab
+    const {url, urls} = homelab.cluster.simulator
     const config = folder.read().replace(url, `${url}\n      - ${urls['pve2']}`)
     folder.write('config.yaml', config)
     expect(await works('lab')).to.equal(true)
     await renew('pve2')
-    await cluster.simulator.powerOff('pve1')
+    await homelab.cluster.simulator.powerOff('pve1')
     expect(await works('lab')).to.equal(false)
-    await login('', 'pve2')
+    await login('', {node: 'pve2'})
     expect(await works('lab')).to.equal(true)
     expect(folder.read()).to.equal(config)
   })
 
   it('login neither changes nor uses the context of a project file', async () => {
+    const {folder} = homelab
     const project = folder.read()
     fs.renameSync(folder.file, path.join(folder.path, 'homelab.yaml'))
-    await run('config trust --yes')
+    await homelab.run('config trust --yes')
     await renew()
-    cluster.requests.length = 0
-    expect((await login()).stderr).to.contain('context lab has another fingerprint')
-    expect(cluster.requests).to.deep.equal([])
+    homelab.cluster.requests.length = 0
+    expect((await login('', {exitCode: 2})).stderr).to.contain('context lab has another fingerprint')
+    expect(homelab.cluster.requests).to.deep.equal([])
     expect(folder.read('homelab.yaml')).to.equal(project)
   })
 
   it('a taken token name leaves no copy of the secret, and is quoted in the hint', async () => {
     await login(`--name second ${WITH_PASSWORD} --token-name taken`)
-    const {error} = (await login(`--name lab ${WITH_PASSWORD} --token-name taken`)).json()
+    const {error} = (await login(`--name lab ${WITH_PASSWORD} --token-name taken`, {exitCode: 6})).json()
     expect(error.hint).to.contain("--token-id 'root@pam!taken'")
     expect(secrets()).to.have.members(['lab', 'second'])
   })
 
   it('a login that cannot be saved leaves only the previous secret', async () => {
+    const {folder} = homelab
     const secret = folder.read('secrets/lab')
     const invalid = `${folder.read()}unknown: 1\n`
-    cluster.intercept = (request) => {
+    homelab.cluster.intercept = (request) => {
       if (request.path.endsWith('/token/next')) folder.write('config.yaml', invalid)
       return undefined
     }
 
-    expect((await login(`--name lab ${WITH_PASSWORD} --token-name next`)).exitCode).to.equal(78)
+    await login(`--name lab ${WITH_PASSWORD} --token-name next`, {exitCode: 78})
     expect(secrets()).to.deep.equal(['lab'])
     expect(folder.read('secrets/lab')).to.equal(secret)
   })
 
   it('logout names the kept secret of a replaced token', async () => {
     await login(`--name lab ${WITH_PASSWORD} --token-name next`)
-    const {stderr} = await run('auth logout')
+    const {stderr} = await homelab.run('auth logout')
     expect(secrets()).to.have.length(1)
     expect(stderr).to.contain(secrets()[0])
   })
 
   it("the daemon's login watch reports a new fingerprint or secret once, and ignores an invalid file", async () => {
+    const {folder} = homelab
     const watch = await LoginWatch.start(() => loginDigest(folder.environment(), {context: 'lab', file: ''}, undefined))
     await renew()
     await login()

@@ -1,16 +1,12 @@
-import fs from 'node:fs'
-import os from 'node:os'
-import path from 'node:path'
 import {expect} from 'chai'
 import {systemClock} from '../../../src/domain/time/clock.js'
-import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
+import type {TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('--all-contexts', () => {
+  const homelab = useHomelab({cluster: 'manual', shared: true, loggedIn: false})
   let home: TestCluster, attic: TestCluster, parents: TestCluster
-  let configDir: string
 
-  const run = (line: string, options: RunOptions = {}) => runCommand(line.split(' '), {configDir, ...options})
   const contextsIn = (rows: {context: string}[]) => [...new Set(rows.map(({context}) => context))]
   const contextOf = ({simulator}: TestCluster) => ({
     endpoints: [simulator.url],
@@ -24,11 +20,11 @@ describe('--all-contexts', () => {
       attic: contextOf(attic),
       parents: {...contextOf(parents), ...changesToParents},
     }
-    fs.writeFileSync(path.join(configDir, 'config.yaml'), JSON.stringify({contexts}), {mode: 0o600})
+    homelab.folder.write('config.yaml', JSON.stringify({contexts}))
   }
 
   /** Lets `parents` hang. Its two waits of five seconds pass as soon as no other server is being waited for. */
-  function runWithHang(line: string) {
+  function runWithHang(line: string, exitCode: number) {
     parents.intercept = () => ({holdRequest: () => new Promise(() => {})})
     const waiting = new Set<AbortSignal | undefined>()
     async function sleep(ms: number, signal?: AbortSignal): Promise<void> {
@@ -40,15 +36,14 @@ describe('--all-contexts', () => {
       waiting.delete(signal)
     }
 
-    return run(line, {runtime: {sleep}})
+    return homelab.run(line, {exitCode, runtime: {sleep}})
   }
 
   before(async () => {
-    configDir = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-contexts-'))
-    home = await startCluster()
-    attic = await startCluster()
-    parents = await startCluster()
-    for (const cluster of [home, attic]) await cluster.run(['proxmox', 'backup', 'run', '100'])
+    home = await homelab.startCluster()
+    attic = await homelab.startCluster()
+    parents = await homelab.startCluster()
+    for (const cluster of [home, attic]) await homelab.run('backup run 100', {env: cluster.env})
   })
 
   beforeEach(() => {
@@ -57,18 +52,11 @@ describe('--all-contexts', () => {
     configure()
   })
 
-  after(async () => {
-    for (const cluster of [home, attic, parents]) await cluster.stop()
-
-    fs.rmSync(configDir, {recursive: true, force: true})
-  })
-
   for (const topic of ['vm', 'lxc', 'node', 'storage', 'backup']) {
     it(`prints the other servers in ${topic} list if one hangs`, async () => {
-      const listed = await runWithHang(`${topic} list -A --sort context --json`)
+      const listed = await runWithHang(`${topic} list -A --sort context --json`, 9)
       expect(listed.stderr).to.include('parents: no answer for 10 seconds')
       expect(contextsIn(listed.json())).to.deep.equal(['attic', 'home'])
-      expect(listed.exitCode).to.equal(9)
     })
   }
 
@@ -77,7 +65,7 @@ describe('--all-contexts', () => {
     ['doctor --check snapshots', 9],
   ] as const) {
     it(`reports the other servers in ${line} if one hangs`, async () => {
-      const report = await runWithHang(`${line} -A --json`)
+      const report = await runWithHang(`${line} -A --json`, exitCode)
       const [first, second, third] = report.json().results
       for (const result of [first, second]) {
         expect(result)
@@ -86,12 +74,11 @@ describe('--all-contexts', () => {
       }
 
       expect(third).to.nested.include({target: 'parents', ok: false, 'error.code': 'unreachable'})
-      expect(report.exitCode).to.equal(exitCode)
     })
   }
 
   it('names the context in the hints of each section', async () => {
-    const {stdout} = await run('backup audit -A')
+    const {stdout} = await homelab.run('backup audit -A', {exitCode: 10})
     expect(stdout.split(/^== \w+ ==$/m)[2]).to.include('homelab -c attic proxmox')
     expect(stdout).not.to.include('homelab proxmox')
   })
@@ -103,71 +90,72 @@ describe('--all-contexts', () => {
   })) {
     it(`sends nothing to a server that needs ${what}`, async () => {
       configure(changes)
-      const report = await run('doctor --check snapshots -A --json', {env: {...home.env, HOMELAB_CONTEXT: 'home'}})
+      const report = await homelab.run('doctor --check snapshots -A --json', {
+        env: {...home.env, HOMELAB_CONTEXT: 'home'},
+        exitCode: 9,
+      })
       expect(report.stderr).to.include('error: parents: ')
       expect(report.json().summary).to.deep.equal({ok: 2, failed: 1})
-      expect(report.exitCode).to.equal(9)
       expect(parents.requests).to.deep.equal([])
     })
   }
 
   it('selects among the guests of all servers', async () => {
-    await attic.run(['proxmox', 'api', 'put', '/nodes/pve1/qemu/100/config', '-d', 'tags=rare'])
-    expect((await run('backup audit -A -l tag=rare --jq .results[].target')).stdout).to.equal('attic\n')
-    expect((await run('vm list -A --node absent')).exitCode).to.equal(5)
+    await homelab.run('api put /nodes/pve1/qemu/100/config -d tags=rare', {env: attic.env})
+    expect((await homelab.run('backup audit -A -l tag=rare --jq .results[].target')).stdout).to.equal('attic\n')
+    await homelab.run('vm list -A --node absent', {exitCode: 5})
   })
 
   describe('with a node that has been offline for ten minutes', () => {
     let degraded: TestCluster
 
     before(async () => {
-      degraded = await startCluster()
-      await home.run('proxmox vm create photos ubuntu-22.04 --vmid 700'.split(' '))
-      await degraded.run('proxmox vm create photos ubuntu-22.04 --node pve2'.split(' '))
+      degraded = await homelab.startCluster()
+      await homelab.run('vm create photos ubuntu-22.04 --vmid 700', {env: home.env})
+      await homelab.run('vm create photos ubuntu-22.04 --node pve2', {env: degraded.env})
       await degraded.simulator.powerOff('pve2')
       await degraded.simulator.advance(600)
     })
     beforeEach(() => configure(contextOf(degraded)))
-    after(() => degraded.stop())
 
     for (const command of ['backup audit', 'backup list']) {
       it(`${command} does not skip a server whose nameless guest may be the requested one`, async () => {
-        const {exitCode, stderr} = await run(`${command} photos -A`)
+        const {stderr} = await homelab.run(`${command} photos -A`, {exitCode: 9})
         expect(stderr).to.include('skipping attic').and.include('error: parents: ').and.include('have no names now')
-        expect(exitCode).to.equal(9)
       })
     }
 
     it('skips that server if it lacks the requested VMID', async () => {
-      expect((await run('backup audit 700 -A')).stderr).to.include('skipping parents')
+      expect((await homelab.run('backup audit 700 -A')).stderr).to.include('skipping parents')
     })
   })
 
   it('names a single context in hints, unless it is the default', async () => {
     const env = {HOMELAB_CONTEXT: 'home'}
-    expect((await run('-c attic vm show nope', {env})).stderr).to.include('homelab -c attic proxmox vm list')
-    expect((await run('-c attic doctor', {env})).stdout).to.include('homelab -c attic proxmox')
-    expect((await run('-c home vm show nope', {env})).stderr).to.include('homelab proxmox vm list')
+    expect((await homelab.run('-c attic vm show nope', {env, exitCode: 5})).stderr).to.include(
+      'homelab -c attic proxmox vm list',
+    )
+    expect((await homelab.run('-c attic doctor', {env, exitCode: 10})).stdout).to.include('homelab -c attic proxmox')
+    expect((await homelab.run('-c home vm show nope', {env, exitCode: 5})).stderr).to.include('homelab proxmox vm list')
   })
 
   it('names a context that HOMELAB_CONTEXT may have selected for only this command', async () => {
-    await run('context use home')
-    const {stderr} = await run('vm show nope', {env: {HOMELAB_CONTEXT: 'attic'}})
+    await homelab.run('context use home')
+    const {stderr} = await homelab.run('vm show nope', {env: {HOMELAB_CONTEXT: 'attic'}, exitCode: 5})
     expect(stderr).to.include('homelab -c attic proxmox vm list')
   })
 
   it("leaves a command in a guest's notes unchanged, beside a hint that names the context", async () => {
     const notes = 'homelab proxmox vm reboot db'
-    const line = ['-c', 'attic', 'vm', 'set', 'db', '--cores', '3', '--description', notes]
-    const {stdout} = await runCommand(line, {configDir})
+    const {stdout} = await homelab.run(`-c attic vm set db --cores 3 --description '${notes}'`)
     expect(stdout).to.include(notes).and.include('restart: homelab -c attic proxmox vm reboot db')
-    expect((await run('-c attic vm show db --json')).json().config.description).to.include(notes)
+    expect((await homelab.json('-c attic vm show db')).config.description).to.include(notes)
   })
 
   it('suggests a grant with the usual login only if that belongs to the same server', async () => {
     const token = {id: 'automation@pve!separated', secret: 'aaaaaaaa-0000-4000-8000-000000000003'}
     const refusal = async () =>
-      (await run('-c parents api get /cluster/status', {env: {HOMELAB_CONTEXT: 'home'}})).stderr
+      (await homelab.run('-c parents api get /cluster/status', {env: {HOMELAB_CONTEXT: 'home'}, exitCode: 4})).stderr
     configure({token})
     expect(await refusal()).to.include('homelab -c parents proxmox acl add')
     configure({...contextOf(home), token})
@@ -175,6 +163,6 @@ describe('--all-contexts', () => {
   })
 
   it('refuses --context and -o name', async () => {
-    for (const flag of ['-c home', '-o name']) expect((await run(`vm list -A ${flag}`)).exitCode).to.equal(2)
+    for (const flag of ['-c home', '-o name']) await homelab.run(`vm list -A ${flag}`, {exitCode: 2})
   })
 })

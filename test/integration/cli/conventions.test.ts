@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {listResultFields} from '../../../src/cli/result-fields.js'
 import {allCommands, runCommand} from '../../helpers/cli/run-command.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 
 /** Old spellings of flags, and the commands in which the word has another meaning. */
 const OLD_FLAGS = {
@@ -40,14 +40,7 @@ function objectsIn(value: unknown): Record<string, unknown>[] {
 }
 
 describe('the conventions of all commands', () => {
-  let cluster: TestCluster
-  before(async () => {
-    cluster = await startCluster({pveVersion: '9.3'})
-  })
-  after(() => cluster.stop())
-
-  const run = (line: string, ...more: string[]) => cluster.run(['proxmox', ...line.split(' '), ...more])
-  const json = async (line: string) => (await run(line, '--json')).json()
+  const homelab = useHomelab({cluster: {pveVersion: '9.3'}, shared: true})
 
   it('-h of every command has at most 40 lines at 80 columns', async () => {
     for (const {id} of await allCommands()) {
@@ -87,7 +80,7 @@ describe('the conventions of all commands', () => {
       .map(({id}) => id.split(':').slice(1).join(' '))
     expect(reading.length).to.be.above(30)
     for (const line of [...SAMPLES, ...reading]) {
-      const result = await json(line)
+      const result = await homelab.json(line, {exitCode: SAMPLES.includes(line) ? 0 : 'any'})
       if (SAMPLES.includes(line)) expect(result.error, line).to.equal(undefined)
 
       expect(JSON.stringify(result), line).not.to.match(/T\d\d:\d\d:\d\d[.+-][\d:]+Z?"/)
@@ -106,22 +99,28 @@ describe('the conventions of all commands', () => {
       'backup list --columns createdAt --sort createdAt -o csv',
       'backup audit dns --columns newest.createdAt --sort newest.createdAt -o csv',
     ]
-    for (const line of lines) expect((await run(line)).stdout, line).to.match(/createdAt(: |.*\s+)[\d-]+T[\d:]+Z/)
+    for (const line of lines) {
+      expect((await homelab.run(line)).stdout, line).to.match(/createdAt(: |.*\s+)[\d-]+T[\d:]+Z/)
+    }
   })
 
   it('a time that a user wrote, and the time of a log entry, keep their form', async () => {
     const description = '2026-01-02T03:04:05.678Z'
-    expect(await json(`snapshot create db dated -d ${description}`)).to.include({name: 'dated', guest: 'db', vmid: 100})
-    expect(await json('snapshot show db dated')).to.include({description})
-    expect((await json('cluster log'))[0]).to.have.property('time')
+    expect(await homelab.json(`snapshot create db dated -d ${description}`)).to.include({
+      name: 'dated',
+      guest: 'db',
+      vmid: 100,
+    })
+    expect(await homelab.json('snapshot show db dated')).to.include({description})
+    expect((await homelab.json('cluster log'))[0]).to.have.property('time')
   })
 
   it('old spellings of flags still work', async () => {
     for (const flag of ['--unset', '--delete']) {
-      expect((await run(`vm config set db ${flag} cores --dry-run`)).stdout).to.contain('cores')
+      expect((await homelab.run(`vm config set db ${flag} cores --dry-run`)).stdout).to.contain('cores')
     }
 
-    await run('storage set nas --nodes pve1,pve2,pve3')
+    await homelab.run('storage set nas --nodes pve1,pve2,pve3')
     for (const [line, current, old] of [
       ['vm clone git copy --storage nas FLAG pve1', '--node', '--target'],
       ['vm clone git copy --storage nas FLAG vmdk', '--disk-format', '--format'],
@@ -130,10 +129,8 @@ describe('the conventions of all commands', () => {
       ['storage set nas FLAG nodes', '--unset', '--delete'],
     ] as const) {
       for (const flag of [current, old]) {
-        const {stderr, stdout} = await run(
-          line.replace('FLAG', flag),
-          line.includes('move') ? '--dry-run' : '--print-native',
-        )
+        const preview = line.includes('move') ? '--dry-run' : '--print-native'
+        const {stderr, stdout} = await homelab.run(`${line.replace('FLAG', flag)} ${preview}`)
         expect(stdout, stderr).to.contain(`${old} ${line.split(' ').at(-1)}`)
       }
     }
@@ -141,21 +138,21 @@ describe('the conventions of all commands', () => {
 
   it('--node filters lists of guests', async () => {
     for (const noun of ['vm', 'lxc', 'template', 'snapshot']) {
-      const names = async (filter: string) => (await run(`${noun} list ${filter} -o name`)).stdout
+      const names = async (filter: string) => (await homelab.run(`${noun} list ${filter} -o name`)).stdout
       expect(await names('--node pve2'), noun).to.equal(await names('-l node=pve2'))
-      expect((await run(`${noun} list --node pve9`)).exitCode, noun).to.equal(5)
+      await homelab.run(`${noun} list --node pve9`, {exitCode: 5})
     }
   })
 
   it('waiting for an address returns it', async () => {
-    const {address} = await json('vm ip db')
-    expect(await json('vm wait db --for running --for ip4')).to.include({address})
-    expect(await json('vm start db --wait-for ip4')).to.include({address})
+    const {address} = await homelab.json('vm ip db')
+    expect(await homelab.json('vm wait db --for running --for ip4')).to.include({address})
+    expect(await homelab.json('vm start db --wait-for ip4')).to.include({address})
   })
 
   it('--jq is checked before a change, and prints one line per result in a pipe', async () => {
-    expect(await run('snapshot create db filtered --jq', '{name')).to.include({exitCode: 2})
-    const created = await run('snapshot create db filtered --jq', '{name}, (.createdAt | fromdate | type)')
-    expect(created).to.include({exitCode: 0, stdout: '{"name":"filtered"}\nnumber\n'})
+    await homelab.run("snapshot create db filtered --jq '{name'", {exitCode: 2})
+    const created = await homelab.run("snapshot create db filtered --jq '{name}, (.createdAt | fromdate | type)'")
+    expect(created).to.include({stdout: '{"name":"filtered"}\nnumber\n'})
   })
 })

@@ -1,10 +1,10 @@
 import fs from 'node:fs'
-import os from 'node:os'
 import path from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
 import {expect} from 'chai'
 import type {RunningCommand} from '../../helpers/cli/run-command.js'
-import {startCluster, type Interceptor, type SentRequest, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
+import type {Interceptor, SentRequest} from '../../helpers/proxmox/cluster.js'
 import {keepState} from '../../helpers/proxmox/needed-privileges.js'
 
 /** Each command, with the commands that prepare it. */
@@ -56,27 +56,14 @@ function faultAt(step: string, fault: (typeof WRITE_FAULTS)[number], command: Ru
 }
 
 describe('a fault at each step of a command', () => {
-  let cluster: TestCluster
-  let configDir: string
-
-  beforeEach(async () => {
-    cluster = await startCluster({pveVersion: '9.2'})
-    configDir = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-sweep-'))
-  })
-  afterEach(async () => {
-    await cluster.stop()
-    fs.rmSync(configDir, {recursive: true})
-  })
-
-  const run = (line: string) =>
-    cluster.run(['proxmox', ...line.split(' '), '--json'], {configDir, env: {HOMELAB_POLL_INTERVAL: '10ms'}})
-  const volumes = () => [...cluster.simulator.world.store.of('volumes').values()].map(({volid}) => volid)
+  const homelab = useHomelab({cluster: {pveVersion: '9.2'}, defaults: () => ({env: {HOMELAB_POLL_INTERVAL: '10ms'}})})
+  const volumes = () => [...homelab.cluster.simulator.world.store.of('volumes').values()].map(({volid}) => volid)
 
   /** Guests and jobs after all tasks have ended, without the values that are random or depend on the time. */
   async function endState(): Promise<unknown> {
-    const {store} = cluster.simulator.world
+    const {store} = homelab.cluster.simulator.world
     while ([...store.of('tasks').values()].some(({status}) => status === undefined)) await sleep(10)
-    cluster.simulator.sendUpdates()
+    homelab.cluster.simulator.sendUpdates()
     const guests = [...store.of('guests').values()]
       .toSorted((a, b) => a.vmid - b.vmid)
       .map(({config, node, run: running, snapshots = {}}) => ({
@@ -95,14 +82,15 @@ describe('a fault at each step of a command', () => {
   for (const [line, setup] of Object.entries(SCENARIOS)) {
     it(`"${line}" reports its work after a fault at any request, and a retry finishes it`, async function () {
       this.timeout(900_000)
-      for (const preparation of setup) expect((await run(preparation)).exitCode, preparation).to.equal(0)
+      const {cluster} = homelab
+      for (const preparation of setup) await homelab.json(preparation)
 
       const reset = keepState(cluster)
       const backups = volumes().filter((volume) => volume.includes(':backup/'))
       const steps = new Set<string>()
       const nameOf = stepNamer()
       cluster.intercept = (request) => void steps.add(nameOf(request))
-      expect((await run(line)).exitCode).to.equal(0)
+      await homelab.json(line)
       const expected = await endState()
 
       let failures = 0
@@ -111,9 +99,9 @@ describe('a fault at each step of a command', () => {
         for (const fault of isRead ? (['busy node'] as const) : WRITE_FAULTS) {
           reset()
           cluster.simulator.sendUpdates()
-          fs.rmSync(path.join(configDir, 'state'), {recursive: true, force: true})
+          fs.rmSync(path.join(homelab.folder.path, 'state'), {recursive: true, force: true})
           cluster.requests.length = 0
-          const command = run(line)
+          const command = homelab.start(`${line} --json`)
           cluster.intercept = faultAt(step, fault, command)
           const {exitCode, json, stdout} = await command
           cluster.intercept = undefined
@@ -127,7 +115,7 @@ describe('a fault at each step of a command', () => {
             }
 
             await endState()
-            const retried = await run(line)
+            const retried = await homelab.start(`${line} --json`)
             expect(retried.exitCode, title + retried.stdout).to.equal(0)
           }
 

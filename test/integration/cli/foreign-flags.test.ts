@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {fullWords} from '../../../src/cli/main.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
 import {runProcess} from '../../helpers/cli/run-process.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 
 const JQ = 'use --jq EXPR to format the output; --json shows the available fields'
 const METHOD = 'the method is part of the command (get, post, put or delete): homelab proxmox api get PATH'
@@ -41,66 +41,64 @@ const HINTS: Readonly<Record<string, string>> = {
 }
 
 describe('flags of gh and kubectl', () => {
-  let cluster: TestCluster
-  before(async () => {
-    cluster = await startCluster()
-  })
-  after(() => cluster.stop())
-
-  const run = (line: string) => cluster.run(line.split(' '))
-  const jsonOf = async (line: string) => (await run(line)).json()
+  const homelab = useHomelab({shared: true})
 
   it('-o wide prints the same table as --wide', async () => {
-    const {stdout} = await run('vm list -o wide')
+    const {stdout} = await homelab.run('vm list -o wide')
     const header = (table: string) => table.split('\n')[0]?.split(/ {2,}/)
-    expect(header(stdout)).to.deep.equal(header((await run('vm list --wide')).stdout))
-    expect(header(stdout)).not.to.deep.equal(header((await run('vm list')).stdout))
-    expect((await run('vm show db -o wide')).exitCode).to.equal(0)
+    expect(header(stdout)).to.deep.equal(header((await homelab.run('vm list --wide')).stdout))
+    expect(header(stdout)).not.to.deep.equal(header((await homelab.run('vm list')).stdout))
+    await homelab.run('vm show db -o wide')
   })
 
   for (const line of ['--json name,status', '--json=name,status']) {
     it(`${line} selects fields of a list and of an object`, async () => {
       const db = {name: 'db', status: 'running'}
-      expect(await jsonOf(`vm list ${line} -l name=db`)).to.deep.equal([db])
-      expect(await jsonOf(`vm show db ${line}`)).to.deep.equal(db)
-      expect(await jsonOf(`vm show ${line} db`)).to.deep.equal(db)
+      expect((await homelab.run(`vm list ${line} -l name=db`)).json()).to.deep.equal([db])
+      expect((await homelab.run(`vm show db ${line}`)).json()).to.deep.equal(db)
+      expect((await homelab.run(`vm show ${line} db`)).json()).to.deep.equal(db)
     })
   }
 
   it('--json selects a single field if the command has all its arguments', async () => {
-    expect(await jsonOf('vm list -l name=db --json vmid')).to.deep.equal([{vmid: 100}])
-    expect(await jsonOf('vm show db --json vmid')).to.deep.equal({vmid: 100})
+    expect((await homelab.run('vm list -l name=db --json vmid')).json()).to.deep.equal([{vmid: 100}])
+    expect((await homelab.run('vm show db --json vmid')).json()).to.deep.equal({vmid: 100})
   })
 
   it('--json NAME still passes NAME as an argument', async () => {
-    expect(await jsonOf('vm show --json db')).to.include({name: 'db', vmid: 100})
-    expect(await jsonOf('snapshot list --json db')).to.deep.equal(await jsonOf('snapshot list db --json'))
-    expect((await jsonOf('vm show --json db git')).error.message).to.equal('unexpected argument "git"')
+    expect((await homelab.run('vm show --json db')).json()).to.include({name: 'db', vmid: 100})
+    expect((await homelab.run('snapshot list --json db')).json()).to.deep.equal(await homelab.json('snapshot list db'))
+    expect((await homelab.run('vm show --json db git', {exitCode: 2})).json().error.message).to.equal(
+      'unexpected argument "git"',
+    )
   })
 
   it('--json fields are selected after --sort and before --jq', async () => {
-    const {stdout} = await run('vm list -l tag=production --json name --sort vmid:desc --jq .[0]')
+    const {stdout} = await homelab.run('vm list -l tag=production --json name --sort vmid:desc --jq .[0]')
     expect(JSON.parse(stdout)).to.deep.equal({name: 'git'})
   })
 
   it('--json omits a valid field that a row does not have', async () => {
-    expect(await jsonOf('vm list -l name=db --json name,pool')).to.deep.equal([{name: 'db'}])
+    expect((await homelab.run('vm list -l name=db --json name,pool')).json()).to.deep.equal([{name: 'db'}])
   })
 
   it('--json lists the valid fields if one is unknown', async () => {
-    const {error} = await jsonOf('vm list --json=name,staus')
+    const {error} = (await homelab.run('vm list --json=name,staus', {exitCode: 2})).json()
     expect(error).to.include({exitCode: 2, message: '--json: the result has no field "staus"'})
     expect(error.hint).to.match(/^did you mean status\? fields: vmid, name, /)
   })
 
   it('--json with fields stops a command that makes changes, and suggests a working --jq', async () => {
     for (const line of ['--json vmid,node', '--json=vmid,node']) {
-      expect((await jsonOf(`vm rename scratch playpen ${line}`)).error.hint).to.equal(
+      expect((await homelab.run(`vm rename scratch playpen ${line}`, {exitCode: 2})).json().error.hint).to.equal(
         "to select fields, use --jq '{vmid,node}'",
       )
     }
 
-    expect(await jsonOf('vm rename scratch playpen --jq {vmid,node}')).to.deep.equal({vmid: 103, node: 'pve2'})
+    expect((await homelab.run('vm rename scratch playpen --jq "{vmid,node}"')).json()).to.deep.equal({
+      vmid: 103,
+      node: 'pve2',
+    })
   })
 
   it('a value or a guest command that looks like a boolean flag is passed on', async () => {
@@ -110,7 +108,7 @@ describe('flags of gh and kubectl', () => {
   })
 
   it('api PATH sends a GET request', async () => {
-    const version = await jsonOf('api get /version')
+    const version = (await homelab.run('api get /version')).json()
     for (const line of [
       'api /version',
       'api version',
@@ -118,7 +116,7 @@ describe('flags of gh and kubectl', () => {
       'api --json /version',
       'api GET version',
     ]) {
-      expect(await jsonOf(line), line).to.deep.equal(version)
+      expect((await homelab.run(line)).json(), line).to.deep.equal(version)
     }
   })
 
@@ -141,8 +139,7 @@ describe('flags of gh and kubectl', () => {
   })
 
   it('whoami runs auth status', async () => {
-    const {exitCode, stdout} = await run('whoami')
-    expect(exitCode).to.equal(0)
+    const {stdout} = await homelab.run('whoami')
     expect(stdout).to.match(/^Token +automation@pve!homelab$/m)
   })
 

@@ -1,31 +1,20 @@
 import {execFile} from 'node:child_process'
-import fs from 'node:fs'
-import os from 'node:os'
-import path from 'node:path'
 import {promisify} from 'node:util'
 import {expect} from 'chai'
 import {HOMELAB} from '../../helpers/cli/program.js'
 import {configuration} from '../../helpers/cli/run-command.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 
 describe('a script', () => {
-  let cluster: TestCluster
-
-  beforeEach(async () => {
-    cluster = await startCluster()
-  })
-
-  afterEach(() => cluster.stop())
-
-  const run = (line: string) => cluster.run(['proxmox', ...line.split(' ')])
-  const guests = () => cluster.simulator.world.store.of('guests')
+  const homelab = useHomelab()
+  const guests = () => homelab.cluster.simulator.world.store.of('guests')
   const answer = (data: unknown) => ({answer: {status: 200, reason: 'OK', body: JSON.stringify({data})}})
 
   it('gets only task IDs from --no-wait', async () => {
-    const {stderr, stdout} = await run('backup run db git --storage nas --no-wait')
+    const {stderr, stdout} = await homelab.run('backup run db git --storage nas --no-wait')
     expect(stdout).to.match(/^(UPID:\S+\n){2}$/)
     expect(stderr).to.contain('2 started')
-    expect((await run('vm start db --no-wait')).stdout).to.equal('')
+    expect((await homelab.run('vm start db --no-wait')).stdout).to.equal('')
   })
 
   for (const [line, exitCode] of [
@@ -37,7 +26,7 @@ describe('a script', () => {
     ['snapshot list', 0],
   ] as const) {
     it(`gets exit code ${exitCode} from "${line}" if the selector matches nothing`, async () => {
-      expect((await run(`${line} -l tag=typo`)).exitCode).to.equal(exitCode)
+      await homelab.run(`${line} -l tag=typo`, {exitCode})
     })
   }
 
@@ -47,9 +36,9 @@ describe('a script', () => {
     'job create db --id fresh --schedule 02:00 --storage nas',
   ]) {
     it(`repeats "${line}"`, async () => {
-      expect((await run(`${line} --if-not-exists`)).exitCode).to.equal(0)
-      expect((await run(`${line} --if-not-exists --json`)).json()).to.include({changed: false})
-      expect((await run(line)).exitCode).to.equal(6)
+      await homelab.run(`${line} --if-not-exists`)
+      expect(await homelab.json(`${line} --if-not-exists`)).to.include({changed: false})
+      await homelab.run(line, {exitCode: 6})
     })
   }
 
@@ -72,72 +61,66 @@ describe('a script', () => {
     'backup delete nas:backup/vzdump-qemu-100-2020_01_01-00_00_00.vma.zst',
   ]) {
     it(`skips "${line}" with --if-exists`, async () => {
-      expect((await run(`${line} --yes --if-exists --json`)).json()).to.include({changed: false})
-      expect((await run(`${line} --yes`)).exitCode).to.equal(5)
+      expect(await homelab.json(`${line} --yes --if-exists`)).to.include({changed: false})
+      await homelab.run(`${line} --yes`, {exitCode: 5})
     })
   }
 
   it('deletes the guests that exist among several', async () => {
-    expect((await run('vm delete gone 103 --if-exists --yes')).exitCode).to.equal(0)
+    await homelab.run('vm delete gone 103 --if-exists --yes')
     expect(guests().has('103')).to.equal(false)
   })
 
   it('does not take a guest that may be hidden for absent', async () => {
-    cluster.intercept = (request) => (request.path === '/access/permissions' ? answer({'/vms': {}}) : undefined)
-    expect((await run('vm delete gone --if-exists --yes')).exitCode).to.equal(4)
+    homelab.cluster.intercept = (request) => (request.path === '/access/permissions' ? answer({'/vms': {}}) : undefined)
+    await homelab.run('vm delete gone --if-exists --yes', {exitCode: 4})
   })
 
   it('needs only the privileges that list all backups to skip an absent one', async () => {
-    const exitCodeWith = async (guestPrivileges: object) => {
+    const deleteWith = async (guestPrivileges: object, exitCode: number) => {
       const held = {'/storage': {'Datastore.AllocateSpace': 1}, '/vms': guestPrivileges}
-      cluster.intercept = (request) => (request.path === '/access/permissions' ? answer(held) : undefined)
-      return (await run('backup delete gone@latest --if-exists --yes')).exitCode
+      homelab.cluster.intercept = (request) => (request.path === '/access/permissions' ? answer(held) : undefined)
+      await homelab.run('backup delete gone@latest --if-exists --yes', {exitCode})
     }
 
-    expect(await exitCodeWith({'VM.Backup': 1})).to.equal(0)
-    expect(await exitCodeWith({'VM.Audit': 1})).to.equal(4)
+    await deleteWith({'VM.Backup': 1}, 0)
+    await deleteWith({'VM.Audit': 1}, 4)
   })
 
   it('does not take a guest of an offline node for absent', async () => {
     const nameless = {id: 'qemu/900', type: 'qemu', vmid: 900, node: 'pve9', status: 'unknown'}
-    cluster.intercept = (request) => (request.path === '/cluster/resources' ? answer([nameless]) : undefined)
+    homelab.cluster.intercept = (request) => (request.path === '/cluster/resources' ? answer([nameless]) : undefined)
     for (const line of ['vm delete gone', 'snapshot delete gone clean', 'backup delete gone@latest']) {
-      expect((await run(`${line} --if-exists --yes`)).exitCode, line).to.equal(5)
+      await homelab.run(`${line} --if-exists --yes`, {exitCode: 5})
     }
   })
 
   it('waits for a running backup with delete --force, but not for a stale lock', async () => {
     const {config, node} = guests().get('103')!
     guests().update('103', {config: {...config, lock: 'backup'}})
-    expect((await run('vm delete 103 --force --yes')).exitCode).to.equal(6)
+    await homelab.run('vm delete 103 --force --yes', {exitCode: 6})
 
     const upid = `UPID:${node}:00000001:00000001:00000001:vzdump::root@pam:`
     let reads = 0
-    cluster.intercept = (request) => {
+    homelab.cluster.intercept = (request) => {
       if (request.path.endsWith('/103/config') && ++reads === 5) guests().update('103', {config})
       if (!request.path.endsWith('/tasks')) return undefined
       return answer([{upid, node, type: 'vzdump', id: '', user: 'root@pam', starttime: 1, pid: 1, pstart: 1}])
     }
 
-    const {exitCode, stderr} = await run('vm delete 103 --force --yes --poll-interval 100ms')
-    expect(exitCode, stderr).to.equal(0)
+    await homelab.run('vm delete 103 --force --yes --poll-interval 100ms')
     expect(guests().has('103')).to.equal(false)
   })
 
   it('runs the CI example twice, the second time after a cancelled run', async () => {
-    const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-ci-'))
     const script = `homelab() { ${HOMELAB} "$@"; }; . docs/examples/ci/test-vm.sh`
-    const env = {...cluster.env, HOME: home, PATH: process.env['PATH']}
+    const env = {...homelab.cluster.env, HOME: homelab.folder.path, PATH: process.env['PATH']}
     const runExample = () => promisify(execFile)('sh', ['-c', script], {env})
-    try {
-      await runExample()
-      expect((await run('vm create ci-test ubuntu-22.04 --tag ci')).exitCode).to.equal(0)
-      await run('snapshot create ci-test clean')
-      expect((await runExample()).stdout).to.contain('snapshot clean already exists')
-      expect((await run('vm show ci-test')).exitCode).to.equal(5)
-    } finally {
-      fs.rmSync(home, {recursive: true, force: true})
-    }
+    await runExample()
+    await homelab.run('vm create ci-test ubuntu-22.04 --tag ci')
+    await homelab.run('snapshot create ci-test clean')
+    expect((await runExample()).stdout).to.contain('snapshot clean already exists')
+    await homelab.run('vm show ci-test', {exitCode: 5})
   }).timeout(180_000)
 })
 

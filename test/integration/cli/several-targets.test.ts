@@ -1,7 +1,7 @@
 import {expect} from 'chai'
-import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {shellLine} from '../../../src/domain/text/shell-words.js'
 import {allCommands} from '../../helpers/cli/run-command.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 
 const TASKS = ['1', '2'].map((pid) => `UPID:pve1:0000000${pid}:00000001:65000000:qmstart:100:root@pam:`)
 
@@ -56,34 +56,24 @@ function isResults({results, summary}: Document, isPreview: boolean): boolean {
 }
 
 describe('several targets', () => {
-  let cluster: TestCluster
-  let folder: ConfigFolder
-  before(async () => {
-    cluster = await startCluster()
-    folder = new ConfigFolder()
-    folder.write('homelab-autopilot.yaml', 'backup: {storage: nas}\nservices: [{name: db, type: vm}]\n')
-  })
-  after(async () => {
-    folder.remove()
-    await cluster.stop()
+  const homelab = useHomelab({shared: true})
+  before(() => {
+    homelab.folder.write('homelab-autopilot.yaml', 'backup: {storage: nas}\nservices: [{name: db, type: vm}]\n')
   })
 
   it('the failure of one target reaches stderr in every format, unless a terminal shows it already', async () => {
-    const start = (flags: string[], options = {}) =>
-      cluster.run(['proxmox', 'snapshot', 'create', 'git', 'dns', 'one', '--dry-run', '--quiet', ...flags], options)
-    await cluster.run(['proxmox', 'snapshot', 'create', 'git', 'one'])
-    for (const flags of [[], ['--json'], ['--jq', '.summary.ok'], ['-o', 'name'], ['-o', 'yaml']]) {
-      const {exitCode, stderr, stdout} = await start(flags)
-      expect(exitCode).to.equal(9)
+    const create = 'snapshot create git dns one --dry-run --quiet'
+    await homelab.run('snapshot create git one')
+    for (const flags of ['', '--json', '--jq .summary.ok', '-o name', '-o yaml']) {
+      const {stderr, stdout} = await homelab.run(`${create} ${flags}`, {exitCode: 9})
       expect(stderr).to.match(/^error: git \(VM 101\) .*one/)
       expect(stdout).not.to.equal('')
     }
 
-    expect((await start([], {terminalWidth: 200})).stderr).not.to.contain('error:')
+    expect((await homelab.run(create, {exitCode: 9, terminalWidth: 200})).stderr).not.to.contain('error:')
   })
 
   it('results for several targets have the same shape in every command, with and without --dry-run', async () => {
-    const run = async (...argv: string[]) => cluster.run([...argv, '--json'], {configDir: folder.path})
     const commands = await allCommands()
     const aliases = new Set(commands.flatMap(({aliases: shown, hiddenAliases}) => [...shown, ...hiddenAliases]))
     const several = commands.filter(
@@ -93,21 +83,21 @@ describe('several targets', () => {
     expect(several.length).to.be.greaterThan(40)
     const others: string[] = []
     for (const {flags, id} of several) {
-      await cluster.simulator.reset()
+      await homelab.cluster.simulator.reset()
       for (const line of [
         'snapshot create git dns one',
         'backup run git dns --storage nas',
         'job create db --id nightly --schedule 02:00 --storage nas',
         'job create db --id weekly --schedule sat --storage nas',
       ]) {
-        if (id.includes(`:${line.split(' ')[0]}:`)) await run('proxmox', ...line.split(' '))
+        if (id.includes(`:${line.split(' ')[0]}:`)) await homelab.json(line)
       }
 
       const words = WORDS[id] ?? WORDS[id.split(':').slice(2).join(':')] ?? []
       const chosen = 'selector' in flags && !id.endsWith(':rename') ? ['-l', 'name=git', '-l', 'name=dns'] : []
       for (const more of [['--dry-run'], 'yes' in flags ? ['--yes'] : []]) {
         const argv = [...id.split(':'), ...chosen, ...words, ...more]
-        const document = (await run(...argv)).json<Document>()
+        const document: Document = await homelab.json(shellLine(argv), {exitCode: 'any'})
         if (!isResults(document, more.includes('--dry-run'))) {
           others.push(`${argv.join(' ')}: ${JSON.stringify(document)}`)
         }

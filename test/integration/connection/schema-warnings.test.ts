@@ -1,15 +1,8 @@
 import {expect} from 'chai'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 
 describe('mistyped settings on a server that is newer than the schema', () => {
-  let cluster: TestCluster
-
-  before(async () => {
-    cluster = await startCluster({pveVersion: '9.3'})
-  })
-  after(() => cluster.stop())
-
-  const run = (line: string, stdin = '') => cluster.run(['proxmox', ...line.split(' ')], {stdin})
+  const homelab = useHomelab({cluster: {pveVersion: '9.3'}, shared: true})
   const NEW_VM = '{kind: vm, name: typo, template: ubuntu-22.04, options: {onbot: 1}}'
 
   for (const [line, warning, file] of [
@@ -22,24 +15,24 @@ describe('mistyped settings on a server that is newer than the schema', () => {
     ['diff -f -', 'may reject email', '{kind: user, name: ann@pve, email: nonsense}'],
   ] as const) {
     it(`"${line}" warns once: ${warning}`, async () => {
-      const {stderr, stdout} = await run(line, file)
-      expect((stdout + stderr).split(warning), stdout + stderr).to.have.length(2)
+      const {output, stderr} = await homelab.run(line, {stdin: file ?? '', exitCode: line.startsWith('diff') ? 1 : 0})
+      expect(output.split(warning), output).to.have.length(2)
       expect(stderr).not.to.contain('error')
     })
   }
 
   for (const line of ['vm create typo ubuntu-22.04 --set memroy=1', 'apply -f - --yes']) {
     it(`"${line}" removes the new VM whose settings were rejected`, async () => {
-      const {stderr, stdout} = await run(line, NEW_VM)
-      expect(stdout + stderr).to.contain('was removed')
-      expect((await run('vm show typo')).exitCode).to.equal(5)
+      const {output} = await homelab.run(line, {stdin: NEW_VM, exitCode: 11})
+      expect(output).to.contain('was removed')
+      await homelab.run('vm show typo', {exitCode: 5})
     })
   }
 
   it('keeps an unfinished VM of an earlier run if its settings are rejected', async () => {
-    await cluster.simulator.faults.add({kind: 'task-fail', type: 'qmstart'})
-    await run('vm create kept ubuntu-22.04 --start')
-    expect((await run('vm create kept ubuntu-22.04 --set memroy=1 --if-not-exists')).exitCode).not.to.equal(0)
-    expect((await run('vm show kept')).exitCode).to.equal(0)
+    await homelab.cluster.simulator.faults.add({kind: 'task-fail', type: 'qmstart'})
+    await homelab.run('vm create kept ubuntu-22.04 --start', {exitCode: 7})
+    await homelab.run('vm create kept ubuntu-22.04 --set memroy=1 --if-not-exists', {exitCode: 2})
+    await homelab.run('vm show kept')
   })
 })

@@ -1,13 +1,13 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
-import {splitCommand} from '../../../src/domain/text/split-command.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 import {ROOT_LOGIN} from '../../helpers/resources/whole-cluster.js'
 
 interface Scenario {
   /** The heading in the guide. An ellipsis stands for a variable part of the message. */
   readonly entry: string
   readonly command: string
+  readonly exitCode: number
   cause?(): Promise<unknown>
   /** Follows the hint. Resolves to a flag if the hint says to add one. */
   follow(hint: string): Promise<string | void>
@@ -19,32 +19,23 @@ function commandsIn(hint: string): string[] {
 }
 
 describe('troubleshooting guide: working with guests', () => {
-  let cluster: TestCluster
-  beforeEach(async () => {
-    cluster = await startCluster()
-  })
-  afterEach(() => cluster.stop())
+  const homelab = useHomelab({defaults: () => ({env: {HOMELAB_POLL_INTERVAL: '5ms'}})})
 
-  const run = (line: string, env = {}) =>
-    cluster.run(['proxmox', ...splitCommand(line)!, '--json'], {env: {HOMELAB_POLL_INTERVAL: '5ms', ...env}})
-  const guests = () => cluster.simulator.world.store.of('guests')
-  const lock = (vmid: number) => cluster.simulator.faults.add({kind: 'lock', vmid, lock: 'backup'})
-
-  async function succeed(line: string, env = {}): Promise<void> {
-    const {exitCode, stdout} = await run(line, env)
-    expect(exitCode, `${line}\n${stdout}`).to.equal(0)
-  }
+  const guests = () => homelab.cluster.simulator.world.store.of('guests')
+  const lock = (vmid: number) => homelab.cluster.simulator.faults.add({kind: 'lock', vmid, lock: 'backup'})
 
   async function unlockAsRoot(hint: string): Promise<void> {
     const [listTasks, unlock] = commandsIn(hint)
-    await succeed(listTasks!)
-    await succeed(`${unlock} --yes`, ROOT_LOGIN)
+    await homelab.json(listTasks!)
+    await homelab.json(`${unlock} --yes`, {env: ROOT_LOGIN})
   }
 
   /** With a token, `unlock` prints a command for the node. The simulator lacks it, so this applies its effect. */
   async function unlockOnNode(hint: string): Promise<void> {
     const [, unlock] = commandsIn(hint)
-    const {error} = (await run(`${unlock} --yes`)).json()
+    // A VM needs root@pam, and the API cannot unlock a container at all.
+    const exitCode = unlock!.startsWith('vm ') ? 4 : 8
+    const {error} = await homelab.json(`${unlock} --yes`, {exitCode})
     const [, node, program, vmid] = /on node (\S+): (qm|pct) unlock (\d+)$/.exec(error.hint)!
     const guest = guests().get(Number(vmid))!
     expect(guest).to.include({node, type: program === 'qm' ? 'qemu' : 'lxc'})
@@ -53,42 +44,64 @@ describe('troubleshooting guide: working with guests', () => {
   }
 
   const scenarios: readonly Scenario[] = [
-    {entry: 'cannot prompt (…)', command: 'vm delete scratch', follow: async (hint) => /--\S+/.exec(hint)?.[0]},
-    {entry: '… is locked (…)', command: 'vm start scratch', cause: () => lock(103), follow: unlockAsRoot},
-    {entry: '… is locked (…)', command: 'vm set scratch cores=3', cause: () => lock(103), follow: unlockOnNode},
-    {entry: '… is locked (…)', command: 'lxc set proxy cores=3', cause: () => lock(201), follow: unlockOnNode},
+    {
+      entry: 'cannot prompt (…)',
+      command: 'vm delete scratch',
+      exitCode: 2,
+      follow: async (hint) => /--\S+/.exec(hint)?.[0],
+    },
+    {entry: '… is locked (…)', command: 'vm start scratch', exitCode: 6, cause: () => lock(103), follow: unlockAsRoot},
+    {
+      entry: '… is locked (…)',
+      command: 'vm set scratch cores=3',
+      exitCode: 6,
+      cause: () => lock(103),
+      follow: unlockOnNode,
+    },
+    {
+      entry: '… is locked (…)',
+      command: 'lxc set proxy cores=3',
+      exitCode: 6,
+      cause: () => lock(201),
+      follow: unlockOnNode,
+    },
     {
       entry: 'QEMU guest agent is not running',
       command: 'vm agent ping git',
-      cause: () => succeed('vm suspend git'),
-      follow: (hint) => succeed(commandsIn(hint.slice(hint.indexOf('paused')))[0]!),
+      exitCode: 6,
+      cause: () => homelab.json('vm suspend git'),
+      async follow(hint) {
+        await homelab.json(commandsIn(hint.slice(hint.indexOf('paused')))[0]!)
+      },
     },
     {
       entry: 'No QEMU guest agent configured',
       command: 'vm agent ping git',
+      exitCode: 6,
       async cause() {
-        await succeed('vm set git agent=0')
-        await succeed('vm reboot git')
+        await homelab.json('vm set git agent=0')
+        await homelab.json('vm reboot git')
       },
       async follow(hint) {
-        for (const command of commandsIn(hint)) await succeed(command)
+        for (const command of commandsIn(hint)) await homelab.json(command)
 
-        await cluster.simulator.advance(60)
+        await homelab.cluster.simulator.advance(60)
       },
     },
     {
       entry: 'no quorum',
       command: 'pool create media',
+      exitCode: 8,
       async cause() {
-        for (const node of ['pve2', 'pve3']) await cluster.simulator.powerOff(node)
+        for (const node of ['pve2', 'pve3']) await homelab.cluster.simulator.powerOff(node)
 
-        await cluster.simulator.advance(30)
+        await homelab.cluster.simulator.advance(30)
       },
       async follow(hint) {
-        const {nodes} = (await run(commandsIn(hint)[0]!)).json()
-        for (const {node, status} of nodes) if (status === 'offline') await cluster.simulator.powerOn(node)
+        const {nodes} = await homelab.json(commandsIn(hint)[0]!)
+        for (const {node, status} of nodes) if (status === 'offline') await homelab.cluster.simulator.powerOn(node)
 
-        await cluster.simulator.advance(60)
+        await homelab.cluster.simulator.advance(60)
       },
     },
   ]
@@ -101,14 +114,14 @@ describe('troubleshooting guide: working with guests', () => {
   })
 
   for (const scenario of scenarios) {
-    const {command, entry} = scenario
+    const {command, entry, exitCode} = scenario
     it(`${command} succeeds after following the hint of "${entry}"`, async () => {
       await scenario.cause?.()
-      const {error} = (await run(command)).json()
+      const {error} = await homelab.json(command, {exitCode})
       for (const fragment of entry.split('…')) expect(error?.message).to.contain(fragment)
 
       const flag = await scenario.follow(error.hint)
-      await succeed(`${command} ${flag ?? ''}`)
+      await homelab.json(`${command} ${flag ?? ''}`)
     })
   }
 })

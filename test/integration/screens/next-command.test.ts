@@ -1,6 +1,5 @@
 import {expect} from 'chai'
-import {ConfigFolder} from '../../helpers/cli/config-folder.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab} from '../../helpers/fixture.js'
 
 const WIDTH = 80
 const GUEST = 'a-guest-with-a-long-name'
@@ -10,86 +9,76 @@ interface Route {
   readonly list: string
   /** Captures the cells that a person copies from the first row. */
   readonly row: RegExp
-  readonly next: (...cells: string[]) => string[]
+  readonly next: (...cells: string[]) => string
   /** The JSON field that identifies the thing in the output of both commands. */
   readonly field: string
 }
 
 const FIRST_CELL = /^(\S+)/
 const ROUTES: readonly Route[] = [
-  {list: 'vm list --sort name', row: /^ *\d+ +(\S+)/, next: (name) => ['vm', 'show', name], field: 'vmid'},
-  {list: 'lxc list', row: /^ *\d+ +(\S+)/, next: (name) => ['lxc', 'show', name], field: 'vmid'},
+  {list: 'vm list --sort name', row: /^ *\d+ +(\S+)/, next: (name) => `vm show ${name}`, field: 'vmid'},
+  {list: 'lxc list', row: /^ *\d+ +(\S+)/, next: (name) => `lxc show ${name}`, field: 'vmid'},
   {
     list: 'backup list git --older-than 2d',
     row: /^(\S+ \S+) +\d+ +(\S+)/,
-    next: (time, guest) => ['backup', 'show', `${guest}@${time}`],
+    next: (time, guest) => `backup show "${guest}@${time}"`,
     field: 'volume',
   },
   {
     list: 'snapshot list',
     row: /^(\S+) .*\n\W*(\S+)/,
-    next: (guest, name) => ['snapshot', 'show', guest, name],
+    next: (guest, name) => `snapshot show ${guest} ${name}`,
     field: 'name',
   },
   {
     list: 'task list --type qmsnapshot',
     row: new RegExp(`^(\\S+) .* snapshot of ${GUEST} `),
-    next: (id) => ['task', 'log', id],
+    next: (id) => `task log ${id}`,
     field: 'upid',
   },
-  {list: 'job list --sort id', row: FIRST_CELL, next: (id) => ['job', 'show', id], field: 'id'},
+  {list: 'job list --sort id', row: FIRST_CELL, next: (id) => `job show ${id}`, field: 'id'},
   {
     list: 'storage content nas --type backup',
     row: FIRST_CELL,
-    next: (volume) => ['backup', 'show', volume],
+    next: (volume) => `backup show ${volume}`,
     field: 'volume',
   },
-  {list: 'autopilot runs', row: FIRST_CELL, next: (id) => ['autopilot', 'runs', id], field: 'startedAt'},
+  {list: 'autopilot runs', row: FIRST_CELL, next: (id) => `autopilot runs ${id}`, field: 'startedAt'},
 ]
 
 describe(`lists at ${WIDTH} columns`, () => {
-  let cluster: TestCluster
-  let folder: ConfigFolder
-
-  async function run(argv: readonly string[], env: Record<string, string> = {}, exitCode = 0) {
-    const outcome = await cluster.run(argv, {configDir: folder.path, env: {TERM: 'dumb', ...env}, terminalWidth: WIDTH})
-    expect(outcome.exitCode, outcome.stderr).to.equal(exitCode)
-    return outcome
-  }
+  const homelab = useHomelab({
+    cluster: {fixture: 'demo-backups'},
+    shared: true,
+    defaults: () => ({env: {TERM: 'dumb'}, terminalWidth: WIDTH}),
+  })
 
   before(async () => {
-    folder = new ConfigFolder()
-    cluster = await startCluster({fixture: 'demo-backups'})
     // `autopilot init` must not find this machine's restic or Docker.
-    await run(['autopilot', 'init', '--yes'], {PATH: folder.path})
+    await homelab.run('autopilot init --yes', {env: {PATH: homelab.folder.path}})
     // With a stopped clock, a run and its step have the same start time.
     const nowMs = Date.now()
-    await cluster.run(['autopilot', 'backup', 'run', 'dns'], {configDir: folder.path, runtime: {now: () => nowMs}})
+    await homelab.run('autopilot backup run dns', {runtime: {now: () => nowMs}})
 
     for (const line of [
       `vm rename scratch ${GUEST}`,
       `snapshot create ${GUEST} ${SNAPSHOT}`,
       'job create db --id backup-0a1b2c3d-4e5f --schedule mon..fri --storage nas',
     ]) {
-      await run(line.split(' '))
+      await homelab.run(line)
     }
-  })
-
-  after(async () => {
-    await cluster.stop()
-    folder.remove()
   })
 
   for (const TZ of ['America/Los_Angeles', 'Pacific/Auckland']) {
     for (const {field, list, next, row} of ROUTES) {
       it(`a row of "${list}" leads the next command to the same thing in ${TZ}`, async () => {
-        const [listed] = (await run([...list.split(' '), '--json'], {TZ})).json()
-        const {stdout} = await run([...list.split(' '), '--no-header'], {TZ})
+        const [listed] = await homelab.json(list, {env: {TZ}})
+        const {stdout} = await homelab.run(`${list} --no-header`, {env: {TZ}})
         expect(stdout).to.match(row)
         expect(stdout.split('\n').filter((line) => line.length > WIDTH)).to.deep.equal([])
 
         const cells = row.exec(stdout)!.slice(1)
-        const reached = (await run([...next(...cells), '--json'], {TZ})).json()
+        const reached = await homelab.json(next(...cells), {env: {TZ}})
         expect([reached].flat()[0]).to.have.property(field, listed[field])
       })
     }
@@ -97,8 +86,8 @@ describe(`lists at ${WIDTH} columns`, () => {
 
   it('autopilot check prints the whole problem', async () => {
     const service = {name: 'db', type: 'vm', health_checks: [{type: 'tcp', host: '198.51.100.7', port: 443}]}
-    folder.write('checks.yaml', JSON.stringify({monitoring: {failure_threshold: 1}, services: [service]}))
-    const {stdout} = await run(['autopilot', 'check', 'db', '--file', 'checks.yaml'], {}, 10)
+    homelab.folder.write('checks.yaml', JSON.stringify({monitoring: {failure_threshold: 1}, services: [service]}))
+    const {stdout} = await homelab.run('autopilot check db --file checks.yaml', {exitCode: 10})
     expect(stdout.replaceAll(/\s+/g, ' ')).to.contain('the simulator cannot connect to 198.51.100.7')
   })
 })

@@ -1,8 +1,7 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
 import {textWidth} from '../../../src/cli/output/text-width.js'
-import {ConfigFolder} from '../../helpers/cli/config-folder.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab, type Fixture} from '../../helpers/fixture.js'
 
 const WIDTH = 80
 const SSH_KEY = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)} ann@laptop`
@@ -10,45 +9,41 @@ const START = Date.UTC(2027, 0, 6, 12)
 
 /** To record them again, run this file with `RECORD=1`, and read the difference. */
 describe('the most common screens', () => {
-  let cluster: TestCluster
-  let folder: ConfigFolder
-
-  afterEach(async () => {
-    await cluster.stop()
-    folder.remove()
-  })
-
-  async function start(fixture: string, speed: 'instant' | 'stepped' = 'stepped'): Promise<void> {
-    folder = new ConfigFolder()
-    fs.mkdirSync(`${folder.path}/home/.ssh`, {recursive: true})
-    fs.writeFileSync(`${folder.path}/home/.ssh/id_ed25519.pub`, SSH_KEY)
-    cluster = await startCluster({fixture, speed})
-    // A stepped clock starts at the real time, and cannot be set back.
-    const {clock} = cluster.simulator.world
-    const nowMs = clock.nowMs.bind(clock)
-    const shiftMs = START - nowMs()
-    clock.nowMs = () => (speed === 'instant' ? START : nowMs() + shiftMs)
-    await cluster.simulator.reset()
-  }
-
-  async function run(line: string, env: Record<string, string> = {}): Promise<string> {
-    const {stderr, stdout} = await cluster.run(line.split(' '), {
-      configDir: folder.path,
+  const homelab: Fixture = useHomelab({
+    cluster: 'manual',
+    defaults: () => ({
       // `autopilot init` must not find this machine's restic or Docker. A dumb terminal has no spinner.
-      env: {TERM: 'dumb', PATH: folder.path, ...env},
+      env: {TERM: 'dumb', PATH: homelab.folder.path},
       terminalWidth: WIDTH,
       stdin: 'secret-password',
       runtime: {
-        now: () => cluster.simulator.world.clock.nowMs(),
+        now: () => homelab.cluster.simulator.world.clock.nowMs(),
         random: () => 0.5,
       },
-    })
-    return stdout + stderr
+    }),
+  })
+
+  async function start(fixture: string, speed: 'instant' | 'stepped' = 'stepped'): Promise<void> {
+    homelab.folder.write('home/.ssh/id_ed25519.pub', SSH_KEY)
+    await homelab.startCluster({fixture, speed})
+    // A stepped clock starts at the real time, and cannot be set back.
+    const {clock} = homelab.cluster.simulator.world
+    const nowMs = clock.nowMs.bind(clock)
+    const shiftMs = START - nowMs()
+    clock.nowMs = () => (speed === 'instant' ? START : nowMs() + shiftMs)
+    await homelab.cluster.simulator.reset()
   }
 
-  async function expectRecording(name: string, lines: readonly string[]): Promise<void> {
+  async function expectRecording(
+    name: string,
+    lines: readonly string[],
+    exitCodes: Record<string, number> = {},
+  ): Promise<void> {
     const screens: string[] = []
-    for (const line of lines) screens.push(`$ homelab ${line}\n${await run(line)}`)
+    for (const line of lines) {
+      const {output} = await homelab.run(line, {exitCode: exitCodes[line] ?? 0})
+      screens.push(`$ homelab ${line}\n${output}`)
+    }
 
     const text = screens.join('\n')
     const file = new URL(`${name}.txt`, import.meta.url)
@@ -64,10 +59,10 @@ describe('the most common screens', () => {
   for (const fixture of ['demo-backups', 'home']) {
     it(`match their recording on ${fixture}, and only commands exceed ${WIDTH} columns`, async () => {
       await start(fixture)
-      await run('autopilot init --yes')
-      await run(`snapshot create 101 before-upgrade --no-wait --description ${'a-long-description-'.repeat(4)}`)
-      await cluster.simulator.advance(600)
-      await expectRecording(fixture, [
+      await homelab.run('autopilot init --yes')
+      await homelab.run(`snapshot create 101 before-upgrade --no-wait --description ${'a-long-description-'.repeat(4)}`)
+      await homelab.cluster.simulator.advance(600)
+      const lines = [
         'vm list',
         'vm show 100',
         'cluster status',
@@ -78,13 +73,15 @@ describe('the most common screens', () => {
         'snapshot list',
         'doctor',
         'autopilot status',
-      ])
+      ]
+      const exitCode = fixture === 'demo-backups' ? 10 : 0
+      await expectRecording(fixture, lines, {doctor: exitCode, 'autopilot status': exitCode})
     })
   }
 
   it('the main commands match their recording', async () => {
     await start('demo-backups', 'instant')
-    const [upid] = (await run('backup run dns --storage nas --no-wait')).split('\n')
+    const [upid] = (await homelab.run('backup run dns --storage nas --no-wait')).output.split('\n')
     await expectRecording('main-commands', [
       'vm create web ubuntu-22.04 --start',
       'lxc create cache debian-12 --start',
@@ -118,20 +115,20 @@ describe('the most common screens', () => {
 
   it("job show names no time zone if the server's clock agrees, and node time shows the node's clock", async () => {
     await start('home')
-    expect(await run('job show nightly', {TZ: 'Europe/Paris'})).to.match(
+    expect((await homelab.run('job show nightly', {env: {TZ: 'Europe/Paris'}})).output).to.match(
       /^Schedule +02:00\nNext +2027-01-07 02:00:00 \(in/m,
     )
-    expect(await run('node time', {TZ: 'Asia/Tokyo'})).to.match(/^Time +2027-01-06 13:00:00$/m)
+    expect((await homelab.run('node time', {env: {TZ: 'Asia/Tokyo'}})).output).to.match(/^Time +2027-01-06 13:00:00$/m)
   })
 
   it('snapshot list draws no tree for a guest without snapshots', async () => {
     await start('home')
-    expect(await run('snapshot list 100')).to.equal('no snapshots found\n')
+    expect((await homelab.run('snapshot list 100')).output).to.equal('no snapshots found\n')
   })
 
   it('job list keeps the guests and storage of a disabled job with a long ID', async () => {
     await start('demo-backups')
-    await run('job create --id backup-0a1b2c3d-4e5f --schedule mon..fri --storage nas --all --disable')
-    expect(await run('job list')).to.match(/^backup-0a1b2c3d-4e5f .* disabled .* all +nas$/m)
+    await homelab.run('job create --id backup-0a1b2c3d-4e5f --schedule mon..fri --storage nas --all --disable')
+    expect((await homelab.run('job list')).output).to.match(/^backup-0a1b2c3d-4e5f .* disabled .* all +nas$/m)
   })
 })

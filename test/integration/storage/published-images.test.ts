@@ -9,9 +9,8 @@ import {expect} from 'chai'
 import {imageReader} from '../../../src/cli/process/image-reader.js'
 import {parseUnresolvedImage, type PublishedImage} from '../../../src/domain/file/published-image.js'
 import {digestOf} from '../../../src/services/file/hashed-source.js'
-import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runProcess} from '../../helpers/cli/run-process.js'
-import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {useHomelab, type CommandOptions} from '../../helpers/fixture.js'
 import {expectErr, expectOk} from '../../helpers/result.js'
 
 const RAW = randomBytes(600_000)
@@ -19,13 +18,11 @@ const QCOW2 = Buffer.concat([Buffer.from('514649fb', 'hex'), RAW])
 const sha256 = (bytes: Buffer) => ({algorithm: 'sha256', value: createHash('sha256').update(bytes).digest('hex')})
 
 describe('images as they are published', () => {
-  let folder: ConfigFolder
   let web: http.Server
   let body: Buffer
   let requests: number
 
   beforeEach(async () => {
-    folder = new ConfigFolder()
     body = gzipSync(RAW)
     requests = 0
     web = http.createServer((request, response) => {
@@ -39,17 +36,11 @@ describe('images as they are published', () => {
   afterEach(() => {
     web.closeAllConnections()
     web.close()
-    folder.remove()
   })
 
   const url = (name: string) => `http://127.0.0.1:${(web.address() as AddressInfo).port}/${name}`
   const published = (name: string) =>
     expectOk(parseUnresolvedImage({content: 'import', text: url(name)}, undefined)) as PublishedImage
-  const local = (name: string, content: Buffer | string) => {
-    const file = path.join(folder.path, name)
-    fs.writeFileSync(file, content)
-    return file
-  }
 
   for (const [extension, program] of Object.entries({bz2: 'bzip2', gz: 'gzip', xz: 'xz', zst: 'zstd'})) {
     it(`unpacks an image with ${program}, and refuses a truncated one`, async () => {
@@ -70,91 +61,88 @@ describe('images as they are published', () => {
   })
 
   describe('on a cluster', () => {
-    let cluster: TestCluster
+    const homelab = useHomelab({cluster: {pveVersion: '9.3'}})
 
-    beforeEach(async () => {
-      cluster = await startCluster({pveVersion: '9.3'})
-    })
-
-    afterEach(() => cluster.stop())
-
-    const run = (...argv: string[]) => cluster.run(['proxmox', 'vm', ...argv, '--json'], {configDir: folder.path})
-    const create = async (...argv: string[]) => {
-      const {exitCode, json, stdout, stderr} = await run('create', ...argv, '--node', 'pve1', '--poll-interval', '10ms')
-      expect(exitCode, stdout + stderr).to.equal(0)
-      return json()
+    const local = (name: string, content: Buffer | string) => {
+      const file = path.join(homelab.folder.path, name)
+      fs.writeFileSync(file, content)
+      return file
     }
 
-    const transfers = () => cluster.requests.flatMap((request) => /(?:upload|download-url)$/.exec(request.path) ?? [])
+    const create = (args: string) => homelab.json(`vm create ${args} --node pve1 --poll-interval 10ms`)
+
+    const transfers = () =>
+      homelab.cluster.requests.flatMap((request) => /(?:upload|download-url)$/.exec(request.path) ?? [])
 
     it('transfers a signed raw .img.gz once for all VMs and runs', async () => {
       body = Buffer.concat([body, Buffer.from('signature')])
-      const image = ['--image', url('openwrt.img.gz'), '--disk-size', '8GiB']
-      await create('wrt', ...image, '--dry-run')
+      const image = `--image ${url('openwrt.img.gz')} --disk-size 8GiB`
+      await create(`wrt ${image} --dry-run`)
       expect(transfers()).to.deep.equal([])
-      await create('wrt', ...image, '--count', '2')
+      await create(`wrt ${image} --count 2`)
       requests = 0
-      expect((await create('spare', ...image)).source.volume).to.match(/:import\/openwrt-url-\w+\.raw$/)
+      expect((await create(`spare ${image}`)).source.volume).to.match(/:import\/openwrt-url-\w+\.raw$/)
       expect(requests).to.equal(0)
       expect(transfers()).to.deep.equal(['upload'])
     })
 
     it('fills three CD-ROM drives from a file name, a local file and a URL that the node unpacks', async () => {
       const installer = 'debian-12.7.0-amd64-netinst.iso'
-      const cdroms = ['--cdrom', local('answers.iso', 'first'), '--cdrom', url('virtio-win.iso.gz')]
-      await create('pc', '--os-type', 'win11', '--iso', installer, ...cdroms)
-      const {config} = (await run('show', 'pc')).json()
+      const cdroms = `--cdrom ${local('answers.iso', 'first')} --cdrom ${url('virtio-win.iso.gz')}`
+      await create(`pc --os-type win11 --iso ${installer} ${cdroms}`)
+      const {config} = await homelab.json('vm show pc')
       expect(config.ide2).to.contain(installer)
       expect(config.ide0).to.contain('answers-sha256-')
       expect(config.sata5).to.contain('virtio-win-url-')
       expect(config.scsi0).to.contain('size=64G')
       expect(transfers()).to.deep.equal(['upload', 'download-url'])
-      const changed = await create('pc2', '--iso', local('answers.iso', 'other'))
+      const changed = await create(`pc2 --iso ${local('answers.iso', 'other')}`)
       expect(config.ide0).not.to.contain(changed.source.volume)
     })
 
-    const image = (...argv: string[]) =>
-      cluster.run(['proxmox', 'image', ...argv, '--node', 'pve1', '--json'], {configDir: folder.path})
+    const image = (args: string, options?: CommandOptions) => homelab.run(`image ${args} --node pve1 --json`, options)
 
     it('does not take a raw disk for that of another URL with the same name and size', async () => {
-      await create('old', '--image', url('v1/disk.raw'))
-      await create('new', '--image', url('v2/disk.raw'))
+      await create(`old --image ${url('v1/disk.raw')}`)
+      await create(`new --image ${url('v2/disk.raw')}`)
       expect(transfers()).to.deep.equal(['download-url', 'download-url'])
-      expect((await image('download', url('v1/disk.raw'))).exitCode).to.equal(0)
-      expect((await image('download', url('v2/disk.raw'))).exitCode).to.equal(6)
+      await image(`download ${url('v1/disk.raw')}`)
+      await image(`download ${url('v2/disk.raw')}`, {exitCode: 6})
     })
 
     it('stores no unverified image under the name of a verified one', async () => {
       const name = `disk-sha256-${sha256(RAW).value.slice(0, 16)}.raw`
-      expect((await create('planted', '--image', url(name))).source.volume).not.to.contain(name)
-      expect((await image('download', url(name))).stdout).to.contain('is reserved')
-      expect((await image('upload', local(name, body))).stdout).to.contain('is reserved')
-      expect((await image('upload', local(name, RAW), '--checksum', sha256(RAW).value)).exitCode).to.equal(0)
+      expect((await create(`planted --image ${url(name)}`)).source.volume).not.to.contain(name)
+      expect((await image(`download ${url(name)}`, {exitCode: 8})).stdout).to.contain('is reserved')
+      expect((await image(`upload ${local(name, body)}`, {exitCode: 8})).stdout).to.contain('is reserved')
+      await image(`upload ${local(name, RAW)} --checksum ${sha256(RAW).value}`)
     })
 
     it('image upload verifies and unpacks a compressed image, and detects its format', async () => {
       const file = local('wrt.img.gz', body)
-      expect((await image('upload', file, '--checksum', sha256(RAW).value)).stdout).to.contain('sha256 checksum')
-      const uploaded = await image('upload', file, '--checksum', sha256(body).value)
+      expect((await image(`upload ${file} --checksum ${sha256(RAW).value}`, {exitCode: 8})).stdout).to.contain(
+        'sha256 checksum',
+      )
+      const uploaded = await image(`upload ${file} --checksum ${sha256(body).value}`)
       expect(uploaded.json()).to.include({name: 'wrt.raw', sizeBytes: RAW.length})
     })
 
     it('the built program unpacks an .xz image without xz', async () => {
       const file = local('haos.qcow2.xz', execFileSync('xz', ['-1c'], {input: QCOW2}))
       const argv = ['proxmox', 'image', 'upload', file, '--node', 'pve1', '--jq', '.sizeBytes']
-      const {stderr, stdout} = await runProcess(argv, {...cluster.env, PATH: '/nonexistent'})
+      const {stderr, stdout} = await runProcess(argv, {...homelab.cluster.env, PATH: '/nonexistent'})
       expect(stdout, stderr).to.equal(`${QCOW2.length}\n`)
     })
 
     it('never uploads a local image that a guest file or machine class names', async () => {
       const secret = local('secret.img', RAW)
-      folder.write('config.yaml', JSON.stringify({machineClasses: {thief: {image: secret}}}))
+      homelab.folder.write('config.yaml', JSON.stringify({machineClasses: {thief: {image: secret}}}))
       for (const key of ['iso', 'image']) {
         const file = local('vm.json', JSON.stringify({[key]: secret}))
-        expect((await run('create', 'thief', '-f', file)).exitCode).to.equal(key === 'iso' ? 2 : 4)
+        await homelab.json(`vm create thief -f ${file}`, {exitCode: key === 'iso' ? 2 : 4})
       }
 
-      expect((await run('create', 'thief', '--class', 'thief')).exitCode).to.equal(4)
+      await homelab.json('vm create thief --class thief', {exitCode: 4})
       expect(transfers()).to.deep.equal([])
     })
   })

@@ -176,6 +176,7 @@ describe('autopilot', () => {
     while (!homelab.cluster.requests.some(({path: target}) => target.endsWith('/vzdump'))) {
       await new Promise(setImmediate)
     }
+
     const second = await homelab.json('autopilot backup run', {exitCode: 6})
     expect(second.results[0].error.code).to.equal('locked')
     const [status] = await homelab.json('autopilot status', {exitCode: 10})

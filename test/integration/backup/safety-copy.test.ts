@@ -32,6 +32,7 @@ for (const storage of ['nas', 'pbs'] as const) {
 
     const testedRestore = async (backup: string, output: string) => {
       if (storage === 'pbs') await homelab.run(`backup test ${backup} --full --yes`)
+
       const {stdout} = await homelab.run(`backup restore ${backup} --in-place --stop --yes -o ${output}`)
       return stdout
     }

@@ -82,7 +82,7 @@ export class CommandParser {
     private readonly hooks: Hooks,
   ) {}
 
-  private get id(): string {
+  private get commandId(): string {
     return this.command.commandWords.join(':')
   }
 
@@ -91,7 +91,7 @@ export class CommandParser {
     argv: string[],
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
     const allFlags = {...input.baseFlags, ...input.flags} as Interfaces.FlagInput
-    const misplaced = misplacedFlag(this.id, argv, allFlags)
+    const misplaced = misplacedFlag(this.commandId, argv, allFlags)
     if (misplaced !== undefined) {
       // The `-c` of `sh -c` is not a context.
       this.command.hints = new Hints(this.command.runtime.platform, typedContext(misplaced.ownWords))
@@ -204,7 +204,7 @@ export class CommandParser {
   /** Returns the failure for an error that ended the command. Those of oclif's parser become usage failures. */
   async failureFor(error: unknown): Promise<Failure> {
     const cause = error instanceof CommandError ? error.failure : await this.usageFailure(error)
-    return withSeparatorHint(cause, this.id, this.command.argv, this.command.runtime.platform)
+    return withSeparatorHint(cause, this.commandId, this.command.argv, this.command.runtime.platform)
   }
 
   private async usageFailure(error: unknown): Promise<Failure> {

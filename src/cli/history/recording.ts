@@ -29,7 +29,7 @@ export class Recording {
   readonly #recorder: Recorder
   private readonly store: HistoryStore
   private readonly knownHosts: KnownHosts
-  private id: number | undefined
+  private entryId: number | undefined
   private saved: readonly RecordedChange[] = []
   private problem: string | undefined
 
@@ -73,7 +73,7 @@ export class Recording {
       await this.#recorder.finish(isInterrupted ? new Pve(used, clock, externalNetwork) : this.pve)
       if (isInterrupted) used.close()
     })
-    const id = this.id
+    const id = this.entryId
     if (id !== undefined && this.saved.length === 0) this.attempt(() => this.store.remove(id))
     return this.saved.length === 0 ? undefined : this.problem
   }
@@ -91,8 +91,8 @@ export class Recording {
 
     this.saved = changes
     this.attempt(() => {
-      this.id ??= this.store.reserve()
-      this.store.write({id: this.id, ...this.about, changes})
+      this.entryId ??= this.store.reserve()
+      this.store.write({id: this.entryId, ...this.about, changes})
     })
   }
 

@@ -38,7 +38,9 @@ export class Shell {
     script: string,
     {args = [], input = '', inputFile = '', outputFile = ''}: ScriptOptions = {},
   ): ResultAsync<string, Failure> {
-    const words = [...this.prefix, 'sh', '-c', script, 'sh', ...args]
+    // On a busy host, `docker exec` can lose the end of an empty input, and a script that reads it would wait forever.
+    const closesInput = this.prefix.length > 0 && input === '' && inputFile === ''
+    const words = [...this.prefix, 'sh', '-c', closesInput ? `exec </dev/null; ${script}` : script, 'sh', ...args]
     const program = {command: 'sh', args: ['-c', REDIRECT, 'sh', inputFile, outputFile, ...words], host: this.host}
     return new ResultAsync(this.programs.run(program, {input, mostBytes: MAX_OUTPUT_BYTES})).mapErr((failed) => ({
       ...failed,

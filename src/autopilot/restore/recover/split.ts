@@ -23,7 +23,7 @@ export interface Subject extends ServiceBackup {
   readonly autopilot: Autopilot
 }
 
-interface Circumstances {
+interface SplitOptions {
   /** The splits of the services on the same host that this recovery restores first, by service name. */
   readonly earlier: ReadonlyMap<string, Split>
   /** True if those restores have not happened yet. */
@@ -36,9 +36,9 @@ interface Circumstances {
  * Looks at the host, and sorts the paths of a service. Changes nothing. Fails with `refused` if a volume has survived
  * where Docker no longer looks for it. Also passes on the failures of `Programs.run`.
  */
-export function splitPaths(subject: Subject, circumstances: Circumstances): ResultAsync<Split, Failure> {
+export function splitPaths(subject: Subject, options: SplitOptions): ResultAsync<Split, Failure> {
   const {autopilot, backup, service} = subject
-  const {earlier, isPlan = false, outdated = []} = circumstances
+  const {earlier, isPlan = false, outdated = []} = options
   const unsaved = unsavedPaths(subject)
   const paths = separatePaths(subject, earlier).filter((path) => !unsaved.includes(path))
   const leftOut = (backup.components ?? []).filter((component) => component.leftOut).map(({name}) => name)
@@ -106,7 +106,7 @@ export function mountPointsOf(
 }
 
 /** Returns the paths of a service, and those of other services inside them. Each gets its own decision. */
-function separatePaths(subject: Subject, earlier: Circumstances['earlier']): string[] {
+function separatePaths(subject: Subject, earlier: SplitOptions['earlier']): string[] {
   const {autopilot, service} = subject
   const own = storedPaths(subject)
   const neighbors = autopilot.settings.services.filter(
@@ -119,7 +119,7 @@ function separatePaths(subject: Subject, earlier: Circumstances['earlier']): str
   return [...new Set([...own, ...foreign.filter((path) => isWithinAny(path, own))])]
 }
 
-function sharedPaths(paths: readonly string[], earlier: Circumstances['earlier']): SharedPath[] {
+function sharedPaths(paths: readonly string[], earlier: SplitOptions['earlier']): SharedPath[] {
   const shared: SharedPath[] = []
   for (const path of paths) {
     const provider = [...earlier].find(([, split]) => isRestored(path, split))

@@ -2,7 +2,7 @@
 FROM debian:13-slim@sha256:8aa5a7bf5a1955bddbe7d74fcdd0b91ab30e74362a8b73af672b0481b35b44a0
 # For commands that connect over SSH, e.g. lxc exec, and for backups and checks of the autopilot.
 RUN apt-get update \
- && apt-get install --yes --no-install-recommends acl attr ca-certificates iputils-ping openssh-client restic sqlite3 zstd \
+ && apt-get install --yes --no-install-recommends acl attr ca-certificates iputils-ping openssh-client python3 restic zstd \
  && rm -rf /var/lib/apt/lists/* \
  && useradd --uid 1000 --home-dir /config homelab \
  && install --directory --owner=homelab --mode=700 /config

@@ -81,8 +81,7 @@ Installed-Size: ${kibibytes}
 Section: admin
 Priority: optional
 Depends: libc6
-Recommends: ca-certificates, openssh-client, restic, zstd
-Suggests: sqlite3
+Recommends: ca-certificates, openssh-client, python3, restic, zstd
 Description: ${description}
  A command-line client for Proxmox VE, an autopilot for backups, updates and
  monitoring, and a simulated cluster for trying both.

@@ -98,9 +98,11 @@ describe('SQLite databases', () => {
     await open(`pragma journal_mode = wal; pragma wal_autocheckpoint = 0; ${ROWS}`)
     useOnly(BASE_PROGRAMS)
     const root = await backUpAndExtract()
-    expect(problems()).to.deep.equal([])
+    expect(problems()).to.deep.equal([
+      'The backup finished with a warning: the rows of FILE are unknown, and the copy was not checked: Python is not installed',
+    ])
     expect(expectOk(await test(root)).warnings).to.deep.equal([
-      `SQLite in ${file} was not checked: sqlite3 is not installed`,
+      `SQLite in ${file} was not checked: Python is not installed`,
     ])
     expect(sql(root + file, 'select count(*) from t')).to.equal('3000')
   })
@@ -129,9 +131,9 @@ describe('SQLite databases', () => {
     })
   }
 
-  it('a collation that only the application has is no damage', async () => {
+  it('a collation that only the application has is no damage, and does not hide the rows', async () => {
     const schema = "update sqlite_master set sql = replace(sql, 'nocase', 'icu_root')"
-    sql(file, `create table t (a collate nocase); create index i on t (a); pragma writable_schema = on; ${schema}`)
+    sql(file, `create table t (a collate nocase, b); create index i on t (a); pragma writable_schema = on; ${schema}`)
     expectOk(await test(await backUpAndExtract()))
     expect(problems()).to.deep.equal([])
   })

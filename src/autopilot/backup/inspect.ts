@@ -82,7 +82,7 @@ export function inspectBackup(
   autopilot: Autopilot,
   service: ServiceSettings,
   {run, time}: Label,
-  {components, retired, value: written, warnings}: Captured<UnstoredFiles | WrittenData>,
+  {components, remedies = new Map(), retired, value: written, warnings}: Captured<UnstoredFiles | WrittenData>,
 ): ResultAsync<Inspection, Failure> {
   const {catalog} = autopilot
   // Someone else's backup has no list of components, and its size depends on another compression.
@@ -105,7 +105,7 @@ export function inspectBackup(
       components,
       sizeBytes: written.sizeBytes,
       warnings: [...warnings, ...written.warnings],
-      remedies: written.remedies,
+      remedies: new Map([...remedies, ...(written.remedies ?? [])]),
     }
     // Warn if file contents could not be compared with the previous backup. Comparing only sizes and modification times
     // can miss ransomware.

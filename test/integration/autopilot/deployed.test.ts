@@ -65,7 +65,7 @@ describe('a deployed autopilot', () => {
     box = path.join(homelab.folder.path, 'box')
     put('node/pct', PCT)
     put('binary', '\u007FELF'.padEnd(18, '\0') + '>\0')
-    put('usr/local/bin/sqlite3', `#!/bin/sh\ncat '${inBox('locks')}'\n`)
+    put('usr/local/bin/python3', `#!/bin/sh\ncat '${inBox('locks')}'\n`)
     put(`${STATE}/dashboard-token`, 'token')
     fs.mkdirSync(inBox('dev/shm'), {recursive: true})
     homelab.folder.write('homelab-autopilot.yaml', SETTINGS)

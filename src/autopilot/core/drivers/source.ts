@@ -5,6 +5,7 @@ import type {DatabasePlan} from '../settings/database.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {BackupTarget} from '../settings/target.js'
 import type {Receipt} from '../state/catalog-records.js'
+import type {Remedies} from './destination.js'
 import type {Destination} from './destination.js'
 import type {Payload} from './payload.js'
 import type {Restorer} from './restorer.js'
@@ -62,6 +63,7 @@ export interface Captured<T> {
   /** The paths that only removed Compose services used, and that no container mounts any more. */
   readonly retired?: readonly string[]
   readonly warnings: readonly string[]
+  readonly remedies?: Remedies
   /**
    * Set if the service's data was read for the backup, but resuming the service or running its `post` hook failed. The
    * service may still be stopped.

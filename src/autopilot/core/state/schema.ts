@@ -30,7 +30,7 @@ create table steps (
 ) strict;
 create index steps_by_service on steps (service, run);
 
--- A lock counts only while its holder is alive. "autopilot deploy" also reads this table, with the sqlite3 program.
+-- A lock counts only while its holder is alive. "autopilot deploy" also reads this table, with Python.
 create table locks (
   service text primary key,
   run text not null,

@@ -1,12 +1,18 @@
-import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
+import {defined} from '../../../domain/defined.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
-import {prose, runOn} from '../../../domain/text/advice.js'
-import {containerShell, readImage, withScratchContainer, writableMounts, writersOf} from './containers.js'
+import {prose, runOn, type Prose} from '../../../domain/text/advice.js'
+import {counted} from '../../../domain/text/lines.js'
+import type {Remedies} from '../../core/drivers/destination.js'
+import {containerShell, readImage, withScratchContainer, writableMounts, writersOf, type Writer} from './containers.js'
 import type {Database} from './engine.js'
-import {checkSqlite, copySqlite, hasSqliteTool, JOURNALS, type SqliteCheck} from './engines/sqlite.js'
+import {canLockSqlite, checkSqlite, copySqlite, JOURNALS, NO_PYTHON, type SqliteCheck} from './engines/sqlite.js'
 import type {DatabaseCapture, Stage} from './outcome.js'
 import type {Shell} from './shell.js'
+
+const INSTALL_PYTHON = prose`Install Python on the host of the service: ${runOn('host')`apt install python3`}`
 
 const EMPTY_FOLDER = 'rm -rf -- "$1" && mkdir -m 700 -- "$1"'
 /**
@@ -71,7 +77,7 @@ export function captureSqlite(database: Database, path: string, stage: Stage): R
   const work = `${folder}/.sqlite`
   return safeTry(async function* () {
     yield* host.run(EMPTY_FOLDER, {args: [work]})
-    const checked = await withSqliteTool(path, work, host, (shell, file) => copyAndCheck(file, work, shell))
+    const checked = await copy(path, work, host).andThen(() => checkCopy(path, work, host))
     const placed = await checked.asyncAndThen(() => host.run(MOVE_TO_STAGE, {args: [work, path, folder + path]}))
     // Delete the failed copy, so that it does not use up the space that the next one needs.
     warnOnFailure(await host.run('rm -rf -- "$1"', {args: [work]}), `delete ${work}`, host.programs)
@@ -79,65 +85,94 @@ export function captureSqlite(database: Database, path: string, stage: Stage): R
     const staged = suffixes.map((suffix) => path + suffix)
     return ok({...outcomeOf(database, yield* checked, stage), method: 'copy' as const, staged})
   }).mapErr((failed) =>
-    failed.message.endsWith('sqlite3 is not installed')
-      ? failure('not-supported', 'sqlite3 is not installed', {
-          hint: prose`Install sqlite3 on the host of the service: ${runOn('host')`apt install sqlite3`}`,
-        })
-      : failed,
+    failed.message.endsWith(NO_PYTHON) ? failure('not-supported', NO_PYTHON, {hint: INSTALL_PYTHON}) : failed,
   )
 }
 
 /**
- * Checks the integrity of an SQLite database that has not been written to for days. Such a database can be checked in
+ * Checks the integrity of an SQLite database that has not been written to for days. A host with Python checks it in
  * place, without making a copy. Returns the failures of `Shell.run`.
  */
 export function checkIdleSqlite(database: Database, path: string, stage: Stage): ResultAsync<DatabaseCapture, Failure> {
-  return checkSqlite(path, {isQuick: true, mergesWal: false}, stage.host).map((check) =>
-    outcomeOf(database, check, stage),
-  )
+  return safeTry(async function* () {
+    const check = yield* checkSqlite(path, {isQuick: true, mergesWal: false}, stage.host)
+    const writers = check.unchecked === NO_PYTHON ? yield* writersOf(path, stage.host) : []
+    return writers.length === 0 ? ok(outcomeOf(database, check, stage)) : captureSqlite(database, path, stage)
+  })
 }
 
-function copyAndCheck(file: string, work: string, shell: Shell): ResultAsync<SqliteCheck | undefined, Failure> {
+/** Returns a backup's warnings about the SQLite databases whose rows are unknown, one for each reason. */
+export function uncountedWarnings(outcomes: readonly DatabaseCapture[]): {warnings: string[]; remedies: Remedies} {
+  const remedies = new Map<string, Prose>()
+  for (const reason of new Set(compact(outcomes.map(({uncounted}) => uncounted)))) {
+    const [first, ...others] = outcomes.filter(({uncounted}) => uncounted === reason)
+    const more = others.length === 0 ? '' : ` and ${counted(others.length, 'more SQLite database')}`
+    const warning = `the rows of ${first!.database.name}${more} are unknown, and the copy was not checked: ${reason}`
+    remedies.set(warning, reason === NO_PYTHON ? INSTALL_PYTHON : 'If this lasts, acknowledge it or fix the cause')
+  }
+
+  return {warnings: [...remedies.keys()], remedies}
+}
+
+/** Copies a database to the folder `work`. If the host has no SQLite tool, the application's image may have one. */
+function copy(path: string, work: string, host: Shell): ResultAsync<unknown, Failure> {
   return safeTry(async function* () {
-    yield* copySqlite(file, work, shell)
-    const journals = yield* shell.run(LIST_JOURNALS, {args: [work]})
+    const [writer] = (await canLockSqlite(host)) ? [] : yield* writersOf(path, host)
+    if (writer === undefined) return copySqlite(path, work, host)
+
+    const copied = await inImageOf(writer, [work, writer.source], host, (shell) => copySqlite(path, work, shell))
+    if (copied.isOk()) return copied
+
+    // The image may not even have a shell.
+    yield* host.run(EMPTY_FOLDER, {args: [work]})
+    return copySqlite(path, work, host)
+  })
+}
+
+/** Checks the copy of a database in the folder `work`: with the host's Python, or else in the application's image. */
+function checkCopy(path: string, work: string, host: Shell): ResultAsync<SqliteCheck, Failure> {
+  return safeTry(async function* () {
+    const journals = yield* host.run(LIST_JOURNALS, {args: [work]})
     // Skip the integrity check if the database copy has a rollback journal. SQLite would apply the journal on opening
     // the copy, and a malicious journal can make SQLite delete any file by naming it as its "super-journal".
-    if (journals.includes('-journal')) return ok(undefined)
-    return checkSqlite(`${work}/copy`, {isQuick: true, mergesWal: journals !== ''}, shell)
+    if (journals.includes('-journal')) return ok({unchecked: 'a transaction was in progress'})
+
+    const options = {isQuick: true, mergesWal: journals !== ''}
+    const onHost = yield* checkSqlite(`${work}/copy`, options, host)
+    const [writer] = onHost.unchecked === NO_PYTHON ? yield* writersOf(path, host) : []
+    if (writer === undefined) return ok(onHost)
+
+    // The database may run commands in this container, so it gets only the copy.
+    const check = (shell: Shell) => checkSqlite(`${work}/copy`, {...options, isInScratchContainer: true}, shell)
+    return inImageOf(writer, [work], host, check).orElse(() => okAsync(onHost))
   })
 }
 
 /**
- * Calls `use` with a shell that can run SQLite. Prefers the SQLite tools on the host. If the host has none, tries a
- * temporary container made from the application's image.
+ * Calls `use` with a shell in a scratch container of an application's image.
+ * @param folders the host's folders to mount. The first one identifies the container.
  */
-function withSqliteTool<T>(
-  path: string,
-  work: string,
+function inImageOf<T>(
+  writer: Writer,
+  folders: readonly [string, ...string[]],
   host: Shell,
-  use: (shell: Shell, file: string) => ResultAsync<T, Failure>,
+  use: (shell: Shell) => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
   return safeTry(async function* () {
-    const [writer] = (await hasSqliteTool(host)) ? [] : yield* writersOf(path, host)
-    if (writer === undefined) return use(host, path)
-
-    const mounts = new Map([writer.source, work].map((mounted) => [mounted, mounted]))
+    const mounts = new Map(folders.map((folder) => [folder, folder]))
     const image = await readImage(writer, host)
-    const inContainer = withScratchContainer({key: work, image: image.id, mounts}, host, (id) =>
-      use(containerShell(host, id, '0:0', path), path),
-    )
-    // Fall back to the host's SQLite tools if the container attempt fails, because the image may not even have a shell.
-    return inContainer.orElse(() => host.run(EMPTY_FOLDER, {args: [work]}).andThen(() => use(host, path)))
+    const scratch = {key: folders[0], image: image.id, mounts}
+    return ok(yield* withScratchContainer(scratch, host, (id) => use(containerShell(host, id, '0:0', undefined))))
   })
 }
 
-function outcomeOf(database: Database, check: SqliteCheck | undefined, {service}: Stage): DatabaseCapture {
-  if (check?.damage === undefined) return {database, method: 'files', ...(check && {tables: check.tables})}
+function outcomeOf(database: Database, {damage, tables, unchecked}: SqliteCheck, {service}: Stage): DatabaseCapture {
+  if (tables !== undefined) return {database, method: 'files', tables}
+  if (damage === undefined) return {database, method: 'files', ...defined({uncounted: unchecked})}
 
   // Applications such as Home Assistant rename a damaged database to NAME.corrupt.DATE, and never use it again.
   const remedy = /[._-]corrupt[^/]*$/i.test(database.name)
     ? 'This file looks like the leftover of a damaged database. If you no longer need it, delete it, or add it to the exclude setting'
     : `Repair the database, or restore it from an earlier backup of ${service.name}. If the file is no longer in use, delete it or exclude it`
-  return {database, method: 'files', problem: {problem: `the SQLite database is damaged: ${check.damage}`, remedy}}
+  return {database, method: 'files', problem: {problem: `the SQLite database is damaged: ${damage}`, remedy}}
 }

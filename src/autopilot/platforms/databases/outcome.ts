@@ -29,6 +29,8 @@ export interface DatabaseCapture {
   readonly staged?: readonly string[]
   readonly dump?: StoredDump
   readonly tables?: RowCounts
+  /** Why the rows of an SQLite database could not be counted. */
+  readonly uncounted?: string
   /**
    * Why the database could not be dumped, and was backed up as plain files instead. Set only if the method is `files`.
    */

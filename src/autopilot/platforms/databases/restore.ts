@@ -322,7 +322,7 @@ function testSqlite(
       const copy = mergesWal ? path.join(scratch, 'sqlite') : file
       if (mergesWal) yield* host.run(COPY_WITH_WAL, {args: [file, copy]})
 
-      const {damage, tables, unchecked: reason} = yield* checkSqlite(copy, {isQuick: false, mergesWal}, host)
+      const {damage, tables = {}, unchecked: reason} = yield* checkSqlite(copy, {isQuick: false, mergesWal}, host)
       if (damage !== undefined) return fail('check-failed', `${name} is damaged: ${damage}`)
       if (reason === undefined) {
         yield* compareRows(recorded.get(file) ?? {}, tables).mapErr((failed) => ({

@@ -61,6 +61,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       const {
         components: databases,
         value: {moved = [], ...read},
+        warnings: ofDatabases,
         ...cleanup
       } = yield* withDatabases(sources, {previous, run, stops}, (overlay) =>
         offer(run, selection, overlay, use, unreadable).andThrough(() => roots.checkUnchanged()),
@@ -72,7 +73,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
         ...cleanup,
         ...defined({retired: usage?.retired}),
         components: withUnreadable(withMoved(merged(components, databases), moved), unreadable, selection.paths),
-        warnings: [...warnings, ...ignored, ...read.warnings],
+        warnings: [...warnings, ...ignored, ...ofDatabases, ...read.warnings],
       })
     })
   }

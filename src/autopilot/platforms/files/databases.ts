@@ -11,6 +11,7 @@ import type {Programs} from '../../core/programs/program.js'
 import type {Component} from '../../core/settings/component.js'
 import type {DatabasePlan} from '../../core/settings/database.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import {uncountedWarnings} from '../databases/capture-sqlite.js'
 import {captureDatabases, watchFiles} from '../databases/capture.js'
 import {databaseComponents, manifestOf, replacedFiles} from '../databases/components.js'
 import {writersOf, type Writer} from '../databases/containers.js'
@@ -69,7 +70,7 @@ export function withDatabases<T>(
     stops,
   }: {readonly previous: readonly Component[] | undefined; readonly run: string; readonly stops: StopRecord},
   use: (overlay: Overlay) => ResultAsync<T, Failure>,
-): ResultAsync<Omit<Captured<T>, 'warnings'>, Failure> {
+): ResultAsync<Captured<T>, Failure> {
   const {files, programs, selection, service} = sources
   const host = new Shell(programs, service.host, undefined)
   const stage = {service, host, folder: temporaryFolder(run, service.name)}
@@ -86,6 +87,7 @@ export function withDatabases<T>(
       return ok({
         value,
         components: databaseComponents(yield* judge(), previous ?? [], (file) => isNamed(file, sources)),
+        ...uncountedWarnings(outcomes),
       })
     })
   }
@@ -119,7 +121,7 @@ export function withDatabases<T>(
     const removeStage = () =>
       programs.uninterruptible().run({command: 'rm', args: ['-rf', stage.folder], host: service.host})
     const used = yield* databases.length + description.size === 0
-      ? read({folder: stage.folder, paths: [], omitted: []}).map((value) => ({value, components: []}))
+      ? read({folder: stage.folder, paths: [], omitted: []}).map((value) => ({value, components: [], warnings: []}))
       : withCleanup(captureAndUse(databases, description), removeStage)
     // Back up the data even if the service's metadata could not be read.
     const undescribed = described?.isErr() === true ? [missingMetadata(described.error)] : []

@@ -241,8 +241,8 @@ function unrelatedText(expected: readonly FileEntry[], files: readonly FileEntry
 }
 
 /**
- * Returns databases with their present row counts. Fails with `check-failed` if the rows of one
- * cannot be counted, because a newly installed server would pass for the old one.
+ * Returns databases with their present row counts. Fails with `check-failed` if one is missing or damaged, or if the
+ * rows of a server cannot be counted, because a newly installed server would pass for the old one.
  */
 function countRows(
   {autopilot, backup, service}: Subject,
@@ -258,7 +258,9 @@ function countRows(
       const path = movedPath(databasePath(old) ?? '', moves)
       const current = present.find((component) => component.name === old.name || databasePath(component) === path)
       const isCounted = current?.database?.rows !== undefined || old.database?.rows === undefined
-      if (current !== undefined && isCounted) {
+      // SQLite's rows are unknown on a host without Python. Its file has been compared like any other.
+      const isIntactFile = current?.database?.engine === 'sqlite' && current.problem === undefined
+      if (current !== undefined && (isCounted || isIntactFile)) {
         return ok({...old, ...defined({database: current.database, problem: current.problem})})
       }
 

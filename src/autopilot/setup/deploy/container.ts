@@ -12,7 +12,7 @@ export const ENVIRONMENT = ['HOME=/root', ...SCRIPT_ENVIRONMENT]
 
 export const PROGRAM = '/usr/local/bin/homelab'
 /** Debian packages that the autopilot needs. The Docker image installs the same ones. */
-const PACKAGES = 'acl attr ca-certificates iputils-ping openssh-client restic sqlite3 zstd'
+const PACKAGES = 'acl attr ca-certificates iputils-ping openssh-client python3 restic zstd'
 /** Debian 13 deletes old files in /var/tmp, which would include the placeholders of unchanged files. */
 const KEEP_MIRRORS = `echo 'x ${DEPLOYED_MIRRORS}' >/etc/tmpfiles.d/homelab.conf`
 

@@ -107,8 +107,8 @@ export class Deployment {
     let secret: string | undefined
     let login = context
     const done = await this.carryOut([
-      this.waitStep(inside),
       ['install packages', () => inside.installPackages()],
+      this.waitStep(inside),
       [
         'test the API addresses',
         () =>

@@ -13,13 +13,18 @@ const FOLDER = '/root/.local/share/homelab/autopilot'
 const POLL_MS = 5000
 const UNREADABLE = 'unreadable'
 
+/** Python program that prints the rows of a query. Its arguments are the SQLite database and the query. */
+const PRINT_ROWS = `import sqlite3, sys
+for row in sqlite3.connect(sys.argv[1], timeout=10).execute(sys.argv[2]): print(*row)`
+const LOCKS = "select distinct holder, coalesce(kind, 'job'), run from locks left join runs on id = run"
+
 /**
  * Shell script that keeps the deployed autopilot from starting new jobs, and prints the jobs that are still running. It
  * queries SQLite directly, because the container may have an older version of homelab.
  */
 const PAUSE_AND_LIST = `cd ${FOLDER} 2>/dev/null && [ -f autopilot.db ] || exit 0
 touch ${PAUSE_FILE}
-locks=$(sqlite3 -cmd '.timeout 10000' -separator ' ' autopilot.db "select distinct holder, coalesce(kind, 'job'), run from locks left join runs on id = run") || { echo ${UNREADABLE}; exit 0; }
+locks=$(python3 -I -c '${PRINT_ROWS}' autopilot.db "${LOCKS}") || { echo ${UNREADABLE}; exit 0; }
 echo "$locks" | while read -r pid started boot run; do
   [ "$boot" = "$(cat /proc/sys/kernel/random/boot_id)" ] || continue
   [ "$started" != "$(sed 's/.*) //' "/proc/$pid/stat" 2>/dev/null | cut -d ' ' -f 20)" ] || echo "$run"

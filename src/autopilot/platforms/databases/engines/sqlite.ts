@@ -1,5 +1,6 @@
 import {pathToFileURL} from 'node:url'
 import type {ResultAsync} from 'neverthrow'
+import {defined} from '../../../../domain/defined.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {trimmedLines} from '../../../../domain/text/lines.js'
 import type {RowCounts} from '../engine.js'
@@ -10,13 +11,17 @@ import type {Shell} from '../shell.js'
  */
 export const JOURNALS = ['-wal', '-journal'] as const
 
+/** The reason why a database cannot be checked or locked on a host. */
+export const NO_PYTHON = 'Python is not installed'
+
 /**
- * Python replacement for the sqlite3 program, for hosts that lack it. It runs the SQL on stdin, or copies the database
- * to the path in the second argument.
+ * Python program that runs the SQL on stdin, or copies the database to the path in the second argument. Unlike the
+ * sqlite3 program, Python's library has no functions that run commands or write files.
  */
 const PYTHON = `import sqlite3, sys
 try:
     database = sqlite3.connect(sys.argv[1], uri=True, timeout=10, isolation_level=None)
+    database.text_factory = lambda text: text.decode(errors="replace")
     if sys.argv[2:]:
         database.execute("begin")
         database.execute("select count(*) from sqlite_master")
@@ -27,19 +32,11 @@ try:
 except sqlite3.Error as error:
     sys.exit(str(error))`
 
-/**
- * Defines two shell functions for SQLite. `sql URI` runs the statements on stdin. `snapshot URI` copies the database to
- * `./copy`.
- */
-const TOOLS = `if command -v sqlite3 >/dev/null; then
-  sql() { sqlite3 -init /dev/null -batch -bail -separator ' ' -cmd '.timeout 10000' "$1"; }
-  snapshot() { printf '%s\\n' 'begin;' 'select count(*) from sqlite_master;' '.backup copy' | sql "$1" >/dev/null; }
-elif python3 -I -c 'import sqlite3' 2>/dev/null; then
-  sql() { python3 -I -c '${PYTHON}' "$1"; }
-  snapshot() { python3 -I -c '${PYTHON}' "$1" copy; }
-else
-  no_tool=true
-fi`
+/** Defines shell functions. `by_library URI` and `by_program URI` run the statements on stdin. */
+const TOOLS = `has_library() { python3 -I -c 'import sqlite3' 2>/dev/null; }
+by_library() { python3 -I -X utf8 -c '${PYTHON}' "$@"; }
+has_program() { command -v sqlite3 >/dev/null; }
+by_program() { sqlite3 -init /dev/null -batch -bail -separator ' ' -cmd '.timeout 10000' "$1"; }`
 
 /**
  * Shell script that copies an SQLite database to the file `copy` in an empty folder. It uses the first method that
@@ -47,9 +44,19 @@ fi`
  * 1. `cp`, if the database is idle. Opening it with SQLite could leave `-wal` and `-shm` files behind.
  * 2. SQLite's online backup.
  * 3. `cp` of the database and its journals, which gives a crash-consistent copy.
+ * It may use the sqlite3 program, because none of its statements evaluates anything from the database's schema.
  * $1: database, $2: its read-only URI, $3: folder
  */
 const COPY = `${TOOLS}
+if has_program; then
+  sql=by_program
+  snapshot() { printf '%s\\n' 'begin;' 'select count(*) from sqlite_master;' '.backup copy' | by_program "$1" >/dev/null; }
+elif has_library; then
+  sql=by_library
+  snapshot() { by_library "$1" copy; }
+else
+  sql=
+fi
 database=$1 uri=$2
 cd "$3" || exit
 copy_files() {
@@ -66,39 +73,42 @@ is_unchanged() {
   cmp -s -- "$database" copy
 }
 has_no_writer() {
-  [ -n "$no_tool" ] || [ "$(od -An -tu1 -j18 -N1 copy)" -eq 2 ] || echo 'pragma schema_version;' | sql "$uri" >/dev/null 2>&1
+  [ -z "$sql" ] || [ "$(od -An -tu1 -j18 -N1 copy)" -eq 2 ] || echo 'pragma schema_version;' | $sql "$uri" >/dev/null 2>&1
 }
 if [ ! -s "$database-wal" ] && [ ! -s "$database-journal" ]; then
   copy_files || exit
   has_no_writer && is_unchanged && exit
 fi
 rm -f copy copy-*
-[ -z "$no_tool" ] && snapshot "$uri" && exit
+[ -n "$sql" ] && snapshot "$uri" && exit
 for attempt in 1 2 3; do
   copy_files || exit
   is_unchanged && exit
 done
-[ -z "$no_tool" ] || echo 'sqlite3 is not installed' >&2
+[ -n "$sql" ] || echo '${NO_PYTHON}' >&2
 exit 1`
 
 /**
  * Shell script that checks an SQLite database's integrity, and prints the result. It then prints each table's
- * hex-encoded name and row count. To prevent SQL injection, table names are used only as quoted, single-line
- * identifiers.
- * $1: database URI, $2: the pragma that runs the check
+ * hex-encoded name and row count, and `counted` if it has counted all. To prevent SQL injection, table names are used
+ * only as quoted, single-line identifiers. Counting avoids the indexes, which may need the application's collations.
+ * $1: database URI, $2: the pragma that runs the check, $3: not empty if the sqlite3 program may be used
  */
 const CHECK = `${TOOLS}
-[ -z "$no_tool" ] || { echo 'sqlite3 is not installed'; exit; }
-echo "pragma $2(5);" | sql "$1" 2>&1
+if [ -n "$3" ] && has_program; then sql=by_program
+elif has_library; then sql=by_library
+else echo '${NO_PYTHON}'; exit
+fi
+echo "pragma $2(5);" | $sql "$1" 2>&1
 echo --
-sql "$1" 2>/dev/null <<'SQL' | sql "$1" 2>/dev/null
-select printf('select %Q, count(*) from "%w";', hex(name), name) from sqlite_master where type = 'table' and rootpage > 0 and instr(name, char(10)) + instr(name, char(13)) = 0;
+counts=$($sql "$1" 2>/dev/null <<'SQL'
+select printf('select %Q, count(*) from "%w" not indexed;', hex(name), name) from sqlite_master where type = 'table' and rootpage > 0 and instr(name, char(10)) + instr(name, char(13)) = 0;
 SQL
+) && printf '%s\\n' "$counts" | $sql "$1" 2>/dev/null && echo counted
 true`
 
 /**
- * Matches SQLite errors that do not indicate damage: the sqlite3 tool is older than the application's SQLite, or lacks
- * an extension.
+ * Matches SQLite errors that do not indicate damage: our SQLite is older than the application's, or lacks an extension.
  */
 const UNCHECKABLE =
   /not installed|no such (?:collation|function|module|tokenizer)|unknown (?:function|tokenizer)|syntax error|unable to open|is locked|SQL logic error|unable to validate/
@@ -113,12 +123,25 @@ export interface SqliteCheck {
   readonly damage?: string
   /** Why the integrity of the SQLite database could not be checked. */
   readonly unchecked?: string
-  readonly tables: RowCounts
+  /** Absent if the rows are unknown. `damage` or `unchecked` then says why. */
+  readonly tables?: RowCounts
 }
 
-/** True if the host or container has a program that can open SQLite databases. */
-export async function hasSqliteTool(shell: Shell): Promise<boolean> {
-  return (await shell.run(`${TOOLS}\n[ -z "$no_tool" ]`)).isOk()
+interface CheckOptions {
+  /** Skips the slow check of the indexes. */
+  readonly isQuick: boolean
+  /** Merges the `-wal` file into the database. If false, journals are ignored and nothing is written. */
+  readonly mergesWal: boolean
+  /**
+   * Allows the sqlite3 program. **The database can then run any command in the shell,** because its schema can call the
+   * program's `edit()` and `load_extension()`. No option prevents that in every version.
+   */
+  readonly isInScratchContainer?: boolean
+}
+
+/** True if the host or container has a program that can copy an SQLite database while it is in use. */
+export async function canLockSqlite(shell: Shell): Promise<boolean> {
+  return (await shell.run(`${TOOLS}\nhas_program || has_library`)).isOk()
 }
 
 /**
@@ -131,28 +154,31 @@ export function copySqlite(file: string, folder: string, shell: Shell): ResultAs
 
 /**
  * Checks the integrity of an idle SQLite database, and counts its rows. Damage is reported in the result, not as a
- * failure.
- * @param options.isQuick skips the slow check of the indexes
- * @param options.mergesWal merges the `-wal` file into the database. If false, journals are ignored and nothing is
- * written.
+ * failure. Without Python, the result is `unchecked: NO_PYTHON`.
  */
 export function checkSqlite(
   file: string,
-  {isQuick, mergesWal}: {readonly isQuick: boolean; readonly mergesWal: boolean},
+  {isInScratchContainer, isQuick, mergesWal}: CheckOptions,
   shell: Shell,
 ): ResultAsync<SqliteCheck, Failure> {
-  const args = [`${uriOf(file)}?${mergesWal ? 'mode=rw' : 'immutable=1'}`, isQuick ? 'quick_check' : 'integrity_check']
+  const args = [
+    `${uriOf(file)}?${mergesWal ? 'mode=rw' : 'immutable=1'}`,
+    isQuick ? 'quick_check' : 'integrity_check',
+    isInScratchContainer ? 'yes' : '',
+  ]
   return shell.run(CHECK, {args}).map((text) => {
     const [report = '', counts = ''] = text.split(/^--$/m)
+    const [complaint] = trimmedLines(report)
+      .filter((line) => line !== 'ok' && !line.startsWith('*** in database') && !CONSTRAINT.test(line))
+      .map((line) => line.replace(/^(?:\w+ )?error(?: near line \d+)?: (?:in prepare, |stepping, )?/i, ''))
+    if (complaint !== undefined && !UNCHECKABLE.test(complaint)) return {damage: complaint}
+    if (!counts.endsWith('\ncounted\n')) return {unchecked: complaint ?? 'a table cannot be read'}
+
     const rows = [...counts.matchAll(/^([\dA-F]+) (\d+)$/gm)]
     const tables = Object.fromEntries(
       rows.map(([, name = '', count]) => [Buffer.from(name, 'hex').toString(), Number(count)]),
     )
-    const [complaint] = trimmedLines(report)
-      .filter((line) => line !== 'ok' && !line.startsWith('*** in database') && !CONSTRAINT.test(line))
-      .map((line) => line.replace(/^(?:\w+ )?error(?: near line \d+)?: (?:in prepare, |stepping, )?/i, ''))
-    if (complaint === undefined) return {tables}
-    return UNCHECKABLE.test(complaint) ? {tables, unchecked: complaint} : {tables: {}, damage: complaint}
+    return {tables, ...defined({unchecked: complaint})}
   })
 }
 

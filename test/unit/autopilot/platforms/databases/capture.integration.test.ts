@@ -198,7 +198,7 @@ esac`
     const mounts = [{Source: `${lab.source}/app.db`, Destination: '/app.db', RW: true}]
     const container = {id: 'abc', name: '/app', image: 'sha256:1', isPaused: false, isDisposable: false, mounts}
     stub({
-      sqlite3: 'cat >/dev/null',
+      python3: 'cat >/dev/null',
       docker: `case $1 in ps) echo abc ;; inspect) echo '${JSON.stringify(container)}' ;; cp) tar -cf - -C ${lab.source} app.db ;; esac`,
     })
     await lab.backUp()

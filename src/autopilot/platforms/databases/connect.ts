@@ -2,13 +2,19 @@ import {randomUUID} from 'node:crypto'
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
-import {containerShell, readImage, withScratchContainer, type Writer} from './containers.js'
+import {containerShell, readImage, withScratchContainer, writersOf, type Writer} from './containers.js'
 import type {Connection, Database, Dumper} from './engine.js'
 import type {StoredDump} from './manifest.js'
 import {Shell} from './shell.js'
 
 /** Shell script that prints the owner of `$1`, and then the current user. */
 const OWNER = 'stat -L -c %u:%g -- "$1" && id -u'
+/** Shell script that fails unless a process outside of all containers works in the directory `$1`, as a server does. */
+const REQUIRE_HOST_SERVER = `for process in /proc/[0-9]*; do
+  [ "$process/cwd" -ef "$1" ] && [ "$process/ns/pid" -ef /proc/self/ns/pid ] && exit
+done
+echo 'the server is not running on the host' >&2
+exit 1`
 
 /** A connection to a database server, together with the server details that a restore needs, such as its container. */
 export interface Session extends Pick<StoredDump, 'container' | 'user'> {
@@ -59,11 +65,20 @@ export function withSession<T>(
   }
 
   function onHost(directory: string): ResultAsync<Session, Failure> {
-    return host.run(OWNER, {args: [directory]}).andThen((printed) => {
+    return safeTry(async function* () {
+      // A container can imitate a server. It must get neither the logins of the host, nor a dump that the host loads.
+      const containers = yield* writersOf(directory, host, true)
+      if (containers.length > 0) yield* host.run(REQUIRE_HOST_SERVER, {args: [directory]})
+
+      const printed = yield* host.run(`${OWNER} && stat -L -c %U -- "$1"`, {args: [directory]})
+      const [, ownUid, ownerName] = printed.split('\n')
       const user = userOf(printed)
       const own = new Shell(host.programs, host.host, directory)
-      const shells = printed.endsWith('\n0\n') ? [userShell(host, user, directory), own] : [own]
-      return connectWith(shells).map((connection) => ({connection, user}))
+      const shells = [ownUid === '0' ? userShell(host, user, directory) : own]
+      // Any other account could imitate a server too, so it does not get to see root's logins.
+      if (ownUid === '0' && (ownerName === dumper.account || declared !== undefined)) shells.push(own)
+
+      return ok({connection: yield* connectWith(shells), user})
     })
   }
 

@@ -14,6 +14,8 @@ fail() { printf '%s\n' "$*" >&2; exit 1; }
 major() { "$1" --version | sed -E 's/^[^0-9]*(9\.[0-9]|[0-9]+).*/\1/'; }
 find_programs() {
   wanted=$1; shift
+  # The version comes from a file of the service, and becomes part of a program's path.
+  case $wanted in *[!0-9.]*) fail 'PG_VERSION has no version number' ;; esac
   PATH=$PATH:/opt/bitnami/postgresql/bin:/usr/local/pgsql/bin
   pattern=$wanted
   [ -n "$pattern" ] || pattern='[1-9][0-9]'

@@ -36,7 +36,7 @@ with_login() (
   exec "$program" "$defaults" \${user:+"--user=$user"} \${socket:+"--socket=$socket"} \${server:+"--host=$server"} $transport "$@"
 )
 sql() {
-  with_login "$client" $plain --connect-timeout=20 --execute="$1"
+  with_login "$client" $plain --local-infile=0 --connect-timeout=20 --execute="$1"
 }
 try_login() {
   user=$1 password=$2 defaults=\${3:---no-defaults} is_admin=
@@ -83,7 +83,9 @@ try_logins() {
 list_sockets() {
   grep -E ' /.*(mysql|maria)' /proc/net/unix | sed 's|^[^/]*||' | grep -v 'mysqlx[.]sock$'
   for name in $(grep -lxE 'mariadbd|mysqld' /proc/[0-9]*/comm); do
-    tr '\\0' '\\n' <"\${name%comm}cmdline" | sed -n 's/^--socket=//p'
+    # A process in a container has two IDs, and can name any socket.
+    grep -qE '^NSpid:([[:space:]]+[0-9]+){2}' "\${name%comm}status" ||
+      tr '\\0' '\\n' <"\${name%comm}cmdline" | sed -n 's/^--socket=//p'
   done
 }
 log_in() {

@@ -1,4 +1,4 @@
-import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Activity} from '../../core/drivers/hypervisor.js'
 import type {Programs} from '../../core/programs/program.js'
@@ -7,6 +7,7 @@ import {isRunning} from './backup/describe.js'
 import {checkMounts} from './compose/drift.js'
 import {loadProjectMemory, saveProjectMemory} from './compose/memory.js'
 import type {Container} from './compose/types.js'
+import {checkFilesProtected} from './compose/writable.js'
 
 /**
  * Stops all containers of a Docker service, including any other containers that are labeled with its Compose project.
@@ -18,9 +19,9 @@ export function stopApplication(service: DockerService, programs: Programs): Res
     const {containers, host, project} = application
     const running = containers.filter((container) => isRunning(container))
     if (running.length === 0) return ok()
-    if (project !== undefined) {
-      saveProjectMemory(project, {stopped: running.map(({name}) => name)}, programs)
-      // Compose stops the services in the order of their dependencies.
+    if (project !== undefined) saveProjectMemory(project, {stopped: running.map(({name}) => name)}, programs)
+    if (project !== undefined && checkFilesProtected(project.invocation, containers).isOk()) {
+      // Compose stops the services in the order of their dependencies. It also runs the hooks in its files.
       yield* await programs.run({...project.program, args: [...project.program.args, 'stop'], host})
     }
 
@@ -39,7 +40,8 @@ export function startApplication(service: DockerService, programs: Programs): Re
     const application = yield* await readApplication(service, programs)
     const {containers, host, project} = application
     const {mounts = [], stopped = []} = project === undefined ? {} : loadProjectMemory(project, programs)
-    if (project !== undefined) {
+    const usesCompose = yield* mayStartWithCompose(application)
+    if (project !== undefined && usesCompose) {
       const removed = mounts.filter((mount) => !containers.some((container) => container.service === mount.service))
       yield* checkMounts(project, removed)
       const args = [...project.program.args, 'up', '--detach', '--no-recreate']
@@ -50,7 +52,7 @@ export function startApplication(service: DockerService, programs: Programs): Re
     // it again could do harm, so by default it is not started.
     const isWanted = ({isFinishedJob, name, restarts, service: own}: Container): boolean => {
       if (stopped.includes(name) || service.container !== undefined) return true
-      return own === undefined ? restarts : project === undefined && isFinishedJob !== true
+      return own === undefined ? restarts : !usesCompose && isFinishedJob !== true
     }
 
     for (const container of containers.toReversed()) {
@@ -60,6 +62,21 @@ export function startApplication(service: DockerService, programs: Programs): Re
     if (project !== undefined) saveProjectMemory(project, {stopped: []}, programs)
     return ok()
   })
+}
+
+/**
+ * False if an application has no Compose project, or if its containers can change that project. Fails like
+ * `checkFilesProtected` if Compose would have to create a container from such a project.
+ */
+function mayStartWithCompose({containers, project}: Application): Result<boolean, Failure> {
+  if (project === undefined) return ok(false)
+
+  const isComplete = project.services.every(
+    ({isOptional, name}) => isOptional || containers.some(({service}) => service === name),
+  )
+  return checkFilesProtected(project.invocation, containers)
+    .map(() => true)
+    .orElse((failed) => (isComplete ? ok(false) : err(failed)))
 }
 
 /** Reads whether any container of a Docker service runs, and when each last started. Fails like `readApplication`. */

@@ -6,6 +6,7 @@ import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {checkRecreatable} from '../compose/drift.js'
 import {readProject, type ComposeProject} from '../compose/project.js'
 import {containerProblems, type ComposeService} from '../compose/types.js'
+import {checkFilesProtected} from '../compose/writable.js'
 import {LABEL} from '../containers.js'
 import {retryInDependencyOrder, membersOf, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
@@ -50,7 +51,10 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
   const containers = isRecorded && recreate ? record.containers : []
   return safeTry(async function* () {
     const warnings: Prose[] = []
-    const project = yield* restoredProject(restoring, daemon).orElse((failed) => {
+    const trusted = restoredProject(restoring, daemon).andThrough((found) =>
+      found && isRecorded ? checkFilesProtected(found.invocation, record.containers) : ok(),
+    )
+    const project = yield* trusted.orElse((failed) => {
       if (recreate && containers.length === 0) return err(failed)
 
       warnings.push(`the containers were started without Compose, and in no particular order: ${failed.message}`)

@@ -7,9 +7,10 @@ import {query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import {parseDockerJson} from '../containers.js'
 import {parseComposeFile} from './config.js'
-import {DEFAULT_FILES} from './invocations.js'
+import {filesToRead} from './invocations.js'
 import {containersOf, type ComposeProject} from './project.js'
 import {isSystemPath, serviceMounts, type Container, type ServiceMount} from './types.js'
+import {checkFilesProtected} from './writable.js'
 
 const ANONYMOUS_VOLUME = /^[\da-f]{64}$/
 const TEXTS = `for file; do [ ! -f "$file" ] || head -c 1000000 -- "$file"; printf '\\0'; done`
@@ -18,10 +19,12 @@ const environmentsSchema = z.array(z.nullable(z.array(z.string())))
 /**
  * Fails with `conflict` if `docker compose up` would change a container's mounts or drop an environment variable. For
  * example, the user may have run `DATA=/srv docker compose up`, and the autopilot cannot know that value of `DATA`.
+ * Also fails like `checkFilesProtected`.
  */
 export function checkRecreatable(project: ComposeProject, programs: Programs): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     const containers = yield* await containersOf(project, programs)
+    yield* checkFilesProtected(project.invocation, containers)
     yield* checkMounts(project, serviceMounts(containers))
     const [lost] = yield* lostVariables(project, containers, programs)
     return lost === undefined ? ok() : err(refusal(project, lost))
@@ -104,10 +107,7 @@ function undefinedVariables(
   programs: Programs,
 ): ResultAsync<ReadonlyMap<string, string | undefined>, Failure> {
   return safeTry(async function* () {
-    const orDefault = (named: readonly string[], defaults: readonly string[]): readonly string[] =>
-      named.length > 0 ? named : defaults.map((name) => posix.join(invocation.folder, name))
-    const envFiles = orDefault(invocation.envFiles, ['.env'])
-    const files = orDefault(invocation.files, DEFAULT_FILES)
+    const {envFiles, files} = filesToRead(invocation)
     const texts = yield* query(TEXTS, ['sh', ...envFiles, ...files], host, programs)
     const definitions = texts.slice(0, envFiles.length).join('\n')
     const known = new Set(definitions.match(/(?<=^(?:export )?)\w+(?= *[:=])/gm))

@@ -202,3 +202,15 @@ function namesAt(entries: readonly string[], start: number): string[] {
   const following = entries.slice(start, start + MAX_COMMAS_IN_PATH + 1)
   return following.map((_, index) => following.slice(0, index + 1).join(','))
 }
+
+/** Returns the paths at which Compose looks for a project's Compose files and env files. They need not exist. */
+export function filesToRead({
+  envFiles,
+  files,
+  folder,
+}: ComposeInvocation): Record<'envFiles' | 'files', readonly string[]> {
+  return {
+    files: files.length > 0 ? files : DEFAULT_FILES.map((name) => posix.join(folder, name)),
+    envFiles: envFiles.length > 0 ? envFiles : [posix.join(folder, '.env')],
+  }
+}

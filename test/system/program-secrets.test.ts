@@ -19,7 +19,7 @@ const [LOGIN, PHONE, SAFE] = ['SECRET-login', 'SECRET-of-the-phone', 'SECRET-of-
 const OWN: Readonly<Record<string, readonly string[]>> = {restic: [LOGIN!, SAFE!]}
 
 /** Programs that are started through `sh`, or named by the user. */
-const OTHERS = ['docker', 'own-channel', 'own-check', 'own-plugin', 'own-secret', 'sqlite3', 'ssh', 'virsh']
+const OTHERS = ['docker', 'own-channel', 'own-check', 'own-plugin', 'own-secret', 'python3', 'ssh', 'virsh']
 
 /** The answers of a hypervisor plugin, which take a backup as far as its pipe. */
 const HYPERVISOR = `case $(cat) in

@@ -1,11 +1,14 @@
-import type {ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
+import {hasPrivilege} from '../../domain/access/permissions.js'
 import {defined} from '../../domain/defined.js'
-import type {Failure} from '../../domain/failure.js'
+import {hasReason, type Failure} from '../../domain/failure.js'
 import {parseOutcome, type TaskSummary} from '../../domain/task/task.js'
 import {vmidOfTask, type Upid} from '../../domain/task/upid.js'
 import {maskVariableLines} from '../../domain/text/mask.js'
 import {momentAt, type Moment} from '../../domain/time/moment.js'
+import {AccessRepository} from '../access/access.js'
+import {ClusterRepository} from '../cluster/cluster.js'
 import {
   asNumber,
   asText,
@@ -43,7 +46,7 @@ export interface TaskFilter {
 export type TaskEnding = 'error' | 'ok' | 'unknown' | 'warning'
 
 /** Tasks of all nodes. Requests for one task go to the node in its UPID, because no other node knows it. */
-export class TaskRepository extends Repository<'serverTime'> {
+export class TaskRepository extends Repository<'serverTime' | 'session'> {
   status(upid: Upid): ResultAsync<TaskStatus, Failure> {
     return requestRecord(`read task ${upid.upid}`, () => this.task(upid).status.$get()).map((row) => {
       const running = row.status !== 'stopped'
@@ -98,9 +101,41 @@ export class TaskRepository extends Repository<'serverTime'> {
     return requestRows(`list the tasks of node ${node}`, () => this.api.nodes.$(node).tasks.$get(query)).map(summaries)
   }
 
-  /** The recent tasks of all nodes in one request. Tasks of a node that has failed stay listed as running. `GET /cluster/tasks` */
+  /**
+   * The recent tasks of all nodes; `GET /cluster/tasks`. Tasks of a node that has failed may stay listed as running.
+   * Without Sys.Audit on `/`, that list hides even a token's own tasks, so each node is asked (docs/proxmox/tasks.md).
+   */
   recent(): ResultAsync<TaskSummary[], Failure> {
-    return requestRows('list the tasks of the cluster', () => this.api.cluster.tasks.$get()).map(summaries)
+    return requestRows('list the tasks of the cluster', () => this.api.cluster.tasks.$get())
+      .map(summaries)
+      .map(async (tasks) => ((await this.#isComplete(tasks)) ? tasks : undefined))
+      .andThen((tasks) => (tasks === undefined ? this.#ofAllNodes() : ok(tasks)))
+  }
+
+  async #isComplete(tasks: readonly TaskSummary[]): Promise<boolean> {
+    // A task that is listed under another name proves the privilege, which saves a request.
+    const {login} = await this.connection.session()
+    if (tasks.some(({user}) => user !== login?.name)) return true
+
+    const permissions = await new AccessRepository(this.connection).permissions('/').unwrapOr({})
+    return hasPrivilege(permissions, '/', 'Sys.Audit')
+  }
+
+  /** Newest first. Leaves out the nodes that are down. */
+  #ofAllNodes(): ResultAsync<TaskSummary[], Failure> {
+    const cluster = new ClusterRepository(this.connection)
+    const list = (node: string) => this.list(node)
+    return safeTry(async function* () {
+      const {nodes} = yield* cluster.resources('node')
+      const online = nodes.filter(({status}) => status !== 'offline')
+      const tasks: TaskSummary[] = []
+      for (const listed of await Promise.all(online.map(({node}) => list(node)))) {
+        if (listed.isOk()) tasks.push(...listed.value)
+        else if (!hasReason(listed.error, ['node-unreachable'])) return err(listed.error)
+      }
+
+      return ok(tasks.sort((a, b) => Date.parse(b.startedAt) - Date.parse(a.startedAt)))
+    })
   }
 
   private task(upid: Upid) {

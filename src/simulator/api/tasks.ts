@@ -32,8 +32,10 @@ export const tasksRoutes: Routes = {
 
   'GET /cluster/tasks'(call) {
     const {world} = call
+    const seesAll = call.has('/', 'Sys.Audit')
+    // The task's user is compared with the whole token ID, so a token does not even see its own tasks (seen on 9.2).
     const tasks = [...world.store.of('tasks').values()]
-      .filter((task) => isOwn(call, task) || call.has(`/nodes/${task.node}`, 'Sys.Audit'))
+      .filter((task) => seesAll || owner(task).user === call.user)
       .reverse()
     const running = tasks.filter((task) => task.status === undefined)
     const shown = new Map<string, number>()

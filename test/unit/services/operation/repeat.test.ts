@@ -109,7 +109,7 @@ describe('a task whose response is lost', () => {
         return []
       },
     })
-    const tasks = new TaskRepository({api, serverTime: () => clock.now() + serverAheadMs})
+    const tasks = new TaskRepository({api, serverTime: () => clock.now() + serverAheadMs} as never)
     await findLostTask(new StubPve(clock).with(TaskRepository, tasks), task, sinceMs)
     expect(requested).to.deep.equal(Array(3).fill(Math.floor((sinceMs + serverAheadMs) / 1000) - 5))
   })

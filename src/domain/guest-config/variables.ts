@@ -1,7 +1,17 @@
+import type {Failure} from '../failure.js'
+
 /** Separates the `NAME=VALUE` entries in a container's option `env` (docs/proxmox/files.md, "OCI images"). */
 const SEPARATOR = '\0'
 
-/** Splits the option `env` into `NAME=VALUE` entries. The option is also absent if the login may not read it. */
+/**
+ * True if a configuration could not be read because the container has variables, which need VM.Config.Options
+ * (docs/proxmox/files.md, "OCI images").
+ */
+export function hidesVariables({details}: Failure): boolean {
+  return details?.privileges?.includes('VM.Config.Options') === true
+}
+
+/** Splits the option `env` into `NAME=VALUE` entries. The option may also be absent because the login cannot read it. */
 export function splitVariables(env: unknown): string[] {
   return typeof env === 'string' && env !== '' ? env.split(SEPARATOR) : []
 }

@@ -2,7 +2,7 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {hasPrivilege} from '../../domain/access/permissions.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {ConfigValues} from '../../domain/guest-config/config.js'
-import {mergeVariables, variableNames} from '../../domain/guest-config/variables.js'
+import {hidesVariables, mergeVariables, variableNames} from '../../domain/guest-config/variables.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {isApplicationContainer} from '../../domain/guest/application.js'
 import {CONTAINER_ENVIRONMENT, ENVIRONMENT_WITHOUT_PATH} from '../../domain/shell/container-environment.js'
@@ -53,16 +53,15 @@ export function keepOtherVariables<R extends VariableRequest>(
 
 /** The variables to add for a command in a container. They leave the PATH of its image or configuration alone. */
 export async function commandEnvironment(pve: Pve, container: Guest): Promise<readonly string[]> {
-  const config = await pve
-    .repository(GuestRepository)
-    .config(container, {current: true})
-    .unwrapOr<Record<string, unknown>>({})
-  // Every login sees the entry point, but not the variables.
-  const hasOwnPath = isApplicationContainer(config) || variableNames(config['env']).includes('PATH')
+  const read = await pve.repository(GuestRepository).config(container, {current: true})
+  const hasOwnPath = read.match(
+    (config) => isApplicationContainer(config) || variableNames(config['env']).includes('PATH'),
+    hidesVariables,
+  )
   return hasOwnPath ? ENVIRONMENT_WITHOUT_PATH : CONTAINER_ENVIRONMENT
 }
 
-/** Without the privilege, Proxmox VE answers as if the container had no variables. */
+/** Without the privilege, a later release may answer as if the container had no variables. */
 function checkReadable(pve: Pve, guest: Guest): ResultAsync<void, Failure> {
   const path = `/vms/${guest.vmid}`
   return safeTry(async function* () {

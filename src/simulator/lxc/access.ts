@@ -36,14 +36,18 @@ export function checkOptionAccess(call: Call, change: OptionChange): void {
   for (const key of change.remove ?? []) checkOption(call, change, key, true)
 }
 
-/** False for the variables, unless the caller may also change them. */
-export function mayReadOption(call: Call, key: unknown): boolean {
-  return key !== 'env' || call.has(`/vms/${call.vmid}`, 'VM.Config.Options')
+/**
+ * Checks that the caller may read these options. Proxmox VE means to omit only `env`, but its check throws (seen on 9.2).
+ * @throws PveError 403 for the variables, unless the caller may also change them
+ */
+export function checkReadAccess(call: Call, keys: readonly unknown[]): void {
+  if (keys.includes('env')) call.check(`/vms/${call.vmid}`, 'VM.Config.Options')
 }
 
-/** Leaves out the options that the caller may not read. */
+/** Leaves out the variables, unless the caller may also change them. */
 export function readableOptions<T>(call: Call, options: Readonly<Record<string, T>>): Record<string, T> {
-  return Object.fromEntries(Object.entries(options).filter(([key]) => mayReadOption(call, key)))
+  const readsVariables = call.has(`/vms/${call.vmid}`, 'VM.Config.Options')
+  return Object.fromEntries(Object.entries(options).filter(([key]) => key !== 'env' || readsVariables))
 }
 
 function checkOption(call: Call, change: OptionChange, key: string, removed: boolean): void {

@@ -115,7 +115,11 @@ describe('the variables of a container', () => {
 
   it('a login that cannot read the variables does not take them for absent', async () => {
     await lxc(CREATE)
+    expect(await lxc('set app --env TZ=UTC', 4, AUDITOR)).to.contain('VM.Config.Options')
 
+    // A release with a working check would answer like this.
+    const answer = {status: 200, reason: 'OK', body: JSON.stringify({data: {hostname: 'app', digest: 'a'}})}
+    cluster.intercept = ({path}) => (path.endsWith('/lxc/300/config') ? {answer} : undefined)
     for (const change of ['--env TZ=UTC', '--unset-env PASSWORD', '--unset env']) {
       expect(await lxc(`set app ${change}`, 4, AUDITOR)).to.contain('may not read them')
     }

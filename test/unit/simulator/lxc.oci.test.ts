@@ -33,10 +33,19 @@ describe('simulated containers from OCI images', () => {
   it('an auditor cannot read the variables', async () => {
     await api.task('POST', `${CONTAINER}/snapshot`, {snapname: 'before'})
 
-    for (const path of ['config', 'pending', 'snapshot/before/config']) {
-      const answer = await api.call('GET', `${CONTAINER}/${path}`, {}, 'auditor@pve!readonly')
-      expect(JSON.stringify(answer), path).to.contain('/run.sh').and.not.contain('PATH')
+    const read = (path: string, query = {}) => api.call('GET', `${CONTAINER}/${path}`, query, 'auditor@pve!readonly')
+
+    for (const answer of await Promise.allSettled([
+      read('config'),
+      read('config', {snapshot: 'before'}),
+      read('pending'),
+    ])) {
+      expect(answer.status === 'rejected' && answer.reason.message).to.contain('(/vms/300, VM.Config.Options)')
     }
+
+    expect(JSON.stringify(await read('snapshot/before/config')))
+      .to.contain('/run.sh')
+      .and.not.contain('PATH')
   })
 
   it("a token restores the variables, but not the image's user", async () => {

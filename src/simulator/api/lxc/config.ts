@@ -5,7 +5,7 @@ import {snapshotOf} from '../../guest/snapshots.js'
 import type {Call, Routes} from '../../kernel/call.js'
 import type {Json} from '../../kernel/pve-error.js'
 import type {GuestRecord} from '../../kernel/state.js'
-import {mayReadOption, readableOptions} from '../../lxc/access.js'
+import {checkReadAccess} from '../../lxc/access.js'
 import {shownOptions} from '../../lxc/options.js'
 import {updateContainer} from '../../lxc/update.js'
 
@@ -24,7 +24,9 @@ export const lxcConfigRoutes: Routes = {
   [`GET ${PATH}/pending`](call) {
     const {world, node, vmid} = call
     const entries = pendingList(world, loadGuest(world, 'lxc', node, vmid), shownOptions)
-    return entries.filter(({key}) => mayReadOption(call, key))
+    const keys = entries.map(({key}) => key)
+    checkReadAccess(call, keys)
+    return entries
   },
 }
 
@@ -33,7 +35,8 @@ function readConfig(call: Call): Json {
   const {world, node, vmid} = call
   const guest = loadGuest(world, 'lxc', node, vmid)
   const config = requestedConfig(call, guest)
-  return {...readableOptions(call, shownOptions(config)), digest: configDigest(world, guest)}
+  checkReadAccess(call, Object.keys(config))
+  return {...shownOptions(config), digest: configDigest(world, guest)}
 }
 
 function requestedConfig(call: Call, guest: GuestRecord) {

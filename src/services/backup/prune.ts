@@ -11,6 +11,7 @@ import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-conf
 import {NAMED, wasSkipped} from '../../domain/cluster/stalled.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
+import {hidesVariables} from '../../domain/guest-config/variables.js'
 import {guestLabel, guestNoun, type Guest, type GuestType} from '../../domain/guest.js'
 import {isSameGuest, vmCreationTime} from '../../domain/guest/identity.js'
 import {homelab, prose} from '../../domain/text/advice.js'
@@ -182,20 +183,26 @@ export class BackupPruneService extends Service {
       : await this.compare(node, storage, entries, listed.value, rules.value)
     if (checked.isErr()) return err(checked.error)
 
-    const foreignVolumes = await this.foreignVolumes(node, entries, rules.value, guests, request.trustServer)
+    const ownership = await this.ownership(node, entries, rules.value, guests, request)
     const uploads = new Set(listed.value.filter(({uploaded}) => uploaded).map(({volume}) => volume))
-    const owned = entries.filter(({volume}) => !uploads.has(volume))
-    return foreignVolumes.map((volumes) => plansOf(owned, {keep, node, storage}, volumes))
+    return ownership.map(({foreign, skipped}) => {
+      const owned = entries.filter(({vmid, volume}) => !uploads.has(volume) && !skipped.some((id) => id === vmid))
+      return plansOf(owned, {keep, node, storage}, foreign)
+    })
   }
 
-  /** Returns the volumes that the server would delete only because it counts all backups with one VMID as those of one guest. */
-  private async foreignVolumes(
+  /**
+   * Returns the `foreign` volumes, which the server would delete only because it counts all backups with one VMID as those
+   * of one guest. If several guests are pruned, containers that hide their configuration are `skipped`.
+   */
+  private async ownership(
     node: string,
     entries: readonly PruneEntry[],
     keep: Retention,
     guests: readonly Guest[],
-    trustServer: boolean,
-  ): Promise<Result<ReadonlySet<string>, Failure>> {
+    {owners, places: {onSkipped}, trustServer}: PruneRequest,
+  ): Promise<Result<{foreign: ReadonlySet<string>; skipped: number[]}, Failure>> {
+    const skipped: number[] = []
     const foreignVolumes: PruneEntry[] = []
     for (const guest of guests) {
       const counted = entries.filter(
@@ -205,7 +212,14 @@ export class BackupPruneService extends Service {
 
       const config = await followingMigration(this.cluster, guest, (located) => this.guests.config(located))
       if (config.isErr() && (trustServer || config.error.kind === 'not-found')) continue
-      if (config.isErr()) return err(unknownOwner(guest, config.error))
+      if (config.isErr()) {
+        const maySkip = hidesVariables(config.error) && owners?.length !== 1 && onSkipped !== undefined
+        if (!maySkip) return err(unknownOwner(guest, config.error))
+
+        await onSkipped(`the backups of ${guestLabel(guest)} are not pruned: ${config.error.message}`)
+        skipped.push(guest.vmid)
+        continue
+      }
 
       const foreign = await this.ofOtherServers(node, guest, config.value, counted)
       if (foreign.isErr()) return err(foreign.error)
@@ -225,7 +239,8 @@ export class BackupPruneService extends Service {
       foreignVolumes.push(...foreign.value, ...decided.filter(({mark}) => mark === 'keep').map(({item}) => item.entry))
     }
 
-    return ok(new Set(foreignVolumes.filter(({mark}) => mark === 'remove').map(({volume}) => volume)))
+    const removed = foreignVolumes.filter(({mark}) => mark === 'remove')
+    return ok({foreign: new Set(removed.map(({volume}) => volume)), skipped})
   }
 
   /**

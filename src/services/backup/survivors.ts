@@ -4,7 +4,7 @@ import {parseStorageId} from '../../domain/device/disks.js'
 import {hasReason, isOutcomeUnknown} from '../../domain/failure.js'
 import {guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
-import {VolumeUseService} from '../guest/volume-use.js'
+import {mayUse, VolumeUseService} from '../guest/volume-use.js'
 import {Service} from '../service.js'
 
 /** A guest that is about to be restored. */
@@ -72,7 +72,7 @@ export class SurvivorSearch extends Service {
       const {lacksStorage, nodes, obstacle, volume} = survivor
       if (lacksStorage || obstacle !== undefined || !leftOut.has(volume)) stored.push(survivor)
       else if (nodes?.includes(node) === false) stored.push({volume, obstacle: `it is on node ${nodes.join(', ')}`})
-      else stored.push(await this.#checkUsers({node, vmid}, volume))
+      else stored.push(await this.#checkUsers({node, type, vmid}, volume))
     }
 
     return stored
@@ -97,14 +97,14 @@ export class SurvivorSearch extends Service {
     return isUnknown ? {volume, obstacle: facts.error.message} : undefined
   }
 
-  async #checkUsers(guest: Pick<Guest, 'node' | 'vmid'>, volume: string): Promise<StoredVolume> {
+  async #checkUsers(guest: Pick<Guest, 'node' | 'type' | 'vmid'>, volume: string): Promise<StoredVolume> {
     const search = await this.#volumeUse.findOthers(guest, [volume])
     if (search.isErr()) return {volume, obstacle: search.error.message}
 
     const [user] = search.value.use.users
     if (user !== undefined) return {volume, obstacle: `${guestLabel(user)} uses it as ${user.key}`, isShared: true}
 
-    const [unread] = search.value.use.unknown
+    const unread = search.value.use.unknown.find((entry) => mayUse(entry, guest, [{volume}]))
     return {volume, obstacle: unread && `${guestLabel(unread.guest)} may use it: ${unread.failure.message}`}
   }
 }

@@ -2,6 +2,7 @@ import {err, errAsync, ok, okAsync, type Result, type ResultAsync} from 'neverth
 import {defined} from '../../domain/defined.js'
 import type {FailureReason} from '../../domain/failure-details.js'
 import {failAsync, failure, hasReason, type Failure} from '../../domain/failure.js'
+import {hidesVariables} from '../../domain/guest-config/variables.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {
   parseNics,
@@ -48,7 +49,11 @@ export class AddressService extends Service {
    * address either
    */
   find(guest: GuestRef, request: AddressRequest = {}): ResultAsync<GuestAddresses, Failure> {
-    return this.guests.config(guest, {current: true}).andThen((config) => {
+    // The node also reports the addresses of a container whose configuration is hidden.
+    const read = this.guests
+      .config(guest, {current: true})
+      .orElse((failed) => (hidesVariables(failed) && request.net === undefined ? ok({}) : err(failed)))
+    return read.andThen((config) => {
       const nics = parseNics(guest.type, config)
       if (request.net !== undefined && !nics.some(({net}) => net === request.net)) {
         return errAsync(unknownNic(guest, request.net, nics))

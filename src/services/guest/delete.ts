@@ -35,6 +35,8 @@ const BACKUP_POLL_MS = 1000
 export interface DeletionOptions extends DeletionChecks {
   /** Also delete disks with the guest's VMID that are not in its configuration. */
   readonly unreferencedDisks: boolean
+  /** True for the guest of a restore test. It is deleted even if other guests cannot be checked for shared disks. */
+  readonly isTestGuest?: boolean
 }
 
 /** What is deleted together with a guest. */
@@ -96,7 +98,7 @@ export class DeleteService extends Service {
 
         const seeds = await this.seeds.find(guest, config)
         const volumes = [...disks, ...unreferenced.value, ...seeds.map((volume) => ({volume}))]
-        const exclusive = await this.requireExclusive(guest, status, volumes)
+        const exclusive = await this.requireExclusive(guest, status, volumes, options)
         if (exclusive.isErr()) return err(exclusive.error)
         return ok(
           makePlan({
@@ -220,9 +222,10 @@ export class DeleteService extends Service {
     guest: Guest,
     status: string,
     disks: readonly DeletedVolume[],
+    {isTestGuest = false}: DeletionOptions,
   ): ResultAsync<string[], Failure> {
     const check = (volumes: readonly DeletedVolume[]) =>
-      this.volumeUse.requireExclusive(guest, volumes, `delete ${guestLabel(guest)}`)
+      this.volumeUse.requireExclusive(guest, volumes, `delete ${guestLabel(guest)}`, {areNew: isTestGuest})
     if (status === 'stopped') return check(disks)
     // A disk whose removal is pending appears only in the current configuration.
     return this.guests

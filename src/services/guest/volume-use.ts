@@ -5,6 +5,7 @@ import {ownerOf, type DeletedVolume} from '../../domain/device/deletion.js'
 import {parseStorageId} from '../../domain/device/disks.js'
 import {referencesIn, refersTo, type VolumeReference} from '../../domain/device/volume-references.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
+import {hidesVariables} from '../../domain/guest-config/variables.js'
 import {guestLabel, guestOnNode, commandTopic, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import {GUEST_CONTENT, hasGuestVolumes} from '../../domain/storage/content.js'
 import {homelab, joinProse, prose} from '../../domain/text/advice.js'
@@ -32,6 +33,18 @@ export interface VolumeUse {
   readonly users: readonly VolumeUser[]
   /** Guests whose configuration could not be read. */
   readonly unknown: readonly {readonly guest: Guest; readonly failure: Failure}[]
+}
+
+/**
+ * True if a guest that could not be read must be assumed to use one of these disks. A container with variables may stay
+ * unreadable for good. It counts only for the data volumes of another container, because those are what containers share.
+ */
+export function mayUse(
+  unread: VolumeUse['unknown'][number],
+  owner: Pick<Guest, 'type'>,
+  disks: readonly DeletedVolume[],
+): boolean {
+  return !hidesVariables(unread.failure) || (owner.type === 'lxc' && disks.some(({key}) => key !== 'rootfs'))
 }
 
 /** Finds the guests that use a volume. Proxmox VE deletes a volume without checking other guests. */
@@ -140,34 +153,46 @@ export class VolumeUseService extends Service {
 
   /**
    * Checks that no other guest uses the volumes that an operation on `guest` deletes or renames. Fails with `refused`
-   * if one does, or with the failure of a read.
+   * if one does, or with the failure of a read if that guest may use them.
    * @param action for the message, e.g. `delete web (VM 101)`
-   * @returns warnings about offline nodes. Their guests cannot be read, and an outage must not block a restore
+   * @param options.areNew true for the volumes of a test guest or a killed task, which no unreadable guest protects
+   * @returns warnings about the guests that were not checked. An offline node must not block a restore
    */
   requireExclusive(
     guest: Guest,
-    disks: readonly {readonly volume: string}[],
+    disks: readonly DeletedVolume[],
     action: string,
+    {areNew = false} = {},
   ): ResultAsync<string[], Failure> {
-    const volumes = disks.map(({volume}) => volume).filter((volume) => parseStorageId(volume) !== undefined)
+    const stored = disks.filter(({volume}) => parseStorageId(volume) !== undefined)
+    const volumes = stored.map(({volume}) => volume)
     if (volumes.length === 0) return okAsync([])
     return this.findOthers(guest, volumes).andThen(({offline, use: {unknown, users}}) => {
       const attached = users.filter(({snapshot}) => snapshot === undefined)
       if (attached.length > 0) return err(inUse(action, attached))
       if (users[0] !== undefined) return err(inSnapshot(action, users[0]))
 
-      const [unread] = unknown
+      if (areNew) return ok([])
+
+      const unread = unknown.find((entry) => mayUse(entry, guest, stored))
       if (unread !== undefined) {
-        const reason = `${guestLabel(unread.guest)} could not be checked for shared disks`
-        return fail(unread.failure.kind, `cannot ${action}: ${reason}: ${unread.failure.message}`, {
-          hint: `Try again when node ${unread.guest.node} responds`,
+        const {hint, kind} = unread.failure
+        return fail(kind, `cannot ${action}: ${notChecked(unread)}`, {
+          ...defined({hint: kind === 'permission' ? hint : `Try again when node ${unread.guest.node} responds`}),
           details: {reason: 'use-unknown', guests: unknown.map((entry) => entry.guest.vmid)},
         })
       }
 
-      return ok(offline.map((node) => `${node} is offline, so its guests were not checked for shared disks`))
+      return ok([
+        ...offline.map((node) => `${node} is offline, so its guests were not checked for shared disks`),
+        ...unknown.map(notChecked),
+      ])
     })
   }
+}
+
+function notChecked({failure: cause, guest}: VolumeUse['unknown'][number]): string {
+  return `${guestLabel(guest)} could not be checked for shared disks: ${cause.message}`
 }
 
 function inSnapshot(action: string, user: VolumeUser): Failure {

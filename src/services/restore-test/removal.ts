@@ -81,7 +81,7 @@ export class TestGuestRemoval extends Service {
       .service(DeleteService)
       .plan(
         guest,
-        {unreferencedDisks: false, stopFirst: true, purge: true},
+        {unreferencedDisks: false, stopFirst: true, purge: true, isTestGuest: true},
         {backups: undefined, replications: undefined},
       )
       .andThen((plan) => plan.apply(waitOptions))

@@ -155,7 +155,7 @@ export class KilledTaskCleanup extends Service {
         if (references.some((reference) => refersTo(reference, volume))) continue
 
         if (created.includes(volume)) {
-          yield* volumeUse.requireExclusive(guest, [{volume}], `delete ${volume}`)
+          yield* volumeUse.requireExclusive(guest, [{volume}], `delete ${volume}`, {areNew: true})
           await this.#delete(node, volume, remains)
         } else {
           remains.notes.push(`The volume ${volume} is not attached. It was kept, because it may be older than the task`)

@@ -2,6 +2,7 @@ import {Readable} from 'node:stream'
 import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failAsync, type Failure} from '../../../domain/failure.js'
+import {hidesVariables} from '../../../domain/guest-config/variables.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Export} from '../../../services/resource/export.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -62,8 +63,16 @@ export function readCluster(autopilot: Autopilot): ResultAsync<Export, Failure> 
  */
 export function gapsIn({unreadable}: Export): Component[] {
   return [...new Set(unreadable.map(({kind}) => kind))].map((name) => {
-    const {hint, message} = unreadable.find(({kind}) => kind === name)!.failure
-    return {name, leftOut: message, ...defined({remedy: hint})}
+    const gaps = unreadable.filter(({kind}) => kind === name)
+    const other = gaps.find(({failure}) => !hidesVariables(failure))?.failure
+    if (other !== undefined) return {name, leftOut: other.message, ...defined({remedy: other.hint})}
+
+    const vmids = gaps.map(({id}) => id).join(', ')
+    return {
+      name,
+      leftOut: `containers with variables are unreadable without VM.Config.Options: ${vmids}`,
+      remedy: 'A deployed autopilot gets this privilege only on the containers that it backs up',
+    }
   })
 }
 

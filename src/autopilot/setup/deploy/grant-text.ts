@@ -15,6 +15,11 @@ const SIDE_EFFECTS: readonly (readonly [path: RegExp, privilege: RegExp, text: s
   [/^\/vms/, /^VM\.Allocate$/, 'With VM.Allocate on a container, the API token can also delete the container.'],
   [
     /^\/vms/,
+    /^VM\.Config\.Options$/,
+    'With VM.Config.Options on a container, the token can also change its entry point and its variables, and remove its protection.',
+  ],
+  [
+    /^\/vms/,
     /^VM\.(?:Monitor|GuestAgent\.Unrestricted)$/,
     'With VM.GuestAgent.Unrestricted or VM.Monitor on a VM, the token can run any program in it as root.',
   ],

@@ -22,6 +22,8 @@ export interface GuestFacts {
   readonly backupStorages: readonly string[]
   /** True if root access is needed to restore some of the guest's settings, or to remove them for a restore test. */
   readonly needsRoot: boolean
+  /** True for a container with variables, such as any container from an OCI image. */
+  readonly hasVariables?: boolean
 }
 
 interface ClusterFacts {
@@ -44,6 +46,7 @@ export type Purpose =
   | 'finding full disks'
   | 'finding guests without backups'
   | 'monitoring'
+  | 'reading a container with variables'
   | 'restore tests'
   | 'restores as new guests'
   | 'restores in place'
@@ -230,6 +233,9 @@ function serviceUses(
     // Copies need SSH to the nodes, because the API can neither read nor write a backup archive.
     {purpose: 'copies', usesNodes: targetsOf(settings, service).some((target) => !isProxmoxStorage(target))},
   )
+  if (guest.hasVariables)
+    uses.push({purpose: 'reading a container with variables', grants: [[own, 'VM.Config.Options']]})
+
   const resources = resourceGrants(isContainer, guest.config ?? {}, zones)
   // A restore ejects missing ISO images.
   const eject = isContainer ? [] : ['VM.Config.CDROM']

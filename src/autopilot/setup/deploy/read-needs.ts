@@ -2,6 +2,7 @@ import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {asSavedValues, rootSettings} from '../../../domain/backup/root-settings.js'
 import {compact} from '../../../domain/compact.js'
 import type {Failure} from '../../../domain/failure.js'
+import {hidesVariables} from '../../../domain/guest-config/variables.js'
 import type {Guest} from '../../../domain/guest.js'
 import {passthroughKeys, ROOT_ONLY} from '../../../domain/restore-test/isolation.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
@@ -55,15 +56,18 @@ export function readNeeds(
       // The fallback storage takes over as soon as the guest's job is disabled.
       const withoutJob = settings.backup.fallbackStorage === undefined ? [] : await storagesOf(service)
       const backupStorages = [...new Set([...(await storagesOf(service, guest)), ...withoutJob])]
-      const config = guest && (await pve.repository(GuestRepository).config(guest).unwrapOr(undefined))
-      if (guest === undefined || config === undefined) return ok({vmid, backupStorages, needsRoot: false})
+      if (guest === undefined) return ok({vmid, backupStorages, needsRoot: false})
 
+      const read = await pve.repository(GuestRepository).config(guest)
+      if (read.isErr()) return ok({vmid, backupStorages, needsRoot: false, hasVariables: hidesVariables(read.error)})
+
+      const config = read.value
       const removedInTests = passthroughKeys(guest.type, config).filter(
         (key) => service.restoreTest && ROOT_ONLY.test(key),
       )
       const lines = [...rootSettings(guest.type, asSavedValues(config)), ...removedInTests]
       const rootOnly = login === 'this-login' ? yield* settingsNeedingRoot(pve, lines) : lines
-      return ok({vmid, config, backupStorages, needsRoot: rootOnly.length > 0})
+      return ok({vmid, config, backupStorages, needsRoot: rootOnly.length > 0, hasVariables: 'env' in config})
     })
 
   return safeTry(async function* () {

@@ -296,7 +296,7 @@ proxmox storage usage: /storage Datastore.Audit, /vms VM.Config.Disk
 proxmox task list --columns --guest --sort: /vms VM.Audit
 proxmox task list --columns:
 proxmox task log:
-proxmox task show:
+proxmox task show: /vms VM.Audit
 proxmox task stop: ?
 proxmox task wait:
 proxmox task why: /vms VM.Audit

@@ -6,10 +6,12 @@ import {checkNewNames, vmidTaken} from '../../domain/create/names.js'
 import {finishHint, recreateHint} from '../../domain/create/unfinished.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {readOrigin} from '../../domain/guest-config/origin.js'
+import {hidesVariables} from '../../domain/guest-config/variables.js'
 import {guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import {parseNics} from '../../domain/guest/address.js'
 import {prose, type Prose} from '../../domain/text/advice.js'
 import {parseCidr} from '../../domain/text/ip-address.js'
+import {AddressService} from '../guest/addresses.js'
 import {fanOut} from '../operation/fan-out.js'
 import {Service} from '../service.js'
 import type {GuestCreateRequest} from './request.js'
@@ -98,7 +100,7 @@ export class TakenCheck extends Service {
   }
 
   /**
-   * Refuses static addresses that other guests have. They are only in the configurations, so this sends a request for each guest,
+   * Refuses static addresses that other guests have. This sends a request for each guest,
    * but none without static addresses.
    */
   async addresses(addresses: readonly string[], {guests, nodes}: ClusterResources): Promise<Result<void, Failure>> {
@@ -110,12 +112,7 @@ export class TakenCheck extends Service {
       guests.filter(({node, template}) => !template && online.has(node)),
       ({vmid}) => String(vmid),
       async (guest) => {
-        // Configurations that cannot be read are ignored.
-        const config = (await this.guests.config(guest)).unwrapOr<Record<string, unknown>>({})
-        // A template build only borrows an address, and a repeated command must be able to clean up after it.
-        if (readOrigin(config['description'], guest.vmid)?.unfinished?.build !== undefined) return ok(undefined)
-
-        const used = parseNics(guest.type, config).flatMap((nic) => compact([...nic.addresses, nic.mac]))
+        const used = await this.#addressesOf(guest)
         const shared = used.map((address) => desired.get(comparable(address))).find((address) => address !== undefined)
         if (shared === undefined) return ok(undefined)
         return fail('conflict', `${guestLabel(guest)} already has the address ${shared}`, {
@@ -127,6 +124,20 @@ export class TakenCheck extends Service {
     )
     const taken = done.find((result) => !result.ok)
     return taken === undefined || taken.ok ? ok(undefined) : err(taken.error)
+  }
+
+  /** The IP and MAC addresses of a guest; none if it cannot be read. */
+  async #addressesOf(guest: Guest): Promise<string[]> {
+    const read = await this.guests.config(guest)
+    if (read.isErr() && hidesVariables(read.error)) {
+      const interfaces = await this.pve.service(AddressService).ask(guest).unwrapOr([])
+      return interfaces.flatMap(({addresses, mac}) => compact([...addresses, mac]))
+    }
+
+    const config = read.unwrapOr<Record<string, unknown>>({})
+    // A template build only borrows an address, and a repeated command must be able to clean up after it.
+    if (readOrigin(config['description'], guest.vmid)?.unfinished?.build !== undefined) return []
+    return parseNics(guest.type, config).flatMap((nic) => compact([...nic.addresses, nic.mac]))
   }
 }
 

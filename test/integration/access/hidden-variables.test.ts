@@ -37,6 +37,9 @@ describe('a container whose variables hide its configuration', () => {
   it('the addresses of an unreadable container come from its node', async () => {
     await homelab.run('lxc start app')
     expect((await homelab.run('lxc ip app', LIMITED)).stdout).to.contain('192.0.2.60')
+
+    const {stderr} = await homelab.run('vm create web ubuntu-22.04 --ip 192.0.2.60/24', {...LIMITED, exitCode: 6})
+    expect(stderr).to.contain('app (container 600) already has the address')
   })
 
   it('an unreadable container is only a warning when another guest without data volumes is deleted', async () => {

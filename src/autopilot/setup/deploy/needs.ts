@@ -233,8 +233,9 @@ function serviceUses(
     // Copies need SSH to the nodes, because the API can neither read nor write a backup archive.
     {purpose: 'copies', usesNodes: targetsOf(settings, service).some((target) => !isProxmoxStorage(target))},
   )
-  if (guest.hasVariables)
+  if (guest.hasVariables) {
     uses.push({purpose: 'reading a container with variables', grants: [[own, 'VM.Config.Options']]})
+  }
 
   const resources = resourceGrants(isContainer, guest.config ?? {}, zones)
   // A restore ejects missing ISO images.

@@ -8,7 +8,6 @@ import {vmidOfTask, type Upid} from '../../domain/task/upid.js'
 import {maskVariableLines} from '../../domain/text/mask.js'
 import {momentAt, type Moment} from '../../domain/time/moment.js'
 import {AccessRepository} from '../access/access.js'
-import {ClusterRepository} from '../cluster/cluster.js'
 import {
   asNumber,
   asText,
@@ -123,13 +122,12 @@ export class TaskRepository extends Repository<'serverTime' | 'session'> {
 
   /** Newest first. Leaves out the nodes that are down. */
   #ofAllNodes(): ResultAsync<TaskSummary[], Failure> {
-    const cluster = new ClusterRepository(this.connection)
+    const nodes = requestRows('list the nodes', () => this.api.nodes.$get())
     const list = (node: string) => this.list(node)
     return safeTry(async function* () {
-      const {nodes} = yield* cluster.resources('node')
-      const online = nodes.filter(({status}) => status !== 'offline')
+      const online = (yield* nodes).filter(({status}) => status !== 'offline')
       const tasks: TaskSummary[] = []
-      for (const listed of await Promise.all(online.map(({node}) => list(node)))) {
+      for (const listed of await Promise.all(online.map(({node}) => list(asText(node) ?? '')))) {
         if (listed.isOk()) tasks.push(...listed.value)
         else if (!hasReason(listed.error, ['node-unreachable'])) return err(listed.error)
       }

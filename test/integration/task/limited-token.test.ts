@@ -27,7 +27,7 @@ describe('the tasks of a token without Sys.Audit on /', () => {
 
   it('a node that is down does not hide the tasks of a token on other nodes', async () => {
     await homelab.run('vm start scratch', LIMITED)
-    await homelab.cluster.simulator.faults.add({kind: 'node-down', node: 'pve3'})
+    await homelab.cluster.simulator.faults.add({kind: 'node-offline', node: 'pve3'})
 
     const tasks = expectOk(await pveFor(homelab.cluster, undefined, TOKEN).repository(TaskRepository).recent())
 

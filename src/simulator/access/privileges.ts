@@ -107,10 +107,11 @@ export class Access {
   private direct(authuser: string, path: string): Privileges {
     const roles = this.rolesOn(authuser, path)
     const pool = this.poolOf.get(path)
-    const granted = [
-      ...roles,
-      ...(pool === undefined || roles.has('NoAccess') ? [] : this.rolesOn(authuser, `/pool/${pool}`)),
-    ]
+    const ofPool = pool === undefined ? [] : [...this.rolesOn(authuser, `/pool/${pool}`).keys()]
+    if (roles.has('NoAccess') || ofPool.includes('NoAccess')) return NONE
+
+    // A member gets the roles of its pool without propagation.
+    const granted = [...roles, ...ofPool.map((roleid) => [roleid, false] as const)]
     // thousands of paths share the same few sets of roles
     const key = granted.join(' ')
     let privileges = this.byRoles.get(key)

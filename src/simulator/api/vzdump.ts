@@ -39,12 +39,15 @@ export const vzdumpRoutes: Routes = {
     const id = call.text('storage') ?? 'local'
     const storage = storageOnNode(call.world, id, call.node)
     call.checkAny(`/storage/${id}`, 'Datastore.Audit', 'Datastore.AllocateSpace')
+    // A real node also hides `mailto`, `tmpdir`, `script` and `pool`, which only a vzdump.conf sets.
+    const seesNode = call.has(`/nodes/${call.node}`, 'Sys.Audit')
     return {
       ...DEFAULTS,
+      ...(seesNode && {ionice: 7}),
       ...(!isAtLeast(call.world.release, '9.2') && {'notification-policy': 'always'}),
       'prune-backups': storage.config['prune-backups'] ?? 'keep-all=1',
       storage: id,
-      ...(storage.type !== 'pbs' && {dumpdir: contentDirectory(storage, 'backup')}),
+      ...(seesNode && storage.type !== 'pbs' && {dumpdir: contentDirectory(storage, 'backup')}),
     }
   },
 
@@ -69,7 +72,6 @@ const DEFAULTS: {readonly [option: string]: Json} = {
   bwlimit: 0,
   compress: '0',
   fleecing: {enabled: 0},
-  ionice: 7,
   lockwait: 180,
   mailnotification: 'always',
   mode: 'snapshot',

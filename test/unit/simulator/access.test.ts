@@ -61,6 +61,18 @@ describe('simulator privileges', () => {
     expect(names(world, 'nobody@pve', '/vms/7000')).to.include('VM.Allocate')
   })
 
+  it('grants the roles of a pool without propagation, and lets NoAccess on it override other roles', () => {
+    const world = newWorld()
+    world.store.of('pools').put('lab', {poolid: 'lab', vms: [7000], storages: []})
+    grant(world, '/', 'nobody@pve', 'PVEAuditor')
+    grant(world, '/pool/lab', 'nobody@pve', 'PVEVMAdmin')
+    const privileges = Object.fromEntries(world.access.privilegesOn('nobody@pve', '/vms/7000'))
+    expect(privileges).to.include({'VM.Allocate': false, 'VM.Audit': true})
+
+    grant(world, '/pool/lab', 'nobody@pve', 'NoAccess')
+    expect(names(world, 'nobody@pve', '/vms/7000')).to.deep.equal([])
+  })
+
   it('intersects a separated token with its user', () => {
     const world = newWorld()
     expect(names(world, 'admin@pve!sep', '/vms/1')).to.deep.equal([])

@@ -74,7 +74,8 @@ export const backupJobsRoutes: Routes = {
   [`GET ${PATH}/{id}/included_volumes`](call) {
     const job = findJob(call)
     const node = job['node'] === undefined ? undefined : String(job['node'])
-    return {children: selectedVmids(call.world, job, node).map((vmid) => includedGuest(call, vmid))}
+    const visible = selectedVmids(call.world, job, node).filter((vmid) => call.has(`/vms/${vmid}`, 'VM.Audit'))
+    return {children: visible.map((vmid) => includedGuest(call, vmid))}
   },
 
   'GET /cluster/backup-info': () => [{subdir: 'not-backed-up'}],

@@ -102,7 +102,7 @@ function guestEntries(call: Call, pools: ReadonlyMap<number, string>, reading: n
     if (tags !== undefined && tags !== '') entry['tags'] = tags
 
     const pool = pools.get(guest.vmid)
-    if (pool !== undefined) entry['pool'] = pool
+    if (pool !== undefined && call.has(`/pool/${pool}`, 'Pool.Audit')) entry['pool'] = pool
 
     const ha = haState(call, guest)
     if (ha !== undefined) entry['hastate'] = ha

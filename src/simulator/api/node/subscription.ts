@@ -11,10 +11,16 @@ const LEVELS = dictionary<string>({b: 'Basic', c: 'Community', p: 'Premium', s: 
 
 /** The subscription of a node. Every key with a valid format is accepted. */
 export const nodeSubscriptionRoutes: Routes = {
-  [`GET ${PATH}`]({world, node}) {
+  [`GET ${PATH}`](call) {
+    const {world, node} = call
     const record = world.node(node)
     const serverid = serverId(node)
-    if (record.level === '') return {status: 'notfound', message: 'There is no subscription key', serverid, url: URL}
+    const seesNode = call.has(`/nodes/${node}`, 'Sys.Audit')
+    if (record.level === '') {
+      return {status: 'notfound', message: 'There is no subscription key', ...(seesNode && {serverid}), url: URL}
+    }
+
+    if (!seesNode) return {status: 'active', message: 'no permission to access details', url: URL}
 
     const key = world.store.of('nodeConfig').get(`${node}/subscription`)?.['key']
     return {

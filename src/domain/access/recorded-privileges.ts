@@ -8,6 +8,7 @@ proxmox acl add --create-user --role --user: /access Realm.AllocateUser, /access
 proxmox acl add --role --user: /access Sys.Audit, /vms Permissions.Modify
 proxmox acl list: /access Sys.Audit
 proxmox acl remove --role --user: /vms Permissions.Modify
+proxmox backup audit --columns --max-age: / Sys.Audit, /access Sys.Audit, /mapping Mapping.Audit, /mapping Mapping.Use, /nodes Sys.Audit, /pool Pool.Audit, /sdn SDN.Audit, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Audit, /vms VM.Backup
 proxmox backup audit --columns: / Sys.Audit, /access Sys.Audit, /mapping Mapping.Audit, /nodes Sys.Audit, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Audit, /vms VM.Backup
 proxmox backup config --jq: /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Audit, /vms VM.Backup
 proxmox backup delete --yes: /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Audit, /vms VM.Backup
@@ -81,7 +82,7 @@ proxmox image download --node --storage: /nodes Sys.AccessNetwork, /storage Data
 proxmox image list: /storage Datastore.Audit
 proxmox image show: ?
 proxmox image upload --name --node --storage: / Sys.Audit, /storage Datastore.AllocateTemplate, /storage Datastore.Audit
-proxmox inventory: /vms VM.Audit, /vms VM.Monitor
+proxmox inventory: /pool Pool.Audit, /vms VM.Audit, /vms VM.Monitor
 proxmox iso delete --node --yes: /storage Datastore.Allocate, /storage Datastore.Audit
 proxmox iso download --name --node --storage: /nodes Sys.AccessNetwork, /storage Datastore.AllocateTemplate, /storage Datastore.Audit
 proxmox iso list: /storage Datastore.Audit
@@ -95,7 +96,7 @@ proxmox job delete: / Sys.Audit, / Sys.Modify
 proxmox job list: / Sys.Audit, /vms VM.Audit
 proxmox job next --count --schedule: /nodes Sys.Audit
 proxmox job next --count: / Sys.Audit, /nodes Sys.Audit
-proxmox job run: / Sys.Audit, / Sys.Modify, /storage Datastore.AllocateSpace, /vms VM.Audit, /vms VM.Backup
+proxmox job run: / Sys.Audit, / Sys.Modify, /pool Pool.Audit, /storage Datastore.AllocateSpace, /vms VM.Audit, /vms VM.Backup
 proxmox job set --add --remove --schedule: / Sys.Audit, / Sys.Modify, /storage Datastore.Audit, /vms VM.Audit
 proxmox job set --bandwidth --comment --fleecing --no-protected --notes --repeat-missed: / Sys.Audit, / Sys.Modify, /storage Datastore.AllocateSpace, /storage Datastore.Audit
 proxmox job set --compress --keep-last --mode --node --storage: / Sys.Audit, / Sys.Modify, /storage Datastore.Allocate, /storage Datastore.Audit
@@ -208,7 +209,7 @@ proxmox node services --columns: /nodes Sys.Audit
 proxmox node show: /nodes Sys.Audit
 proxmox node shutdown: ?
 proxmox node stats --history: /nodes Sys.Audit
-proxmox node subscription:
+proxmox node subscription: /nodes Sys.Audit
 proxmox node syslog --limit: /nodes Sys.Syslog
 proxmox node time --jq: /nodes Sys.Audit
 proxmox node updates --refresh: /nodes Sys.Modify
@@ -439,7 +440,7 @@ top --jq: /nodes Sys.Audit, /storage Datastore.Audit, /vms VM.Audit
   '9.2': `
 proxmox backup test --boot-timeout --yes: /sdn SDN.Use, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Allocate, /vms VM.Audit, /vms VM.Backup, /vms VM.Config.HWType, /vms VM.Config.Network, /vms VM.Config.Options, /vms VM.GuestAgent.Audit, /vms VM.PowerMgmt
 proxmox backup test --exec --yes: /sdn SDN.Use, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Allocate, /vms VM.Audit, /vms VM.Backup, /vms VM.Config.Disk, /vms VM.Config.Network, /vms VM.Config.Options, /vms VM.Console, /vms VM.PowerMgmt
-proxmox inventory: /vms VM.Audit, /vms VM.GuestAgent.Audit
+proxmox inventory: /pool Pool.Audit, /vms VM.Audit, /vms VM.GuestAgent.Audit
 proxmox replication create: ?
 proxmox replication list: ?
 proxmox ssh-config --user: /vms VM.Audit, /vms VM.GuestAgent.Audit

@@ -51,6 +51,7 @@ export interface Guest extends Usage {
   readonly status: GuestStatus
   readonly template: boolean
   readonly tags: readonly string[]
+  /** Also absent if the login lacks Pool.Audit on the pool. */
   readonly pool?: string
   readonly lock?: string
   readonly haState?: string

@@ -1,4 +1,5 @@
 import {guestNoun, guestArgumentFor, type Guest} from '../../domain/guest.js'
+import {Visibility} from '../../services/access/visibility.js'
 import type {GuestWithAddresses} from '../../services/guest/addresses.js'
 import {GuestService} from '../../services/lookup/guests.js'
 import type {CommonFlags} from '../command-parser.js'
@@ -25,7 +26,8 @@ export abstract class GuestListCommand extends ListCommand<Guest, FlagValues<typ
   }
 
   protected async fetch(flags: FlagValues<typeof listFlags> & Pick<CommonFlags, 'columns' | 'sort'>) {
-    const addressColumn = [...(flags.columns ?? []), flags.sort ?? ''].find((name) => /^(?:ip|addr)/i.test(name))
+    const asked = [...(flags.columns ?? []), flags.sort ?? '']
+    const addressColumn = asked.find((name) => /^(?:ip|addr)/i.test(name))
     if (addressColumn !== undefined && !flags.ips) {
       this.fail('usage', `the column "${addressColumn}" needs --ips`, {
         hint: 'Add --ips, which asks each guest for its addresses, and shows them in the column "ip"',
@@ -39,6 +41,11 @@ export abstract class GuestListCommand extends ListCommand<Guest, FlagValues<typ
         this.nameOf = (guest) => guestArgumentFor(guest, all)
         return found.onNode(guests, flags.node)
       })
+    if (listed.isOk() && asked.some((name) => /^-?pool$/i.test(name))) {
+      const pools = await (await this.use(Visibility)).requirePoolsOf(listed.value)
+      if (pools.isErr()) await this.warning(pools.error.message)
+    }
+
     if (!flags.ips || listed.isErr()) return listed
 
     this.columns = [...addressColumns, {key: 'address', default: false}]

@@ -6,7 +6,7 @@ import {compact} from '../../domain/compact.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {keyOf, type Desired, type Document} from '../../domain/resource/resource.js'
 import {filePaths, fileText, headerOf, pathStem} from '../../services/resource/export-files.js'
-import type {Exported} from '../../services/resource/export.js'
+import {withEarlierValue, type Exported} from '../../services/resource/export.js'
 import {isNested, kindOf} from '../../services/resource/stages.js'
 import {readTextFile} from '../process/read-file.js'
 import {DocumentParser} from './documents.js'
@@ -102,7 +102,7 @@ export class ExportFolder {
       const earlier = existing && exportedIn(existing)
       if (existing !== undefined && earlier === undefined) return {file: existing.path, action: 'kept', kind, id}
 
-      const text = fileText(resource, earlier && unreportedKeys(earlier, resource))
+      const text = fileText(withEarlierValue(resource, earlier?.document), earlier && unreportedKeys(earlier, resource))
       if (current === undefined) return {file: paths.get(resource) ?? '', action: 'created', kind, id, text}
       return text === current.text
         ? {file: current.path, action: 'unchanged', kind, id}

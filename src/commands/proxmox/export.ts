@@ -67,6 +67,11 @@ export default class ClusterExport extends BaseCommand {
     for (const [cause, titles] of byCause) await this.warning(`cannot read ${[...titles].join(', ')}: ${cause}`)
     if (unreadable.length > 0) this.endWith(EXIT_CODES.partial)
 
+    const hidden = resources.find((resource) => resource.hidden !== undefined)?.hidden
+    if (hidden !== undefined) {
+      await this.warning(`${hidden.cause.message}. Existing files keep their "${hidden.key}", and new ones may lack it`)
+    }
+
     const pending = resources.filter(({hasPending}) => hasPending).map(({title}) => title)
     if (pending.length > 0) this.note(`the export includes changes that are not in effect yet: ${pending.join(', ')}`)
   }

@@ -57,15 +57,11 @@ export function backupGrants(line: CommandLine, release: string): readonly strin
   const rule = RULES[line.command]
   if (rule === undefined) return undefined
 
-  const grants = ['/vms VM.Audit', ...rule(line, release)]
-  const selectsByPool = line.args.some((word) => /(?:^(?:-l)?|[=, ])pool\s*!?=/.test(word))
-  if (selectsByPool) grants.push('/pool Pool.Audit')
-  return inRelease(grants, release)
+  return inRelease(['/vms VM.Audit', ...rule(line, release)], release)
 }
 
 function runGrants(line: CommandLine): readonly string[] {
   const grants = [...CREATE_BACKUPS]
-  if (hasAny(line, '--pool')) grants.push('/pool Pool.Audit')
   // vzdump treats `bwlimit` as a system-wide setting. A restore does not.
   if (hasAny(line, '--bandwidth')) grants.push('/ Sys.Modify')
   return grants

@@ -1,9 +1,10 @@
 /** Question 1: will the guest be backed up? `not-backed-up` cannot answer it, because it counts disabled jobs. */
 
+import {POOL_AUDIT} from '../access/pool-visibility.js'
 import {isByAutopilot} from '../backup/autopilot-mark.js'
 import {compact} from '../compact.js'
 import type {Guest} from '../guest.js'
-import {guestsOfJob, type BackupJob} from '../job/job.js'
+import {guestsOfJob, isUndecided, mayInclude, type BackupJob} from '../job/job.js'
 import {nextDue, runsMoreOften} from '../job/last-run.js'
 import {homelab} from '../text/advice.js'
 import {DAY_MS} from '../time/duration.js'
@@ -38,7 +39,7 @@ export function exemptionOf(
 
   const {jobs = []} = facts
   // People also exclude a guest from the main job because it has a job of its own.
-  const hasOwnJob = jobs.some((job) => !job.all && selects(job, guest))
+  const hasOwnJob = jobs.some((job) => !job.all && mayInclude({...job, node: guest.node}, guest))
   return !hasOwnJob && jobs.some(({enabled, exclude}) => enabled && exclude.includes(guest.vmid))
     ? 'excluded'
     : undefined
@@ -50,6 +51,9 @@ export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   const scheduled = enabled.filter((job) => isEverDue(job, facts))
   const faults = compact(scheduled.map((job) => storageFault(job, guest, facts) ?? wakeUpFault(job, facts)))
   if (service?.isScheduled) return faults
+
+  const undecided = facts.jobs?.find((job) => (job.enabled || scheduled.length === 0) && isUndecided(job, guest))
+  if (undecided !== undefined) return [...faults, hiddenPoolFault(undecided)]
   if (scheduled.length > 0) return [...faults, ...disabledJobFaults(guest, scheduled, facts)]
   if (facts.jobs === undefined) return [warning('not-checked', 'the backup jobs cannot be read')]
 
@@ -69,6 +73,10 @@ export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   }
 
   return [problem('no-job', 'not in any backup job', remedy)]
+}
+
+function hiddenPoolFault({id, pool}: BackupJob): Fault {
+  return warning('not-checked', `may be in job ${id}, but this login lacks ${POOL_AUDIT} on /pool/${pool}`)
 }
 
 /** A monthly job keeps a guest covered, and would hide that its nightly job was disabled. */
@@ -101,7 +109,9 @@ export function exclusionFaults({config, guest}: GuestFacts, facts: AuditFacts):
 /** Faults of jobs that concern no existing guest. */
 export function jobFaults({guests, jobs = [], seesAllGuests}: ClusterFacts): Fault[] {
   if (!seesAllGuests) return []
-  return compact(jobs.filter(({enabled}) => enabled).map((job) => selectionFault(job, guests)))
+  return compact(
+    jobs.filter(({enabled, isPoolHidden}) => enabled && !isPoolHidden).map((job) => selectionFault(job, guests)),
+  )
 }
 
 function selectionFault(job: BackupJob, guests: readonly Guest[]): Fault | undefined {

@@ -1,4 +1,5 @@
 import {err, ok, Result} from 'neverthrow'
+import {ANY_POOL} from '../access/pool-visibility.js'
 import {dictionary} from '../dictionary.js'
 import {fail, type Failure} from '../failure.js'
 import {GUEST_STATUSES, type Guest} from '../guest.js'
@@ -219,6 +220,20 @@ export function combineSelectors(
   {allowsEmptyPattern = false} = {},
 ): Result<Selector, Failure> {
   return texts.length === 0 ? ok(() => true) : parseSelector(texts, {allowsEmptyPattern})
+}
+
+/**
+ * The pools that selectors ask about, with `ANY_POOL` for a pattern. A `Selector` takes a hidden pool for none, so check
+ * these before you rely on it.
+ */
+export function poolsInSelectors(texts: readonly string[]): string[] {
+  const pools: string[] = []
+  for (const term of texts.flatMap((text) => text.split(','))) {
+    const [, operator, value] = /^pool(!=|=|~)(.+)$/s.exec(term.trim()) ?? []
+    if (value !== undefined) pools.push(operator === '~' || value.includes('*') ? ANY_POOL : value)
+  }
+
+  return pools
 }
 
 /** Fails with `usage` if a `node!=` term matches none of the cluster's nodes, because it would exclude no guest. */

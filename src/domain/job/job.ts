@@ -10,10 +10,12 @@ export const MAIL_NOTIFICATION_MODES = ['always', 'failure'] as const
 export const NOTIFICATION_MODES = ['auto', 'legacy-sendmail', 'notification-system', 'none'] as const
 
 /** The guests of a backup job: a list, all, or those of a pool. */
-interface JobSelection {
+export interface JobSelection {
   readonly vmids?: readonly number[]
   readonly all: boolean
   readonly pool?: string
+  /** True if the login cannot tell the members of the pool. Only `Visibility.withHiddenPools` sets it. */
+  readonly isPoolHidden?: true
   /** VMIDs that are not backed up, with `all` or a pool. */
   readonly exclude: readonly number[]
 }
@@ -168,7 +170,10 @@ export function optionText(key: string, value: unknown): string | undefined {
   return listItems(text).join(',')
 }
 
-/** The guests that a job backs up. vzdump takes only a pool's direct members, so `lab` does not include `lab/inner`. */
+/**
+ * The guests that a job is known to back up. To rule a guest out, use `mayInclude`. vzdump takes only a pool's direct
+ * members, so `lab` does not include `lab/inner`.
+ */
 export function guestsOfJob<G extends Pick<Guest, 'node' | 'pool' | 'vmid'>>(
   job: JobSelection & {readonly node?: string},
   guests: readonly G[],
@@ -183,12 +188,24 @@ export function guestsOfJob<G extends Pick<Guest, 'node' | 'pool' | 'vmid'>>(
   )
 }
 
+/** True if a job backs up a guest, or would if the guest is in its hidden pool. */
+export function mayInclude(job: JobSelection & {readonly node?: string}, guest: Guest): boolean {
+  const pool = guest.pool ?? (job.isPoolHidden && job.pool)
+  return guestsOfJob(job, [{...guest, ...defined({pool})}]).length > 0
+}
+
+/** True if only the members of a job's hidden pool would tell whether it backs up a guest. */
+export function isUndecided(job: BackupJob, guest: Guest): boolean {
+  return job.isPoolHidden === true && guest.pool === undefined && mayInclude(job, guest)
+}
+
 /** The jobs that start a task on a node. A job for all guests starts one even if it has no guest there. */
 export function jobsOnNode(jobs: readonly BackupJob[], node: string, guests: readonly Guest[]): BackupJob[] {
   const local = guests.filter((guest) => guest.node === node)
   const listsDeleted = ({vmids = []}: BackupJob) => vmids.some((vmid) => !guests.some((guest) => guest.vmid === vmid))
   return jobs.filter(
-    (job) => (job.node ?? node) === node && (job.all || listsDeleted(job) || guestsOfJob(job, local).length > 0),
+    (job) =>
+      (job.node ?? node) === node && (job.all || listsDeleted(job) || local.some((guest) => mayInclude(job, guest))),
   )
 }
 

@@ -10,6 +10,7 @@ import {
 } from '../../domain/access/command-privileges.js'
 import {creationGrants} from '../../domain/access/creation-privileges.js'
 import {grantFlag, grantOf, type Grantee} from '../../domain/access/grant-commands.js'
+import {poolGrants} from '../../domain/access/pool-visibility.js'
 import {DEFAULT_SEED_STORAGE, seedGrants, usesSeed} from '../../domain/access/seed-privileges.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {findGuestsByName} from '../../domain/guest.js'
@@ -50,6 +51,7 @@ export class CommandAccess extends Service {
       .andThen((release): Result<readonly PathPrivileges[], Failure> => {
         const grants: string[] = []
         for (const line of lines) {
+          grants.push(...poolGrants(line))
           if (usesSeed(line)) grants.push(...seedGrants(seedStorage, release))
 
           const derived = grantsByRule(line, release)

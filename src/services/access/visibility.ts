@@ -1,6 +1,11 @@
-import {errAsync, okAsync, ResultAsync} from 'neverthrow'
+import {err, errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
 import {FILTERED_LISTS, type FilteredList} from '../../domain/access/filtered-lists.js'
+import {ANY_POOL, hiddenPoolFailure, unauditedPath} from '../../domain/access/pool-visibility.js'
+import {compact} from '../../domain/compact.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
+import type {Guest} from '../../domain/guest.js'
+import {poolsInSelectors} from '../../domain/guest/choose.js'
+import type {JobSelection} from '../../domain/job/job.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {Service} from '../service.js'
 
@@ -29,6 +34,45 @@ export class Visibility extends Service {
   confirmAbsence(missing: Failure, list: FilteredList): ResultAsync<void, Failure> {
     const checks = FILTERED_LISTS[list].map((needed) => this.requirePermission(needed, missing))
     return ResultAsync.combine(checks).map(() => undefined)
+  }
+
+  /**
+   * Returns the pools whose members the login cannot tell, each with the `permission` failure that names the missing
+   * privilege. Sends one request for each pool, and passes on its failure.
+   * @param pools names, or `ANY_POOL`
+   */
+  hiddenPools(pools: readonly string[]): ResultAsync<ReadonlyMap<string, Failure>, Failure> {
+    const answers = [...new Set(pools)].map((pool) =>
+      this.access.permissions(pool === ANY_POOL ? undefined : `/pool/${pool}`).map((permissions) => {
+        const path = unauditedPath(permissions, pool)
+        return path === undefined ? undefined : ([pool, hiddenPoolFailure(pool, path)] as const)
+      }),
+    )
+    return ResultAsync.combine(answers).map((hidden) => new Map(compact(hidden)))
+  }
+
+  /** Fails with `permission` if one of the pools is hidden, or like `hiddenPools`. */
+  requirePools(pools: readonly string[]): ResultAsync<void, Failure> {
+    return this.hiddenPools(pools).andThen(([first]) => (first === undefined ? ok() : err(first[1])))
+  }
+
+  /** Fails like `requirePools` if a guest that is listed without a pool may be in a hidden one. */
+  requirePoolsOf(guests: readonly Pick<Guest, 'pool'>[]): ResultAsync<void, Failure> {
+    return this.requirePools(guests.some(({pool}) => pool === undefined) ? [ANY_POOL] : [])
+  }
+
+  /** Fails like `requirePools` if selectors name a hidden pool, and like `requirePoolsOf` if they have a pool pattern. */
+  checkSelectors(selectors: readonly string[], guests: readonly Guest[]): ResultAsync<void, Failure> {
+    const pools = poolsInSelectors(selectors)
+    const named = pools.filter((pool) => pool !== ANY_POOL)
+    return this.requirePools(named).andThen(() => this.requirePoolsOf(pools.includes(ANY_POOL) ? guests : []))
+  }
+
+  /** Sets `isPoolHidden` on the jobs of hidden pools, and on those whose pool could not be checked. */
+  async withHiddenPools<Job extends JobSelection>(jobs: readonly Job[]): Promise<Job[]> {
+    const hidden = await this.hiddenPools(compact(jobs.map(({pool}) => pool)))
+    const isHidden = ({pool}: Job): boolean => pool !== undefined && (hidden.isErr() || hidden.value.has(pool))
+    return jobs.map((job) => (isHidden(job) ? {...job, isPoolHidden: true} : job))
   }
 
   private requirePermission({path, privilege}: Permission, missing: Failure): ResultAsync<void, Failure> {

@@ -1,5 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import {hasPrivilege, type Permissions} from '../../domain/access/permissions.js'
+import {POOL_AUDIT} from '../../domain/access/pool-visibility.js'
 import {
   NOTIFICATIONS_CHECK,
   type AuditedJob,
@@ -17,11 +18,13 @@ import {guestsOfJob, jobsOnNode, type BackupJob} from '../../domain/job/job.js'
 import type {BackupTask} from '../../domain/job/last-run.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import type {StorageDefinition} from '../../domain/storage/definition.js'
+import {AccessRepository} from '../../repositories/access/access.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {NotificationRepository} from '../../repositories/cluster/notifications.js'
 import type {Pve} from '../../repositories/pve.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
+import {Visibility} from '../access/visibility.js'
 import {BackupInventoryService} from '../backup/find.js'
 import {JobHistoryService} from '../job/history.js'
 import {Inventory} from '../lookup/inventory.js'
@@ -45,7 +48,7 @@ export class ClusterFactsReader {
   async read(): Promise<ClusterFacts> {
     const {permissions, pve, requests, resources} = this
     const [jobs, storages, notifications, status] = await Promise.all([
-      this.attempt('backup jobs', 'Sys.Audit on /', pve.repository(JobRepository).list()),
+      this.jobs(),
       this.attempt('storage settings', 'Datastore.Audit on /storage', pve.repository(StorageRepository).list()),
       this.attempt(
         NOTIFICATIONS_CHECK,
@@ -74,7 +77,8 @@ export class ClusterFactsReader {
       this.skipped.push({check: `backups on ${storage} of ${node}`, reason})
     }
 
-    const seesAllGuests = this.require('guests that are hidden from this login', '/vms', 'VM.Audit')
+    const seesAllGuests =
+      this.require('guests that are hidden from this login', '/vms', 'VM.Audit') && (await this.seesListedGuests(jobs))
     const seesAllStorages = this.require('storages that are hidden from this login', '/storage', 'Datastore.Audit')
     const limited = new Set(backups.filter(({detailsHidden}) => detailsHidden).map(({storage}) => storage))
     for (const storage of limited) {
@@ -109,6 +113,42 @@ export class ClusterFactsReader {
       notifications,
       skipped: this.skipped.toSorted((a, b) => a.check.localeCompare(b.check, 'en')),
     })
+  }
+
+  private async jobs(): Promise<BackupJob[] | undefined> {
+    const visibility = this.pve.service(Visibility)
+    const request = this.pve
+      .repository(JobRepository)
+      .list()
+      .map((listed) => visibility.withHiddenPools(listed))
+    const jobs = await this.attempt('backup jobs', 'Sys.Audit on /', request)
+    for (const {id, isPoolHidden, pool} of jobs ?? []) {
+      if (isPoolHidden) this.lacks(`the guests of job ${id}`, [`${POOL_AUDIT} on /pool/${pool}`])
+    }
+
+    return jobs
+  }
+
+  /** False if a job lists a guest that NoAccess hides, on it or on its pool. The list of permissions omits such paths. */
+  private async seesListedGuests(jobs: readonly BackupJob[] = []): Promise<boolean> {
+    const listed = new Set(jobs.flatMap(({vmids = []}) => vmids))
+    for (const {vmid} of this.resources.guests) listed.delete(vmid)
+
+    for (const vmid of listed) {
+      const [check, path] = [`guest ${vmid}`, `/vms/${vmid}`]
+      const held = await this.attempt(
+        check,
+        `VM.Audit on ${path}`,
+        this.pve.repository(AccessRepository).permissions(path),
+      )
+      if (held === undefined) return false
+      if (!hasPrivilege(held, path, 'VM.Audit')) {
+        this.lacks(check, [`VM.Audit on ${path}`])
+        return false
+      }
+    }
+
+    return true
   }
 
   private async node({node, status}: ClusterNode, jobs: readonly BackupJob[]): Promise<NodeFacts> {

@@ -1,13 +1,14 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
-import {guestsOfJob} from '../../domain/job/job.js'
+import {mayInclude} from '../../domain/job/job.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
 import {NodeStorageRepository, type StorageState} from '../../repositories/storage/node-storages.js'
+import {Visibility} from '../access/visibility.js'
 import {Service} from '../service.js'
 import type {BackupRequest} from './send.js'
 
@@ -58,11 +59,10 @@ export class BackupStorages extends Service {
     const writable = states.value.toSorted((a, b) => rankRisk(a) - rankRisk(b))
     const configured = await this.nodeDefault(guest.node)
     const listed = await this.pve.repository(JobRepository).list()
-    const jobs = listed
-      .unwrapOr([])
-      .filter((job) => guestsOfJob(job, [guest]).length > 0)
+    const jobs = (await this.pve.service(Visibility).withHiddenPools(listed.unwrapOr([])))
+      .filter((job) => mayInclude(job, guest))
       .map((job) => ({...job, storage: job.storage ?? configured}))
-    const active = jobs.filter(({enabled}) => enabled)
+    const active = jobs.filter(({enabled, isPoolHidden}) => enabled && !isPoolHidden)
     const ofJobs = active.map(({storage}) => storage)
     const ofNode = configured === VZDUMP_STORAGE ? [] : [configured]
     const among = (names: string[]) => writable.find(({storage}) => names.includes(storage))

@@ -2,12 +2,12 @@ import {ok, ResultAsync} from 'neverthrow'
 import type {QuorumDevice} from '../../domain/cluster/votes.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import {byVmid, type Guest} from '../../domain/guest.js'
-import {combineSelectors} from '../../domain/guest/choose.js'
+import type {Guest} from '../../domain/guest.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
+import {GuestService} from '../lookup/guests.js'
 import {Service} from '../service.js'
 
 export interface NodeOverview extends ClusterNode {
@@ -41,11 +41,10 @@ export class ClusterService extends Service {
 
   /** Templates of VMs and containers. */
   listTemplates(selectors: readonly string[] = []): ResultAsync<Guest[], Failure> {
-    return combineSelectors(selectors, {allowsEmptyPattern: true}).asyncAndThen((matches) =>
-      (selectors.length === 0 ? this.cluster.resources('vm') : this.cluster.current({})).map(({guests}) =>
-        guests.filter((guest) => guest.template && matches(guest)).sort(byVmid),
-      ),
-    )
+    return this.pve
+      .service(GuestService)
+      .listAmong(undefined, selectors, {allowsEmptyPattern: true})
+      .map(({guests}) => guests.filter(({template}) => template))
   }
 
   /** Members, quorum, and the usage of each node. If a node does not respond, only its usage is missing. */

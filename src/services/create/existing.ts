@@ -1,5 +1,6 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {compact} from '../../domain/compact.js'
 import {
   differenceText,
   settingDifferences,
@@ -7,6 +8,7 @@ import {
   type SettingDifference,
 } from '../../domain/create/differences.js'
 import {checkUserDataResumable, finishHint, otherSource} from '../../domain/create/unfinished.js'
+import {defined} from '../../domain/defined.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {readConfigValue, sameConfigValue} from '../../domain/guest-config/config.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
@@ -18,6 +20,7 @@ import {checkNotNameless} from '../../domain/guest/nameless.js'
 import {pollDelay} from '../../domain/task/task.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {until} from '../../domain/time/until.js'
+import {Visibility} from '../access/visibility.js'
 import {checkAsRoot, rootKeys, rootNote} from '../guest-config/as-root.js'
 import {PowerService} from '../guest/power.js'
 import {ProgramWatch} from '../guest/program-watch.js'
@@ -138,7 +141,12 @@ export class ExistingGuests extends Service {
 
       const config = yield* this.guests.config(guest)
       const mark = readOrigin(config['description'], guest.vmid)?.unfinished
-      return mark === undefined ? this.keep(guest, config, expected) : this.resume(guest, mark, expected, config)
+      if (mark !== undefined) return this.resume(guest, mark, expected, config)
+
+      // A hidden pool is no known difference.
+      const pool = guest.pool === undefined ? expected.settings?.creation.pool : undefined
+      const hiddenPools = yield* this.pve.service(Visibility).hiddenPools(compact([pool]))
+      return this.keep(hiddenPools.size > 0 ? {...guest, ...defined({pool})} : guest, config, expected)
     })
   }
 

@@ -19,6 +19,7 @@ import {AccessRepository} from '../../repositories/access/access.js'
 import {AddressRepository} from '../../repositories/guest/agent.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
+import {Visibility} from '../access/visibility.js'
 import {fanOut} from '../operation/fan-out.js'
 import {NodeLimit} from '../operation/node-limit.js'
 import {within} from '../operation/within.js'
@@ -64,6 +65,7 @@ const PARALLEL = 8
 export class HostService extends Service {
   private readonly addresses = this.pve.service(AddressService)
   private readonly access = this.pve.repository(AccessRepository)
+  private readonly visibility = this.pve.service(Visibility)
 
   /**
    * The selected guests except templates, sorted by VMID.
@@ -82,6 +84,8 @@ export class HostService extends Service {
     const matches = yield* combineSelectors(request.selectors)
     const resources = yield* this.cluster.current({})
     const guests = resources.guests.filter(({template}) => !template).sort(byVmid)
+    yield* this.visibility.checkSelectors(request.selectors, guests)
+
     const nodes = resources.nodes.map(({node}) => node)
     const names = hostNames(guests, nodes)
     const nameOf = ({vmid}: Guest): string => `${names.get(vmid)}${request.suffix}`
@@ -116,6 +120,10 @@ export class HostService extends Service {
     const cause = failures[0] ?? (selected.length === 0 ? hidden : undefined)
     if (hosts.length === 0 && cause !== undefined) return err(cause)
     if (hidden !== undefined) warnings.push(hidden.message)
+
+    // A playbook for `all:!pool_lab` would include the members of a hidden pool.
+    const pools = await this.visibility.requirePoolsOf(selected)
+    if (pools.isErr()) warnings.push(pools.error.message)
 
     warnings.push(...sharedAddresses(hosts))
     return ok({hosts, skipped, complete: failures.length === 0, warnings})

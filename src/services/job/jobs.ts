@@ -1,6 +1,7 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {withRules} from '../../domain/backup/retention-change.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {compact} from '../../domain/compact.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestOnNode, type Guest, type GuestType} from '../../domain/guest.js'
 import {
@@ -20,6 +21,7 @@ import {didYouMean} from '../../domain/text/suggest.js'
 import {parseCalendarEvent} from '../../domain/time/calendar-event.js'
 import {jobFrom, JobRepository, type IncludedGuest} from '../../repositories/cluster/jobs.js'
 import {ReleaseGate} from '../access/release.js'
+import {Visibility} from '../access/visibility.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {retryIfLost} from '../operation/repeat.js'
 import {Service} from '../service.js'
@@ -41,7 +43,7 @@ export interface JobGuest {
 }
 
 /** A job with its guests' names. */
-export interface JobView extends Omit<BackupJob, 'exclude' | 'options' | 'vmids'> {
+export interface JobView extends Omit<BackupJob, 'exclude' | 'isPoolHidden' | 'options' | 'vmids'> {
   /** Absent for jobs of all guests or of a pool. */
   readonly guests?: readonly JobGuest[]
   readonly exclude: readonly JobGuest[]
@@ -84,6 +86,7 @@ export type JobPlan = Plan<JobPreview, ChangedJob> & {readonly before: JobView |
 export class BackupJobService extends Service {
   private readonly jobs = this.pve.repository(JobRepository)
   private readonly releases = this.pve.service(ReleaseGate)
+  private readonly visibility = this.pve.service(Visibility)
   private readonly retention = this.pve.service(RetentionService)
 
   list(): ResultAsync<JobView[], Failure> {
@@ -106,9 +109,9 @@ export class BackupJobService extends Service {
   }
 
   planRun(id: string): ResultAsync<JobRunPlan, Failure> {
-    return ResultAsync.combine([this.find(id), this.cluster.resources('vm')]).andThen(([job, {guests}]) =>
-      jobRunPlan(job, guests),
-    )
+    return ResultAsync.combine([this.find(id), this.cluster.resources('vm')])
+      .andThrough(([job]) => this.visibility.requirePools(compact([job.pool])))
+      .andThen(([job, {guests}]) => jobRunPlan(job, guests))
   }
 
   planCreate(id: string | undefined, request: JobRequest): ResultAsync<JobPlan, Failure> {
@@ -204,7 +207,8 @@ export class BackupJobService extends Service {
       const changes = jobDifferences(options, parameters, unset)
       const job = jobAfterChange(before, settings, unset)
       yield* checkComplete(job)
-      const problems = yield* jobWarnings(job, before, resources)
+      const hiddenPools = yield* this.visibility.hiddenPools(compact([job.pool]))
+      const problems = yield* jobWarnings(job, before, resources, hiddenPools)
 
       const warnings = [...problems, ...duplicateWarnings(parameters, otherJobs)]
       const preview = {id, parameters, unset, changes, nextRuns, warnings}

@@ -4,6 +4,7 @@ import type {Failure} from '../../domain/failure.js'
 import {jobsOnNode} from '../../domain/job/job.js'
 import {lastRun, nextDue, type JobRun, type JobTask, type NodeHistory} from '../../domain/job/last-run.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
+import {Visibility} from '../access/visibility.js'
 import {Service} from '../service.js'
 import {JobHistoryService} from './history.js'
 import {BackupJobService, type JobView} from './jobs.js'
@@ -37,6 +38,7 @@ export class JobLastRunService extends Service {
     return this.pve
       .repository(JobRepository)
       .list()
+      .map((jobs) => this.pve.service(Visibility).withHiddenPools(jobs))
       .andThen((jobs) =>
         this.cluster.resources().map(async ({guests, nodes}) => {
           const online = nodes.filter(({status}) => status !== 'offline')

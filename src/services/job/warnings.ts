@@ -15,6 +15,7 @@ export function jobWarnings(
   job: JobOptions,
   before: Pick<JobOptions, 'node' | 'storage'> | undefined,
   resources: ClusterResources,
+  hiddenPools: ReadonlyMap<string, Failure>,
 ): Result<string[], Failure> {
   const {guests, nodes, storages} = resources
   const warnings: string[] = []
@@ -28,7 +29,8 @@ export function jobWarnings(
   const {vmids, all = false, pool, exclude = [], node} = job
   const selection = {all, exclude, ...(vmids !== undefined && {vmids}), ...(pool !== undefined && {pool})}
   const saved = guestsOfJob({...selection, ...(node !== undefined && {node})}, guests)
-  if (saved.length === 0) warnings.push('this job includes no existing guest')
+  const hidden = pool === undefined ? undefined : hiddenPools.get(pool)
+  if (saved.length === 0) warnings.push(hidden?.message ?? 'this job includes no existing guest')
 
   const elsewhere =
     node === undefined || vmids === undefined

@@ -77,6 +77,7 @@ export class GuestService extends Service {
     return combineSelectors(selectors, {allowsEmptyPattern}).asyncAndThen((matches) =>
       (selectors.length === 0 ? this.cluster.resources('vm') : this.cluster.current({}))
         .andThrough(({nodes}) => (allowsEmptyPattern ? ok() : checkExcludedNodes(selectors, nodes)))
+        .andThrough(({guests}) => this.visibility.checkSelectors(selectors, guests))
         .map(({guests: all}) => ({
           guests: all.filter((guest) => matchesType(guest, type) && matches(guest)).sort(byVmid),
           all,
@@ -112,8 +113,10 @@ export class GuestService extends Service {
     }
 
     return checkSingleSelection(targets)
+      .andThrough(({selectors}) => combineSelectors(selectors))
       .asyncAndThen(({names}) => this.cluster.current({type, ...(names.length > 0 && {names})}))
       .andThrough(({nodes}) => checkExcludedNodes(targets.selectors, nodes))
+      .andThrough(({guests}) => this.visibility.checkSelectors(targets.selectors, guests))
       .andThen(({guests}) =>
         choose(guests, type, targets)
           .asyncMap((chosen) => Promise.resolve(chosen))

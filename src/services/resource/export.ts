@@ -5,7 +5,7 @@ import {toDocument} from '../../domain/resource/format.js'
 import type {Document, Resource, ResourceId} from '../../domain/resource/resource.js'
 import type {ClusterReader} from '../../repositories/resource/reader.js'
 import {Service} from '../service.js'
-import type {ResourceKind} from './kind.js'
+import type {HiddenSetting, ResourceKind} from './kind.js'
 import {inParallel, readAll, Readers, type Reading, type Unreadable} from './read.js'
 import {titleOf} from './report.js'
 import {isNested, kindOf, KINDS} from './stages.js'
@@ -18,6 +18,7 @@ export interface Exported extends ResourceId {
   readonly secrets: readonly string[]
   /** True if the document contains settings that are not in effect yet. */
   readonly hasPending: boolean
+  readonly hidden?: HiddenSetting | undefined
 }
 
 export interface Export {
@@ -63,6 +64,21 @@ export class ExportService extends Service {
       return resources.filter((_, index) => answers[index]?.isOk() === true && answers[index].value === undefined)
     })
   }
+}
+
+/** Returns a resource with the value that an earlier export had for its hidden setting, if that may still be true. */
+export function withEarlierValue(resource: Exported, earlier: Document = {}): Exported {
+  const {document, hidden} = resource
+  const value = hidden && earlier[hidden.key]
+  if (hidden === undefined || typeof value !== 'string' || hidden.ruledOut.includes(value)) return resource
+
+  // The key keeps its place, so that the file does not change.
+  const keys = Object.keys(earlier)
+  const following = new Set(keys.slice(keys.indexOf(hidden.key) + 1))
+  const entries = Object.entries(document)
+  const place = entries.findIndex(([key]) => following.has(key))
+  entries.splice(place === -1 ? entries.length : place, 0, [hidden.key, value])
+  return {...resource, document: Object.fromEntries(entries)}
 }
 
 /** Renders a document as YAML. Lists of single values, and the maps inside other maps and lists, take one line each. */
@@ -124,6 +140,7 @@ function exported(reader: ClusterReader, resource: Resource): ResultAsync<Export
       .filter(([, key]) => resource.secrets?.includes(key))
       .map(([name]) => name)
     const hasPending = (resource.pending?.length ?? 0) > 0
-    return ok({kind: resource.kind, id: resource.id, title: titleOf(resource), document, secrets, hasPending})
+    const hidden = yield* kind.hiddenSetting?.(reader, resource) ?? ok(undefined)
+    return ok({kind: resource.kind, id: resource.id, title: titleOf(resource), document, secrets, hasPending, hidden})
   })
 }

@@ -33,6 +33,8 @@ export interface ResourceKind extends Format {
    * must reach the same state. After `create`, the engine updates the settings that still differ.
    */
   write(change: Change, context: WriteContext): ResultAsync<void, Failure>
+  /** The setting that a resource may have, although `read` could not see it. */
+  hiddenSetting?(reader: ClusterReader, resource: Resource): ResultAsync<HiddenSetting | undefined, Failure>
   /** The resources that a write request can change, also as a side effect. The history reads them before and afterwards. */
   touchedBy(request: EntryRequest): 'all' | readonly string[]
   /** True if a request overwrites the data of the resources that it touches, which no undo brings back. */
@@ -169,4 +171,13 @@ export interface Stage {
   ): ResultAsync<void, Failure>
   /** True if the stage runs after all others, and after their deletions. */
   readonly isLast?: boolean
+}
+
+/** A setting that Proxmox VE may hide from the login. */
+export interface HiddenSetting {
+  /** The key in a file. */
+  readonly key: string
+  readonly cause: Failure
+  /** The values that the login would have seen. */
+  readonly ruledOut: readonly string[]
 }

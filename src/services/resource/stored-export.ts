@@ -5,7 +5,7 @@ import {failure, type Failure} from '../../domain/failure.js'
 import {documentDifferences} from '../../domain/resource/differences.js'
 import {isDocument, keyOf, type Document} from '../../domain/resource/resource.js'
 import {filePaths, fileText} from './export-files.js'
-import type {Export, Exported} from './export.js'
+import {withEarlierValue, type Export, type Exported} from './export.js'
 import type {Unreadable} from './read.js'
 import {unknownReport, type ResourceReport} from './report.js'
 import {KINDS} from './stages.js'
@@ -83,7 +83,7 @@ export function changesSince(earlier: StoredExport, present: Export): ResourceRe
 
     if (current === undefined) return {kind, id, title, action: 'delete'}
 
-    const differences = documentDifferences(old?.document ?? {kind}, current.document)
+    const differences = documentDifferences(old?.document ?? {kind}, withEarlierValue(current, old?.document).document)
     const change = differences.length > 0 ? 'update' : 'none'
     const action = old === undefined ? 'create' : change
     return {kind, id, title, action, ...defined({differences: differences.length > 0 ? differences : undefined})}

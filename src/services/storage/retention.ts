@@ -4,7 +4,7 @@ import {keepsLess, lostBackups, retentionIn} from '../../domain/backup/retention
 import {formatRetention, keepsAll, type Retention} from '../../domain/backup/retention.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {guestsOfJob, optionText, type BackupJob} from '../../domain/job/job.js'
+import {guestsOfJob, mayInclude, optionText, type BackupJob} from '../../domain/job/job.js'
 import type {StorageDefinition} from '../../domain/storage/definition.js'
 import {counted} from '../../domain/text/lines.js'
 import {formatDate} from '../../domain/time/format.js'
@@ -13,6 +13,7 @@ import {AccessRepository} from '../../repositories/access/access.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {BackupRepository, type PruneEntry} from '../../repositories/storage/backups.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
+import {Visibility} from '../access/visibility.js'
 import {Service} from '../service.js'
 
 /** Options of a job or a storage, by their API names. */
@@ -100,9 +101,10 @@ export class RetentionService extends Service {
 
       const permissions = await this.pve.repository(AccessRepository).permissions().unwrapOr({})
       const seesAllGuests = hasPrivilege(permissions, '/vms/*', 'VM.Audit')
+      const [job = after] = await this.pve.service(Visibility).withHiddenPools([after])
       const isPruned = ({vmid = 0}: PruneEntry): boolean => {
         const guest = resources.guests.find((candidate) => candidate.vmid === vmid)
-        if (guest !== undefined) return guestsOfJob(after, [guest]).length > 0
+        if (guest !== undefined) return mayInclude(job, guest)
         // A job leaves the backups of deleted guests alone, but a hidden guest may be in its pool.
         return !seesAllGuests && (after.vmids?.includes(vmid) ?? !after.exclude.includes(vmid))
       }

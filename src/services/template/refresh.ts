@@ -16,6 +16,7 @@ import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {ReleaseGate} from '../access/release.js'
+import {Visibility} from '../access/visibility.js'
 import type {FinishStep} from '../create/finish.js'
 import {fanOut} from '../operation/fan-out.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
@@ -135,7 +136,9 @@ export class TemplateRefreshService extends Service {
           return okAsync(makePlan({preview: {...facts, steps: []}, changes: false, warnings: endOfLife, apply}))
         }
 
-        return this.maker.prepare(this.orderOf(judged, request)).map((placed) => {
+        return this.maker.prepare(this.orderOf(judged, request)).map(async (placed) => {
+          const pool = await this.pve.service(Visibility).requirePoolsOf([judged.guest])
+          const lostPool = pool.isErr() ? [`the new template will be in no pool: ${pool.error.message}`] : []
           const old = `VM ${judged.guest.vmid}`
           const steps = [
             ...buildSteps(placed),
@@ -144,7 +147,7 @@ export class TemplateRefreshService extends Service {
           ]
           return makePlan({
             preview: {...facts, steps},
-            warnings: facts.warnings ?? [],
+            warnings: [...(facts.warnings ?? []), ...lostPool],
             apply: (options) => new ResultAsync(this.replace(judged, placed, request, options)),
           })
         })

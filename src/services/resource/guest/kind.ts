@@ -10,7 +10,7 @@ import type {EntryRequest} from '../../../repositories/entry.js'
 import type {ResourceKind} from '../kind.js'
 import {assessUpdate} from './assess.js'
 import {withLifecycle} from './lifecycle.js'
-import {guestComparer, listGuests, readGuest} from './read.js'
+import {guestComparer, hiddenPool, listGuests, readGuest} from './read.js'
 import {updateGuest} from './update.js'
 
 function guestKind(type: GuestType): ResourceKind {
@@ -28,6 +28,7 @@ function guestKind(type: GuestType): ResourceKind {
     nested: GUEST_FIREWALL,
     list: (reader) => listGuests(reader, type),
     read: (reader, id, desired) => readGuest(reader, type, id, desired),
+    hiddenSetting: hiddenPool,
     comparer: (reader) => guestComparer(reader, type),
     assess: assessUpdate,
     write: updateGuest,

@@ -1,4 +1,5 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
+import {ANY_POOL} from '../../../domain/access/pool-visibility.js'
 import {defined} from '../../../domain/defined.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import {fail, type Failure} from '../../../domain/failure.js'
@@ -14,7 +15,8 @@ import type {Desired, Resource} from '../../../domain/resource/resource.js'
 import {applyPatch, settingsFrom} from '../../../domain/resource/settings.js'
 import {maskVariableLines} from '../../../domain/text/mask.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
-import type {Comparer, Listing} from '../kind.js'
+import {Visibility} from '../../access/visibility.js'
+import type {Comparer, HiddenSetting, Listing} from '../kind.js'
 import {findGuest, guestIndex} from './lookup.js'
 
 export const guestPath = ({node, type, vmid}: Guest): string => `/nodes/${node}/${type}/${vmid}`
@@ -90,7 +92,7 @@ export function readGuest(
     const pool = desired?.patch(settings)['pool']
     // The list of guests omits a pool that the login may not see.
     if (pool !== undefined && guest.pool === undefined) {
-      yield* reader.requireAudit(pool === null ? '/pool' : `/pool/${textOf(pool)}`, ['Pool.Audit'])
+      yield* reader.pve.service(Visibility).requirePools([pool === null ? ANY_POOL : textOf(pool)])
     }
 
     const {node, vmid} = guest
@@ -104,6 +106,22 @@ export function readGuest(
       secrets: Object.keys(config).filter(isSecretKey),
       ...defined({title: name && `${name} (${vmid})`, digest: textOf(config['digest']) || undefined}),
     })
+  })
+}
+
+const poolVisibility = ({pve}: ClusterReader) => pve.service(Visibility).hiddenPools([ANY_POOL])
+
+/** Returns the pool of a guest as a hidden setting, if the guest may be in a hidden one. Passes on the failures of requests. */
+export function hiddenPool(
+  reader: ClusterReader,
+  {settings}: Resource,
+): ResultAsync<HiddenSetting | undefined, Failure> {
+  return safeTry(async function* () {
+    const cause = 'pool' in settings ? undefined : (yield* reader.once(poolVisibility)).get(ANY_POOL)
+    if (cause === undefined) return ok(undefined)
+
+    const visible = yield* reader.rows('/pools')
+    return ok({key: 'pool', cause, ruledOut: visible.map(({poolid}) => String(poolid))})
   })
 }
 

@@ -14,6 +14,7 @@ import {ALL_SERVICES, reconcile} from '../catalog/findings.js'
 import {applyFindings, reportFindings} from '../findings.js'
 import {carriedOverFaults, findGaps, findingsToAlert, isConclusive, isDisproved} from './compare.js'
 import {draftFindings} from './drafts.js'
+import {hiddenPoolFindings} from './hidden-pools.js'
 import {applies, NO_JOB, serviceOfGuest} from './scope.js'
 import {storageSettingFindings} from './storage-settings.js'
 import {reviewTakeovers} from './takeovers.js'
@@ -54,7 +55,10 @@ export function recordAudit(
   })
   reviewStorageSettings(autopilot, facts)
   reviewTakeovers(autopilot, facts)
-  const hasGaps = gaps.uncheckedVmids.size > 0 || gaps.runningJobs.size > 0
+  const hiddenPools = hiddenPoolFindings(autopilot, facts)
+  reportFindings(autopilot, {service: ALL_SERVICES, codes: ['pool-hidden']}, hiddenPools)
+
+  const hasGaps = gaps.uncheckedVmids.size > 0 || gaps.runningJobs.size > 0 || hiddenPools.length > 0
   return {needsRecheck: hasGaps || drafts.some(isProblemOfService)}
 }
 

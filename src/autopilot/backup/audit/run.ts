@@ -24,6 +24,7 @@ import {StoredValue} from '../../core/state/stored-value.js'
 import {AUDIT_FAILURE} from '../catalog/audited.js'
 import {assess} from '../catalog/verdict.js'
 import {refreshTargets} from '../verify.js'
+import {hiddenPoolsInExcept} from './hidden-pools.js'
 import {recordAudit} from './record.js'
 import {trackSchedules} from './schedules.js'
 import {serviceOfGuest} from './scope.js'
@@ -101,6 +102,7 @@ async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): P
     settings.backup.storage,
     settings.backup.fallbackStorage,
     settings.except,
+    hiddenPoolsInExcept(autopilot),
     settings.copies.map(({name}) => name),
   ])
   const last = LAST_AUDIT.get(state, '')
@@ -170,7 +172,7 @@ function evidenceOf(autopilot: Autopilot, {guests, nodes, storages}: ClusterReso
   const cluster = [
     ...nodes.map(({node, status}) => `${node} ${status}`),
     ...storages.map(({available, node, storage}) => `${node}/${storage} ${available}`),
-    ...guests.map(({node, vmid}) => `${node}/${vmid}`),
+    ...guests.map(({node, pool = '', vmid}) => `${node}/${vmid} ${pool}`),
   ].sort()
   return digest([scans, cluster, testRecord?.list()[0]])
 }

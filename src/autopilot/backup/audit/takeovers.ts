@@ -1,7 +1,7 @@
 /** Reports when the autopilot starts to back up a guest that a Proxmox job used to cover. */
 
 import type {AuditFacts} from '../../../domain/audit/facts.js'
-import {guestsOfJob} from '../../../domain/job/job.js'
+import {guestsOfJob, isUndecided} from '../../../domain/job/job.js'
 import {scheduledJobs} from '../../../domain/job/last-run.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {FindingDraft} from '../../core/state/catalog-records.js'
@@ -28,6 +28,7 @@ export function reviewTakeovers(autopilot: Autopilot, facts: AuditFacts): void {
     if (backup && guest === undefined) continue
 
     const job = guest && jobs.find((candidate) => guestsOfJob(candidate, [guest]).length > 0)
+    if (guest && job === undefined && jobs.some((candidate) => isUndecided(candidate, guest))) continue
     if (job !== undefined) LAST_JOB.set(state, name, job.id)
 
     const formerJob = LAST_JOB.get(state, name)

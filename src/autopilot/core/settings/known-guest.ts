@@ -1,15 +1,21 @@
-import {ok, type Result} from 'neverthrow'
+import {Result} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import type {Failure} from '../../../domain/failure.js'
 import {findGuestsByName, guestLabel, commandTopic, type Guest} from '../../../domain/guest.js'
-import {parseSelector} from '../../../domain/guest/choose.js'
+import {parseSelector, poolsInSelectors} from '../../../domain/guest/choose.js'
 import {isNameUnknown} from '../../../domain/guest/nameless.js'
 import {prose} from '../../../domain/text/advice.js'
 
 /** The guest properties that selectors such as `tag=test` can match. */
-export type SelectedGuest = Pick<Guest, 'name' | 'node' | 'pool' | 'status' | 'tags' | 'template' | 'type' | 'vmid'>
+export interface SelectedGuest extends Pick<
+  Guest,
+  'name' | 'node' | 'pool' | 'status' | 'tags' | 'template' | 'type' | 'vmid'
+> {
+  /** The hidden pools that `except` asks about, and that this guest may be in. They can include `ANY_POOL`. */
+  readonly hiddenPools?: readonly string[]
+}
 
 /** A guest that the autopilot manages as a service because the config file has `guests: all`. */
 export interface KnownGuest extends SelectedGuest {
@@ -102,16 +108,22 @@ export function withNamesake(failed: Failure, guests: readonly KnownGuest[], ser
 }
 
 /**
- * Parses the `except` list of the config file into a function that matches the excluded guests. Fails with `usage` if a
- * selector is invalid.
+ * Parses the `except` list of the config file into a function that matches the excluded guests. A selector about a
+ * guest's hidden pool does not exclude it. Fails with `usage` if a selector is invalid.
  * @param texts names, VMIDs, or selectors such as `tag=test`
  */
 export function parseExcept(texts: readonly string[]): Result<(guest: SelectedGuest) => boolean, Failure> {
-  const selectors = texts.filter((text) => /[=~]/.test(text))
-  const isSelected = selectors.length === 0 ? ok(() => false) : parseSelector(selectors)
-  return isSelected.map(
-    (matches) => (guest) => texts.some((text) => findGuestsByName([guest], text).length > 0) || matches(guest),
+  const selectors = texts.filter((text) => /[=~]/.test(text)).map(parseExceptSelector)
+  return Result.combine(selectors).map(
+    (matchers) => (guest) =>
+      texts.some((text) => findGuestsByName([guest], text).length > 0) || matchers.some((matches) => matches(guest)),
   )
+}
+
+function parseExceptSelector(text: string): Result<(guest: SelectedGuest) => boolean, Failure> {
+  const pools = poolsInSelectors([text])
+  const isDecided = ({hiddenPools = []}: SelectedGuest): boolean => !pools.some((pool) => hiddenPools.includes(pool))
+  return parseSelector([text]).map((matches) => (guest) => isDecided(guest) && matches(guest))
 }
 
 /** Converts a name to a valid service name by replacing invalid characters. Returns `otherwise` if nothing remains. */

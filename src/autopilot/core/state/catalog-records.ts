@@ -191,6 +191,7 @@ export const FINDING_CODES = [
   // Problems and warnings of the backup audit.
   'audit',
   'taken-over',
+  'pool-hidden',
   // Found inside a running guest.
   'guest-disk-full',
 ] as const

@@ -3,11 +3,13 @@ import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import {byVmid, type Guest} from '../../../domain/guest.js'
+import {poolsInSelectors} from '../../../domain/guest/choose.js'
 import {identityOf} from '../../../domain/guest/identity.js'
 import {isNameUnknown} from '../../../domain/guest/nameless.js'
 import {JobRepository} from '../../../repositories/cluster/jobs.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
+import {Visibility} from '../../../services/access/visibility.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -54,7 +56,7 @@ export class AllGuests {
     const found = await inventory.current({})
     if (found.isErr()) return err(found.error)
 
-    const {restoreTests} = this.autopilot.settings
+    const {except = [], restoreTests} = this.autopilot.settings
     const backedUp = before.filter((known) => !known.isGone && this.isStored(known))
     const isNew = ({vmid}: Guest): boolean =>
       before.length > 0 && !before.some((known) => known.vmid === vmid && !known.isGone)
@@ -69,7 +71,14 @@ export class AllGuests {
     // With a backup job, the first scan already finds backups, and these must stay linked to their guests.
     const isFirstWithJobs =
       isQuick && before.length === 0 && (await pve.repository(JobRepository).list().unwrapOr([])).length > 0
-    const seen = await this.identified(pve, guests, before, isQuick && !isFirstWithJobs)
+    const identified = await this.identified(pve, guests, before, isQuick && !isFirstWithJobs)
+    const hidden = await pve.service(Visibility).hiddenPools(poolsInSelectors(except.map(String)))
+    if (hidden.isErr()) return err(hidden.error)
+
+    const hiddenPools = [...hidden.value.keys()]
+    const seen = identified.map((guest) =>
+      guest.pool === undefined && hiddenPools.length > 0 ? {...guest, hiddenPools} : guest,
+    )
     // A guest that is missing from the list may still exist: the login may lack the privilege to see it, or it may be
     // migrating.
     const missing = before.filter((known) => !known.isGone && !guests.some(({vmid}) => vmid === known.vmid))

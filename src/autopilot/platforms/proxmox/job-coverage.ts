@@ -5,6 +5,7 @@ import type {Guest} from '../../../domain/guest.js'
 import {AccessRepository} from '../../../repositories/access/access.js'
 import {JobRepository} from '../../../repositories/cluster/jobs.js'
 import type {Pve} from '../../../repositories/pve.js'
+import {Visibility} from '../../../services/access/visibility.js'
 import type {OwningJob} from '../../core/drivers/destination.js'
 import {jobsOfGuest} from './owning-job.js'
 import {ClusterReads} from './reads.js'
@@ -28,7 +29,7 @@ export function readJobCoverage(pve: Pve, guests: readonly Guest[]): ResultAsync
     const jobs = new Map<number, OwningJob[]>()
     for (const guest of guests) if (!guest.template) jobs.set(guest.vmid, yield* jobsOfGuest(reads, guest))
 
-    const allJobs = yield* pve.repository(JobRepository).list()
+    const allJobs = await pve.service(Visibility).withHiddenPools(yield* pve.repository(JobRepository).list())
     const excluded = guests.filter((guest) => exemptionOf(guest, {jobs: allJobs}) === 'excluded')
     const permissions = yield* pve.repository(AccessRepository).permissions()
     const privileges = Object.values(permissions).flatMap((onPath) => Object.keys(onPath ?? {}))

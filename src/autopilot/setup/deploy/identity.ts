@@ -10,6 +10,7 @@ import {homelab, prose} from '../../../domain/text/advice.js'
 import {GrantRepository} from '../../../repositories/access/grants.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
+import {Visibility} from '../../../services/access/visibility.js'
 import {EntryService} from '../../../services/entry/entries.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
@@ -190,7 +191,12 @@ function checkNotShared(
   const isOurs = ({subject}: Grant): boolean => subject === DEPLOYED_USER || isDeployedLogin(subject)
   return safeTry(async function* () {
     const acl = yield* pve.repository(GrantRepository).list()
-    const foreign = acl.filter((entry) => isOnGuest(entry) && !isOurs(entry) && !HARMLESS_ROLES.has(entry.role))
+    const ofOthers = acl.filter((entry) => !isOurs(entry) && !HARMLESS_ROLES.has(entry.role))
+    if (ofOthers.some(({path}) => path.startsWith('/pool'))) {
+      yield* pve.service(Visibility).requirePoolsOf([defined({pool})])
+    }
+
+    const foreign = ofOthers.filter(isOnGuest)
     if (foreign.length === 0) return ok()
 
     const label = guestLabel({type: 'lxc', vmid, ...defined({name})})

@@ -109,12 +109,12 @@ const AUDIT: Grants = [
   ['/nodes', 'Sys.Audit'],
   ['/storage', 'Datastore.Audit'],
 ]
-const EXPORT: Grants = [
+/** Backup jobs and `except` can select guests by their pools. */
+const GUESTS: Grants = [
   ['/vms', 'VM.Audit'],
   ['/pool', 'Pool.Audit'],
-  ['/sdn', 'SDN.Audit'],
-  ['/mapping', 'Mapping.Audit'],
 ]
+const EXPORT: Grants = [...GUESTS, ['/sdn', 'SDN.Audit'], ['/mapping', 'Mapping.Audit']]
 /**
  * The privileges needed to restore a backup as a new guest. They include config privileges, because the restore sets
  * the guest's name, NICs and container volumes.
@@ -157,7 +157,7 @@ function clusterUses({clusterExport, guests, hasSystemFiles, monitoring, service
 
   const uses: Use[] = [{purpose: 'monitoring', grants: AUDIT}]
   if (guests !== undefined || services.some((service) => service.backup && isInCluster(service))) {
-    uses.push({purpose: 'finding guests without backups', grants: [['/vms', 'VM.Audit']]})
+    uses.push({purpose: 'finding guests without backups', grants: GUESTS})
   }
 
   if (clusterExport === undefined) return uses

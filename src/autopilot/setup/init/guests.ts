@@ -1,5 +1,7 @@
 import type {BaseCommand} from '../../../cli/base-command.js'
+import {poolsInSelectors} from '../../../domain/guest/choose.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
+import {Visibility} from '../../../services/access/visibility.js'
 import {exceptMatcher} from '../../config/guest-services.js'
 import {
   withJobsOnly,
@@ -15,6 +17,8 @@ export async function draftGuests(
   inventory: AutopilotInventory,
   {except, 'fallback-storage': fallback, 'jobs-only': jobsOnly, storage, updates}: AnswerFlags,
 ): Promise<AutopilotDraft> {
+  await command.unwrap((await command.use(Visibility)).requirePools(poolsInSelectors(except ?? [])))
+
   const found = await command.unwrap(inventory.draft(storage ?? fallback, exceptMatcher(except)))
   if (jobsOnly && found.coverage === undefined) {
     command.fail('not-found', '--jobs-only needs an enabled Proxmox backup job, but this login sees none', {

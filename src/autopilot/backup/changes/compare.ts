@@ -1,4 +1,5 @@
 import type {FileEntry, Hold} from '../../core/state/catalog-records.js'
+import {findStores, MIN_KEPT_SHARE, storeOf} from '../../core/stores.js'
 import type {FileTable} from './file-table.js'
 import {hashOf, typeOf, withoutSuffix} from './paths.js'
 import type {RowSelection} from './selection.js'
@@ -30,6 +31,8 @@ export interface Loss {
 export interface Comparison {
   readonly earlier: IndexedBackup
   readonly losses: RowSelection<Loss>
+  /** Like `losses`, but with the files that a store seems to have deleted while it tidied up. */
+  readonly lossesWithTidied: RowSelection<Loss>
   /** The files that were added or changed since the earlier backup. */
   readonly arrivals: RowSelection<FileEntry>
   /** True if a file of the earlier backup is known to be unchanged at its path. Its size and time do not prove that. */
@@ -58,7 +61,7 @@ interface CompareOptions {
   readonly isSkipped: (path: string) => boolean
 }
 
-/** Compares two backups, and lists the files that were deleted or overwritten in between. Moved files do not count. */
+/** Compares two backups, and lists the files that were deleted or overwritten in between. Moved and tidied files do not count. */
 export function compare(earlier: IndexedBackup, current: IndexedBackup, options: CompareOptions): Comparison {
   const {isSkipped, modified} = options
   const isKept = (before: FileEntry | undefined, after: FileEntry | undefined): boolean => {
@@ -84,13 +87,47 @@ export function compare(earlier: IndexedBackup, current: IndexedBackup, options:
     kinds[row] = KINDS.indexOf(kindOfLoss(file, earlier, current))
   }
 
-  const losses = lost.map((file, row) => ({file, kind: KINDS[kinds[row]!]!}))
+  const lossesWithTidied = lost.map((file, row) => ({file, kind: KINDS[kinds[row]!]!}))
+  const losses = withoutTidied(lossesWithTidied, arrivals, earlier, current)
   const hasSameContents = (file: FileEntry): boolean => {
     const after = current.files.get(file.path)
     return after !== undefined && (modified !== undefined || haveChecksums(file, after)) && isKept(file, after)
   }
 
-  return {earlier, losses, arrivals, hasSameContents}
+  return {earlier, losses, lossesWithTidied, arrivals, hasSameContents}
+}
+
+/**
+ * Leaves out the files that were deleted inside a store which both backups have, and which has kept enough of its
+ * bytes. A file that reappears with an added suffix stays a loss, because ransomware renames files that way.
+ */
+function withoutTidied(
+  losses: RowSelection<Loss>,
+  arrivals: RowSelection<FileEntry>,
+  earlier: IndexedBackup,
+  current: IndexedBackup,
+): RowSelection<Loss> {
+  const before = losses.some(({kind}) => kind === 'deleted') ? storeSizes(earlier.files) : new Map<string, number>()
+  if (before.size === 0) return losses
+
+  const after = storeSizes(current.files)
+  const intact = new Map(
+    [...after].filter(([folder, bytes]) => bytes >= (before.get(folder) ?? Infinity) * MIN_KEPT_SHARE),
+  )
+  const isInStore = ({path}: FileEntry): boolean => storeOf(path, intact) !== undefined
+  const renamed = new Set(arrivals.filter(isInStore).map(({path}) => withoutSuffix(path)))
+  return losses.filter(({file, kind}) => kind !== 'deleted' || !isInStore(file) || renamed.has(file.path))
+}
+
+/** Returns the bytes of each store, by its folder. */
+function storeSizes(files: FileTable): Map<string, number> {
+  const sizes = new Map([...findStores(files).keys()].map((folder) => [folder, 0]))
+  for (const {path, sizeBytes = 0} of sizes.size === 0 ? [] : files.values()) {
+    const folder = storeOf(path, sizes)
+    if (folder !== undefined) sizes.set(folder, sizes.get(folder)! + sizeBytes)
+  }
+
+  return sizes
 }
 
 function withoutMoved(

@@ -83,6 +83,7 @@ function hasFilesOf(held: Comparison, {code, subject}: StoredFinding, context: I
     return !losses.some(({kind}) => kind === 'corrupted') && isSmallShare(losses.filter(isGone).length)
   }
 
+  if (hasOnlyRegrown(held, tree, context)) return false
   // Writing to a corrupted file does not repair it.
   if (code === 'files-corrupted' && losses.length > 0) return false
   if (losses.length >= MIN_FILES || !isSmallShare(losses.length)) return false
@@ -102,6 +103,17 @@ function hasFilesOf(held: Comparison, {code, subject}: StoredFinding, context: I
 
   const before = compare(held.earlier, latest, {isSkipped})
   return before.losses.some(({file}) => isWithin(file.path, tree) && !inUse.has(file.path))
+}
+
+/** True if a store in a folder lacks files of a held backup, and none came back. Its new files do not replace them. */
+function hasOnlyRegrown(held: Comparison, tree: string, context: InspectionContext): boolean {
+  const isHere = ({file}: Loss) => isWithin(file.path, tree)
+  if (held.lossesWithTidied.filter(isHere).length === held.losses.filter(isHere).length) return false
+  if (context.restores.some(({path}) => isWithin(tree, path) || isWithin(path, tree))) return false
+
+  const latest = previousFiles(context)
+  const isBack = (file: FileEntry) => latest !== undefined && !contains(latest, file) && held.hasSameContents(file)
+  return !held.earlier.files.values().some((file) => isWithin(file.path, tree) && hasContents(file) && isBack(file))
 }
 
 /**

@@ -146,11 +146,11 @@ function recentRestores(autopilot: Autopilot, {name}: ServiceSettings, earlier: 
   for (const {outcome, result, run, startedAt = 0} of steps) {
     if (isInFuture(startedAt, timing.now())) continue
 
-    const {backup: id, path = '/', target, undone} = result ?? {}
+    const {backup: id, kept, path = '/', target, undone} = result ?? {}
     if (run <= (earlier[0]?.run ?? '') || outcome !== 'ok' || undone !== undefined) break
 
     const backup = earlier.find((candidate) => candidate.id === id)
-    if (backup !== undefined && target === path) restores.push({run: backup.run, path})
+    if (backup !== undefined && target === path) restores.push({run: backup.run, path, kept})
   }
 
   return restores

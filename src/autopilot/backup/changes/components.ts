@@ -226,7 +226,9 @@ function isReplaced(component: Component, reference: Receipt, context: Component
 
   const isComparable = identity !== undefined && before.identity !== undefined
   if (isComparable ? identity === before.identity : files > 0 || mayBeEmpty) return false
-  if (hasLostRows(pathsOf(component), reference, context)) return true
+
+  const isRestored = context.isRestored && !isWithinAny(name, context.restores[0]?.kept ?? [])
+  if (hasLostRows(pathsOf(component), reference, {...context, isRestored})) return true
 
   const comparison = context.comparisonWith(reference)
   // The files of a volatile directory are not compared, but its disk can be unmounted like any other.
@@ -235,10 +237,11 @@ function isReplaced(component: Component, reference: Receipt, context: Component
   // A database in use changes all the time, so only its rows tell whether it is still the same.
   const databases = context.components.filter(({database}) => database?.rows !== undefined).map((other) => other.name)
   const isRewritten = ({modifiedAt = 0, path}: FileEntry) =>
-    databases.includes(path) ||
-    ((context.isRestored || context.hasPreHook) && reference.time - modifiedAt * 1000 < DAY_MS)
+    databases.includes(path) || ((isRestored || context.hasPreHook) && reference.time - modifiedAt * 1000 < DAY_MS)
   const isOther = (loss: Loss) => isGone(loss) || !isRewritten(loss.file)
-  return hasLostMost(before, comparison, isOther, context)
+  // A newly created store must not pass for one that has tidied up.
+  const losses = isRestored ? comparison.losses : comparison.lossesWithTidied
+  return hasLostMost(before, {...comparison, losses}, isOther, context)
 }
 
 function isEmptiedByExclude(component: Component, reference: Receipt, context: ComponentContext): boolean {

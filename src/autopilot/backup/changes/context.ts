@@ -9,6 +9,8 @@ export interface Restore {
   readonly run: string
   /** The restored file or folder, or `/` for the whole service. */
   readonly path: string
+  /** The folders and volumes that a restore of the whole service has left as they were. */
+  readonly kept?: readonly string[] | undefined
 }
 
 /** What all checks of a new backup know about it and about the earlier backups. */
@@ -37,6 +39,8 @@ export interface InspectionContext {
   readonly open: readonly StoredFinding[]
   /** Compares the new backup with an earlier one. Returns undefined if either has no file list. */
   readonly comparisonWith: (hold: Hold) => Comparison | undefined
+  /** True for a path that the `volatile` setting names, or that has the name of a cache. */
+  readonly isVolatile: (path: string) => boolean
   /** True for a path where files come and go, so that they never count as lost. */
   readonly isSkipped: (path: string) => boolean
   /** True for a path that the `exclude` setting keeps out of the new backup. */

@@ -148,6 +148,7 @@ function contextOf(input: InspectionInput): InspectionContext {
     earlier,
     open: input.findings.filter((finding) => isOpen(finding)),
     comparisonWith,
+    isVolatile,
     isSkipped,
     isExcluded: exclusionTest(service.exclude, {files, roots}),
   }

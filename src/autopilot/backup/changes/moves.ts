@@ -5,7 +5,7 @@ import type {InspectionContext} from './context.js'
 import {nameOf, withoutNumbers} from './paths.js'
 
 /** A reloaded database needs this fraction of its rows. The rest allows for expired sessions and the like. */
-const COMPLETE_SHARE = 0.95
+export const COMPLETE_SHARE = 0.95
 
 type Backups = Pick<InspectionContext, 'components' | 'earlier'>
 type Totals = Pick<DatabaseSummary, 'filledTables' | 'rows'>

@@ -5,7 +5,7 @@ import type {Component} from '../../core/settings/component.js'
 import type {DatabaseSummary, RowTotals} from '../../core/settings/database.js'
 import type {StoredFinding, FindingDraft, Receipt} from '../../core/state/catalog-records.js'
 import type {InspectionContext} from './context.js'
-import {isComplete} from './moves.js'
+import {COMPLETE_SHARE, isComplete} from './moves.js'
 import {isWithinAny} from './paths.js'
 import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from './wording.js'
 
@@ -69,20 +69,42 @@ export function inspectRows(context: InspectionContext, reported: readonly strin
 }
 
 /**
- * True if a database in a new directory has lost half of its rows since an earlier backup. A server must be complete,
- * because its reload may have stopped midway. After a restore that is not required, as the restore counts the rows.
+ * True if a database in a new directory has lost half of its rows since an earlier backup, or is incomplete. After a
+ * restore it need not be complete, because the restore has counted the rows.
  */
-export function hasLostRows(
-  paths: readonly string[],
-  before: Receipt,
-  {components, isRestored}: InspectionContext,
-): boolean {
+export function hasLostRows(paths: readonly string[], before: Receipt, context: InspectionContext): boolean {
+  const {components, isRestored} = context
+  if (!isRestored && incompleteDatabase(paths, before.components, context) !== undefined) return true
+
   return components.some((component) => {
     const [was, is] = [countsOf(component.name, before.components), countsOf(component.name, components)]
     if (was === undefined || is === undefined || !isStoredIn(component, paths)) return false
-    if (is.engine !== 'sqlite' && !isRestored && !isComplete(was, is)) return true
     return is.rows * 2 < was.rows || lossOf(component.name, before.components, components) !== undefined
   })
+}
+
+/**
+ * Returns a database in a new directory that may have been created there, or not loaded to its end. A fresh installation
+ * can have most of the rows of a used one. So a server must be complete, as after a move, and the SQLite database that
+ * had the most rows must have kept 95% of them.
+ * @param paths the new directories
+ */
+export function incompleteDatabase(
+  paths: readonly string[],
+  before: Receipt['components'],
+  {components, isVolatile}: Pick<InspectionContext, 'components' | 'isVolatile'>,
+): {readonly name: string; readonly rowsBefore: number; readonly rows: number} | undefined {
+  const pairs = []
+  for (const component of components) {
+    const {name, paths: own = [name]} = component
+    const [was, is] = [countsOf(name, before), countsOf(name, components)]
+    if (was && is && isStoredIn(component, paths) && !own.some(isVolatile)) pairs.push({name, was, is})
+  }
+
+  const [largest] = pairs.filter(({was}) => was.engine === 'sqlite').sort((a, b) => b.was.rows - a.was.rows)
+  const server = pairs.find(({is, was}) => is.engine !== 'sqlite' && !isComplete(was, is))
+  const found = server ?? (largest && largest.is.rows < largest.was.rows * COMPLETE_SHARE ? largest : undefined)
+  return found && {name: found.name, rowsBefore: found.was.rows, rows: found.is.rows}
 }
 
 /** True if one of a component's paths is at or below one of the folders. */

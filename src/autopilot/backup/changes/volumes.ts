@@ -61,7 +61,7 @@ export function withCurrentVolumes(input: InspectionInput): InspectionInput {
     ...(previous && {previous: {receipt: rewriteReceipt(previous.receipt), ...defined({files: previousFiles})}}),
     earlier: earlier.map((receipt) => rewriteReceipt(receipt)),
     earlierFiles: new Map([...earlierFiles].map(([run, list]) => [run, rewriteFiles(run, list)])),
-    restores: restores.map(({path, run}) => ({run, path: renamed(path, renames.get(run))})),
+    restores: restores.map((restore) => ({...restore, path: renamed(restore.path, renames.get(restore.run))})),
     findings: findings.map((finding) => withSubject(finding, renames.get(finding.holds?.[0]?.run ?? ''))),
   }
 }

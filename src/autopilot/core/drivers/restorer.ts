@@ -139,6 +139,8 @@ export interface MissingFiles {
   readonly differing: number
   /** Describes the requested data that is missing but does not come back, such as a database. */
   readonly problems: readonly Prose[]
+  /** Describes the stores that were left alone, because they lack only files that they have replaced. */
+  readonly tidied?: readonly Prose[]
 }
 
 export interface MissingFolder {
@@ -173,13 +175,13 @@ export interface RestorePlan {
   /** The JSON output of `--dry-run`. */
   readonly preview: object
   /** The steps of the restore, as text to display. */
-  readonly text: string
+  readonly text: Prose
   readonly warnings: readonly Prose[]
   /** Set if the request has `missing`. */
   readonly missing?: MissingFiles
   /** Each file and directory that a request with `missing` would put back, by its path in the backup. */
   readonly missingEntries?: Iterable<FileEntry>
-  /** The confirmation prompt, if the restore overwrites data. The user has to type `name`. */
+  /** The confirmation prompt, if the restore overwrites or endangers data. The user has to type `name`. */
   readonly confirmation?: {readonly question: string; readonly name?: string}
 }
 
@@ -251,6 +253,8 @@ export interface RestoreResult {
    */
   readonly target?: string
   readonly path?: string
+  /** The folders and volumes that a recovery or a rollback has left as they were. */
+  readonly kept?: readonly string[]
   /** The files that came back, if the request had `missing`. */
   readonly missing?: MissingFiles
   readonly undoCommand?: Prose

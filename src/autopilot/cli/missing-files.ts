@@ -1,5 +1,6 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {runChange} from '../../cli/change.js'
+import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, type Failure} from '../../domain/failure.js'
 import {joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {makePlan} from '../../services/operation/plan.js'
@@ -54,14 +55,17 @@ export async function putBackMissing(context: RestoreCommand, chosen: Backup, wa
       if (result.missing!.problems.length > 0) command.endWith(EXIT_CODES.partial)
       return ok(restoreOutput(result))
     })
-  // Nothing can be lost, so scripts need no --yes. A user can still decline files that were deleted on purpose.
+  // Usually nothing can be lost, so scripts need no --yes. A user can still decline files that were deleted on purpose.
+  const {confirmation, preview, warnings} = plan
   const asks = command.prompt.possible && missing.folders.length > 0
-  return runChange(command, makePlan({preview: restoreOutput(plan.preview), warnings: plan.warnings, apply}), flags, {
+  const question = confirmation?.question ?? (asks ? 'Put these files back?' : undefined)
+  const change = makePlan({preview: restoreOutput(preview), warnings, destructive: confirmation !== undefined, apply})
+  return runChange(command, change, flags, {
     planned: () => withHint(plan.text, missing),
     done: () => summary,
     progress: 'put back missing files',
     nameKey: 'service',
-    ...(asks && {question: 'Put these files back?'}),
+    ...defined({question}),
   })
 }
 

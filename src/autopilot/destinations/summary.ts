@@ -13,7 +13,9 @@ const componentSchema = z.object({
   paths: z.optional(z.array(z.string())),
   identity: text,
   mountPoint: text,
-  mounts: z.optional(z.array(z.object({service: z.string(), path: z.string(), destination: z.string()}))),
+  mounts: z.optional(
+    z.array(z.object({service: z.string(), path: z.string(), destination: z.string(), isReadOnly: flag})),
+  ),
   uid: text,
   mayBeEmpty: flag,
   rootSettings: z.optional(z.array(z.string())),

@@ -96,29 +96,52 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
     expect(problems.join()).to.contain(at('trip/app.db')).and.contain('--in-place')
   })
 
-  for (const git of ['notes/.git', 'bare']) {
-    it(`the Git directory ${git} comes back only as a whole`, async () => {
-      const ref = `${git}/refs/heads/main`
-      for (const name of [`${git}/HEAD`, `${git}/objects/ab/cd`, ref]) lab.write(name, name)
+  // The last file of each store is one that its application deletes when it tidies up.
+  for (const [store, ...names] of [
+    ['notes/.git', 'HEAD', 'objects/ab/cd', 'refs/tags/one', 'refs/heads/main'],
+    ['bare', 'HEAD', 'objects/ab/cd', 'refs/tags/one', 'refs/heads/main'],
+    ['level', 'CURRENT', 'MANIFEST-000002', '000005.ldb'],
+  ] as const) {
+    it(`the store ${store} comes back only as a whole`, async () => {
+      const old = `${store}/${names.at(-1)}`
+      for (const name of names) lab.write(`${store}/${name}`, name)
 
       expectOk(await lab.backUp())
-      const whole = contentsOf(at(git))
-      for (const name of [ref, 'cat']) remove(name)
+      const whole = contentsOf(at(store))
+      for (const name of [old, 'cat']) remove(name)
 
-      lab.write(`${git}/packed-refs`, 'newer')
+      const damaged = expectOk(await lab.putBack())
+      expect(damaged.problems.join()).to.contain(`--path ${at(store)}`)
+      expect(expectErr(await lab.putBack(old)).kind).to.equal('refused')
+      expect(expectErr(await lab.restorePath(old)).kind).to.equal('refused')
+      expect([damaged.files, fs.existsSync(at(old))]).to.deep.equal([1, false])
+      expectOk(await lab.restorePath(old, lab.at('single')))
 
-      const {files, problems} = expectOk(await lab.putBack())
-      expect(problems.join()).to.contain(`--path ${at(git)}`)
-      expect(expectErr(await lab.putBack(ref)).kind).to.equal('refused')
-      expect(expectErr(await lab.restorePath(ref)).kind).to.equal('refused')
-      expect([files, fs.existsSync(at(ref))]).to.deep.equal([1, false])
+      lab.write(`${store}/newer`, 'newer')
+      const {problems, tidied = []} = expectOk(await lab.putBack())
+      expect([problems, fs.existsSync(at(old))]).to.deep.equal([[], false])
+      expect(tidied.join()).to.contain(`--path ${at(store)}`)
 
-      remove(git)
-      fs.mkdirSync(at(git))
+      lab.write(`${old}.locked`, 'encrypted')
+      expect(expectOk(await lab.putBack()).problems).to.have.length(1)
+
+      remove(store)
+      fs.mkdirSync(at(store))
       expect(expectOk(await lab.putBack()).problems).to.deep.equal([])
-      expect(contentsOf(at(git))).to.deep.equal(whole)
+      expect(contentsOf(at(store))).to.deep.equal(whole)
     })
   }
+
+  it('a config file in the folder of a store comes back by itself', async () => {
+    for (const name of ['meta/meta.db', 'data/1.tsm', 'influxdb.conf']) lab.write(`influx/${name}`, name)
+
+    expectOk(await lab.backUp())
+    remove('influx/influxdb.conf')
+
+    expect(expectOk(await lab.putBack('influx/influxdb.conf'))).to.deep.include({files: 1, problems: []})
+    remove('influx/influxdb.conf')
+    expect(expectOk(await lab.putBack())).to.deep.include({files: 1, problems: []})
+  })
 
   it('a file whose name is not UTF-8 comes back', async () => {
     const file = Buffer.from(at('trip/caf\u00E9'), 'latin1')

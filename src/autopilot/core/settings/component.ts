@@ -8,6 +8,7 @@ export interface ComposeMount {
   readonly path: string
   /** The mount point in the container. */
   readonly destination: string
+  readonly isReadOnly?: true
 }
 
 /** One disk, mount, volume, path or database of a service. It is either in the backup, or excluded for a reason. */

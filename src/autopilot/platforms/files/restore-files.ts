@@ -1,10 +1,11 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
-import {joinProse} from '../../../domain/text/advice.js'
+import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import {formatSize} from '../../../domain/text/size.js'
@@ -22,17 +23,19 @@ import {isHostFolder, parseHostFolder, resolveTarget} from '../../core/settings/
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {DUMPS} from '../databases/manifest.js'
 import {checkFolderSpace, isDiskFull} from './folder-space.js'
-import {checkOutsideGit} from './in-place/git.js'
+import {changedDatabases, isWritten, newerDatabaseText, storedDatabases} from './in-place/ages.js'
 import {findMissing, missingText, restoreMissing} from './in-place/missing.js'
 import {withPreview} from './in-place/preview.js'
 import {reportOf, type RestoreEffects, type Report} from './in-place/report.js'
 import {restoreFiles} from './in-place/restore.js'
 import {restorableOf, rootsOf, type Context} from './in-place/steps.js'
+import {checkOutsideStores} from './in-place/stores.js'
+import {innermost, rebase} from './in-place/tree.js'
 import {otherVersionLines} from './in-place/unchanged.js'
 import {lastRestore, undoRestore} from './in-place/undo.js'
 import type {ServiceFiles} from './kind.js'
 import {checkDisks} from './mounts.js'
-import {tarOfPart} from './restore-part.js'
+import {listPacked, tarOfPart} from './restore-part.js'
 import {checkHostFolder, restoreToHost} from './restore-to-host.js'
 import {discardFolder, emptyFolder, unlockFiles} from './temporary.js'
 import {foreignFile, isReplicaAtFault, pipeInto, tryFiles} from './unpack.js'
@@ -62,6 +65,8 @@ export interface RestoredFiles extends Report {
    * of in place.
    */
   readonly dumps?: string
+  /** The folders and volumes that a recovery or a rollback has left as they were. */
+  readonly kept?: readonly string[]
   /** ID of the restore that was undone. */
   readonly undone?: string
   /** Set if an in-place restore found that everything already matched the backup. */
@@ -149,13 +154,43 @@ function planOf({files, service}: Context, request: RestoreRequest): RestorePlan
 }
 
 function planMissing(context: Context, request: RestoreRequest): ResultAsync<RestorePlan, Failure> {
-  return findMissing(context, request).map(({entries, missing}) => ({
-    preview: {...resultOf(context.service, request), missing},
-    text: missingText(missing, request.backup, 'would put back'),
-    warnings: missing.problems,
-    missing,
-    missingEntries: entries,
-  }))
+  return safeTry(async function* () {
+    const {entries, missing, refilled} = yield* findMissing(context, request)
+    const danger = yield* newerDatabaseWarning(context, request, refilled)
+    return ok({
+      preview: {...resultOf(context.service, request), missing},
+      text: missingText(missing, request.backup, 'would put back'),
+      warnings: compact([...missing.problems, danger]),
+      missing,
+      missingEntries: entries,
+      ...(danger && {confirmation: {question: 'Put the older files back beside the newer database?'}}),
+    })
+  })
+}
+
+/** Returns a warning if a folder that the application writes to is refilled beside a database that has changed. */
+function newerDatabaseWarning(
+  context: Context,
+  {backup}: RestoreRequest,
+  refilled: readonly string[],
+): ResultAsync<Prose | undefined, Failure> {
+  const {autopilot, service} = context
+  const folder = refilled.find((path) => isWritten(path, {backup, service}))
+  return safeTry(async function* () {
+    if (folder === undefined) return ok(undefined)
+
+    const roots = yield* rootsOf(context, backup)
+    const stored = storedDatabases(backup, yield* listPacked(autopilot, service, backup))
+    const databases = stored.filter((database) => innermost(database.path, roots) !== undefined)
+    const locate = (file: string): string => {
+      const root = innermost(file, roots)!
+      return rebase(file, root, roots.get(root)!)
+    }
+
+    const [changed] = yield* changedDatabases({autopilot, backup, service}, databases, locate)
+    const command = homelab`autopilot restore ${service.name} --in-place --backup ${shortBackupId(backup.id)}`
+    return ok(changed && prose`${newerDatabaseText(changed, folder)}. To restore the database too: ${command}`)
+  })
 }
 
 function resultOf({name}: ServiceSettings, request: RestoreRequest): RestoredFiles {
@@ -171,7 +206,7 @@ function resultOf({name}: ServiceSettings, request: RestoreRequest): RestoredFil
     time: new Date(time).toISOString(),
     ...defined({from, path: part?.path}),
     ...(request.missing === undefined && {target: target ?? part?.path ?? '/'}),
-    ...defined({files: part?.files, sizeBytes: part?.sizeBytes, undone: undo}),
+    ...defined({files: part?.files, sizeBytes: part?.sizeBytes, undone: undo, kept: request.selection?.kept}),
   }
 }
 
@@ -224,7 +259,7 @@ function checkInPlace(context: Context, request: RestoreRequest): ResultAsync<vo
         if (file === '/') continue
 
         yield* checkPart(context, file, [...current.keys()])
-        if (undo === undefined) yield* checkOutsideGit(context, backup, file, current)
+        if (undo === undefined) yield* checkOutsideStores(context, backup, file, current)
       }
     }
 
@@ -275,9 +310,9 @@ function restore(context: Context, request: RestoreRequest): ResultAsync<Restore
     yield* checkRequest(context, request)
     if (request.missing !== undefined) {
       const missing = yield* restoreMissing(context, request)
-      const isSame = missing.folders.length + missing.problems.length + missing.differing === 0
+      const isSame = missing.folders.length + missing.problems.length + missing.differing === 0 && !missing.tidied
       const advice = isSame ? await otherVersionLines(context, request) : []
-      const summary = joinProse([`${service.name}: ${missingText(missing, backup, 'put back')}`, ...advice], '\n')
+      const summary = joinProse([prose`${service.name}: ${missingText(missing, backup, 'put back')}`, ...advice], '\n')
       return ok({...result, missing, summary, warnings: missing.problems})
     }
 

@@ -151,6 +151,15 @@ export function wasUsed(name: string, previous: readonly Component[]): boolean {
   return component !== undefined && ((component.files ?? 0) > 0 || component.mayBeEmpty !== true)
 }
 
+/** Returns the present `identity` of each path that is a directory. Passes on the failures of `Programs.run`. */
+export function identitiesOf(
+  paths: readonly string[],
+  service: ServiceSettings,
+  programs: Programs,
+): ResultAsync<(string | undefined)[], Failure> {
+  return describe(paths, service, programs).map((described) => paths.map((name) => described.get(name)?.identity))
+}
+
 function describe(
   paths: readonly string[],
   {host}: ServiceSettings,

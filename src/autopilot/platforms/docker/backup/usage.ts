@@ -7,7 +7,7 @@ import type {ComposeMount} from '../../../core/settings/component.js'
 import type {Receipt} from '../../../core/state/catalog-records.js'
 import type {MountUsage} from '../../files/kind.js'
 import {readApplication, readVolumes, type DockerService} from '../application.js'
-import {isSystemPath, serviceMounts} from '../compose/types.js'
+import {isSystemPath, serviceMounts, type Container} from '../compose/types.js'
 import {inspectContainers} from '../containers.js'
 import {realPaths} from './describe.js'
 import {neighborsOf} from './host.js'
@@ -37,7 +37,13 @@ export function mountUsage(
       .filter(({path}) => path.startsWith('/') && !isSystemPath(path))
     const paths = located.map(({path}) => path)
     const resolved = yield* realPaths(paths, daemon)
-    const mounts = distinct(located.map((mount) => ({...mount, path: resolved.get(mount.path)!})))
+    const mounts = distinct(
+      located.map((mount) => ({
+        ...mount,
+        path: resolved.get(mount.path)!,
+        ...(isReadOnly(mount, containers) && {isReadOnly: true as const}),
+      })),
+    )
 
     const remaining = [...project.services.map(({name}) => name), ...compact(containers.map(({service}) => service))]
     const unused = pathsOfRemovedServices(earlier, remaining, mounts).filter((path) => !isWithin(project.folder, path))
@@ -78,6 +84,13 @@ export function pathsOfRemovedServices(
   }
 
   return removed
+}
+
+function isReadOnly({destination, service}: ComposeMount, containers: readonly Container[]): boolean {
+  const mounts = containers
+    .filter((container) => container.service === service)
+    .flatMap((container) => container.mounts)
+  return mounts.some((mount) => mount.destination === destination && mount.isReadOnly)
 }
 
 /** Also sorts the mounts, because Docker lists them in random order. */

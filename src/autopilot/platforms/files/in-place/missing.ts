@@ -4,7 +4,7 @@ import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {groupBy} from '../../../../domain/group-by.js'
-import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
+import {homelab, joinProse, prose, type Prose} from '../../../../domain/text/advice.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {shortBackupId} from '../../../backup/catalog/selection.js'
 import {commonTree} from '../../../backup/changes/paths.js'
@@ -19,13 +19,13 @@ import type {Backup, FileEntry} from '../../../core/state/catalog-records.js'
 import {listPacked, partOf} from '../restore-part.js'
 import {setAttributes} from './attributes.js'
 import {readContents, withSource, type BackupSource} from './contents.js'
-import {gitProblem, occupiedGitDirectories} from './git.js'
 import {queryScript, quote} from './host.js'
 import {hasSizeAndTime, isGarbled, nameLines, treeOfList} from './listed.js'
 import type {Placement} from './roots.js'
 import {isIncluded, pathsOf, siteOf, type Request} from './scope.js'
 import {checkSpace, discardStaged, stage} from './staging.js'
 import {rootsOf, type Context} from './steps.js'
+import {OccupiedStores} from './stores.js'
 import {survey, type RestoreSite, type Survey} from './survey.js'
 import {moveIntoGaps} from './swap.js'
 import {databaseOf, innermost, parentOf, storedPath, upwardsFrom, type Tree} from './tree.js'
@@ -45,17 +45,21 @@ interface Gaps {
   /** The databases that have missing files. */
   readonly databases: readonly ByteString[]
   readonly problems: readonly Prose[]
+  readonly tidied: readonly Prose[]
+  /** The folders and volumes that are gone or empty, and get files. These are paths in the backup. */
+  readonly refilled: readonly string[]
 }
 
 /**
  * Finds the selected files of a backup that are missing on the host, from its file list. Also returns their `entries`,
- * and the `part` of the backup that has them, if any. Returns the failures of `listFiles`, `siteOf` and `survey`.
+ * the `part` of the backup that has them, if any, and the folders that are `refilled` as a whole. Returns the failures of `listFiles`, `siteOf` and `survey`.
  */
 export function findMissing(
   context: Context,
   request: Request,
 ): ResultAsync<
-  {readonly missing: MissingFiles; readonly entries: Iterable<FileEntry>} & Pick<Request, 'part'>,
+  {readonly missing: MissingFiles; readonly entries: Iterable<FileEntry>} & Pick<Gaps, 'refilled'> &
+    Pick<Request, 'part'>,
   Failure
 > {
   const {autopilot, service} = context
@@ -93,8 +97,9 @@ export function findMissing(
       if (isSelected(stored)) needed.push(stored)
     }
 
-    const missing = {...totalsOf(gaps, gaps.wanted), differing: gaps.differing, problems}
-    return ok({missing, entries, ...(needed.length > 0 && {part: partOf(commonTree(needed), listed)})})
+    const {differing, refilled, tidied} = gaps
+    const missing = {...totalsOf(gaps, gaps.wanted), differing, problems, ...(tidied.length > 0 && {tidied})}
+    return ok({missing, entries, refilled, ...(needed.length > 0 && {part: partOf(commonTree(needed), listed)})})
   })
 }
 
@@ -115,20 +120,21 @@ export function restoreMissing(context: Context, request: RestoreRequest): Resul
 
 /** Describes a planned or completed restore of missing files. */
 export function missingText(
-  {differing, files, folders, problems}: MissingFiles,
+  {differing, files, folders, problems, tidied = []}: MissingFiles,
   {id}: Backup,
   verb: 'put back' | 'would put back',
-): string {
+): Prose {
   const backup = `the backup ${shortBackupId(id)}`
   const names = folders.map(({files: count, path}) => `${path} (${counted(count, 'file')})`)
-  const nothing = problems.length > 0 ? `no file of ${backup} can be put back` : `no file of ${backup} is missing`
+  const nothing =
+    problems.length + tidied.length > 0 ? `no file of ${backup} can be put back` : `no file of ${backup} is missing`
   const lines = folders.length === 0 ? [nothing] : [`${verb} ${counted(files, 'missing file')} from ${backup}:`]
   lines.push(...nameLines(names))
   if (differing > 0) {
     lines.push(`left alone: ${counted(differing, 'existing file')} with another size or time than in the backup`)
   }
 
-  return lines.join('\n')
+  return joinProse([...lines, ...tidied], '\n')
 }
 
 function fillGaps(
@@ -175,15 +181,19 @@ function findGaps(context: Context, request: Request, contents: Tree): ResultAsy
     const {pathOf, tree} = placement
     for (const file of tree.values()) delete file.isForced
 
-    const found = yield* survey(site, tree, hasSizeAndTime)
-
     const selection = new Set((request.missing ?? []).map((path) => toBytes(path)))
+    const stores = new OccupiedStores(tree)
+    const separate = new Set(compact(separateFolders(request.backup).map((path) => pathOf(path))))
+    const empty = new Set(separate)
+    const found = yield* survey(site, tree, hasSizeAndTime, (file) => {
+      stores.add(file)
+      if (file.type !== 'directory' && file.type !== 'protected') empty.delete(innermost(file.path, separate) ?? '')
+    })
+
     const components = (request.backup.components ?? []).filter(({database}) => database !== undefined)
     const known = new Set(compact(pathsOf(components).map((path) => pathOf(path))))
     const journaled = compact(Array.from(collecting([...tree.keys(), ...found.extras]), (path) => databaseOf(path)))
     const allDatabases = new Set([...known, ...journaled.filter((path) => tree.get(path)?.type === 'file')])
-    const gitDirectories = occupiedGitDirectories(tree, found.extras)
-    const incompleteGit = new Set<ByteString>()
     const wanted = new Set<ByteString>()
     const databases = new Set<ByteString>()
     const obstacles = new Set<ByteString>()
@@ -191,17 +201,10 @@ function findGaps(context: Context, request: Request, contents: Tree): ResultAsy
     for (const path of collecting(tree.keys())) parents.add(parentOf(path))
 
     let differing = 0
-    for (const [path, {state, type}] of collecting(tree)) {
+    for (const [path, {state}] of collecting(tree)) {
       if (state === 'same' || innermost(storedPath(path, site.roots), selection) === undefined) continue
       // A directory with contents comes back only if some of them do.
-      if (parents.has(path)) continue
-
-      const gitDirectory = innermost(path, gitDirectories)
-      if (gitDirectory !== undefined) {
-        if (state === 'missing' && type !== 'directory') incompleteGit.add(gitDirectory)
-
-        continue
-      }
+      if (parents.has(path) || stores.contains(path)) continue
 
       const database = innermost(databaseOf(path) ?? path, allDatabases)
       if (state === 'different') {
@@ -220,9 +223,11 @@ function findGaps(context: Context, request: Request, contents: Tree): ResultAsy
     const blocked = [...obstacles].map(
       (path) => `cannot put back the files in ${quotedPath(toText(path))}: it is no longer a readable folder`,
     )
-    const repositories = [...incompleteGit].map((path) =>
-      gitProblem(toText(storedPath(path, site.roots)), site.service, request.backup),
-    )
+    const {problems: damagedStores, tidied} = stores.report(site, request.backup)
+    const refilled = foldersWithFiles(wanted, separate, tree)
+      .filter((path) => empty.has(path) && site.roots.some((root) => isWithin(path, root.path)))
+      .map((path) => storedPath(path, site.roots))
+      .filter((path) => innermost(path, selection) !== undefined)
     return ok({
       site,
       placement,
@@ -230,9 +235,27 @@ function findGaps(context: Context, request: Request, contents: Tree): ResultAsy
       wanted,
       differing,
       databases: [...databases],
-      problems: [...skipped, ...blocked, ...repositories],
+      problems: [...skipped, ...blocked, ...damagedStores],
+      tidied,
+      refilled: refilled.map((path) => toText(path)),
     })
   })
+}
+
+/** Returns the paths of a backup that can be lost on their own: its folders, disks, volumes and bind mounts. */
+function separateFolders({components = []}: Backup): ByteString[] {
+  const folders = components.filter((component) => isIncluded(component) && component.database === undefined)
+  return [...pathsOf(folders), ...folders.flatMap(({mounts = []}) => mounts.map(({path}) => toBytes(path)))]
+}
+
+/** Returns the innermost of some folders around each file among `paths`. */
+function foldersWithFiles(paths: Iterable<ByteString>, folders: ReadonlySet<ByteString>, tree: Tree): ByteString[] {
+  const found = new Set<ByteString | undefined>()
+  for (const path of paths) {
+    if (tree.get(path)!.type !== 'directory' && !folders.has(path)) found.add(innermost(path, folders))
+  }
+
+  return compact([...found])
 }
 
 /**

@@ -16,6 +16,7 @@ import {planLoading} from './loading.js'
 import {countDisplaced, undoCommand, type RestoreEffects} from './report.js'
 import {claimDataDirectory, isIncluded, removeKept, serverDirectories, siteOf, type Request} from './scope.js'
 import {checkDatabasesClosed, stepsOf, whileStopped, type Context} from './steps.js'
+import {databaseStoresIn} from './stores.js'
 import {innermost} from './tree.js'
 
 const NO_DATABASES: LoadedDatabases = {passed: [], warnings: []}
@@ -100,8 +101,8 @@ function restore(
     let hasChanged = false
     const spared = new Set(site.protectedPaths)
     const copied = serverDirectories(request, placement, 'files').filter((path) => !innermost(path, spared))
-    const checkClosed = (): ResultAsync<void, Failure> =>
-      checkDatabasesClosed(site, [...site.dataDirectories, ...copied])
+    const databaseFolders = [...site.dataDirectories, ...copied, ...databaseStoresIn(placement.tree)]
+    const checkClosed = (): ResultAsync<void, Failure> => checkDatabasesClosed(site, databaseFolders)
     const replace = (): ResultAsync<LoadedDatabases, Failure> =>
       safeTry(async function* () {
         yield* checkClosed()

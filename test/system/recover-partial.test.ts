@@ -7,17 +7,26 @@ import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
 
 type Part = 'database' | 'library' | 'project'
 
+/** What has happened to the surviving library or database since the backup. The project folder does not change. */
+type Survivor = 'changed' | 'newly created' | 'unchanged'
+
 const PARTS: readonly Part[] = ['project', 'database', 'library']
-/** The library and the database change after the backup. The project folder does not. */
-const DISASTERS: readonly {readonly lost: readonly Part[]; readonly starts: boolean}[] = [
-  {lost: [], starts: true},
-  {lost: ['project'], starts: true},
-  {lost: ['database'], starts: false},
-  {lost: ['library'], starts: true},
-  {lost: ['project', 'database'], starts: false},
-  {lost: ['project', 'library'], starts: true},
-  {lost: ['database', 'library'], starts: true},
-  {lost: ['project', 'database', 'library'], starts: true},
+const DISASTERS: readonly (readonly [lost: readonly Part[], survivor: Survivor, status: string])[] = [
+  [[], 'changed', 'healthy'],
+  [[], 'newly created', 'incomplete'],
+  [['project'], 'changed', 'healthy'],
+  [['project'], 'newly created', 'incomplete'],
+  [['database'], 'unchanged', 'healthy'],
+  [['database'], 'changed', 'stopped'],
+  [['database'], 'newly created', 'incomplete'],
+  [['library'], 'unchanged', 'healthy'],
+  [['library'], 'changed', 'stopped'],
+  [['library'], 'newly created', 'stopped'],
+  [['project', 'database'], 'changed', 'stopped'],
+  [['project', 'library'], 'unchanged', 'healthy'],
+  [['project', 'library'], 'changed', 'stopped'],
+  [['database', 'library'], 'unchanged', 'healthy'],
+  [['project', 'database', 'library'], 'unchanged', 'healthy'],
 ]
 
 describeAsRoot('a recovery of Docker projects that lost only some of their data', () => {
@@ -67,13 +76,45 @@ describeAsRoot('a recovery of Docker projects that lost only some of their data'
     await autopilot('old', 'recovery-kit --yes --to kit.yaml')
   }
 
-  async function backUpAndChange(library = 'library', settings: object = {}): Promise<void> {
+  /** Like most applications, this one has rows from its first start. */
+  function createDatabase(): void {
+    sqlite('create table migrations as select value from generate_series(1, 8); create table photos (id)')
+  }
+
+  async function backUpApp(library = 'library', settings: object = {}): Promise<void> {
     site.write(`${library}/1.jpg`, 'old')
     const app = startProject('app', ['db:/db', `${site.at(library)}:/library`])
-    sqlite('create table photos as select 1')
+    createDatabase()
+    sqlite('insert into photos values (1)')
     await backUp([{...app, ...settings}])
+  }
+
+  function addPhoto(library = 'library'): void {
     sqlite('insert into photos values (2)')
     site.write(`${library}/2.jpg`, 'new')
+  }
+
+  async function backUpAndChange(library = 'library', settings: object = {}): Promise<void> {
+    await backUpApp(library, settings)
+    addPhoto(library)
+  }
+
+  /** Leaves what an application creates when it is started before the recovery. */
+  function createAnew(part: Part): void {
+    if (part === 'library') {
+      lose('library')
+      site.write('library/welcome.jpg', 'sample')
+    } else {
+      docker('volume', 'rm', 'app_db')
+      docker(
+        'volume',
+        'create',
+        '--label=com.docker.compose.project=app',
+        '--label=com.docker.compose.volume=db',
+        'app_db',
+      )
+      createDatabase()
+    }
   }
 
   before(async () => {
@@ -92,29 +133,93 @@ describeAsRoot('a recovery of Docker projects that lost only some of their data'
     site.remove()
   })
 
-  for (const {lost, starts} of DISASTERS) {
-    it(`after the loss of the ${['containers', ...lost].join(', ')}, it ${starts ? 'runs' : 'stays stopped'}`, async () => {
-      await backUpAndChange()
+  for (const [lost, survivor, status] of DISASTERS) {
+    it(`after the loss of the ${['containers', ...lost].join(', ')}, ${survivor} data is ${status}`, async () => {
+      await backUpApp()
       const paths = {project: site.at('app'), database: volume(), library: site.at('library')}
       const surviving = PARTS.filter((part) => !lost.includes(part)).map((part) => paths[part])
       removeContainers()
+      if (survivor === 'changed') addPhoto()
+      if (survivor === 'newly created') createAnew(lost.includes('database') ? 'library' : 'database')
       if (lost.includes('project')) lose('app')
       if (lost.includes('library')) lose('library')
       if (lost.includes('database')) docker('volume', 'rm', 'app_db')
 
       const before = surviving.map((folder) => fingerprint(folder))
-      const [plan] = await recover('--dry-run', starts ? 0 : 10)
-      const [report] = await recover('--yes', starts ? 0 : 9)
+      const isBack = status === 'healthy'
+      // A plan counts no rows, so it cannot tell a new database from one that was moved.
+      const seesProblem = status === 'stopped' || (!isBack && lost.some((part) => part !== 'project'))
+      const [plan] = await recover('--dry-run', seesProblem ? 10 : 0)
+      const [report] = await recover('--yes', isBack ? 0 : 9)
 
       expect(surviving.map((folder) => fingerprint(folder))).to.eql(before)
       expect(fs.readdirSync(paths.project)).to.eql(['compose.yaml'])
-      expect(sqlite('select count(*) from photos')).to.equal(lost.includes('database') ? '1' : '2')
-      expect(photos()).to.eql(lost.includes('library') ? ['1.jpg'] : ['1.jpg', '2.jpg'])
-      expect([report.status, running()]).to.eql(starts ? ['healthy', ['app']] : ['stopped', []])
+      expect([report.status, running()]).to.eql([status, isBack ? ['app'] : []])
       expect(plan.action === 'keep' ? [] : plan.folders).to.have.members(lost.map((part) => paths[part]))
       expect([report.folders, report.keptFolders]).to.eql([plan.folders, plan.keptFolders])
+      if (lost.includes('database')) expect(sqlite('select count(*) from photos')).to.equal('1')
+      if (lost.includes('library')) expect(photos()).to.eql(['1.jpg'])
+      if (isBack) expect(Number(sqlite('select count(*) from photos'))).to.equal(photos().length)
     })
   }
+
+  it('moving a newly created database away, as advised, restores it and keeps the library', async () => {
+    await backUpApp()
+    removeContainers()
+    createAnew('database')
+    daemon.compose(site.at('app'), 'up', '--detach')
+    const library = fingerprint(site.at('library'))
+
+    const [{hint}] = await recover('--yes', 9)
+    expect(hint.split('\n')[0]).to.contain('autopilot stop app').and.contain(`move everything in ${volume()}`)
+    await autopilot('new', 'stop app')
+    daemon.run('mv', `${volume()}/app.db`, site.at('new.db'))
+    await recover('--yes')
+
+    expect([running(), sqlite('select count(*) from photos')]).to.eql([['app'], '1'])
+    expect(fingerprint(site.at('library'))).to.equal(library)
+  })
+
+  it('a newer database stays stopped beside a restored library, until it is restored too', async () => {
+    await backUpAndChange()
+    lose('library')
+
+    for (const attempt of ['first', 'second']) {
+      const [{message}] = await recover('--yes', 9)
+      expect(message, attempt).to.match(/app\.db\) is newer than the backup of .*library.* other devices/)
+      expect(running()).to.eql([])
+    }
+
+    const [{hint}] = await recover('--yes', 9)
+    expect(hint).to.match(/homelab autopilot start app$/)
+    await autopilot('new', `${/restore app .*/.exec(hint)![0]} --yes`)
+    expect([running(), sqlite('select count(*) from photos')]).to.eql([['app'], '1'])
+  })
+
+  it('a library that the application only reads comes back beside a newer database', async () => {
+    const app = startProject('app', ['db:/db', `${site.at('library')}:/library:ro`])
+    createDatabase()
+    await backUp([app])
+    sqlite('insert into photos values (2)')
+    lose('library')
+
+    await recover('--yes')
+    expect([running(), photos()]).to.eql([['app'], ['1.jpg']])
+  })
+
+  it('restore asks before it refills an empty library beside a newer database, but not for some files', async () => {
+    site.write('library/0.jpg', 'older')
+    await backUpAndChange()
+    lose('library/1.jpg')
+    await autopilot('old', 'restore app')
+    for (const name of photos()) lose(`library/${name}`)
+
+    const refused = await autopilot('old', 'restore app', 2)
+    expect(refused.stderr).to.contain('deletes such files on your other devices').and.contain('restore app --in-place')
+    expect(photos()).to.eql([])
+    await autopilot('old', 'restore app --yes')
+    expect(photos()).to.eql(['0.jpg', '1.jpg'])
+  })
 
   it('keeps a surviving PostgreSQL, and loads a lost one from restic without starting it', async () => {
     const db = {
@@ -165,7 +270,7 @@ describeAsRoot('a recovery of Docker projects that lost only some of their data'
   })
 
   it('fills a lost library inside the project folder, and keeps the containers that run a newer image', async () => {
-    await backUpAndChange('app/library')
+    await backUpApp('app/library')
     daemon.publish('box', {version: '2', runs: 'exec /busybox sleep 10000'})
     daemon.compose(site.at('app'), 'pull')
     daemon.compose(site.at('app'), 'up', '--detach')

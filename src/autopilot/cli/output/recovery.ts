@@ -29,7 +29,7 @@ export function isComplete({manual, problems, services, unsearched = []}: Recove
 
 /** Returns why a service would not count as recovered, although nothing blocks it. */
 function doubtOf({problem, split}: PlannedService): string | undefined {
-  return split?.loss?.problem ?? problem ?? split?.olderDatabase
+  return split?.loss?.problem ?? problem ?? split?.ageConflict?.problem
 }
 
 /** Returns the JSON output for a recovery plan. */
@@ -167,13 +167,13 @@ function plannedLine(planned: PlannedService): string {
 
 function pathLines(planned: PlannedService): string[] {
   const {folders = [], keptFolders = []} = foldersOf(planned)
-  const {containers, moves, olderDatabase, shared = []} = planned.split ?? {}
+  const {containers, moves, ageConflict, shared = []} = planned.split ?? {}
   const isPartial = keptFolders.length > 0
   return compact([
     ...folders.map((folder) => (isPartial ? `${folder} is empty, and will be restored` : `to ${folder}`)),
     ...shared.map(({path, service}) => `${movedPath(path, moves)} is shared, and comes from the backup of ${service}`),
     isPartial && containers === 'restore' && OLD_IMAGES,
-    olderDatabase !== undefined && `it will not be started: ${olderDatabase}`,
+    ageConflict !== undefined && `it will not be started: ${ageConflict.problem}`,
   ])
 }
 

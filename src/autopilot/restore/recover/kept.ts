@@ -1,3 +1,5 @@
+/** Files that survived a disaster. A recovery leaves them alone, and judges them by the rules for a new backup. */
+
 import {err, ok, okAsync, Result, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
@@ -10,9 +12,9 @@ import {until} from '../../../domain/time/until.js'
 import {isDataLoss} from '../../backup/catalog/findings.js'
 import {shortBackupId} from '../../backup/catalog/selection.js'
 import {inspect} from '../../backup/changes/inspection.js'
-import {isWithinAny} from '../../backup/changes/paths.js'
-import {quotedPath} from '../../backup/changes/wording.js'
-/** Files that survived a disaster. A recovery leaves them alone, and judges them by the rules for a new backup. */
+import {skipTest} from '../../backup/changes/paths.js'
+import {incompleteDatabase} from '../../backup/changes/rows.js'
+import {pathOfSubject, quotedPath} from '../../backup/changes/wording.js'
 import {readFileList} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {outermost} from '../../core/programs/paths.js'
@@ -20,13 +22,14 @@ import {toBytes, toText} from '../../core/programs/tar-format.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup, FileEntry, Hold} from '../../core/state/catalog-records.js'
-import {excludedBy} from '../../platforms/files/in-place/exclusions.js'
+import {databasePath, storedDatabases} from '../../platforms/files/in-place/ages.js'
 import {listHost} from '../../platforms/files/in-place/survey.js'
-import {innermost} from '../../platforms/files/in-place/tree.js'
+import {identitiesOf} from '../../platforms/files/roots.js'
 import {kindOf} from '../../platforms/service-kinds.js'
+import {findAgeConflict, moveAwayAdvice, type HostFile} from './ages.js'
 import {restoreCommand} from './backups.js'
 import {movedPath, type Moves} from './moves.js'
-import {databasePath} from './paths.js'
+import {earlierRestore, splitOf} from './records.js'
 import {isSurviving, needsRestore, type Subject} from './split.js'
 import type {Loss, Split, StepResult} from './types.js'
 
@@ -34,9 +37,10 @@ import type {Loss, Split, StepResult} from './types.js'
 const SERVER_START_MS = 120_000
 const SERVER_PAUSE_MS = 5000
 
-interface HostFile extends FileEntry {
-  /** When its contents or metadata last changed, in ms since 1970. Unlike `modifiedAt`, no program can backdate it. */
-  readonly changedAt: number
+interface Damage {
+  readonly problem: string
+  /** The damaged path or database, as the backup names it. */
+  readonly name?: string
 }
 
 interface Contents {
@@ -51,36 +55,41 @@ export function hasFolders({drivers}: Autopilot, service: ServiceSettings): bool
 }
 
 /**
- * Compares the surviving files with a backup, by their sizes and modification times, and sets `loss` and
- * `olderDatabase`. A comparison that fails counts as a loss.
+ * Compares the surviving files with a backup, by their sizes and modification times, and sets `loss`, `ageConflict`
+ * and `replaced`. A comparison that fails counts as a loss.
  */
 export function judgeSurvivors(subject: Subject, split: Split): Promise<Split> {
   const {autopilot, backup, service} = subject
   const {moves, survivors, unsaved} = split
-  const database = databasesOf(backup).find((component) => {
-    const path = databasePath(component)
-    return path !== undefined && !isSurviving(path, split)
-  })
   const judged = safeTry(async function* () {
-    const listed = survivors.length === 0 ? [] : yield* readFileList(autopilot, service, backup)
+    const listed = survivors.length + unsaved.length === 0 ? [] : yield* readFileList(autopilot, service, backup)
     const stored = listed.map((file) => comparable(file))
-    const folders = database === undefined ? survivors : [...survivors, ...unsaved]
+    const databases = storedDatabases(backup, stored)
+    const folders = databases.every(({path}) => isSurviving(path, split)) ? survivors : [...survivors, ...unsaved]
     const present = yield* listFiles(subject, outermost(folders), stored, moves)
     const live = present.filter(({path}) => isSurviving(path, {...split, survivors: folders}))
-    const loss = survivors.length === 0 ? undefined : findLoss(subject, split, stored, live)
 
-    const newer = database === undefined ? [] : findNewerFiles(subject, split, stored, live)
-    const [example] = newer
-    if (database === undefined || example === undefined) return ok({...split, loss, olderDatabase: undefined})
-
-    const folder = movedPath(innermost(example.path, new Set(folders))!, moves)
-    const files = `${counted(newer.length, 'newer file')}, such as ${quotedPath(movedPath(example.path, moves))}`
-    const olderDatabase = `the restored database (${database.name}) is older than the surviving files in ${folder}. The application may ignore or delete ${files}`
-    return ok({...split, loss, olderDatabase})
+    const replaced = yield* findReplaced(subject, split)
+    const loss = survivors.length === 0 ? undefined : findLoss(subject, {...split, replaced}, stored, live)
+    const ageConflict = yield* findAgeConflict(subject, split, {databases, stored, live})
+    return ok({...split, replaced, loss, ageConflict})
   })
   return judged.match<Split>(
     (result) => result,
     (failed) => ({...split, loss: notCompared(subject, failed)}),
+  )
+}
+
+/** Returns the survivors that are other directories than the backup has read, unless a recovery has created them. */
+function findReplaced({autopilot, backup, service}: Subject, split: Split): ResultAsync<string[], Failure> {
+  const {programs, state} = autopilot
+  const own = splitOf(state, service.name, earlierRestore(state, service.name))?.restored ?? []
+  const known = (backup.components ?? []).filter(
+    ({identity, name}) => identity !== undefined && split.survivors.includes(name) && !own.includes(name),
+  )
+  const paths = known.map(({name}) => movedPath(name, split.moves))
+  return identitiesOf(paths, service, programs).map((identities) =>
+    known.filter(({identity}, index) => identity !== identities[index]).map(({name}) => name),
   )
 }
 
@@ -110,7 +119,7 @@ export async function checkSurvivors(
   {run, wasStarted}: {readonly run: string; readonly wasStarted: boolean},
 ): Promise<Pick<StepResult, 'held' | 'hint' | 'problem'>> {
   const {autopilot, backup, service} = subject
-  const canCount = split.loss === undefined && split.olderDatabase === undefined
+  const canCount = split.loss === undefined && split.ageConflict === undefined
   const checked = canCount ? await findLostRows(subject, split, run, wasStarted ? SERVER_START_MS : 0) : ok(split.loss)
   const held = {run: backup.run, time: backup.time}
   if (checked.isErr()) return {...notCompared(subject, checked.error), held}
@@ -124,8 +133,8 @@ export async function checkSurvivors(
   const isStopped = kindOf(service).power !== undefined && (needsRestore(split) || split.containers === 'compose')
   const start =
     isStopped && prose`It stays stopped. To start it with this data: ${homelab`autopilot start ${service.name}`}`
-  const older = split.olderDatabase && `Also, ${split.olderDatabase}`
-  return {problem: loss.problem, hint: joinProse(compact([loss.hint, older, start]), '\n'), held}
+  const ages = split.ageConflict && `Also, ${split.ageConflict.problem}`
+  return {problem: loss.problem, hint: joinProse(compact([loss.hint, ages, start]), '\n'), held}
 }
 
 function findLoss(
@@ -140,38 +149,20 @@ function findLoss(
   const expected = stored.filter(({path}) => isSurviving(path, split))
   // Dumps exist only in the backup, and lost folders are about to be filled from it.
   const taken = stored.filter(({path}) => !isSurviving(path, split))
-  const problem =
-    lossBetween(subject, before, {components, files: [...taken, ...live]}) ?? unrelatedText(expected, live)
-  if (problem === undefined) return undefined
+  const current = components.map((component) =>
+    split.replaced?.includes(component.name) ? {...component, identity: 'replaced'} : component,
+  )
+  const found =
+    lossBetween(subject, before, {components: current, files: [...taken, ...live]}) ?? unrelated(expected, live)
+  if (found === undefined) return undefined
 
   const isWhole =
-    databasesOf(backup).length > 0 || autopilot.drivers.source(service).capabilities.startsService === true
-  const remaining = isWhole ? problem : lossBetween(subject, before, {components, files: [...stored, ...live]})
+    storedDatabases(backup, stored).length > 0 || autopilot.drivers.source(service).capabilities.startsService === true
+  const remaining = isWhole ? found : lossBetween(subject, before, {components, files: [...stored, ...live]})
   const command = homelab`autopilot restore ${service.name} --backup ${shortBackupId(backup.id)}`
   return remaining === undefined
-    ? {problem, hint: prose`To put back the missing files: ${command}`}
-    : damage(subject, problem)
-}
-
-/** Returns the files that were added or changed after the backup. For an excluded file, only its change time can tell. */
-function findNewerFiles(
-  {backup, service}: Subject,
-  {survivors, unsaved}: Split,
-  stored: readonly FileEntry[],
-  live: readonly HostFile[],
-): HostFile[] {
-  const saved = new Map(stored.map((file) => [file.path, file]))
-  const roots = survivors.map((path) => ({name: toBytes(path), path: toBytes(path)}))
-  const matchesPattern = excludedBy(service.exclude, roots)
-  return live.filter(({changedAt, modifiedAt, path, sizeBytes, type}) => {
-    if (type !== 'file') return false
-
-    const old = saved.get(path)
-    if (old !== undefined) return old.type === 'file' && (old.sizeBytes !== sizeBytes || old.modifiedAt !== modifiedAt)
-
-    const isExcluded = isWithinAny(path, unsaved) || matchesPattern(toBytes(path))
-    return !isExcluded || changedAt > backup.time
-  })
+    ? {problem: found.problem, hint: prose`To put back the missing files: ${command}`}
+    : damage(subject, split, found)
 }
 
 async function findLostRows(
@@ -197,14 +188,30 @@ async function findLostRows(
   const deadline = awakeTime(timing) + waitMs
   const found = await until(count, {clock: timing, deadline, late: () => last, pauseMs: SERVER_PAUSE_MS, signal})
   return found.map((components) => {
-    const problem = lossBetween(subject, {components: surviving, files: []}, {components, files: []})
-    return problem === undefined ? undefined : damage(subject, problem)
+    const lost =
+      lossBetween(subject, {components: surviving, files: []}, {components, files: []}) ??
+      newDatabase(subject, split, components)
+    return lost && damage(subject, split, lost)
   })
 }
 
-function damage(subject: Subject, problem: string): Loss {
+/** Finds a database that the application has created anew, because it was started before the recovery. */
+function newDatabase({backup, service}: Subject, split: Split, components: readonly Component[]): Damage | undefined {
+  const isVolatile = skipTest(service.volatile ?? [], split.survivors, undefined)
+  const found = incompleteDatabase(split.replaced ?? [], backup.components, {components, isVolatile})
+  if (found === undefined) return undefined
+
+  const {name, rows, rowsBefore} = found
+  const counts = `It has ${counted(rows, 'row')}, and the backup has ${rowsBefore}`
+  return {problem: `${quotedPath(name)} is in a new directory, and may be newly created. ${counts}`, name}
+}
+
+function damage(subject: Subject, split: Split, {name, problem}: Damage): Loss {
+  const component = databasesOf(subject.backup).find((candidate) => candidate.name === name)
+  const moveAway = moveAwayAdvice(subject, split, compact([component ? databasePath(component) : name]))
   const keep = 'If this change was intended, keep the data, and acknowledge the notice of the next backup'
-  return {problem, hint: prose`${keep}. ${restoreHint(subject)}`}
+  const steps = [moveAway && prose`To restore only that path, ${moveAway}`, prose`${keep}. ${restoreHint(subject)}`]
+  return {problem, hint: joinProse(compact(steps), '\n')}
 }
 
 function notCompared(subject: Subject, {message}: Failure): Loss {
@@ -219,7 +226,7 @@ function restoreHint({backup, service}: Subject): Prose {
 }
 
 /** Returns the first loss that a new backup would report. Of two files with the same path, the later one counts. */
-function lossBetween({autopilot, backup, service}: Subject, before: Contents, after: Contents): string | undefined {
+function lossBetween({autopilot, backup, service}: Subject, before: Contents, after: Contents): Damage | undefined {
   const receipt = {...backup, components: before.components}
   const files = [...new Map(after.files.map((file) => [file.path, file])).values()]
   const {findings} = inspect({
@@ -230,14 +237,17 @@ function lossBetween({autopilot, backup, service}: Subject, before: Contents, af
     earlier: [receipt],
     findings: [],
   })
-  return findings.find(({code, holds = []}) => holds.length > 0 || isDataLoss({kind: code}))?.message
+  const finding = findings.find(({code, holds = []}) => holds.length > 0 || isDataLoss({kind: code}))
+  return finding && {problem: finding.message, name: pathOfSubject(finding.subject)}
 }
 
 /** The usual rules take a few other files for replacements, but a service without any of its own has not survived. */
-function unrelatedText(expected: readonly FileEntry[], files: readonly FileEntry[]): string | undefined {
+function unrelated(expected: readonly FileEntry[], files: readonly FileEntry[]): Damage | undefined {
   const own = expected.filter(({type}) => type === 'file')
   const paths = new Set(files.map(({path}) => path))
-  return own.length === 0 || own.some(({path}) => paths.has(path)) ? undefined : 'no file of the backup is there'
+  return own.length === 0 || own.some(({path}) => paths.has(path))
+    ? undefined
+    : {problem: 'no file of the backup is there'}
 }
 
 /**

@@ -56,12 +56,6 @@ export function isLiteralPath(pattern: string): boolean {
   return pattern.startsWith('/') && !/[*?[]/.test(pattern)
 }
 
-/** Returns the file or data directory of a backed-up database. Undefined for other components, and for remote servers. */
-export function databasePath({database, leftOut, name, paths = []}: Component): string | undefined {
-  if (database === undefined || leftOut !== undefined) return undefined
-  return [name, ...paths].find((path) => isOnHost(path))
-}
-
 function excludedPaths({exclude}: ServiceSettings): string[] {
   return exclude.filter((pattern) => isLiteralPath(pattern)).map((path) => posix.resolve(path))
 }

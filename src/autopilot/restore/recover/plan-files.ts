@@ -9,9 +9,9 @@ import {kindOf} from '../../platforms/service-kinds.js'
 import type {Bundle} from '../bundle/bundle.js'
 import {restoreCommand} from './backups.js'
 import type {ClusterPlan, Note} from './cluster/types.js'
-import {hasIntactGuest, runsIn, surveyHost} from './hosts.js'
+import {hasIntactGuest, pathsWithData, runsIn, surveyHost} from './hosts.js'
 import {hasFolders, judgeSurvivors} from './kept.js'
-import {isMovable, isWritable, type Moves} from './moves.js'
+import {isMovable, isWritable, movedPath, type Moves} from './moves.js'
 import {recoveredHost} from './ownership.js'
 import {writtenPaths, type ServiceBackup} from './paths.js'
 import {earlierRestore, restoredWithGuest, splitOf, wasKept} from './records.js'
@@ -142,10 +142,15 @@ async function needsNewLook(
   split: Split | undefined,
 ): Promise<boolean> {
   if (split === undefined) return false
-  if (split.olderDatabase === undefined) return split.survivors.length > 0 || split.loss !== undefined
+  if (split.ageConflict === undefined) return split.survivors.length > 0 || split.loss !== undefined
 
   const activity = await autopilot.installation.readActivity(service, autopilot)
-  return activity?.isRunning !== false
+  if (activity?.isRunning !== false) return true
+
+  // To restore a surviving database too, the user moves it away.
+  const survivors = split.survivors.map((path) => movedPath(path, split.moves))
+  const remaining = await pathsWithData(autopilot, service, survivors).unwrapOr(survivors)
+  return remaining.length < survivors.length
 }
 
 async function planPaths(

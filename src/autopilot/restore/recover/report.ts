@@ -16,7 +16,7 @@ export interface ServiceReport {
    * - `unchecked`: restored, but not checked, because it has no health check or was not running before.
    * - `unhealthy`: restored, but not working.
    * - `incomplete`: restored from a backup that has a problem, or kept although its backup has more data.
-   * - `stopped`: restored, but not started, because its database is older than files that survived.
+   * - `stopped`: restored, but not started, because its database and its other data are of different ages.
    * - `failed`: not restored.
    * - `open`: the recovery was interrupted before finishing this service.
    */
@@ -146,7 +146,7 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
     return {...incomplete, ...kept, ...defined({hint: advice})}
   }
 
-  if (split?.olderDatabase !== undefined) {
+  if (split?.ageConflict !== undefined) {
     return {service: name, status: 'stopped', ...back, ...defined({message, hint})}
   }
 

@@ -11,11 +11,12 @@ import {isWithin, outermost} from '../../core/programs/paths.js'
 import {isAnonymousVolumePath, isVolumePath} from '../../core/settings/volumes.js'
 import {readApplication} from '../../platforms/docker/application.js'
 import {docker} from '../../platforms/docker/backup/definitions.js'
+import {databasePath} from '../../platforms/files/in-place/ages.js'
 import {innermost} from '../../platforms/files/in-place/tree.js'
 import {locateMounts} from '../../platforms/files/usual-disk.js'
 import {pathsWithData} from './hosts.js'
 import {movedPath, type Moves} from './moves.js'
-import {databasePath, storedPaths, unsavedPaths, type ServiceBackup} from './paths.js'
+import {storedPaths, unsavedPaths, type ServiceBackup} from './paths.js'
 import {isOnSameHost} from './shared.js'
 import type {PlannedService, SharedPath, Split} from './types.js'
 
@@ -75,8 +76,8 @@ export function splitPaths(subject: Subject, options: SplitOptions): ResultAsync
 }
 
 /** False if everything has survived that only a restore could bring back. */
-export function needsRestore({containers, olderDatabase, restored, survivors}: Split): boolean {
-  return restored.length > 0 || survivors.length === 0 || containers === 'restore' || olderDatabase !== undefined
+export function needsRestore({containers, ageConflict, restored, survivors}: Split): boolean {
+  return restored.length > 0 || survivors.length === 0 || containers === 'restore' || ageConflict !== undefined
 }
 
 /** True if a file of the backup belongs to a folder or volume that has survived. */
@@ -84,14 +85,14 @@ export function isSurviving(file: string, {restored, shared, survivors}: Split):
   return isKept(file, {kept: survivors, lost: [...restored, ...shared.map(({path}) => path)]})
 }
 
-/** Returns the instructions for the restore. Damaged survivors and an older database leave the service stopped. */
+/** Returns the instructions for the restore. Damaged survivors and data of two ages leave the service stopped. */
 export function selectionOf(split: Split, {startsLater}: PlannedService): PathSelection {
-  const {containers, loss, olderDatabase, overwritten, restored, shared, survivors} = split
+  const {containers, loss, ageConflict, overwritten, restored, shared, survivors} = split
   return {
     kept: [...survivors, ...shared.map(({path}) => path)],
     lost: restored.filter((path) => !overwritten.includes(path)),
     keepsContainers: containers === 'keep' && overwritten.length === 0,
-    staysStopped: startsLater === true || loss !== undefined || olderDatabase !== undefined,
+    staysStopped: startsLater === true || loss !== undefined || ageConflict !== undefined,
   }
 }
 

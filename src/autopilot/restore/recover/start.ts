@@ -37,13 +37,7 @@ export function startService(work: ServiceWork): ResultAsync<StepResult, Failure
 
     const {held, split} = resultOf(autopilot.state, run, restoreStep(name))
     if (held !== undefined) return ok({message: 'no health check ran'})
-    if (split?.olderDatabase !== undefined) {
-      const advice = 'Copy the newer files to a safe place, so that you can import them again'
-      const hint = kindOf(service).power
-        ? prose`${advice}. Then start it: ${homelab`autopilot start ${name}`}`
-        : `${advice}. Then start the application`
-      return ok({message: split.olderDatabase, hint})
-    }
+    if (split?.ageConflict !== undefined) return ok({message: split.ageConflict.problem, hint: split.ageConflict.hint})
 
     if (guest?.wasRunning === false && planned.discovery !== undefined) {
       return ok({message: isKept(work) ? 'no health check ran' : stoppedText(planned.discovery)})
@@ -81,7 +75,7 @@ export function checkDependencies({autopilot, plan, planned, run}: ServiceWork):
   const isBack = (name: string): boolean =>
     state.step(run, restoreStep(name))?.outcome === 'ok' && resultOf(state, run, restoreStep(name)).held === undefined
   const missing = plan.services.find(({kind, name}) => kind !== 'system' && needed.has(name) && !isBack(name))
-  const waiting = [...needed].find((name) => resultOf(state, run, restoreStep(name)).split?.olderDatabase)
+  const waiting = [...needed].find((name) => resultOf(state, run, restoreStep(name)).split?.ageConflict)
   if (waiting !== undefined) {
     return fail('refused', `not started, because its dependency ${waiting} was left stopped`, {
       hint: `Start ${waiting}, then run this recovery again`,

@@ -55,8 +55,10 @@ export interface Split {
   /** The mount point of each restored path at the time of the decision. */
   readonly mountPoints: readonly string[]
   readonly loss?: Loss | undefined
-  /** Says which restored database is older than which surviving files. */
-  readonly olderDatabase?: string | undefined
+  /** The survivors that are other directories than at the time of the backup. */
+  readonly replaced?: readonly string[]
+  /** Set if a database and the application's other data would be of different ages. */
+  readonly ageConflict?: Loss | undefined
 }
 
 export interface PlannedService {

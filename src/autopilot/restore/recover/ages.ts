@@ -1,0 +1,146 @@
+/** Finds out whether a partial recovery would put a database and its application's files at different ages. */
+
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
+import type {Failure} from '../../../domain/failure.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
+import {counted} from '../../../domain/text/lines.js'
+import {isWithinAny} from '../../backup/changes/paths.js'
+import {quotedPath} from '../../backup/changes/wording.js'
+import {toBytes} from '../../core/programs/tar-format.js'
+import type {FileEntry} from '../../core/state/catalog-records.js'
+import {
+  changedDatabases,
+  isWritten,
+  newerDatabaseText,
+  type StoredDatabase,
+} from '../../platforms/files/in-place/ages.js'
+import {excludedBy} from '../../platforms/files/in-place/exclusions.js'
+import {databaseOf, innermost} from '../../platforms/files/in-place/tree.js'
+import {kindOf} from '../../platforms/service-kinds.js'
+import {restoreCommand} from './backups.js'
+import {movedPath} from './moves.js'
+import {isSurviving, type Subject} from './split.js'
+import type {Loss, Split} from './types.js'
+
+export interface HostFile extends FileEntry {
+  /** When its contents or metadata last changed, in ms since 1970. Unlike `modifiedAt`, no program can backdate it. */
+  readonly changedAt: number
+}
+
+interface Inventory {
+  readonly databases: readonly StoredDatabase[]
+  /** The files of the backup. */
+  readonly stored: readonly FileEntry[]
+  /** The surviving files, by their paths in the backup. */
+  readonly live: readonly HostFile[]
+}
+
+/**
+ * Returns why a service must stay stopped, and the ways to go on: its restored database is older than surviving files,
+ * or its restored files are older than a surviving database. Fails like `changedDatabases`.
+ */
+export function findAgeConflict(
+  subject: Subject,
+  split: Split,
+  inventory: Inventory,
+): ResultAsync<Loss | undefined, Failure> {
+  return safeTry(async function* () {
+    return ok(olderDatabase(subject, split, inventory) ?? (yield* newerDatabase(subject, split, inventory)))
+  })
+}
+
+/**
+ * Advises how to get back only some surviving paths. Undefined if nothing else has survived, or if moving them away
+ * would take other survivors along.
+ * @param files paths in the backup that lie in these survivors
+ */
+export function moveAwayAdvice({service}: Subject, split: Split, files: readonly string[]): Prose | undefined {
+  const {moves, survivors, unsaved} = split
+  const paths = [...new Set(compact(files.map((file) => innermost(file, new Set(survivors)))))]
+  const others = [...survivors, ...unsaved].filter((path) => !paths.includes(path))
+  if (paths.length === 0 || others.length === 0 || others.some((path) => isWithinAny(path, paths))) return undefined
+
+  const names = paths.map((path) => quotedPath(movedPath(path, moves))).join(' and ')
+  const move = `move everything in ${names} to another folder, and run this recovery again`
+  return kindOf(service).power
+    ? prose`stop it with ${homelab`autopilot stop ${service.name}`}. Then ${move}`
+    : `stop the application, ${move}`
+}
+
+function olderDatabase(subject: Subject, split: Split, inventory: Inventory): Loss | undefined {
+  const {moves, survivors, unsaved} = split
+  const database = inventory.databases.find(({path}) => !isSurviving(path, split))
+  const newer = database === undefined ? [] : findNewerFiles(subject, split, inventory)
+  const [example] = newer
+  if (database === undefined || example === undefined) return undefined
+
+  const folder = movedPath(innermost(example.path, new Set([...survivors, ...unsaved]))!, moves)
+  const files = `${counted(newer.length, 'newer file')}, such as ${quotedPath(movedPath(example.path, moves))}`
+  return {
+    problem: `the restored database (${database.name}) is older than the surviving files in ${folder}. The application may ignore or delete ${files}`,
+    hint: prose`Copy the newer files to a safe place, so that you can import them again. Then ${startAdvice(subject)}`,
+  }
+}
+
+function newerDatabase(subject: Subject, split: Split, inventory: Inventory): ResultAsync<Loss | undefined, Failure> {
+  const {backup, service} = subject
+  const {moves} = split
+  return safeTry(async function* () {
+    const folder = restoredDataFolder(subject, split, inventory.stored)
+    if (folder === undefined) return ok(undefined)
+
+    const surviving = inventory.databases.filter(({path}) => isSurviving(path, split))
+    const changed = yield* changedDatabases(subject, surviving, (path) => movedPath(path, moves))
+    if (changed.length === 0) return ok(undefined)
+
+    // Restoring the whole service is simpler, but would rewind the other survivors too.
+    const paths = changed.map(({path}) => path)
+    const isOther = ({path}: FileEntry) => isSurviving(path, split) && !isWithinAny(databaseOf(path) ?? path, paths)
+    const moveAway = findNewerFiles(subject, split, inventory).some(isOther) && moveAwayAdvice(subject, split, paths)
+    const restore = moveAway || prose`run ${restoreCommand(service.name, backup.id)}`
+    const isNew = paths.some((path) => isWithinAny(path, split.replaced ?? []))
+    const origin = isNew ? '. That database is in a new directory, so it may be newly created' : ''
+    return ok({
+      problem: newerDatabaseText(changed[0]!, movedPath(folder, moves)) + origin,
+      hint: prose`To restore the database too, ${restore}\nTo keep the newer database, ${startAdvice(subject)}`,
+    })
+  })
+}
+
+/** Returns a folder that gets files from a backup, and that the application writes to. */
+function restoredDataFolder(subject: Subject, split: Split, stored: readonly FileEntry[]): string | undefined {
+  const {restored, shared, survivors} = split
+  const written = [...restored, ...shared.map(({path}) => path)].filter((path) => isWritten(path, subject))
+  const separate = new Set([...restored, ...shared.map(({path}) => path), ...survivors])
+  for (const {path, type} of written.length === 0 ? [] : stored) {
+    const folder = innermost(path, separate)
+    if (type !== 'directory' && folder !== undefined && folder !== path && written.includes(folder)) return folder
+  }
+
+  return undefined
+}
+
+/** Returns the files that were added or changed after the backup. For an excluded file, only its change time can tell. */
+function findNewerFiles(
+  {backup, service}: Subject,
+  {survivors, unsaved}: Split,
+  {live, stored}: Inventory,
+): HostFile[] {
+  const saved = new Map(stored.map((file) => [file.path, file]))
+  const roots = survivors.map((path) => ({name: toBytes(path), path: toBytes(path)}))
+  const matchesPattern = excludedBy(service.exclude, roots)
+  return live.filter(({changedAt, modifiedAt, path, sizeBytes, type}) => {
+    if (type !== 'file') return false
+
+    const old = saved.get(path)
+    if (old !== undefined) return old.type === 'file' && (old.sizeBytes !== sizeBytes || old.modifiedAt !== modifiedAt)
+
+    const isExcluded = isWithinAny(path, unsaved) || matchesPattern(toBytes(path))
+    return !isExcluded || changedAt > backup.time
+  })
+}
+
+function startAdvice({service}: Subject): Prose {
+  return kindOf(service).power ? prose`start it: ${homelab`autopilot start ${service.name}`}` : 'start the application'
+}

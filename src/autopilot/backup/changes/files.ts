@@ -1,6 +1,6 @@
 import {compact} from '../../../domain/compact.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
-import {isWithin} from '../../core/programs/paths.js'
+import {isWithin, outermost} from '../../core/programs/paths.js'
 import type {StoredFinding, FindingDraft, Hold, StoredHistory} from '../../core/state/catalog-records.js'
 import {FileAges, MIN_AGE_MS, type Rewrite} from './ages.js'
 import {type Comparison, contains, hasContents, type IndexedBackup} from './compare.js'
@@ -10,7 +10,16 @@ import {corruptionNotice, treeNotice, vitalNotice} from './file-notices.js'
 import {endedNotices, repairTest} from './files-back.js'
 import {isWithinAny, parentOf} from './paths.js'
 import {compacted, MAX_BASELINE_AGE_MS, nextBaselines, type SmallLoss} from './small-losses.js'
-import {damagedTrees, isMostlyChanged, mayBeSlowLoss, MIN_FILES, pathOf, tallyTrees, type Tree} from './trees.js'
+import {
+  damagedTrees,
+  isMostlyChanged,
+  mayBeSlowLoss,
+  MIN_FILES,
+  pathOf,
+  tallyTrees,
+  thinnedTrees,
+  type Tree,
+} from './trees.js'
 import {vitalLosses, withoutRotated} from './vital.js'
 import {holdOf, pathOfSubject} from './wording.js'
 
@@ -166,15 +175,20 @@ function judge(changes: Comparison, before: readonly SmallLoss[], ages: FileAges
   )
   const trees = tallyTrees(files, losses, before, ages)
   const root = trees.at(-1)!
-  const damaged = damagedTrees(trees).map((tree) => ({tree, path: pathOf(tree)}))
-  const paths = damaged.map(({path}) => path)
+  const damaged = damagedTrees(trees)
+  const reported = new Map(
+    [...damaged, ...thinnedTrees(root, context.roots, damaged)].map((tree) => [pathOf(tree), tree]),
+  )
+  const paths = outermost([...reported.keys()])
+  // The notice about a thinned tree covers only this backup, so its earlier losses stay unreported.
+  const withEarlier = paths.filter((path) => damaged.includes(reported.get(path)!))
 
   const rest = only(changes, (path) => !isWithinAny(path, paths))
   const corrupted = rest.losses.filter((loss) => ages.isCorrupted(loss))
   const drafts = [
-    ...damaged.map(({path, tree}) => {
-      const earlierLosses = before.filter(({directory}) => isWithin(directory, path))
-      return treeNotice(tree, changes, earlierLosses, context)
+    ...paths.map((path) => {
+      const earlierLosses = withEarlier.includes(path) ? before.filter(({directory}) => isWithin(directory, path)) : []
+      return treeNotice(reported.get(path)!, changes, earlierLosses, context)
     }),
     ...vitalLosses(rest, files, ages, context).map((vital) => vitalNotice(vital, earlier, context)),
     ...(corrupted.length === 0 ? [] : [corruptionNotice(corrupted, earlier, context)]),
@@ -184,7 +198,10 @@ function judge(changes: Comparison, before: readonly SmallLoss[], ages: FileAges
   const unreported = lossesByDirectory(trees, changes, ages, context.now)
   return {
     notices: isMostlyChanged(root) ? drafts.map((draft) => ({...draft, isCritical: true})) : drafts,
-    smallLosses: [...before, ...unreported].filter(({directory}) => !isReported(directory)),
+    smallLosses: [
+      ...before.filter(({directory}) => !isWithinAny(directory, withEarlier)),
+      ...unreported.filter(({directory}) => !isReported(directory)),
+    ],
     quiet: rest.losses.length,
     isSuspicious: trees.some((tree) => mayBeSlowLoss(tree) && !isReported(pathOf(tree))),
   }

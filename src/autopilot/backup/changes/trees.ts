@@ -1,4 +1,6 @@
+import {compact} from '../../../domain/compact.js'
 import {memoize} from '../../../domain/memoize.js'
+import {isWithin} from '../../core/programs/paths.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
 import type {FileAges} from './ages.js'
 import type {Loss} from './compare.js'
@@ -9,6 +11,9 @@ import type {SmallLoss} from './small-losses.js'
 export const MIN_FILES = 10
 /** If more than this many directories in a tree have lost files, the tree is reported instead. */
 const MAX_SEPARATE_TREES = 5
+/** One backup must lose this many files, and this share of a source directory, for a notice about scattered losses. */
+const MIN_SCATTERED_FILES = 1000
+const MIN_SCATTERED_SHARE = 1 / 20
 
 const COUNTS = ['files', 'changed', 'deleted', 'old', 'lost', 'lostEarlier'] as const
 
@@ -123,6 +128,44 @@ export function damagedTrees(trees: readonly Tree[]): Tree[] {
   }
 
   return reported
+}
+
+/**
+ * Returns the directories in which one backup has lost many scattered files, as when one disk of a pool dies. Earlier
+ * losses do not count, because a camera deletes as many files within days.
+ * @param root the last result of `tallyTrees`
+ * @param sources the paths of the source directories
+ * @param damaged the result of `damagedTrees`. Losses that it covers need no other notice.
+ */
+export function thinnedTrees(root: Tree, sources: readonly string[], damaged: readonly Tree[]): Tree[] {
+  function isUnreported(tree: Tree): boolean {
+    const path = pathOf(tree)
+    if (damaged.some((other) => isWithin(path, pathOf(other)))) return false
+
+    const below = damaged.filter((other) => isWithin(pathOf(other), path))
+    return tree.lost - below.reduce((sum, {lost}) => sum + lost, 0) >= MIN_FILES
+  }
+
+  return compact(sources.map((source) => findTree(root, source)))
+    .filter(({files, lost}) => lost >= MIN_SCATTERED_FILES && lost >= files * MIN_SCATTERED_SHARE)
+    .map((source) => deepestWithLosses(source))
+    .filter((tree) => isUnreported(tree))
+}
+
+function findTree(root: Tree, path: string): Tree | undefined {
+  let tree: Tree | undefined = root
+  for (const name of path.split('/').filter(Boolean)) tree = tree?.children.get(name)
+  return tree
+}
+
+/** Narrows a loss down to its folder. Otherwise, files that change beside a library would keep its notice open. */
+function deepestWithLosses(source: Tree): Tree {
+  for (let tree = source; ;) {
+    const child = [...tree.children.values()].find(({lost}) => source.lost - lost < MIN_FILES)
+    if (child === undefined) return tree
+
+    tree = child
+  }
 }
 
 /** True if a directory would be reported within 30 days, if it lost as many files every day as it did in this backup. */

@@ -162,6 +162,59 @@ for (const hasChecksums of [true, false]) {
       expect(heldRuns(service)).to.deep.equal(['run1'])
     })
 
+    const scattered = (service: InspectedService, step: number) =>
+      service.below('/srv/photos').filter((_, index) => index % step === 0)
+
+    for (const [photos, step, count] of [
+      [4000, 4, 1],
+      [3996, 4, 0],
+      [20_000, 20, 1],
+      [21_000, 21, 0],
+    ] as const) {
+      it(`a library that loses one in ${step} of ${photos} photos in one night gets ${count} notices`, () => {
+        const service = library(photos, '/srv/photos')
+        service.nights(1, () => service.remove(scattered(service, step)))
+        expect(service.open).to.have.length(count)
+      })
+    }
+
+    it('the notice about a dead disk of a pool covers only that night, and ends when its files are back', () => {
+      const service = new InspectedService({hasChecksums})
+      for (let month = 1; month <= 12; month++) service.fill(`/srv/photos/${month}`, 400)
+
+      service.fill('/srv/photos/party', 20)
+      service.write('/srv/lock')
+      service.nights(2)
+      service.nights(1, () => service.remove(scattered(service, 25)))
+      const lost = [...new Set([...scattered(service, 4), ...service.below('/srv/photos/party')])]
+      const files = lost.map((path) => service.files.get(path)!)
+      service.nights(2, () => service.remove([...lost, '/srv/lock']))
+      expect(messages(service)).to.have.length(1)
+      expect(messages(service)[0]).to.contain(`/srv/photos lost ${lost.length} of`)
+      expect(heldRuns(service)).to.deep.equal(['run2'])
+      expect(service.history?.baselines.map(({run}) => run)).to.deep.equal(['run1'])
+
+      for (const file of files) service.files.set(file.path, file)
+
+      service.backUp()
+      expect([service.opened.length, service.open.length]).to.deep.equal([1, 0])
+    })
+
+    it('a camera that deletes its oldest day of 180 stays quiet', () => {
+      const service = new InspectedService({hasChecksums})
+      function record(day: number, ageDays = 0): void {
+        for (let clip = 0; clip < 40; clip++) service.write(`/srv/${day}-${clip}.mp4`, 4000, ageDays)
+      }
+
+      for (let day = 0; day < 180; day++) record(day, 180 - day)
+
+      service.nights(35, (night) => {
+        service.remove(service.below('/srv').slice(0, 40))
+        record(180 + night)
+      })
+      expect(service.opened).to.deep.equal([])
+    })
+
     it('a camera that deletes recordings after 30 days holds about one backup a month, and that has them all', () => {
       const service = new InspectedService({hasChecksums})
       const deleted: FileEntry[] = []

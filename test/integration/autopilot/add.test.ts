@@ -58,6 +58,14 @@ describe('autopilot add and autopilot edit', () => {
   })
   afterEach(() => folder.remove())
 
+  it('add folder names the snapshot folders that are not excluded, and excludes none without a terminal', async () => {
+    folder.write('photos/.snapshots/1/snapshot/cat.txt', 'a cat')
+    folder.write('photos/raw/.zfs/snapshot/daily/cat.txt', 'a cat')
+    const {stderr} = await succeeds('add folder photos --exclude .zfs')
+    expect(stderr).to.contain(`snapshots in ${at('photos/.snapshots')}. To leave them out`)
+    expect(config().services[0].exclude).to.deep.equal(['.zfs'])
+  })
+
   it('adds a folder and a USB disk, after which the suggested command backs up and copies', async () => {
     await succeeds('add folder photos')
     expect(folder.read(FILE)).to.contain(original)

@@ -66,6 +66,15 @@ describe('autopilot init with a cluster and a Docker host', () => {
     expect(lab.laptop.read(FILE)).to.contain(`exclude: [${at('gallery/photos')}]`)
   })
 
+  it('init names the snapshot folders on a host, except those in an excluded mount', async () => {
+    for (const name of ['films/.zfs/snapshot/a', 'gallery/photos/.snapshots/1/a']) lab.laptop.write(name, '')
+
+    const {stderr} = await init(`--exclude-mount ${at('films')}`)
+    expect(stderr)
+      .to.contain(`snapshots in ${at('gallery/photos/.snapshots')}.`)
+      .and.not.to.contain('.zfs')
+  })
+
   it('--mount is refused for files on this machine', async () => {
     expect((await init('--mount nas:2TiB --copy-to ./usb')).stderr).to.contain('cannot see the files of this machine')
   })

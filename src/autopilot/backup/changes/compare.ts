@@ -74,14 +74,14 @@ export function compare(earlier: IndexedBackup, current: IndexedBackup, options:
   const departures = earlier.files.changedFrom(
     current.files,
     modified,
-    (file, after) => hasContents(file) && !isKept(file, after),
+    (file, after) => hasContents(file) && !isKept(file, after) && !isSkipped(file.path),
   )
   const arrivals = current.files.changedFrom(
     earlier.files,
     modified,
     (file, before) => hasContents(file) && !isKept(before, file) && !isSkipped(file.path),
   )
-  const lost = withoutMoved(departures, arrivals, earlier).filter(({path}) => !isSkipped(path))
+  const lost = withoutMoved(departures, arrivals, earlier)
   const kinds = new Uint8Array(earlier.files.store.rowCount)
   for (const {file, row} of lost.map((file, row) => ({file, row}))) {
     kinds[row] = KINDS.indexOf(kindOfLoss(file, earlier, current))

@@ -58,11 +58,13 @@ export function hashOf(text: string): number {
 const JOURNAL = /-(?:journal|shm|wal)$/
 /** Linux's `PATH_MAX`. Looking up a tag in every parent of a longer path would take quadratic time. */
 const MAX_PATH_LENGTH = 4096
-const SCRATCH_FOLDERS = new Set(['tmp', 'cache', '.cache', 'Trash', 'node_modules', 'transcodes'])
+/** The folders in which Snapper and ZFS show the snapshots of a file system. */
+export const SNAPSHOT_FOLDERS = ['.snapshots', '.zfs']
+const SCRATCH_FOLDERS = new Set(['tmp', 'cache', '.cache', 'Trash', 'node_modules', 'transcodes', ...SNAPSHOT_FOLDERS])
 
 /**
  * Returns a predicate for the paths that are left out when backups are compared: matches of `patterns`, SQLite
- * journals, folders with a `CACHEDIR.TAG`, Git's `objects` folders, and the usual names of scratch folders.
+ * journals, folders with a `CACHEDIR.TAG`, Git's `objects` folders, and the usual names of scratch and snapshot folders.
  * @param patterns globs for absolute paths, or for names at any depth. A backslash escapes the next character.
  * @param roots the source directories. Only the folders below them are judged by name, so a source may be in `/tmp`.
  * @param previous the files of the previous backup. Tags are taken from this list, so that a new tag cannot hide a loss.

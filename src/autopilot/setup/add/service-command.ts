@@ -25,6 +25,7 @@ import {AddCommand, addFlags, checkName, type Addition} from './command.js'
 import {checkDestination} from './destination-check.js'
 import {checkReadable} from './folders.js'
 import {rootQuestions, typedAnswer, unanswered} from './questions.js'
+import {findSnapshotFolders, offerSnapshotExclusion} from './snapshots.js'
 
 export const serviceFlags = {
   name: textFlag('Name of the new service. Default: the name of the folder.', 'NAME'),
@@ -154,6 +155,26 @@ export abstract class AddServiceCommand extends AddCommand {
       const unsupported = unsupportedExclude(pattern, isFromCwd ? cwd : folder, isLocal ? home : undefined)
       if (unsupported !== undefined) this.fail('usage', unsupported.message, {hint: unsupported.hint})
     }
+  }
+
+  /** Offers to exclude the snapshot folders of a new service, and then tests and saves it. */
+  protected async addService(
+    service: NewService,
+    flags: ServiceFlags & {'dry-run': boolean; 'skip-test': boolean},
+  ): Promise<object> {
+    const addition = this.serviceAddition(service, flags)
+    if (flags['skip-test']) return this.add(addition, flags)
+
+    const {programs, settings} = await this.openWith(await this.settingsWith(addition), 'read')
+    const folders = await findSnapshotFolders(
+      settings.services.find(({name}) => name === service.name)!,
+      programs,
+    )
+    const patterns = await offerSnapshotExclusion(this, folders, !flags['dry-run'])
+    if (patterns.length === 0) return this.add(addition, flags)
+
+    const exclude = [...(flags.exclude ?? []), ...patterns]
+    return this.add(this.serviceAddition(service, {...flags, exclude}), flags)
   }
 
   protected serviceAddition(service: NewService, flags: ServiceFlags): Addition {

@@ -1,6 +1,8 @@
 import {posix} from 'node:path'
 import type {Failure} from '../../../domain/failure.js'
 import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
+import {isWithinAny} from '../../backup/changes/paths.js'
+import {offerSnapshotExclusion} from '../add/snapshots.js'
 import type {InitContext} from './context.js'
 import type {InitFlags} from './flags.js'
 import {
@@ -52,6 +54,26 @@ export async function offerExclusions(
   const questions = largeMountQuestions(() => large)
   const answers = (await askQuestions(questions, {}, command.signal)) ?? command.fail('interrupted', 'cancelled')
   return withoutMounts(chosen, answers['--exclude-mount'] ?? [])
+}
+
+/** Offers to leave out the snapshot folders of new services, or else names them. Call it after mounts are excluded. */
+export async function excludeSnapshots(
+  {command}: InitContext,
+  services: readonly MeasuredService[],
+  {yes}: InitFlags,
+): Promise<MeasuredService[]> {
+  const chosen: MeasuredService[] = []
+  for (const service of services) {
+    const {options = {}, snapshotFolders = []} = service
+    const {exclude = [], exclude_mounts: mounts = []} = options as Readonly<Record<string, readonly string[]>>
+    const included = snapshotFolders.filter((folder) => !isWithinAny(folder, mounts))
+    const patterns = await offerSnapshotExclusion(command, included, !yes)
+    chosen.push(
+      patterns.length === 0 ? service : {...service, options: {...options, exclude: [...exclude, ...patterns]}},
+    )
+  }
+
+  return chosen
 }
 
 /** Names the large mounts in a new config file, with the command that leaves the largest out. */

@@ -12,6 +12,8 @@ const LARGE_BYTES = 10 * 1024 ** 3
 /** A discovered service. Only Docker applications are measured. */
 export interface MeasuredService extends FoundService {
   readonly size?: ApplicationSize | undefined
+  /** The folders with file system snapshots among its files. */
+  readonly snapshotFolders?: readonly string[] | undefined
 }
 
 export interface LargeMount {

@@ -19,7 +19,7 @@ import {warnOfSimulator} from './cluster.js'
 import {checkDiskSize, CONTAINER_ROOT, diskBytes} from './container-disk.js'
 import type {InitContext} from './context.js'
 import {checkDestinations, draftSettings} from './draft.js'
-import {blameMounts, excludeMounts, reportLargeMounts} from './exclusions.js'
+import {blameMounts, excludeMounts, excludeSnapshots, reportLargeMounts} from './exclusions.js'
 import type {AnswerFlags, InitFlags} from './flags.js'
 import {draftGuests} from './guests.js'
 import {totalBytes, type MeasuredService} from './large-mounts.js'
@@ -45,7 +45,8 @@ export async function writeNewFile(
     command.fail('usage', '--folder needs a folder to store the backups in', {hint: 'Add e.g. --root /mnt/backups'})
   }
 
-  const hosted = [...excludeMounts(init, onHosts, flags['exclude-mount']), ...(await findInFolders(init, folders))]
+  const found = [...excludeMounts(init, onHosts, flags['exclude-mount']), ...(await findInFolders(init, folders))]
+  const hosted = await excludeSnapshots(init, found, flags)
   const context = await currentContext(environment, command.globals.context)
   // Files and hosts can be backed up without Proxmox VE.
   const hasCluster =

@@ -8,7 +8,7 @@ import {isInCluster} from '../../core/settings/target.js'
 import {AutopilotInventory} from '../../platforms/proxmox/discovery.js'
 import {offerSwitch} from './cluster.js'
 import type {InitContext} from './context.js'
-import {offerExclusions} from './exclusions.js'
+import {excludeSnapshots, offerExclusions} from './exclusions.js'
 import type {InitFlags} from './flags.js'
 import type {MeasuredService} from './large-mounts.js'
 import {newEntries, newOnHosts} from './new-on-hosts.js'
@@ -44,7 +44,8 @@ export async function refreshFile(
 
   const localRoot = init.isDeployed() || settings.deploy?.mount !== undefined ? undefined : settings.backup.root
   const freeBytes = localRoot === undefined ? undefined : await freeSpace(localRoot)
-  const found = await offerExclusions(init, newOnHosts(settings, hosted), flags, freeBytes)
+  const chosen = await offerExclusions(init, newOnHosts(settings, hosted), flags, freeBytes)
+  const found = await excludeSnapshots(init, chosen, flags)
 
   const isValid = async (text: string): Promise<boolean> => (await init.load({file, text})).isOk()
   let declared = before

@@ -15,6 +15,7 @@ import type {FoundService, HostSetup} from '../../platforms/host-kind.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import {checkReadable} from '../add/folders.js'
 import {serviceName} from '../add/service-command.js'
+import {findSnapshotFolders} from '../add/snapshots.js'
 import {keepSecret} from './choices.js'
 import {usesSimulator} from './cluster.js'
 import type {InitContext} from './context.js'
@@ -46,7 +47,7 @@ export async function findOnHosts(
 }
 
 /** Returns a service for each folder given with `--folder`. Exits with an error if a folder cannot be read. */
-export async function findInFolders(init: InitContext, typed: readonly string[]): Promise<readonly FoundService[]> {
+export async function findInFolders(init: InitContext, typed: readonly string[]): Promise<readonly MeasuredService[]> {
   const {command} = init
   const folders = [...new Set(typed.map((folder) => localPath(folder, command.environment)))]
   for (const folder of folders) {
@@ -103,6 +104,7 @@ async function inspectServices(
 
     command.progress.start(`look for databases in ${found.name}`)
     const proposal = service && (await proposeDatabases(service, programs))
+    const snapshotFolders = service && (await findSnapshotFolders(service, programs))
     command.progress.stop()
     if (proposal?.isErr() === true) await command.warning(proposal.error.message)
 
@@ -112,7 +114,7 @@ async function inspectServices(
 
     for (const line of databaseLines(service?.name ?? found.name, plans)) command.note(line)
 
-    completed.push({...found, size, ...(isPaused && {consistency: 'pause'})})
+    completed.push({...found, size, snapshotFolders, ...(isPaused && {consistency: 'pause'})})
   }
 
   return completed

@@ -64,7 +64,7 @@ export default class AutopilotAddCompose extends AddServiceCommand {
       ...(needsPause && {consistency: 'pause'}),
       ...(flags.updates && {update: {strategy: 'compose'}}),
     }
-    return this.add(this.serviceAddition({...service, settings}, flags), flags)
+    return this.addService({...service, settings}, flags)
   }
 
   /** Lists the databases of the project. Returns true if one has no dump, so that it must be paused during backups. */

@@ -47,6 +47,6 @@ export default class AutopilotAddFolder extends AddServiceCommand {
     const {args, flags} = await this.parse(AutopilotAddFolder)
     const service = this.newService(args.path, flags)
     await this.prepareConfig(flags)
-    return this.add(this.serviceAddition(service, flags), flags)
+    return this.addService(service, flags)
   }
 }

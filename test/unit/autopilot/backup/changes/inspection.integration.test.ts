@@ -370,6 +370,24 @@ for (const hasChecksums of [true, false]) {
       expect(messages(service)).to.deep.equal(['/srv lost 20 files within 4 days, such as img45.jpg'])
     })
 
+    for (const folder of ['.snapshots/1/snapshot', '.zfs/snapshot/daily']) {
+      it(`deleting ${folder} is no loss, even if its files were moved in the source on the same day`, () => {
+        const service = new InspectedService({hasChecksums})
+        service.fill(`/srv/${folder}/album`, 40)
+        for (const file of [...service.files.values()]) {
+          const path = file.path.replace(`/${folder}`, '')
+          service.files.set(path, {...file, path})
+        }
+
+        service.backUp()
+        service.remove(service.below(`/srv/${folder}`))
+        for (const path of service.below('/srv/album')) service.move(path, path.replace('album', 'holiday'))
+
+        service.backUp()
+        expect(service.opened).to.deep.equal([])
+      })
+    }
+
     it('scratch folders and Git objects are skipped below the source, and a move to the trash is a deletion', () => {
       const service = new InspectedService({hasChecksums, paths: ['/tmp/srv']})
       const scratch = ['tmp', 'a/cache', '.cache/b', 'node_modules', 'transcodes', 'site/.git/objects/ab']

@@ -15,9 +15,15 @@ export function notInstalled(name: string, problem: string, rollbackPoint: Rollb
   })
 }
 
-export function rolledBack(name: string, problem: string, restored: RestoredData | undefined): Failure {
+/** @param unconfirmed the note to show unless the data was restored */
+export function rolledBack(
+  name: string,
+  problem: string,
+  restored: RestoredData | undefined,
+  unconfirmed: Prose | undefined,
+): Failure {
   const message = `${name} did not work after its update, which was undone: ${problem}`
-  const hint = prose`To see what is available: ${homelab`autopilot update ${name} --check`}`
+  const hint = unconfirmed ?? prose`To see what is available: ${homelab`autopilot update ${name} --check`}`
   if (restored === undefined) return failure('rolled-back', message, {hint})
 
   const explanation = `The old version did not work with the changed data, so backup ${shortBackupId(restored.backup)} from just before the update was restored`

@@ -57,6 +57,9 @@ const NOT_TRIED: ReadonlySet<Failure['kind']> = new Set([
   'unreachable',
 ])
 
+const UNCONFIRMED =
+  'The rollback kept the data, which the update may have changed. No health check confirms that the old version works with it'
+
 /** Number of consecutive checks that must succeed, because a service may fail soon after its start. */
 const REQUIRED_SUCCESSES = 3
 const PAUSE_MS = 5000
@@ -118,6 +121,31 @@ export abstract class CheckedChanges<
         })
   }
 
+  /**
+   * Returns a note if a rollback has kept the data, and no health check confirms that the old version works with it.
+   * The backup has a sentence of its own, because alerts leave out commands that overwrite data.
+   */
+  protected async unconfirmedNote(
+    service: ServiceSettings,
+    updater: Updater,
+    {run}: RollbackPoint,
+  ): Promise<Prose | undefined> {
+    const {checks = []} = this.monitored(service.name) ?? {}
+    if ((await updater.lacksHealthCheck?.(checks)) !== true) return undefined
+
+    const backup = this.autopilot.part(UpdateBackups).find(run, service)
+    if (backup === undefined) return sentences(UNCONFIRMED, 'No backup from just before the update was found')
+    return sentences(
+      UNCONFIRMED,
+      `Backup ${shortBackupId(backup.id)} has the data from before the update`,
+      prose`If ${service.name} does not work, restore it: ${restoreCommand(service, backup)}`,
+    )
+  }
+
+  private monitored(name: string) {
+    return this.autopilot.settings.monitoring.services.find((service) => service.name === name)
+  }
+
   private async returnToOldVersion(
     run: string,
     {name}: ServiceSettings,
@@ -164,7 +192,7 @@ export abstract class CheckedChanges<
   }
 
   private async unhealthy(name: string, {replacedCheck}: Updater): Promise<string | undefined> {
-    const monitored = this.autopilot.settings.monitoring.services.find((service) => service.name === name)
+    const monitored = this.monitored(name)
     if (monitored === undefined) return undefined
 
     const checks = monitored.checks.filter(({type}) => type !== replacedCheck)
@@ -179,7 +207,7 @@ export interface Rollback {
   readonly wayBack: string
   readonly time: string
   readonly restored?: RestoredData
-  /** How to attach the volumes that the rollback has detached. */
+  /** How to attach the volumes that the rollback has detached, or how to restore the data that it has kept. */
   readonly notes?: readonly Prose[]
 }
 
@@ -253,7 +281,7 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
     options.onPhase?.(`${service.name}: undo the update`)
     // The rollback itself reports what prevents it.
     const effects = await updater.value.rollbackEffects?.(to.value.wayBack)
-    const notes = effects?.isOk() ? effects.value.notes : []
+    const notes = effects?.isOk() ? [...effects.value.notes] : []
 
     const rollback = await this.rollBackTo(run, service, updater.value, to.value, options)
     if (rollback.isErr()) {
@@ -261,6 +289,9 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
       const mayLackVolumes = notes.length > 0 && rollback.error.kind === 'check-failed'
       return err(mayLackVolumes ? {...failed, hint: sentences(...notes, failed.hint)} : failed)
     }
+
+    const unconfirmed = await this.unconfirmedNote(service, updater.value, to.value.wayBack)
+    if (unconfirmed !== undefined && rollback.value === undefined) notes.push(unconfirmed)
 
     return ok({
       service: service.name,

@@ -297,10 +297,9 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       {...options, confirmRestore},
     )
     if (options.signal.aborted) return failure('interrupted', 'interrupted')
-    return rollback.match(
-      (restored) => rolledBack(name, problem, restored),
-      (failed) => notUndone(service, problem, failed),
-    )
+    if (rollback.isErr()) return notUndone(service, problem, rollback.error)
+
+    return rolledBack(name, problem, rollback.value, await this.unconfirmedNote(service, updater, rollbackPoint))
   }
 
   /**

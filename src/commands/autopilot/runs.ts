@@ -30,6 +30,8 @@ export default class AutopilotRuns extends AutopilotCommand {
       const hints: Prose[] = []
       for (const {result, service} of steps) {
         if (result?.hint) hints.push(prose`${service}: ${result.hint as Prose}`)
+
+        for (const note of result?.notes ?? []) hints.push(prose`${service}: ${note}`)
       }
 
       // Print the hints when the command closes, so that they appear below the table.

@@ -4,6 +4,7 @@ import type {Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import type {Plugin} from '../programs/plugin.js'
 import type {RemoteHost} from '../programs/program.js'
+import type {HealthCheck} from './health-check.js'
 
 export const PACKAGE_MANAGERS = ['apt', 'dnf', 'apk'] as const
 export type PackageManager = (typeof PACKAGE_MANAGERS)[number]
@@ -218,6 +219,11 @@ export interface RollbackEffects {
 export interface Updater extends Installer, RollbackProvider {
   /** Fails with the reason why the rollback would be refused. */
   rollbackEffects?(to: RollbackPoint): Promise<Result<RollbackEffects, Failure>>
+  /**
+   * True if nothing tests the application itself, so that it may run without working. Only for rollbacks that keep data.
+   * @param checks the service's health checks, including the built-in ones
+   */
+  lacksHealthCheck?(checks: readonly HealthCheck[]): Promise<boolean>
   /** True if the service is a guest that is known to be powered off. */
   isStopped?(): Promise<boolean>
   /** The type of health check to skip after `probe`, because it would report a container that was stopped on purpose. */

@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import sinon from 'sinon'
+import {shortBackupId} from '../../../../src/autopilot/backup/catalog/selection.js'
 import {knownBackups} from '../../../../src/autopilot/backup/lookup.js'
 import {updatePreviewText, UPDATES} from '../../../../src/autopilot/cli/output/runs.js'
 import type {ServiceSettings} from '../../../../src/autopilot/core/settings/settings.js'
@@ -229,6 +230,32 @@ describe('update runs', () => {
     const {kind, text} = await update()
     expect([kind, restores(), isMigrated()]).to.deep.equal(['rolled-back', 1, false])
     expect(text).to.contain('from just before the update was restored')
+  })
+
+  describe('without a health check', () => {
+    before(() => (updater.lacksHealthCheck = async () => true))
+    after(() => delete updater.lacksHealthCheck)
+
+    const backupId = () => shortBackupId(knownBackups(lab.autopilot, lab.target())[0]!.id)
+
+    it('an automatic rollback says that it kept the data, and names the backup also in its alert', async () => {
+      const queue = sinon.spy(lab.autopilot.outbox, 'queue')
+      app.crashes = true
+      const {text} = await update()
+      expect(text).to.contain('kept the data').and.to.contain(`restore db --in-place --backup ${backupId()}`)
+      sinon.assert.calledWithMatch(queue, {body: sinon.match('kept the data').and(sinon.match(backupId()))})
+    })
+
+    it('a manual rollback says that it kept the data', async () => {
+      await update()
+      const [done] = (await new RollbackRuns(lab.autopilot).start([service], RUN_OPTIONS)).results
+      expect(plain(done)).to.have.nested.property('value.notes[0]').that.contains(`--backup ${backupId()}`)
+    })
+
+    it('a rollback that restores the backup does not claim to have kept the data', async () => {
+      Object.assign(app, {crashes: true, migrates: true})
+      expect((await update()).text).not.to.contain('kept the data')
+    })
   })
 
   it('a resumed update completes an interrupted restore without starting another', async () => {

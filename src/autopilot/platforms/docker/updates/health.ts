@@ -1,7 +1,9 @@
 import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {awakeTime, type Clock} from '../../../../domain/time/clock.js'
+import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {containerProblems, type ComposeService, type Container, type ContainerProblem} from '../compose/types.js'
+import {isContainerCheck} from '../container-check.js'
 import type {Stack} from './stack.js'
 
 /**
@@ -10,6 +12,16 @@ import type {Stack} from './stack.js'
  */
 const START_MS = 900_000
 const POLL_MS = 1000
+/** The types of health checks that can pass while an application answers every request with an error. */
+const INDIRECT_CHECKS = new Set(['compose', 'ping', 'push', 'systemd', 'unraid'])
+
+/** True if one of the checks tests the application itself, or each running container has a Docker health check. */
+export function testsApplication(checks: readonly HealthCheck[], containers: readonly Container[]): boolean {
+  if (checks.some((check) => !INDIRECT_CHECKS.has(check.type) && !isContainerCheck(check))) return true
+
+  const running = containers.filter(({status}) => status === 'running')
+  return running.length > 0 && running.every(({health}) => health === 'healthy')
+}
 
 /** Checks the containers of a stack repeatedly, and compares each check with the previous one. */
 export class StackHealth {

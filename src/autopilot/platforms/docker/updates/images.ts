@@ -3,6 +3,7 @@ import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import type {Clock} from '../../../../domain/time/clock.js'
 import type {Programs, RemoteHost} from '../../../core/programs/program.js'
+import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {storedName, type ServiceSettings} from '../../../core/settings/settings.js'
 import type {
   AgedUpdates,
@@ -14,7 +15,7 @@ import type {
 } from '../../../core/settings/update.js'
 import {waitingImages, type ComposeService, type Container} from '../compose/types.js'
 import {stoppedServices} from '../one-shot.js'
-import {StackHealth} from './health.js'
+import {StackHealth, testsApplication} from './health.js'
 import {ageImages, describeImage, type ChangedImage} from './image-age.js'
 import {ImageStore, type ImageIds} from './image-store.js'
 import {isUpdatable, outdatedImages, pinnedImages, pullImages, uncheckedImages} from './pull.js'
@@ -165,6 +166,10 @@ export class ImageUpdates implements Updater {
         return checkRolledBack(yield* await this.#stack.containers(), previous)
       }.bind(this),
     )
+  }
+
+  async lacksHealthCheck(checks: readonly HealthCheck[]): Promise<boolean> {
+    return !testsApplication(checks, (await this.#stack.containers()).unwrapOr([]))
   }
 
   async rollbackPoints(): Promise<Result<readonly RollbackPoint[], Failure>> {

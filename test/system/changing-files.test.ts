@@ -51,12 +51,15 @@ describeAsRoot('Backups of Docker mounts with changing files', function () {
     while (state() !== 'running healthy') await sleep(100)
   }
 
-  /** Returns the number of times that the container was paused. */
+  /** Returns the number of times that the container was paused. Checks that the result mentions any pause. */
   async function backUp(): Promise<number> {
     const since = `--since=${Date.now() / 1000}`
-    await autopilot('backup', 'run')
+    const output = await autopilot('backup', 'run')
     const filters = [`--filter=container=${name}`, '--filter=event=pause', '--format={{.Action}}']
-    return docker.run('docker', 'events', since, `--until=${Date.now() / 1000}`, ...filters).split('\n').length - 1
+    const pauses =
+      docker.run('docker', 'events', since, `--until=${Date.now() / 1000}`, ...filters).split('\n').length - 1
+    expect(output.includes('containers were paused'), output).to.equal(pauses > 0)
+    return pauses
   }
 
   async function status(): Promise<{warnings?: string[]; findings?: unknown[]}> {

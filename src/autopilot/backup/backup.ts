@@ -47,6 +47,8 @@ export interface ServiceResult {
   /** Old backups that were deleted after this one was made. */
   readonly deleted: readonly string[]
   readonly warnings?: readonly Prose[]
+  /** Set if containers were paused while their files were copied. */
+  readonly wasPaused?: true
   /** The disks, volumes, paths or databases of the service that are not in the backup. */
   readonly leftOut?: readonly Component[]
   /** The service's problems and notices that the user has not acknowledged, except for those about backup copies. */
@@ -214,6 +216,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
         time: new Date(receipt.time).toISOString(),
         sizeBytes: receipt.sizeBytes,
         deleted: [],
+        ...(made.wasPaused && {wasPaused: true as const}),
         ...defined({warnings: receipt.warnings}),
         ...(leftOut.length > 0 && {leftOut}),
       }
@@ -251,6 +254,7 @@ interface BackupRequest {
 
 interface NewBackup {
   readonly receipt: Receipt
+  readonly wasPaused?: boolean
   readonly cleanupFailure?: Failure | undefined
 }
 
@@ -267,7 +271,8 @@ function makeBackup(
   const options = {isResumed, onTask: (task: string) => state.setTask(run, service.name, task)}
   const all = earlierBackups(autopilot, service)
   const earlier = all.filter((backup, index) => backup.run !== all[index - 1]?.run && backup.run !== run)
-  const context = {run, earlier, force}
+  let wasPaused = false
+  const context = {run, earlier, force, onPaused: () => void (wasPaused = true)}
   expireNotices(autopilot, service.name, earlier[0]?.time ?? 0)
 
   let inspected: FindingChanges | undefined
@@ -306,7 +311,7 @@ function makeBackup(
       })
       reviewTarget(autopilot, target)
     })
-    return {receipt: listed.receipt, cleanupFailure}
+    return {receipt: listed.receipt, wasPaused, cleanupFailure}
   })
 }
 

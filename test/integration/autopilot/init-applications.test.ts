@@ -75,6 +75,10 @@ describe('autopilot init with a cluster and a Docker host', () => {
       .and.not.to.contain('.zfs')
   })
 
+  it('init says that backups may pause containers', async () => {
+    expect((await init()).stderr).to.contain('may pause containers for some seconds')
+  })
+
   it('--mount is refused for files on this machine', async () => {
     expect((await init('--mount nas:2TiB --copy-to ./usb')).stderr).to.contain('cannot see the files of this machine')
   })

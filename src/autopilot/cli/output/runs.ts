@@ -27,11 +27,12 @@ import {findingLines} from './findings.js'
 export const BACKUPS: RunTexts<ServiceResult> = {
   title: 'back up services',
   output: withCreatedAt,
-  done({backup, copies = [], deleted, findings = [], leftOut = [], service, sizeBytes, warnings = []}) {
+  done({backup, copies = [], deleted, findings = [], leftOut = [], service, sizeBytes, warnings = [], wasPaused}) {
     const pruned = deleted.length === 0 ? '' : `, ${counted(deleted.length, 'old backup')} deleted`
     const copied = copies.length === 0 ? '' : `, copied to ${copies.join(', ')}`
+    const paused = wasPaused ? '\n  containers were paused while their files were copied' : ''
     const id = shortBackupId(backup)
-    const text = withWarnings(`${service}: backed up (${formatSize(sizeBytes)}): ${id}${copied}${pruned}`, [
+    const text = withWarnings(`${service}: backed up (${formatSize(sizeBytes)}): ${id}${copied}${pruned}${paused}`, [
       ...leftOut.map((component) => leftOutText(component)),
       ...warnings.filter((warning) => !findings.some(({message}) => message.includes(quoted(String(warning))))),
     ])

@@ -5,8 +5,7 @@ import type {DatabasePlan} from '../settings/database.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {BackupTarget} from '../settings/target.js'
 import type {Receipt} from '../state/catalog-records.js'
-import type {Remedies} from './destination.js'
-import type {Destination} from './destination.js'
+import type {Destination, Remedies} from './destination.js'
 import type {Payload} from './payload.js'
 import type {Restorer} from './restorer.js'
 
@@ -54,6 +53,8 @@ export interface CaptureContext {
   readonly earlier: readonly Receipt[]
   /** True to back up a guest even if its VMID seems to belong to another guest now. */
   readonly force?: boolean
+  /** Called whenever containers have been paused for the backup. */
+  readonly onPaused?: (() => void) | undefined
 }
 
 export interface Captured<T> {

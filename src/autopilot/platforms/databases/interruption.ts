@@ -38,6 +38,8 @@ export interface StopRecord {
 
 export interface InterruptionOptions {
   readonly stops: StopRecord
+  /** Called once containers have been paused. */
+  readonly onPaused?: (() => void) | undefined
   /** Called if the programs might still be paused or stopped. */
   readonly onNotResumed: (failed: Failure) => void
 }
@@ -70,7 +72,7 @@ export function interruptionOf(
 export function whileInterrupted<T>(
   {consistency, kind, limitSeconds, targets}: Interruption,
   {host, programs}: Shell,
-  {onNotResumed, stops}: InterruptionOptions,
+  {onNotResumed, onPaused, stops}: InterruptionOptions,
   work: () => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
   const [interrupt, resume] = COMMANDS[consistency][kind]
@@ -95,7 +97,11 @@ ${resume} >/dev/null`
     const output = watchOutput(running, 'interrupted')
     let result: Result<T, Failure> | undefined
     try {
-      if (await output.hasPrinted) result = await work()
+      if (await output.hasPrinted) {
+        if (consistency === 'pause' && kind === 'containers') onPaused?.()
+
+        result = await work()
+      }
     } finally {
       running.process.stdin.end('done\n')
     }

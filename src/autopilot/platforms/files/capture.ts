@@ -48,7 +48,8 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
     })
   }
 
-  function capturePaths<T>({earlier, run}: CaptureContext, use: Use<T>): ResultAsync<Captured<T>, Failure> {
+  function capturePaths<T>(context: CaptureContext, use: Use<T>): ResultAsync<Captured<T>, Failure> {
+    const {earlier, onPaused, run} = context
     return safeTry(async function* () {
       const selection = yield* selectFiles(service, files, autopilot)
       const sources = {service, files, selection, programs}
@@ -63,8 +64,8 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
         value: {moved = [], ...read},
         warnings: ofDatabases,
         ...cleanup
-      } = yield* withDatabases(sources, {previous, run, stops}, (overlay) =>
-        offer(run, selection, overlay, use, unreadable).andThrough(() => roots.checkUnchanged()),
+      } = yield* withDatabases(sources, {previous, run, stops, onPaused}, (overlay) =>
+        offer(context, selection, overlay, use, unreadable).andThrough(() => roots.checkUnchanged()),
       )
       const warnings = (await files.warnings?.(service, programs)) ?? []
       const ignored = await ignoredExclusions(service, selection.paths, programs).unwrapOr([])
@@ -101,7 +102,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
    * @param unreadable collects the files that could not be read
    */
   function offer<T>(
-    run: string,
+    {onPaused, run}: CaptureContext,
     selection: Selection,
     overlay: Overlay,
     use: Use<T>,
@@ -122,7 +123,8 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       folder: `${overlay.folder}.changes`,
       containers: containers && (() => containers(service, programs)),
       stops,
-      onPause: () => autopilot.state.addPhase(run, service.name, PAUSE_PHASE),
+      onPaused,
+      beforePause: () => autopilot.state.addPhase(run, service.name, PAUSE_PHASE),
     }
     return safeTry(async function* () {
       const used = await (packed.paths.length === 0 ? readOnce() : readConsistently(busy, use))

@@ -17,7 +17,7 @@ import {databaseComponents, manifestOf, replacedFiles} from '../databases/compon
 import {writersOf, type Writer} from '../databases/containers.js'
 import {findDatabases} from '../databases/detect.js'
 import type {Database} from '../databases/engine.js'
-import {interruptionOf, whileInterrupted, type StopRecord} from '../databases/interruption.js'
+import {interruptionOf, whileInterrupted, type InterruptionOptions} from '../databases/interruption.js'
 import {MANIFEST} from '../databases/manifest.js'
 import type {DatabaseCapture, Stage} from '../databases/outcome.js'
 import {planDatabases} from '../databases/plan.js'
@@ -42,6 +42,12 @@ interface Sources {
   readonly programs: Programs
 }
 
+interface DatabaseOptions extends Omit<InterruptionOptions, 'onNotResumed'> {
+  /** The components of the previous backup; absent before the first one. */
+  readonly previous: readonly Component[] | undefined
+  readonly run: string
+}
+
 /**
  * Predicts the backup method for each database of a service. Fails with `config-invalid` or `not-found` if a configured
  * database is not among the service's files. Also passes on the failures of `findDatabases`.
@@ -60,15 +66,10 @@ export function databasePaths(sources: Sources): ResultAsync<string[], Failure> 
 /**
  * Writes a service's database dumps and metadata to a temporary folder on its host. Passes that folder to `use`, which
  * adds it to the backup. Fails with `not-found` if a configured database is missing.
- * @param previous the components of the previous backup; absent before the first one
  */
 export function withDatabases<T>(
   sources: Sources,
-  {
-    previous,
-    run,
-    stops,
-  }: {readonly previous: readonly Component[] | undefined; readonly run: string; readonly stops: StopRecord},
+  {onPaused, previous, run, stops}: DatabaseOptions,
   use: (overlay: Overlay) => ResultAsync<T, Failure>,
 ): ResultAsync<Captured<T>, Failure> {
   const {files, programs, selection, service} = sources
@@ -80,7 +81,7 @@ export function withDatabases<T>(
   function captureAndUse(databases: readonly Database[], description: ReadonlyMap<string, string>) {
     return safeTry(async function* () {
       yield* host.run(NEW_STAGE, {args: [stage.folder]})
-      const outcomes = yield* captureDatabases(databases, stage, {previous, onNotResumed, stops})
+      const outcomes = yield* captureDatabases(databases, stage, {previous, onNotResumed, onPaused, stops})
       const overlay = yield* overlayOf(outcomes, description, stage)
       const judge = yield* watchFiles(outcomes, stage)
       const value = yield* databases.length === 0 ? read(overlay) : use(overlay)
@@ -106,7 +107,7 @@ export function withDatabases<T>(
       const interruption = interruptionOf(service, writers)
       return interruption === undefined
         ? use(overlay)
-        : whileInterrupted(interruption, host, {onNotResumed, stops}, () => use(overlay))
+        : whileInterrupted(interruption, host, {onNotResumed, onPaused, stops}, () => use(overlay))
     })
   }
 

@@ -23,6 +23,9 @@ import {proposeDatabases} from './databases.js'
 import type {InitFlags} from './flags.js'
 import type {MeasuredService} from './large-mounts.js'
 
+const MAY_PAUSE =
+  'a backup may pause containers for some seconds, to copy files that keep changing. To prevent that, set "auto_pause: false" for a service'
+
 /** Discovers and lists the services on the hosts given with `--host`. Fails like `servicesOnHosts`. */
 export async function findOnHosts(
   init: InitContext,
@@ -43,7 +46,10 @@ export async function findOnHosts(
     if (services.length === 0) command.note(`no Compose projects, Docker containers or libvirt VMs found on ${host}`)
   }
 
-  return ok(await inspectServices(init, [...found.value.values()].flat(), programs))
+  const services = await inspectServices(init, [...found.value.values()].flat(), programs)
+  if (services.some(({options, type}) => type === 'docker' && options?.['backup'] !== false)) command.note(MAY_PAUSE)
+
+  return ok(services)
 }
 
 /** Returns a service for each folder given with `--folder`. Exits with an error if a folder cannot be read. */

@@ -57,7 +57,9 @@ interface BusyFiles {
   /** Returns the IDs of the containers that belong to the service. Absent without Docker. */
   readonly containers: (() => ResultAsync<readonly string[], Failure>) | undefined
   /** Called before each pause, so that monitoring does not report it. */
-  readonly onPause: () => void
+  readonly beforePause: () => void
+  /** See `InterruptionOptions.onPaused`. */
+  readonly onPaused?: (() => void) | undefined
   readonly stops: StopRecord
   readonly programs: Programs
 }
@@ -247,11 +249,12 @@ class ConsistentReader {
     const healthy = interruption.kind === 'containers' ? yield* host.run(HEALTHY) : ''
     for (const id of interruption.targets) if (healthy.includes(id)) this.healthy.add(id)
 
-    this.files.onPause()
+    const {beforePause, onPaused, stops} = this.files
+    beforePause()
     const pause = {...interruption, limitSeconds: PAUSE_SECONDS}
     const onNotResumed = (failed: Failure): void => void (this.cleanupFailure = failed)
     const copy = () => programs.within(PAUSE_SECONDS * 1000, (limited) => this.copy(before, limited))
-    return await whileInterrupted(pause, host, {onNotResumed, stops: this.files.stops}, () => new ResultAsync(copy()))
+    return await whileInterrupted(pause, host, {onNotResumed, onPaused, stops}, () => new ResultAsync(copy()))
   }
 
   private copy(before: Listing, programs: Programs): ResultAsync<CopiedInstant, Failure> {

@@ -42,8 +42,8 @@ describe('reading files that keep changing', function () {
     fs.truncateSync(`${data}/${name}`, RECENT_BYTES + 1)
   }
 
-  /** Installs a `docker` with two containers that mount the data. `onPause` is a shell command. */
-  function installDocker(onPause = 'true', mounted = data): void {
+  /** Installs a `docker` with two containers that mount the data. `beforePause` is a shell command. */
+  function installDocker(beforePause = 'true', mounted = data): void {
     const mounts = [{Source: mounted, Destination: '/data', RW: true}]
     const lines = ['own', 'foreign'].map((id) =>
       JSON.stringify({id, name: id, image: 'app', isPaused: false, isDisposable: false, mounts}),
@@ -53,7 +53,7 @@ case $* in
 *health*) ;;
 ps*) echo own foreign ;;
 inspect*) echo '${lines.join('\n')}' ;;
-*) echo "$*" >>${home}/calls; [ "$1" != pause ] || ${onPause} ;;
+*) echo "$*" >>${home}/calls; [ "$1" != pause ] || ${beforePause} ;;
 esac`
     fs.writeFileSync(`${home}/bin/docker`, script, {mode: 0o755})
   }
@@ -102,8 +102,8 @@ esac`
     const {packed, payload} = payloadOf(service, listedFiles, selection, overlay, programs, (file) => expect.fail(file))
     const folder = `${home}/copies`
     const containers = hasContainers ? () => okAsync(['own']) : undefined
-    const onPause = () => void announcedPauses++
-    const files = {service, selection: packed, payload, programs, folder, containers, onPause, stops}
+    const beforePause = () => void announcedPauses++
+    const files = {service, selection: packed, payload, programs, folder, containers, beforePause, stops}
     let uploads = 0
     isDirect = []
     announcedPauses = 0

@@ -94,11 +94,13 @@ describeAsRoot('Files of a compromised application that configure a program', ()
     docker.publish('box', {version: '2', runs: 'exec /busybox sleep 10000'})
     expect((await autopilot('update app --yes')).stderr).to.contain(refusal)
 
-    const intruder = {...common, container_name: 'intruder', cap_add: ['SYS_ADMIN']}
+    const intruder = {...common, container_name: 'intruder', volumes: [`${site.at('photos')}:/loot`]}
     site.write('app/compose.yaml', JSON.stringify({services: {web, intruder}}))
     expect((await autopilot('backup run')).exitCode).to.equal(0)
     expect((await autopilot('start app')).stderr).to.contain(refusal)
+    site.write('photos/cat.jpg', 'newer')
     const restored = await autopilot('restore app --in-place --yes')
+    expect(fs.readFileSync(site.at('photos/cat.jpg'), 'utf8')).to.equal('newer')
     expect(restored.stderr).to.contain(refusal)
     expect(running()).to.equal('web')
   })

@@ -1,4 +1,4 @@
-import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {err, ok, ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Activity} from '../../core/drivers/hypervisor.js'
 import type {Programs} from '../../core/programs/program.js'
@@ -6,8 +6,8 @@ import {readApplication, type Application, type DockerService} from './applicati
 import {isRunning} from './backup/describe.js'
 import {checkMounts} from './compose/drift.js'
 import {loadProjectMemory, saveProjectMemory} from './compose/memory.js'
+import {protectedFiles} from './compose/project-files.js'
 import type {Container} from './compose/types.js'
-import {checkFilesProtected} from './compose/writable.js'
 
 /**
  * Stops all containers of a Docker service, including any other containers that are labeled with its Compose project.
@@ -20,7 +20,7 @@ export function stopApplication(service: DockerService, programs: Programs): Res
     const running = containers.filter((container) => isRunning(container))
     if (running.length === 0) return ok()
     if (project !== undefined) saveProjectMemory(project, {stopped: running.map(({name}) => name)}, programs)
-    if (project !== undefined && checkFilesProtected(project.invocation, containers).isOk()) {
+    if (project !== undefined && (await protectedFiles(project, containers, programs)).isOk()) {
       // Compose stops the services in the order of their dependencies. It also runs the hooks in its files.
       yield* await programs.run({...project.program, args: [...project.program.args, 'stop'], host})
     }
@@ -33,14 +33,16 @@ export function stopApplication(service: DockerService, programs: Programs): Res
 
 /**
  * Starts a Docker service's containers, without recreating those that exist. Fails with `conflict` if a deleted
- * container would be recreated with different mounts.
+ * container would be recreated with different mounts. If `protectedFiles` fails, starts only the containers that exist,
+ * and returns that failure if one is missing.
  */
 export function startApplication(service: DockerService, programs: Programs): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     const application = yield* await readApplication(service, programs)
     const {containers, host, project} = application
     const {mounts = [], stopped = []} = project === undefined ? {} : loadProjectMemory(project, programs)
-    const usesCompose = yield* mayStartWithCompose(application)
+    const trusted = project && (await protectedFiles(project, containers, programs))
+    const usesCompose = trusted?.isOk() === true
     if (project !== undefined && usesCompose) {
       const removed = mounts.filter((mount) => !containers.some((container) => container.service === mount.service))
       yield* checkMounts(project, removed)
@@ -59,24 +61,14 @@ export function startApplication(service: DockerService, programs: Programs): Re
       if (!isRunning(container) && isWanted(container)) yield* docker('start', container, application, programs)
     }
 
-    if (project !== undefined) saveProjectMemory(project, {stopped: []}, programs)
-    return ok()
+    if (project === undefined) return ok()
+
+    saveProjectMemory(project, {stopped: []}, programs)
+    const lacksContainer = project.services.some(
+      ({isOptional, name}) => !isOptional && !containers.some((container) => container.service === name),
+    )
+    return lacksContainer && trusted?.isErr() ? err(trusted.error) : ok()
   })
-}
-
-/**
- * False if an application has no Compose project, or if its containers can change that project. Fails like
- * `checkFilesProtected` if Compose would have to create a container from such a project.
- */
-function mayStartWithCompose({containers, project}: Application): Result<boolean, Failure> {
-  if (project === undefined) return ok(false)
-
-  const isComplete = project.services.every(
-    ({isOptional, name}) => isOptional || containers.some(({service}) => service === name),
-  )
-  return checkFilesProtected(project.invocation, containers)
-    .map(() => true)
-    .orElse((failed) => (isComplete ? ok(false) : err(failed)))
 }
 
 /** Reads whether any container of a Docker service runs, and when each last started. Fails like `readApplication`. */

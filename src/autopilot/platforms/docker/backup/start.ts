@@ -4,9 +4,9 @@ import {fail, type Failure} from '../../../../domain/failure.js'
 import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {checkRecreatable} from '../compose/drift.js'
+import {protectedFiles} from '../compose/project-files.js'
 import {readProject, type ComposeProject} from '../compose/project.js'
 import {containerProblems, type ComposeService} from '../compose/types.js'
-import {checkFilesProtected} from '../compose/writable.js'
 import {LABEL} from '../containers.js'
 import {retryInDependencyOrder, membersOf, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
@@ -52,7 +52,7 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
   return safeTry(async function* () {
     const warnings: Prose[] = []
     const trusted = restoredProject(restoring, daemon).andThrough((found) =>
-      found && isRecorded ? checkFilesProtected(found.invocation, record.containers) : ok(),
+      found ? protectedFiles(found, record.containers, daemon.programs) : ok(),
     )
     const project = yield* trusted.orElse((failed) => {
       if (recreate && containers.length === 0) return err(failed)

@@ -8,9 +8,9 @@ import type {Programs} from '../../../core/programs/program.js'
 import {parseDockerJson} from '../containers.js'
 import {parseComposeFile} from './config.js'
 import {filesToRead} from './invocations.js'
+import {protectedFiles} from './project-files.js'
 import {containersOf, type ComposeProject} from './project.js'
 import {isSystemPath, serviceMounts, type Container, type ServiceMount} from './types.js'
-import {checkFilesProtected} from './writable.js'
 
 const ANONYMOUS_VOLUME = /^[\da-f]{64}$/
 const TEXTS = `for file; do [ ! -f "$file" ] || head -c 1000000 -- "$file"; printf '\\0'; done`
@@ -19,12 +19,12 @@ const environmentsSchema = z.array(z.nullable(z.array(z.string())))
 /**
  * Fails with `conflict` if `docker compose up` would change a container's mounts or drop an environment variable. For
  * example, the user may have run `DATA=/srv docker compose up`, and the autopilot cannot know that value of `DATA`.
- * Also fails like `checkFilesProtected`.
+ * Also fails like `protectedFiles`.
  */
 export function checkRecreatable(project: ComposeProject, programs: Programs): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     const containers = yield* await containersOf(project, programs)
-    yield* checkFilesProtected(project.invocation, containers)
+    yield* protectedFiles(project, containers, programs)
     yield* checkMounts(project, serviceMounts(containers))
     const [lost] = yield* lostVariables(project, containers, programs)
     return lost === undefined ? ok() : err(refusal(project, lost))

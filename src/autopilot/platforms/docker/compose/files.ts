@@ -3,11 +3,11 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {prose, runOn} from '../../../../domain/text/advice.js'
 import {isWithin, outermost, query} from '../../../core/programs/paths.js'
-import type {Programs, RemoteHost} from '../../../core/programs/program.js'
+import type {Programs} from '../../../core/programs/program.js'
 import {readVolumes, type Application} from '../application.js'
-import {parseComposeFile} from './config.js'
-import {DEFAULT_FILES} from './invocations.js'
-import {isSystemPath, type ComposeInvocation, type ComposeService} from './types.js'
+import {filesToRead} from './invocations.js'
+import {protectedFiles} from './project-files.js'
+import {isSystemPath, type ComposeService} from './types.js'
 
 const NOT_EMPTY = `[ -z "$(ls -A -- "$1" 2>/dev/null)" ] || printf '%s\\0' "$1"`
 const UNMOUNTED = 'for path; do mountpoint -q -- "$path" || printf "%s\\n" "$path"; done'
@@ -34,12 +34,16 @@ export function applicationPaths(
       isSystemPath(path) ||
       excludedMounts.includes(posix.resolve(path)) ||
       exclude.some((pattern) => pattern.startsWith('/') && isWithin(path, pattern))
+    const definitions = invocation && (await protectedFiles({host, invocation}, containers, programs))
+    // A container that can change its project must not choose what is backed up, and later restored.
+    const isTrusted = definitions?.isErr() !== true || definitions.error.kind !== 'refused'
+    const declared = isTrusted ? project : undefined
     // Prefer the mounts of existing containers to those in the Compose files, which may have changed or depend on shell
     // variables.
-    const notCreated = (project?.services ?? []).filter(({name}) => !containers.some(({service}) => service === name))
+    const notCreated = (declared?.services ?? []).filter(({name}) => !containers.some(({service}) => service === name))
     const required = notCreated.filter(({isOptional}) => !isOptional)
     const volumes = yield* volumePaths(application, required, isExcluded, programs)
-    const secrets = project?.files.filter((file) => file.startsWith('/') && !isWithin(file, project.folder)) ?? []
+    const secrets = declared?.files.filter((file) => file.startsWith('/') && !isWithin(file, declared.folder)) ?? []
     const needed = [
       ...(project === undefined ? [] : [project.folder]),
       ...required.flatMap(({binds}) => binds),
@@ -59,7 +63,8 @@ export function applicationPaths(
       // Portainer keeps a stack's relative bind mounts, such as `./data`, in one folder. Back up that folder as a
       // whole. Otherwise, an empty mount would be mistaken for an unmounted disk.
       ...(invocation?.mountFolder === undefined ? [] : [invocation.mountFolder]),
-      ...(invocation === undefined ? [] : await filesOfProject(invocation, host, programs)),
+      ...(invocation === undefined ? [] : Object.values(filesToRead(invocation)).flat()),
+      ...(isTrusted && definitions ? yield* definitions : []),
     ]
 
     const wanted = [...new Set([...needed, ...optional])].filter((path) => !isExcluded(path))
@@ -117,55 +122,4 @@ function volumePaths(
           hint: 'Docker mounts the volume only while a container uses it. Start the service first',
         })
   })
-}
-
-/** Maximum depth to which Compose files that include other files are followed. */
-const ROUNDS = 5
-
-/** Shell script that prints the name and contents of each existing file, each followed by a NUL. */
-const PRINT = `for file; do [ -f "$file" ] && printf '%s\\0' "$file" && head -c 1000000 -- "$file" && printf '\\0'; done; true`
-
-/**
- * Returns all files that define a Compose project, wherever they are: Compose files, included files and env files.
- * Compose has no command that lists them.
- */
-async function filesOfProject(
-  {envFiles, files, folder}: ComposeInvocation,
-  host: RemoteHost | undefined,
-  programs: Programs,
-): Promise<readonly string[]> {
-  const found = new Set([posix.join(folder, '.env'), ...envFiles])
-  let next = files.length === 0 ? DEFAULT_FILES.map((name) => posix.join(folder, name)) : files
-  for (let round = 0; round < ROUNDS && next.length > 0; round++) {
-    const printed = await programs.run({command: 'sh', args: ['-c', PRINT, 'sh', ...next], host})
-    const words = printed.unwrapOr('').split('\0')
-    const named: string[] = []
-    for (let index = 0; index + 1 < words.length; index += 2) {
-      const [file = '', text = ''] = words.slice(index)
-      found.add(file)
-      // Relative paths in a top-level Compose file start at the project folder; those in an included file start at that
-      // file's folder.
-      const base = round === 0 ? folder : posix.dirname(file)
-      named.push(...(await namedIn(text)).map((name) => posix.resolve(base, name)))
-    }
-
-    next = named.filter((name) => !found.has(name))
-  }
-
-  return [...found]
-}
-
-/** Returns the paths of the files that a Compose file refers to. Returns none for text that is not a Compose file. */
-async function namedIn(text: string): Promise<string[]> {
-  const {include, services} = await parseComposeFile(text)
-  const ofServices = [...services.values()].flatMap(({env_file: variables, extends: base, label_file: labels}) => [
-    variables,
-    labels,
-    (Object(base) as {readonly file?: unknown}).file,
-  ])
-  const entries = [include, ...ofServices].flat().flatMap((entry) => {
-    const {env_file: variables, path} = Object(entry) as Record<string, unknown>
-    return [entry, path, variables].flat()
-  })
-  return entries.filter((entry) => typeof entry === 'string' && !entry.includes('$')) as string[]
 }

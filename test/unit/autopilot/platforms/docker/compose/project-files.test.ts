@@ -1,0 +1,40 @@
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import {expect} from 'chai'
+import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
+import {protectedFiles} from '../../../../../../src/autopilot/platforms/docker/compose/project-files.js'
+
+describe('the files of a Compose project that its own container can change', () => {
+  let home: string
+  const at = (name: string): string => path.join(home, name)
+
+  beforeEach(() => {
+    home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-compose-'))
+    for (const name of ['app/data', 'app/config', 'secrets']) fs.mkdirSync(at(name), {recursive: true})
+
+    fs.symlinkSync(at('app'), at('link'))
+    fs.symlinkSync(at('secrets'), at('app/config/variables'))
+    fs.writeFileSync(at('app/compose.yaml'), 'services: {web: {env_file: config/variables/web.env}}')
+  })
+  afterEach(() => fs.rmSync(home, {recursive: true}))
+
+  for (const [title, volumes, isRefused] of [
+    ['the project folder', ['app'], true],
+    ['the project folder through a link', ['link'], true],
+    ['its .env file', ['app/.env'], true],
+    ['a folder with a link to its env_file', ['app/config'], true],
+    ['the project folder, read-only', ['app:ro'], false],
+    ['a subfolder', ['app/data'], false],
+    ["the project folder and Docker's socket", ['app', 'docker.sock'], false],
+  ] as const) {
+    it(`a container that mounts ${title} is ${isRefused ? 'refused' : 'accepted'}`, async () => {
+      const invocation = {name: 'app', folder: at('app'), files: [], envFiles: [], profiles: []}
+      const mounts = volumes.map((volume) => ({source: at(volume.split(':')[0]!), isReadOnly: volume.endsWith(':ro')}))
+
+      const checked = await protectedFiles({invocation}, [{name: 'web', mounts}], new Programs(process.env))
+
+      expect(checked.isErr() && checked.error.kind).to.equal(isRefused && 'refused')
+    })
+  }
+})

@@ -9,9 +9,10 @@ import {Shell} from './shell.js'
 
 /** Shell script that prints the owner of `$1`, and then the current user. */
 const OWNER = 'stat -L -c %u:%g -- "$1" && id -u'
-/** Shell script that fails unless a process outside of all containers works in the directory `$1`, as a server does. */
+/** Shell script that fails unless a database server outside of all containers works in the directory `$1`. */
 const REQUIRE_HOST_SERVER = `for process in /proc/[0-9]*; do
-  [ "$process/cwd" -ef "$1" ] && [ "$process/ns/pid" -ef /proc/self/ns/pid ] && exit
+  [ "$process/cwd" -ef "$1" ] && [ "$process/ns/pid" -ef /proc/self/ns/pid ] &&
+    grep -qxE 'postgres|postmaster|mariadbd|mysqld' "$process/comm" && exit
 done
 echo 'the server is not running on the host' >&2
 exit 1`

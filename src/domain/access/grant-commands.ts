@@ -43,6 +43,9 @@ function roleCommands(needed: readonly PathPrivileges[], role: string, grantee: 
   ])
 }
 
+/** These roles have nearly every privilege, which is too much to grant for a single one. */
+const BROAD_ROLES = new Set(['Administrator', 'PVEAdmin'])
+
 /**
  * Returns the command that grants a missing privilege on a path. A role on that path replaces the inherited roles, so
  * the new role must include their privileges.
@@ -60,7 +63,7 @@ export function grantOf(
     kept.every((privilege) => privileges.includes(privilege)) &&
     missing.some((privilege) => privileges.includes(privilege))
   const [smallest] = roles.filter(fits).toSorted((a, b) => a.privileges.length - b.privileges.length)
-  if (smallest !== undefined && smallest.id !== 'Administrator') return grantRole(path, smallest.id, grantee)
+  if (smallest !== undefined && !BROAD_ROLES.has(smallest.id)) return grantRole(path, smallest.id, grantee)
 
   const [privilege = ''] = missing
   const name = privilege.replaceAll('.', '-')

@@ -117,7 +117,8 @@ describeAsRoot('SQLite files of a compromised application', () => {
     await autopilot('recovery-kit --yes --to kit.yaml')
     useHost({hasPython: false})
 
-    expect(await autopilot('recover --kit kit.yaml --yes')).to.contain('Kept, not restored')
+    const report = await autopilot('recover --kit kit.yaml --yes')
+    expect(report).to.contain('Kept, not restored').and.contain('Python is not installed')
     await autopilot('backup run')
     const status = await autopilot('status photos --json')
     expect(status).to.contain('are unknown, and the copy was not checked: Python is not installed')

@@ -28,6 +28,7 @@ import {identitiesOf} from '../../platforms/files/roots.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import {findAgeConflict, moveAwayAdvice, type HostFile} from './ages.js'
 import {restoreCommand} from './backups.js'
+import type {Note} from './cluster/types.js'
 import {movedPath, type Moves} from './moves.js'
 import {earlierRestore, splitOf} from './records.js'
 import {isSurviving, needsRestore, type Subject} from './split.js'
@@ -36,6 +37,12 @@ import type {Loss, Split, StepResult} from './types.js'
 /** How long a database server that was just started may take to answer. It may have to recover from a crash. */
 const SERVER_START_MS = 120_000
 const SERVER_PAUSE_MS = 5000
+
+interface Counted {
+  readonly components: readonly Component[]
+  /** Warnings about the databases whose rows are unknown. */
+  readonly manual: Note[]
+}
 
 interface Damage {
   readonly problem: string
@@ -117,15 +124,16 @@ export async function checkSurvivors(
   subject: Subject,
   split: Split,
   {run, wasStarted}: {readonly run: string; readonly wasStarted: boolean},
-): Promise<Pick<StepResult, 'held' | 'hint' | 'problem'>> {
+): Promise<Pick<StepResult, 'held' | 'hint' | 'manual' | 'problem'>> {
   const {autopilot, backup, service} = subject
   const canCount = split.loss === undefined && split.ageConflict === undefined
-  const checked = canCount ? await findLostRows(subject, split, run, wasStarted ? SERVER_START_MS : 0) : ok(split.loss)
+  const waitMs = wasStarted ? SERVER_START_MS : 0
+  const checked = canCount ? await findLostRows(subject, split, run, waitMs) : ok({loss: split.loss, manual: []})
   const held = {run: backup.run, time: backup.time}
   if (checked.isErr()) return {...notCompared(subject, checked.error), held}
 
-  const loss = checked.value
-  if (loss === undefined) return {}
+  const {loss, manual} = checked.value
+  if (loss === undefined) return {manual}
 
   const stopped = wasStarted ? await kindOf(service).power?.('stop', service, autopilot) : undefined
   if (stopped !== undefined) warnOnFailure(stopped, `stop ${service.name}`, autopilot.installation)
@@ -170,16 +178,16 @@ async function findLostRows(
   split: Split,
   run: string,
   waitMs: number,
-): Promise<Result<Loss | undefined, Failure>> {
+): Promise<Result<{loss: Loss | undefined; manual: Note[]}, Failure>> {
   const {signal, timing} = subject.autopilot
   const surviving = databasesOf(subject.backup).filter((component) => {
     const path = databasePath(component)
     return path === undefined ? !needsRestore(split) : isSurviving(path, split)
   })
-  if (surviving.length === 0) return ok(undefined)
+  if (surviving.length === 0) return ok({loss: undefined, manual: []})
 
   const hasServer = surviving.some(({database}) => database?.engine !== 'sqlite')
-  let last: Result<Component[], Failure>
+  let last: Result<Counted, Failure>
   const count = async (): Promise<typeof last | undefined> => {
     last = await countRows(subject, surviving, split.moves, run)
     return last.isErr() && hasServer ? undefined : last
@@ -187,11 +195,11 @@ async function findLostRows(
 
   const deadline = awakeTime(timing) + waitMs
   const found = await until(count, {clock: timing, deadline, late: () => last, pauseMs: SERVER_PAUSE_MS, signal})
-  return found.map((components) => {
+  return found.map(({components, manual}) => {
     const lost =
       lossBetween(subject, {components: surviving, files: []}, {components, files: []}) ??
       newDatabase(subject, split, components)
-    return lost && damage(subject, split, lost)
+    return {loss: lost && damage(subject, split, lost), manual}
   })
 }
 
@@ -259,9 +267,9 @@ function countRows(
   databases: readonly Component[],
   moves: Moves,
   run: string,
-): ResultAsync<Component[], Failure> {
+): ResultAsync<Counted, Failure> {
   const captured = autopilot.drivers.source(service).capture({run, earlier: [backup]}, () => okAsync())
-  return captured.andThen(({cleanupFailure, components: present}) => {
+  return captured.andThen(({cleanupFailure, components: present, remedies = new Map()}) => {
     if (cleanupFailure !== undefined) return err(cleanupFailure)
 
     const updated = databases.map((old): Result<Component, Failure> => {
@@ -276,7 +284,13 @@ function countRows(
 
       return fail('check-failed', `${old.name} is missing, damaged or not running`)
     })
-    return Result.combine(updated)
+    const manual = [...remedies].map(([message, hint]): Note => ({
+      subject: service.name,
+      message,
+      ...defined({hint}),
+      kind: 'warning',
+    }))
+    return Result.combine(updated).map((components) => ({components, manual}))
   })
 }
 

@@ -58,7 +58,8 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
     if (planned.kind === 'files' && !isDone) {
       const decision = yield* checkHost(work, backup, begun)
       notes.push(...(decision.notes ?? []))
-      if (decision.result !== undefined) return ok({manual: notes, ...decision.result})
+      const {result} = decision
+      if (result !== undefined) return ok({...result, manual: [...notes, ...(result.manual ?? [])]})
 
       split = decision.split
     }
@@ -100,7 +101,7 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
       ...defined({bypassed: bypassed && {...bypassed, restored: attempt.backup.run}, problem}),
       ...verdict,
       split,
-      manual: [...notes, ...skipped, ...(result.manual ?? [])],
+      manual: [...notes, ...skipped, ...(result.manual ?? []), ...(verdict?.manual ?? [])],
     })
   })
 }

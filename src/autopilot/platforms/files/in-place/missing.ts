@@ -35,6 +35,9 @@ const IF_GONE = String.raw`if_gone() {
   if [ ! -e "$1" ] || { [ -d "$1" ] && [ -r "$1" ] && [ -z "$(ls -A -- "$1")" ]; }; then printf '%s\0' "$1"; fi
 }`
 
+/** Syncthing marks each library with this folder. Its libraries often lie beside its database, in one mount. */
+const SYNC_MARKER = '/.stfolder'
+
 interface Gaps {
   readonly site: RestoreSite
   readonly placement: Placement
@@ -184,10 +187,13 @@ function findGaps(context: Context, request: Request, contents: Tree): ResultAsy
     const selection = new Set((request.missing ?? []).map((path) => toBytes(path)))
     const stores = new OccupiedStores(tree)
     const separate = new Set(compact(separateFolders(request.backup).map((path) => pathOf(path))))
+    for (const path of collecting(tree.keys())) if (path.endsWith(SYNC_MARKER)) separate.add(parentOf(path))
+
     const empty = new Set(separate)
     const found = yield* survey(site, tree, hasSizeAndTime, (file) => {
       stores.add(file)
-      if (file.type !== 'directory' && file.type !== 'protected') empty.delete(innermost(file.path, separate) ?? '')
+      const isData = file.type !== 'directory' && file.type !== 'protected' && !file.path.includes(SYNC_MARKER)
+      if (isData) empty.delete(innermost(file.path, separate) ?? '')
     })
 
     const components = (request.backup.components ?? []).filter(({database}) => database !== undefined)

@@ -46,7 +46,10 @@ export function findAgeConflict(
   inventory: Inventory,
 ): ResultAsync<Loss | undefined, Failure> {
   return safeTry(async function* () {
-    return ok(olderDatabase(subject, split, inventory) ?? (yield* newerDatabase(subject, split, inventory)))
+    const conflict = olderDatabase(subject, split, inventory) ?? (yield* newerDatabase(subject, split, inventory))
+    return ok(
+      conflict && {...conflict, hint: prose`Decide before the next reboot, which may start it.\n${conflict.hint}`},
+    )
   })
 }
 

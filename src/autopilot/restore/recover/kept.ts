@@ -206,7 +206,9 @@ async function findLostRows(
 /** Finds a database that the application has created anew, because it was started before the recovery. */
 function newDatabase({backup, service}: Subject, split: Split, components: readonly Component[]): Damage | undefined {
   const isVolatile = skipTest(service.volatile ?? [], split.survivors, undefined)
-  const found = incompleteDatabase(split.replaced ?? [], backup.components, {components, isVolatile})
+  const [found] = compact(
+    (split.replaced ?? []).map((path) => incompleteDatabase([path], backup.components, {components, isVolatile})),
+  )
   if (found === undefined) return undefined
 
   const {name, rows, rowsBefore} = found

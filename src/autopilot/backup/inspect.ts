@@ -1,4 +1,5 @@
 import {ok, okAsync, Result, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {isInFuture} from '../../domain/time/clock.js'
@@ -128,6 +129,7 @@ export function inspectBackup(
       findings,
       earlier,
       restores,
+      refilled: refilledFolders(autopilot, service, earlier),
       ...defined({previous, history, earlierFiles}),
     }
     return Result.fromThrowable(inspect)(input).orElse(() => ok(withoutComparison(input)))
@@ -154,6 +156,13 @@ function recentRestores(autopilot: Autopilot, {name}: ServiceSettings, earlier: 
   }
 
   return restores
+}
+
+/** Returns the folders into which missing files were put back since the newest backup. */
+function refilledFolders({state}: Autopilot, {name}: ServiceSettings, [newest]: readonly Backup[]): string[] {
+  const steps = state.stepsOf(name, MAX_RESTORES, ['restore']).filter(({run}) => run > (newest?.run ?? ''))
+  const results = compact(steps.map(({result}) => result?.missing))
+  return results.flatMap((missing) => ('folders' in missing ? missing.folders : [])).map(({path}) => path)
 }
 
 /**

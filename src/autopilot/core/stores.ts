@@ -13,6 +13,8 @@ export interface StoreKind {
   readonly signs: readonly [string, string]
   /** Set if the store describes no files outside of it, so that it need not be as old as they are. */
   readonly standsAlone?: true
+  /** A subfolder whose files are large even in an empty store. */
+  readonly preallocated?: string
 }
 
 export const STORE_KINDS: readonly StoreKind[] = [
@@ -21,15 +23,15 @@ export const STORE_KINDS: readonly StoreKind[] = [
   {title: 'InfluxDB database', signs: ['meta/meta.db', 'data/']},
   {title: 'InfluxDB database', signs: ['influxd.bolt', 'engine/']},
   {title: 'LevelDB or RocksDB database', signs: ['CURRENT', 'MANIFEST-[0-9]*']},
-  {title: 'MongoDB database', signs: ['WiredTiger', 'WiredTiger.turtle']},
+  {title: 'MongoDB database', signs: ['WiredTiger', 'WiredTiger.turtle'], preallocated: 'journal/'},
   {title: 'Redis database', signs: ['*.aof.manifest', '*.aof']},
-  {title: 'etcd database', signs: ['member/snap/db', 'member/wal/']},
+  {title: 'etcd database', signs: ['member/snap/db', 'member/wal/'], preallocated: 'member/wal/'},
   {title: 'Bleve index', signs: ['index_meta.json', 'store/']},
   {title: 'Lucene index', signs: ['write.lock', 'segments_*']},
 ]
 
 /** A store that has kept less than this fraction of its bytes was not just tidied up. */
-export const MIN_KEPT_SHARE = 0.25
+const MIN_KEPT_SHARE = 0.25
 /** Matches the configuration that people keep beside the files of a store, as InfluxDB's `influxdb.conf`. */
 const CONFIG_FILE = /^[^/]*\.(?:conf|env|toml|ya?ml)$/
 
@@ -80,6 +82,34 @@ export function storeOf(path: string, stores: Pick<Stores, 'has' | 'size'>): str
 
   const folder = foldersAround(path).find((candidate) => stores.has(candidate))
   return folder === undefined || CONFIG_FILE.test(path.slice(folder.length + 1)) ? undefined : folder
+}
+
+/** Adds up the bytes of the files in some stores. */
+export class StoreSizes {
+  private readonly sizes = new Map<string, {total: number; withoutPreallocated: number}>()
+
+  constructor(readonly stores: Stores) {}
+
+  /** Counts a file, and returns the folder of its store, if it is in one. */
+  add(path: string, bytes: number): string | undefined {
+    const folder = storeOf(path, this.stores)
+    if (folder === undefined) return undefined
+
+    const {preallocated} = this.stores.get(folder)!
+    const size = this.sizes.get(folder) ?? {total: 0, withoutPreallocated: 0}
+    size.total += bytes
+    if (preallocated === undefined || !path.startsWith(`${folder}/${preallocated}`)) size.withoutPreallocated += bytes
+
+    this.sizes.set(folder, size)
+    return folder
+  }
+
+  /** True if a store has files here and in `earlier`, and has kept enough of its bytes to have only tidied up. */
+  hasKeptEnough(folder: string, earlier: StoreSizes): boolean {
+    const [was, is] = [earlier.sizes.get(folder), this.sizes.get(folder)]
+    if (was === undefined || is === undefined) return false
+    return is.total >= was.total * MIN_KEPT_SHARE && is.withoutPreallocated >= was.withoutPreallocated * MIN_KEPT_SHARE
+  }
 }
 
 /** Returns the parent folders of an absolute path, from the outermost inwards and without `/`. */

@@ -114,7 +114,13 @@ export class InspectedService {
   }
 
   /** @param options `restored` is the run whose backup was restored in place at `path` since the last backup */
-  backUp({canReadLists = true, restored = '', path = '/', kept = [] as string[]} = {}): void {
+  backUp({
+    canReadLists = true,
+    restored = '',
+    path = '/',
+    kept = [] as string[],
+    refilled = [] as string[],
+  } = {}): void {
     const {hasChecksums = true, retention = {last: 1}, pre, isGuest = false} = this.options
     const label = {run: `run${this.#nights}`, time: START + this.#nights * DAY_MS}
     this.#nights++
@@ -155,6 +161,7 @@ export class InspectedService {
       earlier: this.backups.map(({receipt}) => receipt).toReversed(),
       earlierFiles: new Map(held.map((backup) => [backup.receipt.run, listed(backup.files)])),
       findings: this.findings,
+      refilled,
       restores: restored === '' ? [] : [{run: restored, path, kept}],
     })
     const changes = reconcile(this.findings, {service: 'app'}, findings, label.time)

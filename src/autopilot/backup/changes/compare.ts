@@ -1,5 +1,5 @@
 import type {FileEntry, Hold} from '../../core/state/catalog-records.js'
-import {findStores, MIN_KEPT_SHARE, storeOf} from '../../core/stores.js'
+import {findStores, storeOf, StoreSizes} from '../../core/stores.js'
 import type {FileTable} from './file-table.js'
 import {hashOf, typeOf, withoutSuffix} from './paths.js'
 import type {RowSelection} from './selection.js'
@@ -107,26 +107,19 @@ function withoutTidied(
   earlier: IndexedBackup,
   current: IndexedBackup,
 ): RowSelection<Loss> {
-  const before = losses.some(({kind}) => kind === 'deleted') ? storeSizes(earlier.files) : new Map<string, number>()
-  if (before.size === 0) return losses
+  const before = losses.some(({kind}) => kind === 'deleted') ? storeSizes(earlier.files) : undefined
+  if (before === undefined || before.stores.size === 0) return losses
 
   const after = storeSizes(current.files)
-  const intact = new Map(
-    [...after].filter(([folder, bytes]) => bytes >= (before.get(folder) ?? Infinity) * MIN_KEPT_SHARE),
-  )
+  const intact = new Set([...after.stores.keys()].filter((folder) => after.hasKeptEnough(folder, before)))
   const isInStore = ({path}: FileEntry): boolean => storeOf(path, intact) !== undefined
   const renamed = new Set(arrivals.filter(isInStore).map(({path}) => withoutSuffix(path)))
   return losses.filter(({file, kind}) => kind !== 'deleted' || !isInStore(file) || renamed.has(file.path))
 }
 
-/** Returns the bytes of each store, by its folder. */
-function storeSizes(files: FileTable): Map<string, number> {
-  const sizes = new Map([...findStores(files).keys()].map((folder) => [folder, 0]))
-  for (const {path, sizeBytes = 0} of sizes.size === 0 ? [] : files.values()) {
-    const folder = storeOf(path, sizes)
-    if (folder !== undefined) sizes.set(folder, sizes.get(folder)! + sizeBytes)
-  }
-
+function storeSizes(files: FileTable): StoreSizes {
+  const sizes = new StoreSizes(findStores(files))
+  for (const {path, sizeBytes = 0} of sizes.stores.size === 0 ? [] : files.values()) sizes.add(path, sizeBytes)
   return sizes
 }
 

@@ -240,7 +240,9 @@ function isReplaced(component: Component, reference: Receipt, context: Component
     databases.includes(path) || ((isRestored || context.hasPreHook) && reference.time - modifiedAt * 1000 < DAY_MS)
   const isOther = (loss: Loss) => isGone(loss) || !isRewritten(loss.file)
   // A newly created store must not pass for one that has tidied up.
-  const losses = isRestored ? comparison.losses : comparison.lossesWithTidied
+  const ownPaths = [...context.refilled, ...context.restores.map(({path}) => path).filter((path) => path !== '/')]
+  const isOwn = isRestored || ownPaths.some((path) => isWithin(name, path) || isWithin(path, name))
+  const losses = isOwn ? comparison.losses : comparison.lossesWithTidied
   return hasLostMost(before, {...comparison, losses}, isOther, context)
 }
 

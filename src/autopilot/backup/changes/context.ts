@@ -33,6 +33,8 @@ export interface InspectionContext {
   readonly isRestored: boolean
   /** The restores since the last backup, latest first. */
   readonly restores: readonly Restore[]
+  /** The folders into which missing files were put back since the last backup. */
+  readonly refilled: readonly string[]
   /** All earlier backups, newest first. */
   readonly earlier: readonly Receipt[]
   /** The service's problems, and its notices that are not acknowledged. */

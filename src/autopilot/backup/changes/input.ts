@@ -46,6 +46,8 @@ export interface InspectionInput {
   readonly previous?: {readonly receipt: Receipt; readonly files?: Iterable<FileEntry>}
   /** The restores since the last backup, latest first. */
   readonly restores?: readonly Restore[]
+  /** See `InspectionContext.refilled`. */
+  readonly refilled?: readonly string[]
   /** The metadata of all earlier backups, newest first. */
   readonly earlier: readonly Receipt[]
   /** The file lists of the earlier backups to compare with, by run ID. Lists that could not be read are left out. */

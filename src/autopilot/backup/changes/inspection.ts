@@ -145,6 +145,7 @@ function contextOf(input: InspectionInput): InspectionContext {
     previous: previous?.receipt,
     isRestored: restores[0]?.path === '/' && restores[0].run === previous?.receipt.run,
     restores,
+    refilled: input.refilled ?? [],
     earlier,
     open: input.findings.filter((finding) => isOpen(finding)),
     comparisonWith,

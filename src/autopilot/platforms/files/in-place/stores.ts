@@ -10,7 +10,7 @@ import {collecting} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {Backup} from '../../../core/state/catalog-records.js'
-import {findStores, MIN_KEPT_SHARE, STORE_KINDS, storeOf, type StoreKind, type Stores} from '../../../core/stores.js'
+import {findStores, STORE_KINDS, storeOf, StoreSizes, type StoreKind, type Stores} from '../../../core/stores.js'
 import {queryScript, quote} from './host.js'
 import type {Context} from './steps.js'
 import type {LiveFile, RestoreSite} from './survey.js'
@@ -23,13 +23,6 @@ kind_of() {
   ${STORE_KINDS.map(({signs}, index) => `has "$1" '${signs[0]}' && has "$1" '${signs[1]}' && kind=${index}`).join('\n')}
   printf '%s\0' "$kind"
 }`
-
-/** What a store has on the host. */
-interface LiveStore {
-  bytes: number
-  /** The files that the backup lacks, without their last extension. */
-  readonly added: Set<ByteString>
-}
 
 /** Returns the folders of the stores that count as databases, among the files to restore. */
 export function databaseStoresIn(tree: Tree): ByteString[] {
@@ -47,26 +40,26 @@ function storesIn(tree: Tree): Stores {
 /** Learns from a survey which stores still have files on the host. Their missing files must not be put back. */
 export class OccupiedStores {
   private readonly stores: Stores
-  private readonly live = new Map<ByteString, LiveStore>()
+  private readonly sizes: StoreSizes
+  /** For each store with files on the host: those that the backup lacks, without their last extension. */
+  private readonly added = new Map<ByteString, Set<ByteString>>()
 
   constructor(private readonly tree: Tree) {
     this.stores = storesIn(tree)
+    this.sizes = new StoreSizes(this.stores)
   }
 
   /** Takes each file that the survey finds on the host. */
   add({path, size, type}: LiveFile): void {
-    const folder = type === 'directory' ? undefined : storeOf(path, this.stores)
+    const folder = type === 'directory' ? undefined : this.sizes.add(path, size)
     if (folder === undefined) return
 
-    if (!this.live.has(folder)) this.live.set(copyString(folder), {bytes: 0, added: new Set()})
-
-    const store = this.live.get(folder)!
-    store.bytes += size
-    if (!this.tree.has(path)) store.added.add(copyString(withoutSuffix(path)))
+    if (!this.added.has(folder)) this.added.set(copyString(folder), new Set())
+    if (!this.tree.has(path)) this.added.get(folder)!.add(copyString(withoutSuffix(path)))
   }
 
   contains(path: ByteString): boolean {
-    return storeOf(path, this.live) !== undefined
+    return storeOf(path, this.added) !== undefined
   }
 
   /**
@@ -74,28 +67,25 @@ export class OccupiedStores {
    * is `tidied`, by the rule that compares backups. Any other is a problem.
    */
   report({roots, service}: RestoreSite, backup: Backup): Record<'problems' | 'tidied', Prose[]> {
-    const storedBytes = new Map<ByteString, number>()
+    const storedSizes = new StoreSizes(this.stores)
     const incomplete = new Set<ByteString>()
     const renamed = new Set<ByteString>()
-    for (const [path, {size = 0, state, type}] of this.live.size === 0 ? [] : collecting(this.tree)) {
-      const folder = storeOf(path, this.live)
-      if (folder === undefined || type === 'directory') continue
-
-      storedBytes.set(folder, (storedBytes.get(folder) ?? 0) + size)
-      if (state !== 'missing') continue
+    for (const [path, {size = 0, state, type}] of this.added.size === 0 ? [] : collecting(this.tree)) {
+      const folder = type === 'directory' ? undefined : storedSizes.add(path, size)
+      if (folder === undefined || state !== 'missing' || !this.added.has(folder)) continue
 
       incomplete.add(folder)
-      if (this.live.get(folder)!.added.has(path)) renamed.add(folder)
+      if (this.added.get(folder)!.has(path)) renamed.add(folder)
     }
 
     const problems: Prose[] = []
     const tidied: Prose[] = []
     for (const folder of incomplete) {
-      const {added, bytes} = this.live.get(folder)!
+      const hasNewFiles = this.added.get(folder)!.size > 0
       const stored = toText(storedPath(folder, roots))
       const name = nameOf(this.stores.get(folder)!, stored)
       const command = wholeCommand(stored, service, backup)
-      if (added.size > 0 && !renamed.has(folder) && bytes >= storedBytes.get(folder)! * MIN_KEPT_SHARE) {
+      if (hasNewFiles && !renamed.has(folder) && this.sizes.hasKeptEnough(folder, storedSizes)) {
         tidied.push(prose`left alone: ${name}, which has replaced some of its files. If it is damaged: ${command}`)
       } else {
         problems.push(prose`${name} has missing files, and comes back only as a whole. To restore it: ${command}`)

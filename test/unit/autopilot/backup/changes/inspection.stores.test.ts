@@ -81,6 +81,25 @@ for (const hasChecksums of [true, false]) {
 
       expect(codes()).to.eql(['component-empty'])
     })
+
+    it('a store that was put back into a new directory may tidy up', () => {
+      compact(2, 1)
+      service.components = [{name: '/srv', identity: 'other disk'}]
+      service.backUp({refilled: ['/srv']})
+
+      expect(codes()).to.eql([])
+    })
+
+    it("MongoDB's preallocated journal does not hide the loss of its collections", () => {
+      for (const name of ['WiredTiger', 'WiredTiger.turtle']) service.write(`/srv/mongo/${name}`, 100)
+      service.write('/srv/mongo/journal/WiredTigerLog.1', 10_000_000)
+      service.fill('/srv/mongo/collections', 20)
+      service.backUp()
+      service.remove(service.below('/srv/mongo/collections'))
+      service.backUp()
+
+      expect(codes()).to.eql(['files-lost'])
+    })
   })
 }
 

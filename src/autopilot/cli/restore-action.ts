@@ -103,7 +103,7 @@ export function planRestore(
       ...shown,
       text,
       // The files of a running application change constantly, so their list could never be confirmed in time.
-      ...(capabilities.startsService && {comparedText: text.split('\n')[0]!}),
+      ...(capabilities.startsService && {comparedText: String(text).split('\n')[0]!}),
       warnings: [...gaps, ...verdict.warnings, ...backupWarnings(backup, autopilot.timing.now()), ...warnings],
       alternatives: alternativesTo(order, capabilities, isEmpty, id),
       isEmpty,

@@ -56,7 +56,7 @@ describe('restores in place', () => {
     const [from] = expectOk(await lab.list())
     const runs = lab.open().part(RestoreRuns)
     const {text} = expectOk(await runs.preview(lab.service, {from: from!, inPlace: true}, false, true))
-    expect(text.replaceAll(lab.source, '').split('\n').slice(1)).to.deep.equal([
+    expect(String(text).replaceAll(lab.source, '').split('\n').slice(1)).to.deep.equal([
       '1 changed file would be replaced:',
       '  /cat.jpg',
       '2 files that the backup lacks would be moved aside:',

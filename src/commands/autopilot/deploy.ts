@@ -12,6 +12,7 @@ import {aclOf, apiGrants} from '../../autopilot/setup/deploy/grants.js'
 import {adoptedContainer, deployedContainer} from '../../autopilot/setup/deploy/identity.js'
 import {readNeeds} from '../../autopilot/setup/deploy/read-needs.js'
 import {removeDeployment} from '../../autopilot/setup/deploy/remove.js'
+import {checkSshLogins} from '../../autopilot/setup/deploy/ssh-check.js'
 import {sshGrants, sshPlan} from '../../autopilot/setup/deploy/ssh.js'
 import {planTimeZone} from '../../autopilot/setup/deploy/time-zone.js'
 import {applyOptions, confirm} from '../../cli/change.js'
@@ -116,6 +117,11 @@ export default class AutopilotDeploy extends AutopilotCommand {
     steps.push(sshPlan(settings, needs, granted).join('\n'))
     if (flags['dry-run']) return this.present({dryRun: true, name, steps, ...access}, {text: steps.join('\n')})
 
+    this.progress.start('test the SSH logins')
+    const destination = {node: plan.node, isNew: existing === undefined}
+    await this.unwrap(checkSshLogins(await this.parts(flags), destination, granted.hosts))
+    this.progress.stop()
+
     for (const step of steps) this.note(step)
 
     await confirm(this, 'Install the autopilot there?', flags)
@@ -143,6 +149,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
   private async parts(flags: DeployFlags): Promise<DeployParts> {
     const {environment, runtime, signal} = this
     const [pve, context, options] = [await this.pve(), await this.settings(), applyOptions(this, flags)]
-    return {pve, context, environment, runtime, signal, batch: this.globals['no-input'], options, tls: flags.tls}
+    // The spinner would erase a question of ssh, and the command would seem to hang.
+    return {pve, context, environment, runtime, signal, batch: true, options, tls: flags.tls}
   }
 }

@@ -1,5 +1,5 @@
 import {defined} from '../defined.js'
-import {prose, runOn, type Prose} from '../text/advice.js'
+import {prose, runOn, type Advice, type Prose} from '../text/advice.js'
 import {shellLine} from '../text/shell-words.js'
 import {CONTAINER_ENVIRONMENT} from './container-environment.js'
 import {proxyCommand} from './proxy-command.js'
@@ -144,12 +144,22 @@ export function sshLabel({host, user}: SshTarget): string {
 /** Exit code of `ssh` if the connection fails. */
 export const SSH_FAILED = 255
 
-/** The hint for a failed connection to a node. Its command lets OpenSSH ask about an unknown host key. */
-export function nodeSshHint(node: string, target: SshTarget): Prose {
+/** The arguments that `ssh` and `ssh-copy-id` need to reach a target. */
+function loginWords(target: SshTarget): string[] {
   const port = target.port === undefined ? [] : ['-p', String(target.port)]
   const key = target.identityFile === undefined ? [] : ['-i', target.identityFile]
   const jump = target.jump === undefined ? [] : ['-o', `ProxyCommand=${jumpOptions(target.jump).ProxyCommand}`]
-  const test = runOn('this-computer')`ssh ${jump} ${port} ${key} ${sshLabel(target)} true`
+  return [...jump, ...port, ...key, sshLabel(target)]
+}
+
+/** The command that asks about a target's host key and password once, and authorizes the user's key there. */
+export function copyKeyCommand(target: SshTarget): Advice {
+  return runOn('this-computer')`ssh-copy-id ${loginWords(target)}`
+}
+
+/** The hint for a failed connection to a node. Its command lets OpenSSH ask about an unknown host key. */
+export function nodeSshHint(node: string, target: SshTarget): Prose {
+  const test = runOn('this-computer')`ssh ${loginWords(target)} true`
   return prose`Try it: ${test}. To use another address, user, port or key, add it to the context: ssh: {user: root, identityFile: …, hosts: {${node}: ADDRESS}}`
 }
 

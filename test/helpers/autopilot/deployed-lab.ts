@@ -161,6 +161,7 @@ export class DeployedLab {
       .callsFake((host) => ended(`user root\nhostname ${addressOf(host)}\nport 22\n`))
     sinon.stub(Ssh.prototype, 'run').callsFake(({host}, {line = ''}) => {
       if (this.closed.has(addressOf(host))) return ended('', 255)
+      if (line === 'true') return ended('')
 
       const address = addressOf(host)
       const [keyLine, , , program] = splitLine(line).slice(6)

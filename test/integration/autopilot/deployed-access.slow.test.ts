@@ -107,9 +107,10 @@ describe('the access of a deployed autopilot', () => {
     expect(store().of('guests').get(100)!.config).to.include({usb0: 'host=1a86:7523'})
   })
 
-  it('deploy fails if one node cannot be set up', async () => {
+  it('a repeated deploy fails if one node cannot be set up', async () => {
     lab = await DeployedLab.start({pveVersion: '9.2'})
     configure({backup: {storage: 'nas'}, services: [{name: 'dns', type: 'lxc', update: {strategy: 'apt'}}]})
+    await succeeds(lab.deploy())
     lab.closed.add(NODES[2]!)
     const {problems} = (await succeeds(lab.deploy(), 9)).json()
     expect(problems.join('\n')).to.match(/SSH to pve3: .*needed for updates of dns; restore tests of dns/)

@@ -35,6 +35,7 @@ interface ContainerRequest {
 /** The plan to create or start the autopilot's container. */
 interface ContainerPlan {
   readonly text: string
+  readonly node: string
   apply(options: ApplyOptions): ResultAsync<unknown, Failure>
 }
 
@@ -77,6 +78,7 @@ export function planContainer(
       const start = yield* pve.service(ExistingGuests).plan('lxc', expected, options)
       return ok<ContainerPlan>({
         text: start === undefined ? '' : existingStep(start.preview),
+        node: existing.node,
         apply: (apply) => markContainer(pve, name, existing, apply).andThen(() => start?.apply(apply) ?? okAsync()),
       })
     }
@@ -84,6 +86,7 @@ export function planContainer(
     const [plan] = yield* planGuests(pve, CONTAINERS, [batch!])
     return ok<ContainerPlan>({
       text: newGuestText('create', plan!.guest, terminalWidth(input.runtime.stdout)),
+      node: plan!.guest.node,
       apply: (apply) =>
         expectContainer(pve, name, description, apply)
           .andThen(() => plan!.apply(apply))

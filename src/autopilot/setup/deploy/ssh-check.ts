@@ -1,0 +1,66 @@
+import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {NodeRoutes} from '../../../cli/node/node-routes.js'
+import {Ssh} from '../../../cli/shell/ssh.js'
+import {compact} from '../../../domain/compact.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {copyKeyCommand, SSH_FAILED, sshLabel, type SshTarget} from '../../../domain/shell/ssh-command.js'
+import {prose, sentences, type Prose} from '../../../domain/text/advice.js'
+import {trimmedLines} from '../../../domain/text/lines.js'
+import type {DeployParts} from './deployment.js'
+import {distinctHosts, type ReachedHost} from './ssh.js'
+
+interface FailedLogin {
+  readonly target: SshTarget
+  readonly reason: string
+}
+
+/**
+ * Tries every SSH login of a deployment, without prompts. Fails with `unreachable` if the container's node refuses, or
+ * if any host does and the container is new. Otherwise the hosts only cause a warning, so that a broken host cannot
+ * block changes to a running autopilot. Also fails like `NodeRoutes.target` and `Ssh.run`.
+ */
+export function checkSshLogins(
+  {context, options, pve, runtime, signal}: DeployParts,
+  container: {readonly node: string; readonly isNew: boolean},
+  hosts: readonly ReachedHost[],
+): ResultAsync<void, Failure> {
+  const ssh = new Ssh(runtime, pve)
+  const routes = new NodeRoutes(runtime, pve, context.ssh)
+  return safeTry(async function* () {
+    const ownNode = yield* routes.target(container.node)
+    const targets: SshTarget[] = [ownNode]
+    for (const {node, target} of distinctHosts(hosts).filter((host) => host.node !== container.node)) {
+      targets.push(node === undefined ? target : await routes.target(node).unwrapOr(target))
+    }
+
+    const failed = compact(yield* ResultAsync.combine(targets.map((target) => tryLogin(ssh, target, signal))))
+    if (signal.aborted) return fail('interrupted', 'interrupted')
+    if (failed.length === 0) return ok()
+
+    const reasons = failed.map(({reason, target}) => `${sshLabel(target)} (${reason})`)
+    const message = `cannot log in over SSH without a prompt: ${reasons.join(', ')}`
+    if (container.isNew || failed.some(({target}) => target === ownNode)) {
+      return fail('unreachable', message, {hint: loginHint(failed), details: {reason: 'ssh'}})
+    }
+
+    options.onWarning?.(sentences(message, loginHint(failed)))
+    return ok()
+  })
+}
+
+/** Any exit code of the remote command counts as a login, because an SFTP server may have no shell. */
+function tryLogin(ssh: Ssh, target: SshTarget, signal: AbortSignal): ResultAsync<FailedLogin | undefined, Failure> {
+  return ssh
+    .run(target, {line: 'true', tty: false, batch: true, signal, stdin: 'none', stdout: 'keep', stderr: 'keep'})
+    .map(({exitCode, stderr}) => {
+      if (exitCode !== SSH_FAILED) return undefined
+      return {target, reason: trimmedLines(Buffer.from(stderr).toString()).at(-1) ?? `exit code ${exitCode}`}
+    })
+}
+
+function loginHint(failed: readonly FailedLogin[]): Prose {
+  return sentences(
+    ...failed.map(({target}) => prose`To set up the login to ${target.host}: ${copyKeyCommand(target)}`),
+    'If you have no SSH key, first create one with ssh-keygen. If your key has a passphrase, load it with ssh-add',
+  )
+}

@@ -1,5 +1,6 @@
 /** Question 3: is everything in the backup? */
 
+import {isAutopilotDisk} from '../backup/autopilot-disk.js'
 import {excludedDisks, nodeFolders} from '../backup/coverage.js'
 import {asSavedValues, PRIVILEGED, rootSettings, settingNames} from '../backup/root-settings.js'
 import {attachCommand} from '../device/disk-rules.js'
@@ -49,6 +50,7 @@ function excludedFaults({backups, guest, service}: GuestFacts, config: GuestConf
       return asDroppedOut(fault, guest.vmid, service !== undefined)
     }
 
+    if (isAutopilotDisk(guest, disk)) return []
     return disk.kind === 'unused' ? unchecked : [fault, ...unchecked]
   })
 }

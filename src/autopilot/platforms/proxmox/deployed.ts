@@ -9,11 +9,6 @@ import {deployAllows, type DeployOption, type ServiceSettings} from '../../core/
  */
 export const DEPLOYED_USER = 'homelab-autopilot@pve'
 /**
- * The Proxmox tag that helps users recognize the autopilot's container. Anyone can set a tag, so never rely on it when
- * deciding where to send secrets.
- */
-export const DEPLOYED_TAG = 'homelab-autopilot'
-/**
  * The resource pools in which the autopilot's API token may create guests. Permissions on individual VMIDs would not
  * last, because Proxmox VE removes them when the guest is deleted (`remove_vm_access` in pve-access-control).
  */

@@ -1,4 +1,5 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {isAutopilotDisk} from '../../../domain/backup/autopilot-disk.js'
 import {excludedDisks, nodeFolders, type ExcludedDisk} from '../../../domain/backup/coverage.js'
 import {asSavedValues, rootSettings} from '../../../domain/backup/root-settings.js'
 import {defined} from '../../../domain/defined.js'
@@ -53,7 +54,8 @@ export function componentsOf(pve: Pve, guest: Guest): ResultAsync<Component[], F
   })
 }
 
-function diskComponents({type, vmid}: Guest, current: Config, pending: Config): Component[] {
+function diskComponents(guest: Guest, current: Config, pending: Config): Component[] {
+  const {type, vmid} = guest
   const topic = commandTopic(type)
   const identity = identityOf(type, current).toLowerCase()
   const reasons = new Map(excludedDisks(type, current).map(({key, reason}) => [key, reason]))
@@ -71,6 +73,7 @@ function diskComponents({type, vmid}: Guest, current: Config, pending: Config): 
       const reason = reasons.get(name)
       if (reason === undefined) return {name, ...(identity !== '' && {identity}), ...defined({uid: uidOf(current)})}
       if (reason === 'bind mount') return {name, leftOut: REASONS[reason]}
+      if (isAutopilotDisk(guest, {key: name})) return {name, leftOut: 'this disk holds backups', isIntended: true}
       if (name in pending && !excludedAfterRestart.has(name)) {
         return {
           name,

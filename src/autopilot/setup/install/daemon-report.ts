@@ -1,10 +1,10 @@
 import os from 'node:os'
 import type {BaseCommand} from '../../../cli/base-command.js'
+import {DEPLOYED_TAG} from '../../../domain/backup/autopilot-disk.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {DEPLOYED_TAG} from '../../platforms/proxmox/deployed.js'
 import {daemonText} from './install.js'
 
 /** Tells the user whether a daemon runs on this machine or in a container, and returns the state of the local daemon. */

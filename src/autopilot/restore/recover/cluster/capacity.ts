@@ -1,4 +1,4 @@
-import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {amountText, dataNeed, type DataNeed} from '../../../../domain/backup/data-size.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {POOL_RISK} from '../../../../domain/storage/pool-watch.js'
@@ -7,6 +7,7 @@ import type {Pve} from '../../../../repositories/pve.js'
 import type {ClusterReader} from '../../../../repositories/resource/reader.js'
 import type {StorageState} from '../../../../repositories/storage/node-storages.js'
 import {readDataSize} from '../../../../services/backup/data-size.js'
+import {isDeployedLogin} from '../../../platforms/proxmox/deployed.js'
 import {RECOVERY_SPACE_HINT} from '../../../platforms/proxmox/recover-guest.js'
 import {blockGuest, type PlannedGuest} from './guests.js'
 import {settingsOf} from './saved.js'
@@ -160,6 +161,9 @@ const TO_CONFIGURE: readonly (readonly [string, string])[] = [
  * fails.
  */
 export function checkPrivileges(reader: ClusterReader, login: string): ResultAsync<CheckNotes, Failure> {
+  // A drill in the autopilot's container has this token, but the owner recovers guests with another login.
+  if (isDeployedLogin(login)) return okAsync({problems: [], warnings: []})
+
   const missing = (needs: typeof TO_RESTORE, effect: string) =>
     safeTry(async function* () {
       const lacking: string[] = []

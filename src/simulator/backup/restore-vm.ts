@@ -243,6 +243,15 @@ async function restoreDisks(
   task.log(
     `CTIME: ${weekday} ${MONTHS[month - 1]} ${String(day).padStart(2)} ${pad(hour)}:${pad(minute)}:${pad(second)} ${year}`,
   )
+  try {
+    // `parse_backup_hints` in qemu-server checks every target storage before the configuration is replaced.
+    for (const key of Object.keys(contents.disks)) {
+      call.check(`/storage/${targetStorage(call, contents, key)}`, 'Datastore.AllocateSpace')
+    }
+  } catch (error) {
+    throw new PveError(500, `command '${command}' failed: ${errorText(error)}`)
+  }
+
   const made = new Map<string, VolumeRecord>()
   try {
     removeReplaced(call, old, contents)
@@ -288,18 +297,23 @@ async function restoreDisks(
   }
 }
 
+function targetStorage(call: Call, {config}: BackupContents, key: string): string {
+  const {file} = parseDrive(config[key] ?? '')
+  const [source = ''] = file.split(':', 1)
+  return call.text('storage') ?? (file.startsWith('/') ? 'local' : source)
+}
+
 function makeDisk(
   call: Call,
-  {config}: BackupContents,
+  contents: BackupContents,
   key: string,
   {size, used}: {size: number; used: number},
 ): VolumeRecord {
-  const drive = parseDrive(config[key] ?? '')
-  const [source = ''] = drive.file.split(':', 1)
-  const id = call.text('storage') ?? (drive.file.startsWith('/') ? 'local' : source)
+  const drive = parseDrive(contents.config[key] ?? '')
+  const id = targetStorage(call, contents, key)
   const storage = storageOnNode(call.world, id, call.node)
   const old = /\.(qcow2|raw|vmdk)$/.exec(drive.file)?.[1] ?? 'raw'
-  // `parse_backup_hints` in qemu-server checks every target storage, also in a restore over the same VM.
+  // The cloud-init drive is not among the disks that were checked first.
   call.check(`/storage/${id}`, 'Datastore.AllocateSpace')
   return allocateVolume(call.world, {
     storage: id,

@@ -79,6 +79,24 @@ describe('simulated volumes that no backup holds', () => {
       expect(stamps.bySlot(vmid)).to.deep.equal({})
     })
 
+    it('leaves a new VM outside its pool if the restore fails, without any setting if its storage is refused', async () => {
+      const userid = 'ann@pve'
+      const request = {archive, pool: 'tests'}
+      await api.call('POST', '/pools', {poolid: 'tests'})
+      await api.call('POST', '/access/users', {userid})
+      for (const path of ['/pool/tests', '/storage/nas', `/vms/${vmid}`]) {
+        await api.call('PUT', '/access/acl', {path, users: userid, roles: 'Administrator'})
+      }
+
+      expect(await api.task('POST', `${NODE}/qemu`, {...request, vmid: 301}, userid)).to.include('/storage/local-lvm')
+      breakRestores('fail')
+      await restore({...request, vmid: 302})
+
+      const configs = [301, 302].map((id) => api.world.store.of('guests').get(id)?.config)
+      expect(configs).to.deep.equal([{}, {memory: '128'}])
+      expect(await api.call('GET', '/pools/tests')).to.deep.include({members: []})
+    })
+
     it('reuses the name of a lost disk', async () => {
       stamps.loseGuest(vmid, [])
       await restore()

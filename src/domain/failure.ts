@@ -11,7 +11,7 @@ export interface Failure {
   readonly message: string
   /** What to do next, with a command if possible. */
   readonly hint?: Prose
-  /** The part of `hint` that removes what a killed task has left. Keep it if you replace the hint. */
+  /** The part of `hint` that removes what a killed or failed task has left. Keep it if you replace the hint. */
   readonly cleanup?: Prose
   /** The failed or running task. */
   readonly upid?: string

@@ -1,6 +1,7 @@
 import path from 'node:path'
 import {defined} from '../../domain/defined.js'
 import {parseVmidSpan} from '../../domain/guest/vmid.js'
+import {AUTOPILOT_TEST_VMIDS} from '../../domain/restore-test/test-guest.js'
 import {parseDuration} from '../../domain/time/duration.js'
 import {secretOf, type ConfigContext} from '../core/config-context.js'
 import {secretCommandEnvironment} from '../core/programs/environment.js'
@@ -55,7 +56,7 @@ type RawMonitoring = NonNullable<RawCommon['monitoring']>
 const DEFAULT_UPDATE_SCHEDULE = '04:30'
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
-const DEFAULT_TEST_VMIDS = '99000-99099'
+const DEFAULT_TEST_VMIDS = `${AUTOPILOT_TEST_VMIDS.first}-${AUTOPILOT_TEST_VMIDS.last}`
 const DEFAULT_COOLDOWN_MS = HOUR_MS
 const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_UPLINK = ['1.1.1.1:443', '8.8.8.8:443', '9.9.9.9:443']

@@ -1,9 +1,12 @@
+import {isDiskKey} from '../guest-config/keys.js'
 import type {Guest} from '../guest.js'
 import type {VmidSpan} from '../guest/vmid.js'
 import {isOnline} from './isolation.js'
 
 /** The VMIDs of `backup test`. They are far from those of real guests, and from the autopilot's default range. */
 export const TEST_VMIDS: VmidSpan = {first: 900_000, last: 999_999}
+/** The default VMIDs of the autopilot's test guests. */
+export const AUTOPILOT_TEST_VMIDS: VmidSpan = {first: 99_000, last: 99_099}
 
 /** The tag on every temporary guest that a restore test creates. A second tag holds the ID of the test run. */
 export const TEST_TAG = 'homelab-test'
@@ -40,10 +43,17 @@ export function testRunOf(tags: readonly string[]): string | undefined {
 
 /**
  * True for the temporary guest of a restore test. Anybody could tag a real guest, so it must also be disconnected. A
- * guest has no tags until its restore ends.
+ * guest has no tags until its restore ends, and a failed restore leaves it without tags and disks.
  */
-export function isTestGuest({tags, vmid}: Guest, config: Readonly<Record<string, unknown>> | undefined): boolean {
+export function isTestGuest(
+  {tags, type, vmid}: Guest,
+  config: Readonly<Record<string, unknown>> | undefined,
+  autopilotVmids = AUTOPILOT_TEST_VMIDS,
+): boolean {
   if (config === undefined) return false
-  if (config['lock'] === 'create' && vmid >= TEST_VMIDS.first && vmid <= TEST_VMIDS.last) return true
+
+  const isReserved = [TEST_VMIDS, autopilotVmids].some(({first, last}) => vmid >= first && vmid <= last)
+  const isEmpty = !Object.keys(config).some((key) => isDiskKey(type, key))
+  if (isReserved && (isEmpty || config['lock'] === 'create')) return true
   return testRunOf(tags) !== undefined && !isOnline(config)
 }

@@ -5,6 +5,7 @@ import {auditReport, type AuditOptions, type AuditReport} from '../../domain/aud
 import {asReported} from '../../domain/cluster/stalled.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {byVmid, type Guest} from '../../domain/guest.js'
+import type {VmidSpan} from '../../domain/guest/vmid.js'
 import {isTestGuest} from '../../domain/restore-test/test-guest.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {within} from '../operation/within.js'
@@ -23,6 +24,8 @@ interface AuditQuery extends Omit<AuditOptions, 'isSelection'> {
   readonly vmids?: readonly number[]
   /** True if all guests include the templates. */
   readonly templates?: boolean
+  /** The VMIDs of the autopilot's test guests. Default: `AUTOPILOT_TEST_VMIDS`. */
+  readonly testVmids?: VmidSpan
   /** The time limit for each request. */
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
@@ -47,6 +50,7 @@ export class BackupAuditService extends Service {
     signal,
     skip,
     templates,
+    testVmids,
     timeoutMs = TIMEOUT_MS,
     vmids,
   }: AuditQuery): ResultAsync<AuditFacts, Failure> {
@@ -73,7 +77,7 @@ export class BackupAuditService extends Service {
       const read = await Promise.all(
         guests.map((guest) => reader.read(guest).finally(() => onProgress?.(++done, guests.length))),
       )
-      const audited = read.filter(({config, guest}) => vmids !== undefined || !isTestGuest(guest, config))
+      const audited = read.filter(({config, guest}) => vmids !== undefined || !isTestGuest(guest, config, testVmids))
       const testGuests = read.filter((subject) => !audited.includes(subject)).map(({guest}) => guest)
       const servers = await storageServers(pve, requests, facts, audited)
       if (signal?.aborted) return fail('interrupted', 'the audit was interrupted')

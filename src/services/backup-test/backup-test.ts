@@ -251,7 +251,7 @@ export class BackupTestService extends Service {
 
       const cleaned = await this.cleanUp({...claim, upid: restore.upid})
       if (cleaned.isOk()) reserved.delete(vmid)
-      else trial.warnings.push(`the test guest ${vmid} was not deleted`)
+      else trial.warnings.push(sentences(`the test guest ${vmid} was not deleted`, cleaned.error.cleanup))
     }
 
     if (!hasEnded) return this.resultOf(subject, INTERRUPTED)
@@ -320,12 +320,11 @@ export class BackupTestService extends Service {
       .service(TestCleanupService)
       .remove(claim, waitOptions)
       .andTee(() => this.options.claims.remove(claim))
-      .orTee(
-        ({hint = prose`To delete it now: ${homelab`proxmox ${commandTopic(type)} delete ${vmid} --force`}`, message}) =>
-          waitOptions.onWarning?.(
-            prose`cannot delete the test guest ${vmid}; the next run will try again: ${message}. ${hint}`,
-          ),
-      )
+      .orTee(({cleanup, hint, message}) => {
+        const retry = cleanup === undefined ? '; the next run will try again' : ''
+        const fix = hint ?? prose`To delete it now: ${homelab`proxmox ${commandTopic(type)} delete ${vmid} --force`}`
+        waitOptions.onWarning?.(prose`cannot delete the test guest ${vmid}${retry}: ${message}. ${fix}`)
+      })
   }
 
   private resultOf(subject: Subject, verdict: Verdict): BackupTest {

@@ -46,7 +46,7 @@ export class TestGuestRemoval extends Service {
 
   /**
    * Deletes the incomplete guest of a restore task that has ended. Returns false if there is none, or if the VMID has
-   * been taken again.
+   * been taken again. If this login may not delete the guest, the failure's `cleanup` has the command for the owner.
    */
   deleteRemains(address: GuestAddress, upid: string, waitOptions: WaitOptions): ResultAsync<boolean, Failure> {
     const {guests, pve, taskList} = this
@@ -71,8 +71,12 @@ export class TestGuestRemoval extends Service {
         }
       }
 
-      yield* destroy()
-      return ok(true)
+      const destroyed = await destroy()
+      if (destroyed.isOk() || destroyed.error.kind !== 'permission') return destroyed.map(() => true)
+
+      // Proxmox VE adds a VM to its pool only after a successful restore, so the rights on that pool do not cover it.
+      const cleanup = prose`It is empty. Delete it with an administrator's login: ${homelab`proxmox ${commandTopic(type)} delete ${vmid}`}`
+      return err({...destroyed.error, hint: cleanup, cleanup})
     })
   }
 

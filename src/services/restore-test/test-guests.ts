@@ -290,7 +290,8 @@ export class TestGuests extends Service {
 
   private async deleteRemains(guest: GuestAddress, upid: string): Promise<void> {
     const deleted = await this.pve.service(TestGuestRemoval).deleteRemains(guest, upid, this.access.waitOptions())
-    if (deleted.isOk()) return
+    // The cleanup after the test meets the same refusal, and reports it.
+    if (deleted.isOk() || deleted.error.kind === 'permission') return
 
     const {cleanup, message} = deleted.error
     const warning = `could not delete the incomplete test guest ${guest.vmid}: ${message}`

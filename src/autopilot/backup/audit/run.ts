@@ -127,7 +127,8 @@ async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): P
   await identifyCluster(pve, autopilot.testRecord)
   const evidence = evidenceOf(autopilot, resources)
   const skip = (guest: Guest) => guest.template && serviceOfGuest(autopilot, guest) === undefined
-  const facts = await pve.service(BackupAuditService).collect({signal, skip, templates: true})
+  const testVmids = settings.restoreTests.vmids
+  const facts = await pve.service(BackupAuditService).collect({signal, skip, templates: true, testVmids})
   if (facts.isErr()) return err(facts.error)
   if (signal.aborted || settings !== autopilot.settings) return ok()
 

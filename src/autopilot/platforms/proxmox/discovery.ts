@@ -7,6 +7,7 @@ import {failAsync, type Failure} from '../../../domain/failure.js'
 import {groupBy} from '../../../domain/group-by.js'
 import {byVmid, type Guest} from '../../../domain/guest.js'
 import {isNameUnknown} from '../../../domain/guest/nameless.js'
+import {AUTOPILOT_TEST_VMIDS} from '../../../domain/restore-test/test-guest.js'
 import type {NodeStorage} from '../../../domain/storage/storage.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
 import {Service} from '../../../services/service.js'
@@ -105,7 +106,11 @@ export class AutopilotInventory extends Service {
    * @param wanted storage for the backups; by default the best one
    */
   draft(wanted?: string, isLeftOut: (guest: Guest) => boolean = () => false): ResultAsync<AutopilotDraft, Failure> {
-    return this.cluster.resources().andThen((resources) => {
+    const found = this.cluster.resources().map(async (resources) => ({
+      ...resources,
+      guests: await withoutTestGuests(this.pve, resources.guests, AUTOPILOT_TEST_VMIDS),
+    }))
+    return found.andThen((resources) => {
       const backupStorages = resources.storages.filter(({content}) => content.includes('backup'))
       const names = new Set(backupStorages.map(({storage}) => storage))
       const guests = resources.guests.filter((guest) => !isLeftOut(guest))

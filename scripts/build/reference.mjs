@@ -31,6 +31,10 @@ export const VARIABLES = [
     'HOMELAB_SIMULATOR_SSH',
     'Set to 1 to run the real ssh program and open real connections to guests even when the cluster is simulated. HOMELAB_SIMULATOR_SSH is intended for tests that replace ssh with a stub.',
   ],
+  [
+    'HOMELAB_FORWARDED_TZ',
+    "Set by homelab in a deployed autopilot's container: TZ changes only the printed times, and not the schedules.",
+  ],
   ['HOMELAB_STEP_DELAY_MS', 'Milliseconds after which a command without a terminal prints its steps. Default: 5000.'],
 ]
 export const FILES = [

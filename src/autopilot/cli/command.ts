@@ -19,7 +19,6 @@ import {guestLabel, commandTopic} from '../../domain/guest.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {counted} from '../../domain/text/lines.js'
 import {didYouMean} from '../../domain/text/suggest.js'
-import {localZone} from '../../domain/time/zone.js'
 import type {Pve} from '../../repositories/pve.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import {databaseName, DEFAULT_DATABASE, hasSeveralDatabases} from '../config/database-file.js'
@@ -55,7 +54,7 @@ import {unlistedGuests} from '../platforms/proxmox/unlisted.js'
 import {loadForwarding, WIRING} from '../wiring.js'
 import {clusterContext, contextWithoutSecrets, simulatorOf} from './cluster-context.js'
 import {transferLines, transferStep} from './output/transfers.js'
-import {isLocal, type TypedCommand} from './remote/command-line.js'
+import {defaultScheduleZone, isLocal, type TypedCommand} from './remote/command-line.js'
 import {isSimulated, simulatedHosts} from './simulation.js'
 
 const autopilotFlags = {
@@ -261,7 +260,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected load(more: Partial<AutopilotOptions> = {}): ResultAsync<AutopilotSettings, Failure> {
     return loadAutopilot(this.environment, {
       file: this.file,
-      timeZone: localZone(),
+      timeZone: defaultScheduleZone(this.runtime.env),
       signal: this.signal,
       onUnapproved: (file) =>
         this.note(prose`ignoring ${file}, which is not approved yet; to approve it: ${homelab`config trust ${file}`}`),

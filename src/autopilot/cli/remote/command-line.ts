@@ -1,6 +1,9 @@
+import fs from 'node:fs'
 import type {Interfaces} from '@oclif/core'
+import {Result} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import {dictionary} from '../../../domain/dictionary.js'
+import {isTimeZone, localZone, namedLocalZone} from '../../../domain/time/zone.js'
 import {isHostFolder} from '../../core/settings/host-folder.js'
 
 /** The command that the user typed, after parsing. */
@@ -14,6 +17,9 @@ export interface TypedCommand {
   /** The field names from `--json a,b`. They bypass the argument parser, so they are not in `tokens`. */
   readonly jsonFields: readonly string[] | undefined
 }
+
+/** This variable says that `TZ` is the zone of the user's machine, and not that of the container. */
+const FORWARDED_TZ = 'HOMELAB_FORWARDED_TZ'
 
 /**
  * Flags that select a config file or cluster on this machine. They are not forwarded to the autopilot's container,
@@ -97,7 +103,7 @@ export function remoteArguments({definitions, flags, id, jsonFields, tokens}: Ty
 
 /**
  * Returns the environment variables to forward to the autopilot's container, as `NAME=VALUE`. Only variables that set
- * flags or affect terminal output are included.
+ * flags or affect terminal output are included, and the time zone of this machine.
  */
 export function remoteVariables(
   {definitions}: TypedCommand,
@@ -105,7 +111,25 @@ export function remoteVariables(
 ): string[] {
   const forwarded = Object.entries(definitions).filter(([name]) => !SELECTORS.has(name))
   const ofFlags = compact(forwarded.map(([, flag]) => flag.env))
-  return [...ofFlags, 'FORCE_COLOR', 'NO_COLOR', 'TERM']
+  const variables = [...ofFlags, 'FORCE_COLOR', 'NO_COLOR', 'TERM']
     .filter((name) => env[name])
     .map((name) => `${name}=${env[name]}`)
+  const zone = namedLocalZone()
+  return zone === undefined ? variables : [...variables, `TZ=${zone}`, `${FORWARDED_TZ}=1`]
+}
+
+/**
+ * Returns the time zone of schedules and retention for a config file that sets none. A forwarded command prints times
+ * in the user's zone, but must prune by the same days as the daemon.
+ * @param link the system's link to its zone file; without it, the zone is UTC (localtime(5))
+ */
+export function defaultScheduleZone(
+  env: Readonly<Record<string, string | undefined>>,
+  link = '/etc/localtime',
+): string {
+  if (env[FORWARDED_TZ] === undefined) return localZone()
+
+  const file = Result.fromThrowable(() => fs.readlinkSync(link))().unwrapOr('')
+  const zone = /zoneinfo\/(.+)$/.exec(file)?.[1]
+  return zone !== undefined && isTimeZone(zone) ? zone : 'UTC'
 }

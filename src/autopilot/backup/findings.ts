@@ -7,7 +7,7 @@ import {zonedTimeFormatter} from '../../domain/time/format.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {isConsequence, isReplaced} from '../core/causes.js'
 import {repositoryAddress, withoutLogin} from '../core/settings/location.js'
-import {CLUSTER_EXPORT, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
+import {CLUSTER_EXPORT, isInCluster, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import type {StoredFinding, FindingDraft, FindingCode} from '../core/state/catalog-records.js'
 import {Outbox} from '../notifications/outbox.js'
 import {makesBackups} from './catalog/audited.js'
@@ -382,7 +382,8 @@ export const RESTIC_REPAIR_STEPS =
 export function repairHint(target: BackupTarget): Prose | undefined {
   const {backup, isImmutable, isPrimary, name} = target.destination
   const address = repositoryAddress(backup)
-  if (address === undefined) return undefined
+  // The backups of guests are on a Proxmox storage. Only their copies can be in the repository.
+  if (address === undefined || (isPrimary && isInCluster(target.service))) return undefined
 
   const where = isImmutable
     ? `${name} is immutable, so repair it on the backup server`

@@ -1,8 +1,10 @@
 import {expect} from 'chai'
+import {repairHint} from '../../../../src/autopilot/backup/findings.js'
 import {chooseBackup, heldBackups} from '../../../../src/autopilot/backup/lookup.js'
 import {scanTarget} from '../../../../src/autopilot/backup/scan.js'
 import {refreshTargets, verifyTarget} from '../../../../src/autopilot/backup/verify.js'
 import {runHistory} from '../../../../src/autopilot/core/runs/history.js'
+import {primaryTarget} from '../../../../src/autopilot/core/settings/target.js'
 import {failure} from '../../../../src/domain/failure.js'
 import {seededRandom} from '../../../helpers/autopilot/inspected-service.js'
 import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
@@ -37,6 +39,16 @@ describe('findings and alerts', () => {
     }))
     Object.assign(lab.source(), {contents: {sizeBytes: count * MIB, files}, components: [{name: '/photos'}]})
   }
+
+  it('a restic repair is advised for files and copies of guests, but not for vzdump archives', () => {
+    const backup = {...lab.autopilot.settings.backup, backend: 'restic', root: '/mnt/backups'} as const
+    const guest = primaryTarget({backup}, serviceNamed('db'))
+    const copy = {...guest, destination: {name: 'usb', prune: true, backup}}
+    const files = primaryTarget({backup}, serviceNamed('photos', {type: 'generic'}))
+
+    expect(repairHint(guest)).to.equal(undefined)
+    for (const target of [copy, files]) expect(String(repairHint(target))).to.contain('restic repair')
+  })
 
   describe('notices and problems', () => {
     it('a failure to compare file contents with the previous backup is reported, and the backup is kept', async () => {

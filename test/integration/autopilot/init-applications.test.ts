@@ -79,6 +79,10 @@ describe('autopilot init with a cluster and a Docker host', () => {
     expect((await init()).stderr).to.contain('may pause containers for some seconds')
   })
 
+  it('init shows progress while it searches a host', async () => {
+    expect((await init('--verbose')).stderr).to.contain('search root@apps for services')
+  })
+
   it('--mount is refused for files on this machine', async () => {
     expect((await init('--mount nas:2TiB --copy-to ./usb')).stderr).to.contain('cannot see the files of this machine')
   })

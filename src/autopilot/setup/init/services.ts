@@ -39,7 +39,10 @@ export async function findOnHosts(
   const programs = init.programs().withSimulation(() => simulated)
 
   const setup = await hostSetup(init, hosts.length > 0 && !flags.replace, flags)
+  if (hosts.length > 0) command.progress.start(`search ${hosts.join(', ')} for services`)
+
   const found = await servicesOnHosts(hosts, programs, configFile, setup)
+  command.progress.stop()
   if (found.isErr()) return err(found.error)
 
   for (const [host, services] of found.value) {
@@ -84,7 +87,12 @@ async function hostSetup(init: InitContext, usesFile: boolean, flags: EsxiFlags)
   return {
     clock: runtime,
     signal,
-    esxiLogin: (target) => esxiLogin(target, {environment, flags, hosts, note, prompt, signal, keepSecret: keep}),
+    esxiLogin(target) {
+      // The login may ask questions, which the spinner would erase.
+      command.progress.stop()
+      const login = esxiLogin(target, {environment, flags, hosts, note, prompt, signal, keepSecret: keep})
+      return login.andTee(() => command.progress.start(`search ${target} for VMs`))
+    },
     warn: (text) => command.warning(text),
   }
 }

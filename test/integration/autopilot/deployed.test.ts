@@ -89,6 +89,20 @@ describe('a deployed autopilot', () => {
     expect(stderr).to.equal('note\n')
   })
 
+  it('a forwarded command gets the time zone of this machine', async () => {
+    program('echo "$TZ $HOMELAB_FORWARDED_TZ"')
+    expect((await homelab.run('autopilot runs')).stdout).to.equal('America/Los_Angeles 1\n')
+    expect(ssh.calls().at(-1)!.at(-1)).to.contain('TZ=America/Los_Angeles')
+  })
+
+  it('deploy never lets ssh ask a question', async () => {
+    program('true')
+    const earlier = ssh.calls().length
+    await deploy()
+    const calls = ssh.calls().slice(earlier)
+    expect(calls.filter((words) => words[0] !== '-G' && !words.includes('BatchMode=yes'))).to.deep.equal([])
+  })
+
   it('a forwarded command keeps its prompt out of redirected output', async () => {
     program('echo "Print it?" >&2; read -r answer; echo "kit $answer"')
     let prompts = ''

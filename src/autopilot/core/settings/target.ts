@@ -145,3 +145,9 @@ export function lacksStorage({details}: Failure): boolean {
 
 /** The hint for a Proxmox storage that the config file describes, but the cluster lacks. */
 export const ADD_STORAGE = prose`To add the storage: ${homelab`autopilot init`}`
+
+/** Returns the folder in which a destination keeps its files on the autopilot's machine, if it has one. */
+export function localFolder({repository, root}: BackupSettings): string | undefined {
+  const address = repository ?? root
+  return address?.startsWith('/') === true ? address : undefined
+}

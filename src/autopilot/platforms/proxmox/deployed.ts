@@ -1,6 +1,11 @@
-import {ok, type Result} from 'neverthrow'
+import {ok, type Result, type ResultAsync} from 'neverthrow'
+import {readDisk, type DiskLine} from '../../../domain/device/disks.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
+import {isDiskKey} from '../../../domain/guest-config/keys.js'
+import type {Guest} from '../../../domain/guest.js'
+import {homelab, prose, type Advice} from '../../../domain/text/advice.js'
+import {GuestRepository} from '../../../repositories/guest/guests.js'
+import type {Pve} from '../../../repositories/pve.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {deployAllows, type DeployOption, type ServiceSettings} from '../../core/settings/settings.js'
 
@@ -18,6 +23,13 @@ export const DEPLOY_AGAIN = prose`Run this again on the machine that deployed th
 
 /** The name of the API token that `autopilot deploy` creates. */
 export const tokenOf = (container: string): string => `${DEPLOYED_USER}!${container}`
+
+export const DEFAULT_CONTAINER = 'autopilot'
+
+/** Returns the command that takes over a restored container. */
+export function adoptCommand(name: string, vmid: number | string): Advice {
+  return homelab`autopilot deploy ${name === DEFAULT_CONTAINER ? [] : [name]} --adopt ${vmid}`
+}
 
 export const isDeployedLogin = (login: string): boolean => login.startsWith(tokenOf(''))
 
@@ -42,5 +54,14 @@ export async function checkEnabled(
   return fail('permission', message, {
     hint: prose`To do it once with your own login, add --local. To allow it, set deploy.${option} to true in the config file, then run: ${homelab`autopilot deploy`}`,
     details: {reason: 'not-enabled', setting: `deploy.${option}`},
+  })
+}
+
+/** Returns the disks of a guest. Fails with the API's error, such as `unreachable`. */
+export function readDisks(pve: Pve, guest: Guest): ResultAsync<DiskLine[], Failure> {
+  const config = pve.repository(GuestRepository).config(guest)
+  return config.map((values) => {
+    const keys = Object.keys(values).filter((key) => isDiskKey(guest.type, key))
+    return keys.map((key) => readDisk(guest.type, key, String(values[key])))
   })
 }

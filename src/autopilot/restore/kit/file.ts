@@ -21,6 +21,19 @@ const kitSchema = z.strictObject({
   variables,
   files: variables,
   ssh: z.optional(z.strictObject({config: text, known_hosts: text, key: text})),
+  /** The container of a deployed autopilot, if backups are on one of its disks. Unknown facts are absent. */
+  container: z.optional(
+    z.strictObject({
+      name,
+      vmid: text,
+      /** The storage and the volume of that disk, and the folder of the backups on it. */
+      storage: text,
+      volume: text,
+      path: text,
+      /** The storage that has the backups of the container itself. */
+      backed_up_to: text,
+    }),
+  ),
   signing_key: z.optional(signingKey),
   storages: z.optional(z.array(storageSchema)),
   /**

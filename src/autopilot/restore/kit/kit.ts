@@ -5,13 +5,13 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import {replaceFile} from '../../../config/replace-file.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {homelab, prose, runOn, type Advice, type Prose} from '../../../domain/text/advice.js'
+import {homelab, prose, runOn, type Prose} from '../../../domain/text/advice.js'
 import {formatTimeWithZone} from '../../../domain/time/format.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {THIS_MACHINE, repositoryAddress} from '../../core/settings/location.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
-import {bundleTargets, destinationsOf, isEncrypted, isInCluster} from '../../core/settings/target.js'
+import {bundleTargets, destinationsOf, isEncrypted, isInCluster, localFolder} from '../../core/settings/target.js'
 import {repositoryLogin} from '../../destinations/restic/login.js'
 import {readConfig, signingKeyText} from '../bundle/collect.js'
 import {backupStorages, withStorageSecrets} from '../bundle/storages.js'
@@ -19,6 +19,7 @@ import {tryWriting} from '../recover/working-config.js'
 import {NO_CLUSTER} from '../survival/cluster-map.js'
 import {Locations} from '../survival/locations.js'
 import {accessTo} from './access.js'
+import {containerInKit, containerSteps, diskText, withoutContainer, type KitStep} from './container.js'
 import {kitRisks, kitYaml, type KitContent} from './file.js'
 import {hostsInKit} from './hosts.js'
 import {printedKits, rememberKit, sectionDigest, unprintedKeys, unprintedPasswords, type PrintedKit} from './printed.js'
@@ -42,7 +43,9 @@ export interface Kit {
   /** The files that make up the recovery kit, with their names and content. */
   readonly files: readonly {readonly name: string; readonly text: string}[]
   /** The commands to run after a disaster, in order, each with its purpose. */
-  readonly steps: readonly {readonly why: string; readonly command: Advice}[]
+  readonly steps: readonly KitStep[]
+  /** Set if backups are on a disk of the autopilot's container: where they are, and what to do without the container. */
+  readonly container?: {readonly disk: string; readonly fallback: Prose}
   /** Fingerprints of the encryption keys that the recovery kit gives access to, by storage. */
   readonly keys: Readonly<Record<string, string>>
   /**
@@ -88,13 +91,22 @@ export function recoveryKit(
     const generated = destination && (await generatedPassword(autopilot, destination))
     const stored = settings.services.filter(({backup}) => backup).map((service) => service.name)
     const address = (content.repository ?? content.folder ?? '').replace(/\/\/[^/]*@/, '//')
+    const {container} = content
+    const copy = bundleTargets(settings).find((target) => localFolder(target.destination.backup) === undefined)
+    const steps =
+      container === undefined
+        ? [...(settings.monitoring.cluster ? CLUSTER_STEPS : []), {why: 'Restore the homelab', command: COMMAND}]
+        : [...CLUSTER_STEPS, ...containerSteps(container)]
     const kit: Kit = {
       computer: os.hostname(),
       at: new Date(timing.now()).toISOString(),
       places:
         destination === undefined ? [] : [{name: destination.name, address, services: destination.services ?? stored}],
       files: [{name: 'kit.yaml', text: kitYaml({...content, ...defined({generated_password: generated})})}],
-      steps: [...(settings.monitoring.cluster ? CLUSTER_STEPS : []), {why: 'Restore the homelab', command: COMMAND}],
+      steps,
+      ...(container && {
+        container: {disk: diskText(container), fallback: withoutContainer(container, content, copy?.destination.name)},
+      }),
       keys,
       risks: kitRisks(content, destination !== undefined && isEncrypted(destination.backup)),
       ...(hostNotes.length > 0 && {hostNotes}),
@@ -175,6 +187,7 @@ function draftKit(
     const storages = await storageDraft(autopilot, destination, withNodeSecrets)
     const hosts = await hostsInKit(autopilot)
     const key = signingKeyText(autopilot, false)
+    const container = destination && (await containerInKit(autopilot, environment, destination))
     // If the config is backed up to a local folder, it may be lost with this machine, while guest backups on a Proxmox
     // Backup Server survive. In that case, also print the config files in the recovery kit.
     const address = opener.content.repository ?? opener.content.folder
@@ -182,8 +195,20 @@ function draftKit(
       address?.startsWith('/') === true && storages.content.storages?.some(({type}) => type === 'pbs') === true
     const fallback = isAtRisk ? yield* configDraft(autopilot, environment) : undefined
     return ok({
-      content: {...opener.content, ...defined({signing_key: key}), ...storages.content, ...fallback?.content},
-      sections: {...fallback?.sections, ...opener.sections, key: key ?? '', ...storages.sections, ...hosts.sections},
+      content: {
+        ...opener.content,
+        ...defined({container, signing_key: key}),
+        ...storages.content,
+        ...fallback?.content,
+      },
+      sections: {
+        ...fallback?.sections,
+        ...opener.sections,
+        key: key ?? '',
+        ...storages.sections,
+        ...hosts.sections,
+        ...defined({disk: container?.volume}),
+      },
       hostNotes: Object.values(hosts.sections).flat(),
       keys: storages.keys,
       missing: [...opener.missing, ...storages.missing, ...hosts.missing, ...(fallback?.missing ?? [])],
@@ -309,13 +334,25 @@ async function differs(autopilot: Autopilot, environment: AppEnvironment, printe
 }
 
 /** Returns the instructions and warnings that are printed with the recovery kit. */
-export function kitNotes({at, hostNotes = [], missing, risks, steps}: Kit): string[] {
+export function kitNotes({at, container, hostNotes = [], missing, risks, steps}: Kit): string[] {
+  const introduction =
+    container === undefined
+      ? [
+          'After a disaster, save this kit as kit.yaml on a Linux machine with homelab, restic and zstd. Lines with # can be omitted.',
+          'A recovery does not run on Windows or macOS. The new Proxmox VE node or a VM can be that Linux machine.',
+        ]
+      : [
+          `Backups are on ${container.disk}. Never delete or format that disk.`,
+          'If the container still runs, you need only the last step. If the node is lost, follow all steps on any computer with homelab.',
+        ]
   return [
     `Created on ${formatTimeWithZone(at)}. Keep this recovery kit in a different building from your servers.`,
     ...risks.map((risk) => `Anyone who has this kit can ${risk}.`),
-    'After a disaster, save this kit as kit.yaml on a Linux machine with homelab, restic and zstd. Lines with # can be omitted.',
-    'A recovery does not run on Windows or macOS. The new Proxmox VE node or a VM can be that Linux machine.',
+    ...introduction,
     ...steps.map(({command, why}, index) => `${index + 1}. ${why}: ${String(command)}`),
+    ...(container === undefined
+      ? []
+      : [String(container.fallback), 'For --kit, save this kit as kit.yaml. Lines with # can be omitted.']),
     ...hostNotes,
     ...missing.map((item) => `This kit lacks ${item}.`),
   ]

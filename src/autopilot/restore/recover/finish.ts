@@ -1,10 +1,13 @@
 import type {Result} from 'neverthrow'
 import {isScalar, parseAllDocuments, visit, type visitor} from 'yaml'
+import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import type {Failure} from '../../../domain/failure.js'
 import {homelab, inSequence, prose} from '../../../domain/text/advice.js'
+import {adoptCommand} from '../../platforms/proxmox/deployed.js'
 import type {Bundle} from '../bundle/bundle.js'
 import type {NameMapping, Note} from './cluster/types.js'
 import type {OpenedRecovery} from './open.js'
+import {isOldAutopilot} from './stored-guests.js'
 import type {RecoveryPlan, StepResult} from './types.js'
 
 const SUBJECT = 'autopilot'
@@ -20,14 +23,18 @@ const NO_JOBS: Note = {
  */
 export function installAutopilot(
   opened: OpenedRecovery,
-  {mapping, request}: RecoveryPlan,
+  {mapping, request, services}: RecoveryPlan,
 ): Result<StepResult, Failure> {
   // With `--only`, the plan may lack parts of the mapping that the installed file already has.
   const mayUpdate = request.only.length === 0
+  const adoptions = adoptionNotes(opened.bundle, services)
   return opened
     .install((text) => withMapping(text, mapping), mayUpdate)
     .map((installed) => {
-      if (installed === undefined) return {message: 'skipped, because a storage holds no config', manual: [NO_JOBS]}
+      if (installed === undefined) {
+        const manual = adoptions.length === 0 ? [NO_JOBS] : adoptions
+        return {message: 'skipped, because a storage holds no config', manual}
+      }
 
       const {configFile, kept} = installed
       const command = homelab`autopilot ${startCommand(opened.bundle)}`
@@ -42,8 +49,26 @@ export function installAutopilot(
           message: 'scheduled backups have not been started',
           hint: prose`Make sure that the old autopilot no longer runs. Then: ${inSequence(homelab`autopilot validate --online`, command)}`,
         },
+        ...adoptions,
       ]
       return {message: configFile, configFile, manual, ...(kept.length === 0 && {installedFile: configFile})}
+    })
+}
+
+/** Names the next step for each old autopilot among the recovered guests. */
+function adoptionNotes({guests}: Bundle, services: RecoveryPlan['services']): Note[] {
+  const isRecovered = (service: string): boolean =>
+    services.some(({action, name}) => name === service && action !== 'blocked')
+  return guests
+    .filter((guest) => guest.type === 'lxc' && isOldAutopilot(guest) && isRecovered(guest.service))
+    .map(({savedConfig, service, vmid}) => {
+      // Anyone who can write to the storage chooses this name, so it must not become a flag.
+      const name = /^[a-z\d][\w.-]*$/i.exec(parseSavedConfig(savedConfig).values['hostname'] ?? '')?.[0] ?? 'NAME'
+      return {
+        subject: service,
+        message: 'this container has the old autopilot, with its config and access to its backups',
+        hint: prose`To use it again: ${adoptCommand(name, vmid)}. Then, to restore lost folders and Docker services: ${homelab`autopilot recover`}`,
+      }
     })
 }
 

@@ -6,7 +6,7 @@ import {AUTOPILOT_FILE} from '../../../config/autopilot-files.js'
 import {configFolder} from '../../../config/locations.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {prose} from '../../../domain/text/advice.js'
+import {joinProse, prose} from '../../../domain/text/advice.js'
 import {recoveryFolder, SIGNING_KEY} from '../../config/load.js'
 import {withCleanup} from '../../core/drivers/payload.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
@@ -17,6 +17,7 @@ import {readConfig} from '../bundle/collect.js'
 import type {ConfigFile} from '../bundle/portable-config.js'
 import {addCommand} from '../bundle/storages.js'
 import {smallText} from '../kit/access.js'
+import {containerSteps, diskText, withoutContainer} from '../kit/container.js'
 import {readKit, type KitContent} from '../kit/file.js'
 import {withMoves, type Moves} from './moves.js'
 import {
@@ -156,7 +157,7 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): ResultAs
 
     // If the backup of the configuration cannot be found, use the copy of the config files in the recovery kit.
     const isLost = read === undefined || (read.isErr() && read.error.kind === 'not-found' && kit.config !== undefined)
-    const stored = isLost ? bundleInKit(kit) : yield* read.mapErr((failed) => withAdvice(failed, advice))
+    const stored = isLost ? bundleInKit(kit) : yield* read.mapErr((failed) => withAdvice(failed, kit, advice))
     const access = isLost ? undefined : named
     const {config, destination, signingKey = knownKey} = stored.index
     const saved = yield* settingsIn(host, folder, config)
@@ -209,8 +210,17 @@ function edited(files: readonly ConfigFile[], edit: (text: string) => string): C
   return files.map((file) => (isSettings(file) ? {...file, text: edit(file.text)} : file))
 }
 
-function withAdvice(failed: Failure, advice: string | undefined): Failure {
+function withAdvice(failed: Failure, kit: KitContent, advice: string | undefined): Failure {
   if (advice === undefined || failed.kind === 'interrupted' || failed.kind === 'terminated') return failed
+
+  const {container, folder, repository = folder} = kit
+  const isAbsent = repository?.startsWith('/') === true && (failed.kind === 'not-found' || !fs.existsSync(repository))
+  if (container !== undefined && isAbsent) {
+    const steps = containerSteps(container).map(({command, why}, index) => prose`${index + 1}. ${why}: ${command}`)
+    const where = `That folder is on ${diskText(container)}. If the container still runs, you need only the last step.`
+    return {...failed, hint: joinProse([where, ...steps, withoutContainer(container, kit)], '\n')}
+  }
+
   return {...failed, hint: failed.hint === undefined ? advice : prose`${advice}. ${failed.hint}`}
 }
 

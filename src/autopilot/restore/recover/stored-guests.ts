@@ -179,9 +179,13 @@ function fateByAge([newest, previous]: readonly number[], latest: number): Disco
  * starting it can run its commands as root on the node.
  */
 export function startRisk(guest: Pick<StoredGuest, 'savedConfig' | 'type'>): string | undefined {
-  const values = valuesOf(guest)
-  if (values['tags']?.split(/[;, ]/).includes(DEPLOYED_TAG) === true) return 'it contains the old autopilot'
+  if (isOldAutopilot(guest)) return 'it contains the old autopilot'
 
-  const settings = riskySettings(guest.type, values)
+  const settings = riskySettings(guest.type, valuesOf(guest))
   return settings.length === 0 ? undefined : `its backup gives it access to the node (${settingNames(settings)})`
+}
+
+/** True if the configuration in a backup has the tag of a deployed autopilot. */
+export function isOldAutopilot(guest: Pick<StoredGuest, 'savedConfig'>): boolean {
+  return valuesOf(guest)['tags']?.split(/[;, ]/).includes(DEPLOYED_TAG) === true
 }

@@ -10,8 +10,8 @@ import {counted} from '../../../domain/text/lines.js'
 import {formatSize, parseSize} from '../../../domain/text/size.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
+import {readDisks} from '../../platforms/proxmox/deployed.js'
 import {refusalOf, typedAnswer} from '../add/questions.js'
-import {readDisks} from '../deploy/backup-disk.js'
 
 /** Where the container mounts the disk. */
 export const CONTAINER_ROOT = '/mnt/backups'

@@ -132,7 +132,11 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   const main = parse(checkFile).andThen((raw) =>
     options.text === undefined ? checkSecretPermissions(file.value, raw, environment) : ok(raw),
   )
-  const more = serviceFiles(source.value).map((copy): Result<readonly RawService[], ConfigProblem[]> => {
+  const saved = serviceFiles(source.value)
+  const unsaved = [...(options.serviceTexts?.keys() ?? [])].filter(
+    (name) => !saved.some((copy) => path.basename(copy) === path.basename(name)),
+  )
+  const more = [...saved, ...unsaved].map((copy): Result<readonly RawService[], ConfigProblem[]> => {
     const original = path.join(path.dirname(file.value), 'services.d', path.basename(copy))
     const replaced = options.serviceTexts?.get(original)
     if (replaced === undefined && options.serviceTexts?.has(original) === true) return ok([])

@@ -1,9 +1,12 @@
 import {Args, type Interfaces} from '@oclif/core'
+import {clusterContext} from '../../autopilot/cli/cluster-context.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {tokenOf} from '../../autopilot/platforms/proxmox/deployed.js'
+import type {AutopilotOptions} from '../../autopilot/config/load.js'
+import {DEFAULT_CONTAINER, tokenOf} from '../../autopilot/platforms/proxmox/deployed.js'
 import {createLoginLink} from '../../autopilot/server/dashboard/access/login-codes.js'
 import {DeployedAccess} from '../../autopilot/setup/deploy/access.js'
-import {backupDiskWarning} from '../../autopilot/setup/deploy/backup-disk.js'
+import {Adoption, missingConfigFile} from '../../autopilot/setup/deploy/adoption.js'
+import {backupDiskWarning, checkOldDisks, keepContainer} from '../../autopilot/setup/deploy/backup-disk.js'
 import {planContainer, programFor} from '../../autopilot/setup/deploy/container-plan.js'
 import {Deployment, type DeployParts} from '../../autopilot/setup/deploy/deployment.js'
 import {deployFlags, CONTAINER_FLAGS} from '../../autopilot/setup/deploy/flags.js'
@@ -50,18 +53,29 @@ export default class AutopilotDeploy extends AutopilotCommand {
   static override flags = deployFlags
 
   protected override readonly needsCurrentFile = true
+  /** Set if the config comes from the adopted container. It is loaded from memory, because it is saved only later. */
+  #copy: (Partial<AutopilotOptions> & {readonly file: string}) | undefined
 
   /** Connects to the cluster in the config file instead of the current context. */
   override settings(): ReturnType<AutopilotCommand['settings']> {
-    return this.clusterContext().then((context) => this.unwrap(context))
+    const {environment, globals} = this
+    const found = this.#copy ? clusterContext(environment, this.#copy, globals.context) : this.clusterContext()
+    return found.then((context) => this.unwrap(context))
+  }
+
+  protected override load(more: Partial<AutopilotOptions> = {}): ReturnType<AutopilotCommand['load']> {
+    return super.load({...this.#copy, ...more})
   }
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotDeploy)
     const record = this.deploymentRecord()
-    const name = args.name ?? record?.name ?? 'autopilot'
-    const pve = await this.pve()
+    const name = args.name ?? record?.name ?? DEFAULT_CONTAINER
     const {adopt} = flags
+    const newFile = adopt === undefined || flags.remove ? undefined : missingConfigFile(this.environment, this.file)
+    if (newFile !== undefined) this.#copy = {file: newFile}
+
+    const pve = await this.pve()
     const found = await (adopt === undefined ? deployedContainer(pve, name) : adoptedContainer(pve, name, adopt))
     if (flags.remove) {
       const settings = await this.settingsWithGuests()
@@ -74,10 +88,41 @@ export default class AutopilotDeploy extends AutopilotCommand {
       )
     }
 
-    return this.deploy(name, this.unwrap(found), flags)
+    const existing = this.unwrap(found)
+    if (existing === undefined || newFile === undefined) return this.deploy(name, existing, flags)
+    return this.deployCopy(name, existing, newFile, flags)
   }
 
-  private async deploy(name: string, existing: Guest | undefined, flags: DeployFlags): Promise<object> {
+  /** Deploys the container's own config, and saves it as `file`. */
+  private async deployCopy(name: string, container: Guest, file: string, flags: DeployFlags): Promise<object> {
+    this.unwrap(programFor(flags.program, this.config.root, this.runtime.cwd))
+    const adoption = new Adoption(await this.parts(flags), container, file)
+    try {
+      if (await this.unwrap(adoption.isStopped())) {
+        const step = `start ${guestLabel(container)} to read its config, because this machine has no config file`
+        if (flags['dry-run']) return this.present({dryRun: true, name, steps: [step]}, {text: step})
+
+        this.note(step)
+        await confirm(this, 'Start the container?', flags)
+        await this.unwrap(adoption.start())
+      }
+
+      this.#copy = {...this.unwrap(await adoption.read()), file}
+      this.note(this.unwrap(adoption.plan(await this.fileSettings())))
+      if (!flags['dry-run']) await confirm(this, 'Is this your configuration?', flags)
+      return await this.deploy(name, container, flags, adoption)
+    } finally {
+      const stopped = await adoption.undoStart()
+      if (stopped.isErr()) await this.warning(`${guestLabel(container)} may still run: ${stopped.error.message}`)
+    }
+  }
+
+  private async deploy(
+    name: string,
+    existing: Guest | undefined,
+    flags: DeployFlags,
+    copy?: Adoption,
+  ): Promise<object> {
     const {config, prompt, runtime, signal, environment} = this
     const program = this.unwrap(programFor(flags.program, config.root, runtime.cwd))
     const [pve, settings, options] = [await this.pve(), await this.settingsWithGuests(), applyOptions(this, flags)]
@@ -89,6 +134,9 @@ export default class AutopilotDeploy extends AutopilotCommand {
     const mount = flags.mount ?? compact([settings.deploy?.mount])
     const diskWarning = await backupDiskWarning(pve, settings, existing, mount)
     if (diskWarning !== undefined) await this.warning(diskWarning)
+
+    const oldDisks = existing === undefined ? await this.unwrap(checkOldDisks(pve, settings, flags.mount)) : undefined
+    if (oldDisks !== undefined) await this.warning(oldDisks)
 
     const request = {...guest, ...(mount.length > 0 && {mount}), name, template: flags.template, timezone}
     const plan = await this.unwrap(planContainer(pve, existing, request, await this.settings(), input, options))
@@ -126,10 +174,12 @@ export default class AutopilotDeploy extends AutopilotCommand {
 
     await confirm(this, 'Install the autopilot there?', flags)
     this.progress.start(`deploy ${name}`)
+    if (copy !== undefined) await this.unwrap(copy.save())
     await this.unwrap(plan.apply(options))
     const container =
       (await this.unwrap(deployedContainer(pve, name))) ??
       this.fail('not-found', `the container ${name} no longer exists`)
+    await this.unwrap(keepContainer(pve, settings, container, flags.adopt !== undefined))
     // Reload the guest list: with `guests: all`, the new container is a service too.
     this.reloadGuests()
     const deployment = new Deployment(await this.parts(flags), await this.settingsWithGuests(), container)

@@ -1,3 +1,4 @@
+import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, okAsync, ResultAsync} from 'neverthrow'
@@ -6,6 +7,7 @@ import {GATE_REFUSAL} from '../../../src/autopilot/core/programs/program.js'
 import {tokenOf} from '../../../src/autopilot/platforms/proxmox/deployed.js'
 import {DeployedContainer} from '../../../src/autopilot/setup/deploy/container.js'
 import {FOLDER} from '../../../src/autopilot/setup/deploy/files.js'
+import {LIST_FILES} from '../../../src/autopilot/setup/deploy/foreign-config.js'
 import {Ssh} from '../../../src/cli/shell/ssh.js'
 import {failure} from '../../../src/domain/failure.js'
 import {SimulatedHostsService} from '../../../src/services/shell/simulated-hosts.js'
@@ -57,11 +59,18 @@ export class DeployedLab {
 
   static async start(options: SimulatorOptions): Promise<DeployedLab> {
     const lab = new DeployedLab(await startCluster(options))
-    const {fingerprint, tokenId, tokenSecret, url} = lab.cluster.simulator
-    const login = ['auth', 'login', url, '--fingerprint', fingerprint, '--token-id', tokenId, '--secret-stdin', '--use']
-    await runCommand(login, {configDir: lab.laptop.path, stdin: tokenSecret})
-    fs.writeFileSync(path.join(lab.laptop.path, 'program'), PROGRAM)
+    await lab.resetLaptop()
     return lab
+  }
+
+  /** Leaves only a login and the program on the laptop. */
+  async resetLaptop(): Promise<void> {
+    this.laptop.remove()
+    fs.mkdirSync(this.laptop.path, {mode: 0o700})
+    const {fingerprint, tokenId, tokenSecret, url} = this.cluster.simulator
+    const login = ['auth', 'login', url, '--fingerprint', fingerprint, '--token-id', tokenId, '--secret-stdin', '--use']
+    await runCommand(login, {configDir: this.laptop.path, stdin: tokenSecret})
+    fs.writeFileSync(path.join(this.laptop.path, 'program'), PROGRAM)
   }
 
   onLaptop(...argv: string[]): PromiseLike<RunOutcome> {
@@ -146,10 +155,20 @@ export class DeployedLab {
       return okAsync('')
     })
     sinon.stub(DeployedContainer.prototype, 'run').callsFake((_what, script, {words = []} = {}) => {
+      if (script === LIST_FILES) return okAsync(this.#listFiles())
       if (script.includes('known_hosts')) this.#knownHosts = words[1]!
       if (script.includes('node list') && this.hasWorkingToken) return okAsync('yes')
       if (!script.includes('validate --online')) return okAsync(script.includes('ssh-keygen') ? this.publicKey : '')
       return ResultAsync.fromSafePromise(this.inContainer('validate', '--online')).map(({stdout}) => stdout)
+    })
+  }
+
+  /** Runs the real script, and gives the files the paths that they have in a real container. */
+  #listFiles(): string {
+    const listing = execFileSync('/bin/sh', ['-c', LIST_FILES, 'sh', this.container.path], {encoding: 'utf8'})
+    return listing.trim().replaceAll(/(?<=^data )\S+/gm, (content) => {
+      const text = Buffer.from(content, 'base64').toString().replaceAll(this.container.path, FOLDER)
+      return Buffer.from(text).toString('base64')
     })
   }
 

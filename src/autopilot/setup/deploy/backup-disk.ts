@@ -1,15 +1,20 @@
-import {ok, type ResultAsync} from 'neverthrow'
-import {readDisk, type DiskLine} from '../../../domain/device/disks.js'
-import type {Failure} from '../../../domain/failure.js'
-import {isDiskKey} from '../../../domain/guest-config/keys.js'
+import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
+import {ownerOf} from '../../../domain/device/deletion.js'
+import {readDisk} from '../../../domain/device/disks.js'
+import {fail, type Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
-import {GuestRepository} from '../../../repositories/guest/guests.js'
+import {ConfigRepository} from '../../../repositories/guest/config.js'
 import type {Pve} from '../../../repositories/pve.js'
+import {NodeStorageRepository} from '../../../repositories/storage/node-storages.js'
+import {Inventory} from '../../../services/lookup/inventory.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {nameList} from '../../core/settings/notification.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
-import {isInCluster, storesFiles} from '../../core/settings/target.js'
+import {destinationsOf, isInCluster, localFolder, storesFiles} from '../../core/settings/target.js'
+import {DEPLOYED_TAG, readDisks} from '../../platforms/proxmox/deployed.js'
+import {shortList} from './grant-text.js'
 
 /**
  * Returns a warning if the autopilot's container would have no destination or no disk for its file backups.
@@ -40,11 +45,95 @@ export async function backupDiskWarning(
   return `the backups of ${nameList(names)} will go to the container's root disk, and may fill it. ${addDisk}`
 }
 
-/** Returns the disks of a guest. Fails with the API's error, such as `unreachable`. */
-export function readDisks(pve: Pve, guest: Guest): ResultAsync<DiskLine[], Failure> {
-  const config = pve.repository(GuestRepository).config(guest)
-  return config.map((values) => {
-    const keys = Object.keys(values).filter((key) => isDiskKey(guest.type, key))
-    return keys.map((key) => readDisk(guest.type, key, String(values[key])))
+/**
+ * Sets `protection` if the container holds backups, because deleting it would erase them. Fails with the API's error.
+ * @param isAdopted also turns `onboot` on, which a recovery and `deploy --remove` turn off
+ */
+export function keepContainer(
+  pve: Pve,
+  settings: AutopilotSettings,
+  container: Guest,
+  isAdopted: boolean,
+): ResultAsync<unknown, Failure> {
+  const hasFolder = destinationsOf(settings).some(({backup}) => localFolder(backup) !== undefined)
+  return readDisks(pve, container).andThen((disks) => {
+    const holdsBackups = hasFolder || disks.some(({kind}) => kind === 'mount')
+    if (!holdsBackups && !isAdopted) return okAsync()
+
+    const values = {...(holdsBackups && {protection: '1'}), ...(isAdopted && {onboot: '1'})}
+    return pve.repository(ConfigRepository).change(container, `configure ${container.name}`, values)
   })
+}
+
+/** Lifts the container's protection for its deletion, and restores it if that fails. */
+export function withoutProtection(
+  pve: Pve,
+  container: Guest,
+  remove: () => ResultAsync<unknown, Failure>,
+): ResultAsync<unknown, Failure> {
+  const configs = pve.repository(ConfigRepository)
+  const set = (protection: string) => configs.change(container, `configure ${container.name}`, {protection})
+  return configs.settings(container).andThen(({now}) => {
+    if (now['protection'] !== '1') return remove()
+    return set('0').andThen(() => remove().orElse((failed) => set('1').andThen(() => err(failed))))
+  })
+}
+
+/**
+ * Checks a new container's disks against those of earlier autopilots. If one may still exist, returns a warning, or
+ * fails with `refused` if only `deploy.mount` asks for the new disk. Also fails if a storage cannot be listed.
+ * @param typed the `--mount` values
+ */
+export function checkOldDisks(
+  pve: Pve,
+  {deploy}: AutopilotSettings,
+  typed: readonly string[] | undefined,
+): ResultAsync<Prose | undefined, Failure> {
+  const mounts = compact([...(typed ?? []), deploy?.mount])
+  const storages = compact(mounts.map((mount) => readDisk('lxc', 'mp0', mount).storage))
+  return oldDisks(pve, storages).andThen((volumes) => {
+    if (volumes.length === 0) return ok(undefined)
+
+    const message = `the new backup disk would be empty, and the backups of an earlier autopilot may still be on ${shortList(volumes)}`
+    if (typed !== undefined) return ok(message)
+
+    const vmid = (volumes.length === 1 ? ownerOf(volumes[0]!) : undefined) ?? 'VMID'
+    return fail('refused', message, {
+      hint: prose`To keep them, restore that container if it is gone: ${homelab`proxmox backup restore ${vmid} --vmid ${vmid}`}. Then: ${homelab`autopilot deploy --adopt ${vmid}`}. If it has no backup, see your recovery kit. To create a new disk anyway, add --mount ${mounts[0]}`,
+      details: {volumes},
+    })
+  })
+}
+
+/** Lists the guest volumes on these storages that their guest does not use, or that belong to another autopilot. */
+function oldDisks(pve: Pve, names: readonly string[]): ResultAsync<string[], Failure> {
+  if (names.length === 0) return okAsync([])
+
+  return safeTry(async function* () {
+    const {guests, storages} = yield* pve.repository(Inventory).resources()
+    const found = new Set<string>()
+    for (const {available, node, storage} of storages) {
+      if (!available || !names.includes(storage)) continue
+
+      for (const {volume} of yield* pve.repository(NodeStorageRepository).volumes(node, storage)) {
+        if (/(?:subvol|vm)-\d+-disk-\d+(?:\.raw|\.subvol)?$/.test(volume)) found.add(volume)
+      }
+    }
+
+    const old: string[] = []
+    for (const volume of found) {
+      const owner = guests.find(({vmid}) => vmid === ownerOf(volume))
+      if (owner === undefined || (await isOldDiskOf(pve, owner, volume))) old.push(volume)
+    }
+
+    return ok(old)
+  })
+}
+
+/** A new guest may have got the VMID of the lost container. It then owns the volume, but does not use it. */
+function isOldDiskOf(pve: Pve, owner: Guest, volume: string): Promise<boolean> {
+  return readDisks(pve, owner)
+    .map((disks) => disks.find((disk) => disk.volume === volume))
+    .map((disk) => disk === undefined || (owner.tags.includes(DEPLOYED_TAG) && disk.kind !== 'rootfs'))
+    .unwrapOr(false)
 }

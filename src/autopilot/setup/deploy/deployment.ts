@@ -26,6 +26,7 @@ import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {tokenOf} from '../../platforms/proxmox/deployed.js'
 import {DeployedAccess} from './access.js'
 import {findApiRoute} from './api-route.js'
+import {withoutProtection} from './backup-disk.js'
 import {DeployedContainer, PROGRAM} from './container.js'
 import {filesToDeploy, loginFiles} from './files.js'
 import {aclOf, apiGrants} from './grants.js'
@@ -72,7 +73,6 @@ type Step = readonly [text: string, work: () => Promise<Result<unknown, Failure>
  */
 export class Deployment {
   readonly #access: DeployedAccess
-  private readonly ssh: Ssh
   readonly #key: DeployedKey
 
   constructor(
@@ -81,7 +81,6 @@ export class Deployment {
     private readonly container: Guest,
   ) {
     this.#access = parts.pve.service(DeployedAccess)
-    this.ssh = new Ssh(parts.runtime, parts.pve)
     this.#key = new DeployedKey(parts, settings, container.name ?? '')
   }
 
@@ -93,7 +92,7 @@ export class Deployment {
     const {container, parts, settings} = this
     const {context, environment, options, signal} = parts
     const name = container.name ?? ''
-    const opened = await this.open()
+    const opened = await openContainer(this.parts, this.container)
     const address = await parts.pve.service(AddressService).first(container, {family: 4})
     if (opened.isErr()) return err(opened.error)
     if (address.isErr()) return err(address.error)
@@ -183,7 +182,7 @@ export class Deployment {
     const {container, parts} = this
     const {options, pve} = parts
     const name = container.name ?? ''
-    const opened = await this.open()
+    const opened = await openContainer(this.parts, this.container)
     if (opened.isErr()) return err(opened.error)
 
     const inside = opened.value
@@ -196,9 +195,11 @@ export class Deployment {
         'delete the container',
         async () => {
           const jobs = await deletion.guestJobs()
-          return deletion
-            .plan(container, {stopFirst: true, purge: true, unreferencedDisks: false}, jobs)
-            .andThen((plan) => plan.apply(options))
+          return withoutProtection(pve, container, () =>
+            deletion
+              .plan(container, {stopFirst: true, purge: true, unreferencedDisks: false}, jobs)
+              .andThen((plan) => plan.apply(options)),
+          )
         },
       ],
       ['delete the deployment record', async () => forgetDeployment(parts.environment, this.identity)],
@@ -224,15 +225,7 @@ export class Deployment {
   }
 
   private get savedStateFile(): string {
-    return path.join(stateFolder(this.parts.environment), 'deployed', `${this.container.name ?? ''}.tgz`)
-  }
-
-  private async open(): Promise<Result<DeployedContainer, Failure>> {
-    const {batch, context, pve, signal} = this.parts
-    const target = await new NodeRoutes(this.parts.runtime, pve, context.ssh).target(this.container.node)
-    return target.map(
-      (found) => new DeployedContainer({ssh: this.ssh, container: this.container, target: found, batch, signal}),
-    )
+    return savedStateFile(this.parts.environment, this.container.name ?? '')
   }
 
   private async carryOut(steps: readonly Step[]): Promise<Result<void, Failure>> {
@@ -277,7 +270,7 @@ export class Deployment {
   async checkBackups(): Promise<Result<void, Failure>> {
     const {backup, copies} = this.settings
     const folders = compact([backup, ...copies.map((copy) => copy.backup)].map(({root}) => root))
-    const opened = await this.open()
+    const opened = await openContainer(this.parts, this.container)
     const listNonEmptyFolders = `for folder do [ ! -d "$folder" ] || [ -z "$(find "$folder" -type f -print -quit)" ] || echo "$folder"; done`
     const found = await opened.asyncAndThen((inside) =>
       inside.run('check for stored backups', listNonEmptyFolders, {words: folders}),
@@ -332,6 +325,20 @@ mv $new${STATE} ${STATE} && rm -r $new ${PACKED}`
       return inside.run('restore the autopilot state', unpack)
     })
   }
+}
+
+/** Returns the file in which `deploy --remove` saves the state of the container with this name. */
+export function savedStateFile(environment: AppEnvironment, name: string): string {
+  return path.join(stateFolder(environment), 'deployed', `${name}.tgz`)
+}
+
+/** Prepares to run scripts in a container. Fails if this machine has no SSH route to its node. */
+export async function openContainer(parts: DeployParts, container: Guest): Promise<Result<DeployedContainer, Failure>> {
+  const {batch, context, pve, runtime, signal} = parts
+  const target = await new NodeRoutes(runtime, pve, context.ssh).target(container.node)
+  return target.map(
+    (found) => new DeployedContainer({ssh: new Ssh(runtime, pve), container, target: found, batch, signal}),
+  )
 }
 
 /**

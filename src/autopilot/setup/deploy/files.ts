@@ -21,7 +21,7 @@ export const FOLDER = '/root/.config/homelab'
 /** The name of the saved cluster connection (context) in the autopilot's container, which has only one. */
 const CONTEXT = 'cluster'
 /** Matches config keys that read a secret from a file, an environment variable or a command on this machine. */
-const SOURCE = /^(\w+)_(command|env|file)$/
+export const SOURCE = /^(\w+)_(command|env|file)$/
 
 /** A file that `deploy` copies into the container. */
 export interface DeployedFile {

@@ -18,7 +18,7 @@ export const deployFlags = {
   ),
   adopt: Flags.integer({
     description:
-      'Trust the existing container with this VMID to run the autopilot. Needed once after you restore the container from a backup.',
+      'Trust the existing container with this VMID to run the autopilot. Needed once after you restore the container from a backup. If this machine has no config file, it gets that of the container.',
     helpValue: 'VMID',
   }),
   tls: Flags.boolean({
@@ -26,7 +26,9 @@ export const deployFlags = {
     default: true,
     description: 'Serve the dashboard over HTTPS, with a self-signed certificate. Use --no-tls behind a reverse proxy.',
   }),
-  remove: Flags.boolean({description: 'Delete the autopilot container, its API token and its SSH key.'}),
+  remove: Flags.boolean({
+    description: 'Delete the autopilot container, its API token and its SSH key. A stopped container is kept.',
+  }),
   'delete-backups': Flags.boolean({
     description: 'With --remove, delete the autopilot container even if it holds backups.',
   }),

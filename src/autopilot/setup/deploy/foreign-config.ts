@@ -1,0 +1,170 @@
+/**
+ * The one check for the config files that `deploy --adopt` takes from a container. Whoever controlled the container or
+ * its backup wrote them, and `deploy` reads their secrets on this machine.
+ */
+
+import path from 'node:path'
+import {ok, Result, safeTry} from 'neverthrow'
+import {Document, parseAllDocuments} from 'yaml'
+import {AUTOPILOT_FILE} from '../../../config/autopilot-files.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {replaceMachineSettings} from '../../config/hypervisor.js'
+import type {RawHypervisor} from '../../config/schema.js'
+import {withoutLogin} from '../../core/settings/location.js'
+import type {AutopilotSettings} from '../../core/settings/settings.js'
+import {YAML_STYLE, type ConfigFile} from '../../restore/bundle/portable-config.js'
+import {FOLDER, SOURCE} from './files.js'
+import {namedHosts} from './needs.js'
+
+/** Shell script that prints a line `KIND BASE64 PATH` for each file of the config folder $1, and then `end`. */
+export const LIST_FILES = `cd "$1" || exit 1
+for top in ${AUTOPILOT_FILE} services.d plugins.d secrets; do
+  [ -e "$top" ] || [ -L "$top" ] || continue
+  find "$top" ! -type d | while IFS= read -r file; do
+    if [ -L "$file" ] || [ ! -f "$file" ]; then printf 'link  %s\\n' "$file"; continue; fi
+    kind=data; [ ! -x "$file" ] || kind=program
+    content=$(base64 -w 0 <"$file") || exit 1
+    printf '%s %s %s\\n' "$kind" "$content" "$file"
+  done || exit 1
+done
+echo end`
+
+const LINE = /^(data|program|link) ([\w+/=]*) (.+)$/
+/** A part of a path that means the same on all systems. Windows ignores a final dot or space, and this excludes `..`. */
+const NAME = /^[\p{L}\p{N}_ .,=@+-]+(?<![. ])$/u
+const SERVICE_FILE = /^services\.d\/[^./][^/]*\.ya?ml$/
+/** An SSH destination that neither ssh nor the shell of a `ProxyCommand` reads as anything else. */
+const DESTINATION = /^[\w[:][\w.@:[\]-]*$/
+/** The keys whose values run, or choose what runs. restic takes commands from its variables and from an rclone address. */
+const RUNS = /^(?:check|command|environment_file|plugin|post|pre|repository|script|undo)$/
+/** The secrets get new names in their own folder, so that none can be a saved login of this machine. */
+const SECRETS = 'secrets/adopted'
+
+/** A checked copy of a container's config. */
+export interface ForeignConfig {
+  /** Paths are relative to the config folder. Only the config file and the files of `services.d` are not `binary`. */
+  readonly files: readonly ConfigFile[]
+  /** The settings and plugins that can run code, such as `pre: "sync"`. */
+  readonly programs: readonly string[]
+}
+
+interface Copying {
+  readonly found: ReadonlyMap<string, ConfigFile>
+  readonly folder: string
+  readonly files: ConfigFile[]
+  readonly programs: Set<string>
+}
+
+/**
+ * Converts the output of `LIST_FILES` to files for this machine. It reads and writes nothing here. The result uses only
+ * its own secret files, and has no cluster address, login, state folder or log file of its own. Fails with `refused`.
+ * @param folder the config folder on this machine
+ * @param hypervisor the cluster, as this machine knows it
+ */
+export function foreignConfig(
+  listing: string,
+  folder: string,
+  hypervisor: RawHypervisor,
+): Result<ForeignConfig, Failure> {
+  return safeTry(function* () {
+    const found = yield* parseListing(listing)
+    if (!found.has(AUTOPILOT_FILE)) return fail('refused', `${FOLDER}/${AUTOPILOT_FILE} does not exist`)
+
+    const copying: Copying = {found, folder, files: [], programs: new Set()}
+    for (const [name, file] of found) {
+      if (name.startsWith('plugins.d/')) {
+        copying.files.push(file)
+        copying.programs.add(name)
+      }
+
+      if (name !== AUTOPILOT_FILE && !SERVICE_FILE.test(name)) continue
+
+      const texts: string[] = []
+      for (const value of yield* parseValues(file)) {
+        const document = new Document(yield* withOwnSecrets(value, name, copying))
+        if (name === AUTOPILOT_FILE) replaceMachineSettings(document, hypervisor)
+        texts.push(document.toString(YAML_STYLE))
+      }
+
+      copying.files.push({path: name, text: texts.join('---\n')})
+    }
+
+    return ok({files: copying.files, programs: [...copying.programs]})
+  })
+}
+
+/** Returns the hosts to which `deploy` logs in for these settings. Fails with `refused` if one is not a plain address. */
+export function foreignHosts(settings: AutopilotSettings): Result<string[], Failure> {
+  const {hosts, sftpHosts} = namedHosts(settings)
+  const destinations = [...hosts, ...sftpHosts].map(({destination}) => destination)
+  const odd = destinations.find((destination) => !DESTINATION.test(destination))
+  if (odd !== undefined) return fail('refused', `${JSON.stringify(odd)} is not a plain SSH address`)
+  return ok([...new Set(destinations)])
+}
+
+function parseListing(listing: string): Result<Map<string, ConfigFile>, Failure> {
+  const lines = listing.split('\n')
+  if (lines.pop() !== 'end') return fail('refused', 'the list of its files is incomplete')
+
+  const files = new Map<string, ConfigFile>()
+  for (const line of lines) {
+    const [, kind, text = '', name = ''] = LINE.exec(line) ?? []
+    if (!name.split('/').every((part) => NAME.test(part))) {
+      return fail('refused', `the file name ${JSON.stringify(name)} is not allowed`)
+    }
+
+    if (kind !== 'data' && kind !== 'program') return fail('refused', `${name} is a link or a special file`)
+    files.set(name, {path: name, text, binary: kind})
+  }
+
+  return ok(files)
+}
+
+/** Returns the documents of a file as plain JSON values, so that no alias, merge or tag can hide a key. */
+function parseValues({path: name, text}: ConfigFile): Result<unknown[], Failure> {
+  const documents = [...parseAllDocuments(Buffer.from(text, 'base64').toString('utf8'), {merge: true})]
+  const convert = Result.fromThrowable(
+    () => JSON.parse(JSON.stringify(documents.map((document): unknown => document.toJS()))) as unknown[],
+  )
+  const values = documents.some(({errors}) => errors.length > 0) ? undefined : convert().unwrapOr(undefined)
+  return values === undefined ? fail('refused', `${name} is not valid YAML`) : ok(values)
+}
+
+/** Checks every key at any depth, as `filesToDeploy` resolves them, and copies the secrets that they name. */
+function withOwnSecrets(value: unknown, file: string, copying: Copying): Result<unknown, Failure> {
+  if (Array.isArray(value)) return Result.combine(value.map((item) => withOwnSecrets(item, file, copying)))
+  if (typeof value !== 'object' || value === null) return ok(value)
+
+  return safeTry(function* () {
+    const entries: [string, unknown][] = []
+    for (const [key, inner] of Object.entries(value)) {
+      // The next parser would take this key for a merge, which could bring back a removed setting.
+      if (key === '<<') return fail('refused', `${file} has a quoted merge key (<<)`)
+
+      const shown = key === 'repository' && typeof inner === 'string' ? withoutLogin(inner) : inner
+      if (RUNS.test(key)) copying.programs.add(`${key}: ${JSON.stringify(shown)}`)
+
+      const copied = SOURCE.test(key) ? copySecret(key, inner, file, copying) : withOwnSecrets(inner, file, copying)
+      entries.push([key, yield* copied])
+    }
+
+    return ok(Object.fromEntries(entries))
+  })
+}
+
+/** Returns the path that the secret will have on this machine. */
+function copySecret(key: string, value: unknown, file: string, copying: Copying): Result<string, Failure> {
+  if (!key.endsWith('_file')) {
+    return fail('refused', `${key} in ${file} would run a command or read a variable on this machine`)
+  }
+
+  const name = typeof value === 'string' ? path.posix.relative(FOLDER, path.posix.resolve(FOLDER, value)) : ''
+  const secret = copying.found.get(name)
+  if (secret === undefined) {
+    return fail('refused', `${key} in ${file} is ${JSON.stringify(value)}, which is not among the copied files`)
+  }
+
+  const target = `${SECRETS}/${copying.files.length}-${key.replace(/_file$/, '')}`
+  copying.files.push({path: target, text: secret.text, binary: 'data'})
+  return ok(path.join(copying.folder, target))
+}

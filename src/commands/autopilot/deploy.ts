@@ -96,7 +96,10 @@ export default class AutopilotDeploy extends AutopilotCommand {
   /** Deploys the container's own config, and saves it as `file`. */
   private async deployCopy(name: string, container: Guest, file: string, flags: DeployFlags): Promise<object> {
     this.unwrap(programFor(flags.program, this.config.root, this.runtime.cwd))
-    const adoption = new Adoption(await this.parts(flags), container, file)
+    const parts = await this.parts(flags)
+    await this.unwrap(checkSshLogins(parts, {node: container.node, isNew: false}, []))
+
+    const adoption = new Adoption(parts, container, file)
     try {
       if (await this.unwrap(adoption.isStopped())) {
         const step = `start ${guestLabel(container)} to read its config, because this machine has no config file`

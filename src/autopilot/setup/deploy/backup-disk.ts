@@ -1,4 +1,5 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {DEPLOYED_TAG} from '../../../domain/backup/autopilot-disk.js'
 import {compact} from '../../../domain/compact.js'
 import {ownerOf} from '../../../domain/device/deletion.js'
 import {readDisk} from '../../../domain/device/disks.js'
@@ -13,7 +14,7 @@ import {isWithin} from '../../core/programs/paths.js'
 import {nameList} from '../../core/settings/notification.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {destinationsOf, isInCluster, localFolder, storesFiles} from '../../core/settings/target.js'
-import {DEPLOYED_TAG, readDisks} from '../../platforms/proxmox/deployed.js'
+import {readDisks} from '../../platforms/proxmox/deployed.js'
 import {shortList} from './grant-text.js'
 
 /**

@@ -11,7 +11,7 @@ import type {DeploymentRecord} from '../../../config/deployments.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {SshSettings} from '../../../domain/shell/ssh-command.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
+import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {
   isRestore,
@@ -74,13 +74,30 @@ export async function forward(forwarding: Forwarding): Promise<Result<number, Fa
     })
   }
 
-  const {hint, message} = ended.error
-  const fallback = 'If the container no longer exists, add --local to run the command on this machine'
+  const {hint, kind, message} = ended.error
+  // A dead or reinstalled node does not answer, or not to this login. Other failures have their own advice.
+  const mayBeLost = kind !== 'not-found' && kind !== 'refused'
   return err({
     ...ended.error,
     message: `cannot reach the autopilot in the container ${record.name}: ${message}`,
-    hint: hint === undefined ? fallback : prose`${hint}. ${fallback}`,
+    hint: sentences(
+      hint,
+      mayBeLost && lostContainerAdvice(record, command.runtime.platform),
+      'To run this command on this machine, add --local',
+    ),
   })
+}
+
+/** Returns the recovery kit's steps for a lost container. A plain `deploy` would start without the old backups. */
+export function lostContainerAdvice({name}: DeploymentRecord, platform: NodeJS.Platform): Prose {
+  const restore =
+    platform === 'linux'
+      ? homelab`autopilot recover --storage STORAGE`
+      : homelab`proxmox backup restore VMID --vmid VMID`
+  return sentences(
+    prose`If the container is lost, follow the recovery kit, which names its storage and VMID. Restore it: ${restore}`,
+    prose`Then adopt it: ${homelab`autopilot deploy ${name} --adopt VMID`}`,
+  )
 }
 
 function checkForwardable({record: {file, name}, typed}: Forwarding): Result<void, Failure> {
@@ -120,7 +137,11 @@ function findContainer({command, connect, record, typed}: Forwarding): ResultAsy
     const container = yield* deployedContainer(pve, record.name)
     if (container === undefined) {
       return fail('not-found', 'the container does not exist', {
-        hint: prose`To recreate the container: ${homelab`autopilot deploy`}. To remove the deployment: ${homelab`autopilot deploy --remove`}`,
+        hint: sentences(
+          lostContainerAdvice(record, command.runtime.platform),
+          prose`To create a new container instead: ${homelab`autopilot deploy`}`,
+          prose`To remove the deployment: ${homelab`autopilot deploy --remove`}`,
+        ),
       })
     }
 

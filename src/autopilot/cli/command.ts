@@ -169,35 +169,39 @@ export abstract class AutopilotCommand extends BaseCommand {
     options?: Interfaces.Input<F, B, A>,
     argv?: string[],
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
-    // A recovery is never forwarded, so it can be refused before its questions.
-    if (this.needsLinux === 'recovery') this.unwrap(checkLinux(this.runtime.platform, this.needsLinux))
-
     const parsed = await super.parse(options, argv)
     this.hints = this.#withOwnFlags(this.hints)
     const {ctor, jsonFields} = this
     const id = this.id ?? ''
     const definitions = {...ctor.baseFlags, ...ctor.flags}
     const typed: TypedCommand = {id, definitions, flags: parsed.flags, tokens: parsed.raw, jsonFields}
-    const record = isLocal(typed) ? undefined : this.deploymentRecord()
+    const record = isLocal(typed) ? undefined : await this.forwardingTarget()
     if (record === undefined) {
       if (this.needsLinux !== undefined) this.unwrap(checkLinux(this.runtime.platform, this.needsLinux))
       return parsed
     }
 
     const {forward} = await loadForwarding()
-    const connect = async () => {
-      // Reach the autopilot's container through the cluster connection that was recorded at deployment. That works even
-      // if the config file is now invalid.
-      const {context: name, file} = record
-      const found = await (name === undefined
-        ? this.clusterContext()
-        : clusterContext(this.environment, {file, context: name}, this.globals.context))
-      return found.asyncAndThen((cluster) =>
-        this.tryConnection(cluster).map((connection) => ({pve: this.createPve(connection), ssh: cluster.ssh})),
-      )
-    }
-
+    const connect = () => this.connectToDeployment(record)
     throw new Forwarded(await this.unwrap(forward({command: this, typed, record, connect})))
+  }
+
+  /** Returns the deployment that the command is forwarded to; undefined to run it on this machine. */
+  protected async forwardingTarget(): Promise<DeploymentRecord | undefined> {
+    return this.deploymentRecord()
+  }
+
+  /** Connects to the cluster that was recorded at deployment. That works even if the config file is now invalid. */
+  protected async connectToDeployment({
+    context: name,
+    file,
+  }: DeploymentRecord): Promise<Result<{pve: Pve; ssh: ContextSettings['ssh']}, Failure>> {
+    const found = await (name === undefined
+      ? this.clusterContext()
+      : clusterContext(this.environment, {file, context: name}, this.globals.context))
+    return found.asyncAndThen((cluster) =>
+      this.tryConnection(cluster).map((connection) => ({pve: this.createPve(connection), ssh: cluster.ssh})),
+    )
   }
 
   /** Runs programs before there is a config file. */

@@ -190,6 +190,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
             await this.holdFullerBackups(autopilot, run, installed.configFile)
             return installed
           }),
+      hold: () => this.holdFullerBackups(autopilot, run, opened.configFile),
       applySettings: async () => ({
         staged: stagedRecords(environment, (await this.unwrap(this.clusterContext(autopilot.settings))).endpoints),
         keepSecret: (name, secret) =>

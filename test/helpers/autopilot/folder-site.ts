@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {DAY_MS} from '../../../src/domain/time/duration.js'
-import {runCommand, type RunOutcome} from '../cli/run-command.js'
+import {runCommand, type RunningCommand} from '../cli/run-command.js'
 import {alertChannel, type Site} from './back-to-ok.js'
 
 /** An installation in a temporary folder, which backs up the folder `photos` to `main`. */
@@ -39,7 +39,7 @@ export class FolderSite implements Site {
     this.write('homelab-autopilot.yaml', JSON.stringify(config))
   }
 
-  homelab(...argv: string[]): PromiseLike<RunOutcome> {
+  homelab(...argv: string[]): RunningCommand {
     const now = (): number => Date.now() + this.days * DAY_MS
     return runCommand(argv, {configDir: this.home, cwd: this.home, env: this.env, runtime: {now}})
   }

@@ -141,10 +141,22 @@ describe('a deployed autopilot', () => {
     expect((await homelab.run('autopilot restore dns --to nas:/srv/out')).stdout).to.contain('--to=nas:/srv/out')
   })
 
+  it('recover without a source is forwarded from every system, and asks nothing here', async () => {
+    program('echo "$@"; exit 9')
+    for (const platform of ['linux', 'darwin'] as const) {
+      const stdin = Object.assign(Readable.from([]), {isTTY: true})
+      const options = {exitCode: 9, terminalWidth: 80, runtime: {platform, stdin}}
+      const {stdout} = await homelab.run('autopilot recover --only photos', options)
+      expect(stdout).to.equal('autopilot recover --only=photos\n')
+    }
+  })
+
   it('--local and config file commands are not forwarded to the deployed autopilot', async () => {
     const calls = ssh.calls().length
     expect(await homelab.json('autopilot runs --local')).to.deep.equal([])
     await homelab.run('autopilot validate')
+    await homelab.run('autopilot recover --local', {exitCode: 2})
+    await homelab.run('autopilot recover --kit missing.yaml', {exitCode: 5})
     expect(ssh.calls()).to.have.length(calls)
   })
 
@@ -204,7 +216,13 @@ describe('a deployed autopilot', () => {
     expect((await homelab.json('autopilot status', {exitCode: 3})).error.code).to.equal('unreachable')
     await homelab.run('lxc stop autopilot --yes')
     await homelab.run('lxc delete autopilot --yes')
-    expect((await homelab.json('autopilot runs', {exitCode: 5})).error.code).to.equal('not-found')
+    const steps = /recover --storage STORAGE.*deploy autopilot --adopt VMID/
+    expect((await homelab.json('autopilot runs', {exitCode: 5})).error.hint).to.match(steps)
+    const {error} = await homelab.json('autopilot recover', {exitCode: 2})
+    expect(error.message).to.contain('missing backup source')
+    expect(error.hint).to.match(steps)
+    const onMac = await homelab.json('autopilot recover', {exitCode: 5, runtime: {platform: 'darwin'}})
+    expect(onMac.error.hint).to.match(/proxmox backup restore.*--adopt VMID/)
     await deploy('--remove')
     expect(await homelab.json('autopilot runs')).to.deep.equal([])
   })

@@ -13,7 +13,7 @@ import type {NameMapping, Note} from '../../restore/recover/cluster/types.js'
 import {movedPath} from '../../restore/recover/moves.js'
 import {foldersOf, sortNotes, type RecoveryReport, type ServiceReport} from '../../restore/recover/report.js'
 import {stoppedText} from '../../restore/recover/stored-guests.js'
-import type {PlannedService, RecoveryPlan} from '../../restore/recover/types.js'
+import type {PlannedService, RecoveryPlan, RecoveryRequest} from '../../restore/recover/types.js'
 
 const DELETED = 'Deleted before the disaster, and not restored'
 const MOUNT_FIRST =
@@ -70,20 +70,21 @@ export function planDocument(plan: RecoveryPlan): object {
 }
 
 export function planText(plan: RecoveryPlan): Prose {
-  const {bundle, deleted = [], mapping, problems, request, services, unsearched = []} = plan
+  const {deleted = [], mapping, problems, request, services, unsearched = []} = plan
   const {failures, manual, warnings} = sortNotes(plan.manual)
   const restored = services.filter(({action}) => action === 'restore')
   const bytes = restored.reduce((sum, {backup}) => sum + (backup?.sizeBytes ?? 0), 0)
   const kept = services.filter(({action, split}) => action === 'keep' && split === undefined).map(({name}) => name)
   return joinProse(
     [
-      'storage' in request.source
-        ? `Guests with backups on storage ${request.source.storage}`
-        : `Recovery bundle (config backup) from ${asTime(bundle.time)}, in ${bundle.destination}`,
+      sourceLine(plan),
       ...section('Problems', problems.map(noteLine)),
       ...section('Cannot be restored', [...compact(services.map(({reason}) => reason)), ...failures].map(noteLine)),
       ...section('Guests may be missing', unsearched.map(noteLine)),
-      ...section(`Restore ${counted(restored.length, 'service')} (${formatSize(bytes)})`, restored.map(plannedLine)),
+      ...section(
+        `Restore ${counted(restored.length, 'service')} (${formatSize(bytes)})`,
+        restored.map((planned) => plannedLine(planned, request)),
+      ),
       ...(restored.some(({kind}) => kind === 'files') ? ['', MOUNT_FIRST] : []),
       ...section('Existing files that will be kept', services.flatMap(keptLine)),
       ...section('Existing guests that will be kept, without checking their disks', kept),
@@ -149,7 +150,13 @@ function section(heading: string, items: readonly Prose[]): Prose[] {
   return items.length === 0 ? [] : ['', `${heading}:`, ...indented.map((item) => prose`  - ${item}`)]
 }
 
-function plannedLine(planned: PlannedService): string {
+function sourceLine({bundle, request: {source}}: RecoveryPlan): string {
+  if ('deployed' in source) return 'Folders and Docker services of the deployed autopilot. Guests are not restored.'
+  if ('storage' in source) return `Guests with backups on storage ${source.storage}`
+  return `Recovery bundle (config backup) from ${asTime(bundle.time)}, in ${bundle.destination}`
+}
+
+function plannedLine(planned: PlannedService, {source}: RecoveryRequest): string {
   const {backup, discovery, guest, isLate, kind, name, problem, restoreRun} = planned
   const details = [
     backup === undefined
@@ -158,7 +165,7 @@ function plannedLine(planned: PlannedService): string {
     guest && `VMID ${guest.vmid} on ${guest.node}`,
     discovery && guest?.wasRunning === false && stoppedText(discovery),
     kind === 'system' && 'restored to a folder, not in place',
-    isLate && 'restored after the guests have started',
+    isLate && !('deployed' in source) && 'restored after the guests have started',
     restoreRun && 'resumes the restore that an earlier recovery started',
     problem,
   ]

@@ -44,7 +44,7 @@ const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
   'autopilot:estimate': (flags) => flags['size'] !== undefined,
   'autopilot:schedule': () => true,
   'autopilot:init': () => true,
-  'autopilot:recover': () => true,
+  'autopilot:recover': (flags) => hasRecoverySource(flags),
   'autopilot:remove': () => true,
   'autopilot:rename': () => true,
   'autopilot:schema': () => true,
@@ -78,6 +78,11 @@ export function localPathFlag({definitions, flags, id}: TypedCommand): string | 
       flags[name] !== undefined,
   )
   return named && `--${named[0]}`
+}
+
+/** True if the flags of `autopilot recover` say where the backups are. */
+export function hasRecoverySource(flags: TypedCommand['flags']): boolean {
+  return (flags['from'] ?? flags['kit'] ?? flags['storage']) !== undefined
 }
 
 /** True for the command ID of `autopilot restore`, and for that of its alias. */

@@ -69,7 +69,10 @@ export interface OpenedRecovery {
  * with `not-found` if there is no bundle, with `refused` if it cannot be verified, and with `config-invalid` if the
  * recovery kit was mistyped.
  */
-export function openRecovery(host: RecoveryHost, source: RecoverySource): ResultAsync<OpenedRecovery, Failure> {
+export function openRecovery(
+  host: RecoveryHost,
+  source: Exclude<RecoverySource, {deployed: true}>,
+): ResultAsync<OpenedRecovery, Failure> {
   const {environment} = host
   return safeTry(async function* () {
     if ('kit' in source) {

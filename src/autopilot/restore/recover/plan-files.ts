@@ -9,6 +9,7 @@ import {kindOf} from '../../platforms/service-kinds.js'
 import type {Bundle} from '../bundle/bundle.js'
 import {restoreCommand} from './backups.js'
 import type {ClusterPlan, Note} from './cluster/types.js'
+import {hostProblem} from './deployed.js'
 import {hasIntactGuest, pathsWithData, runsIn, surveyHost} from './hosts.js'
 import {hasFolders, judgeSurvivors} from './kept.js'
 import {isMovable, isWritable, movedPath, type Moves} from './moves.js'
@@ -17,13 +18,14 @@ import {writtenPaths, type ServiceBackup} from './paths.js'
 import {earlierRestore, restoredWithGuest, splitOf, wasKept} from './records.js'
 import {providersByService} from './shared.js'
 import {needsRestore, splitPaths} from './split.js'
-import type {PlannedService, Split} from './types.js'
+import type {PlannedService, RecoveryRequest, Split} from './types.js'
 
 const MOVE_HINT = 'To choose another folder, add --map folder:OLD=NEW'
 
 interface FilePlanning {
   readonly autopilot: Autopilot
   readonly bundle: Bundle
+  readonly request: RecoveryRequest
   readonly moves?: Moves | undefined
   readonly isRehearsal?: boolean
   readonly cluster: ClusterPlan | undefined
@@ -103,6 +105,11 @@ async function planFiles(
   if (forbidden !== undefined) return blocked(service, {message: `you may not write to ${forbidden}`, hint: MOVE_HINT})
 
   const survey = await surveyHost(autopilot, service, backup, [])
+  // A deployed autopilot restores no guest that could bring the host back.
+  if (survey.isErr() && 'deployed' in planning.request.source) {
+    return blocked(service, hostProblem(service.host, survey.error))
+  }
+
   const timed: PlannedService =
     survey.isErr() || waitsForOthers(autopilot, chosen) ? {...planned, isLate: true} : planned
   const byPath = () => planPaths(autopilot, chosen, timed, earlier)

@@ -20,6 +20,7 @@ import {evidenceFor} from '../evidence.js'
 import {criticalNotices} from '../problems.js'
 import {findBackups, hasSigningKey, otherBackupNotes, unattendedChoice} from './backups.js'
 import type {ClusterPlan, Note} from './cluster/types.js'
+import {selectFolders} from './deployed.js'
 import {planWithGuests, guestsWithoutBackups} from './guests.js'
 import type {Moves} from './moves.js'
 import {blocked, planFileServices} from './plan-files.js'
@@ -63,7 +64,8 @@ interface Candidate {
 export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Failure> {
   const {autopilot, bundle, request} = planning
   return safeTry(async function* () {
-    const selected = yield* selectServices(autopilot.settings, bundle, request.only)
+    const requested = yield* selectServices(autopilot.settings, bundle, request.only)
+    const selected = 'deployed' in request.source ? yield* selectFolders(autopilot, requested, request.only) : requested
     const hasGuests = selected.some((service) => isInCluster(service))
     const isWhole = request.only.length === 0
     const hasExport = bundle.exportFiles.size > 0
@@ -150,7 +152,7 @@ export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Fail
  * @param configFile the temporary config file of the recovery
  */
 export function checkPlan(
-  {problems, services, unsearched = []}: RecoveryPlan,
+  {problems, request, services, unsearched = []}: RecoveryPlan,
   configFile: string,
 ): Result<void, Failure> {
   const isFutile = services.every(({action}) => action === 'blocked')
@@ -166,7 +168,7 @@ export function checkPlan(
   const title = problems.length > 0 ? 'cannot start the recovery' : 'nothing can be restored'
   return fail('refused', `${title}: ${subject}: ${String(message)}`, {
     // No config file has been installed, so a suggested restore needs the temporary one.
-    hint: forConfigFile(hint, configFile),
+    hint: 'deployed' in request.source ? hint : forConfigFile(hint, configFile),
     details: {problems: [...problems, ...causes]},
   })
 }

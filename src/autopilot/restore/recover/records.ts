@@ -1,7 +1,7 @@
 import {compact} from '../../../domain/compact.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
 import type {Moves} from './moves.js'
-import {restoreStep, STEPS, type RecoveryPlan, type Split, type StepResult} from './types.js'
+import {restoreStep, startStep, STEPS, type RecoveryPlan, type Split, type StepResult} from './types.js'
 
 const RECENT_STEPS = 100
 
@@ -42,16 +42,41 @@ export function lastMoves(state: AutopilotState): Moves | undefined {
 export function recoveryArguments(state: AutopilotState, run: string): string[] {
   const {map, only, overcommit, source} = recordedPlan(state, run)!.request
   return [
-    ...Object.entries(source).map(([flag, value]) => `--${flag}=${value}`),
+    ...Object.entries('deployed' in source ? {} : source).map(([flag, value]) => `--${flag}=${value}`),
     ...map.map((entry) => `--map=${entry}`),
     ...(overcommit ? ['--overcommit'] : []),
     ...only.map((service) => `--only=${service}`),
   ]
 }
 
-/** Returns the recorded restore steps of a service from all recoveries, newest first. */
+/** True if any service in the plan of a recovery has been backed up or started since that plan was made. */
+export function isOutdated(state: AutopilotState, run: string): boolean {
+  const plannedAt = state.step(run, STEPS.plan)?.endedAt
+  return recordedPlan(state, run)!.services.some(({name}) => isUsedSince(state, name, plannedAt))
+}
+
+function isUsedSince(state: AutopilotState, service: string, time = Infinity): boolean {
+  const steps = state.stepsOf(service, RECENT_STEPS, ['backup', 'start'])
+  return steps.some(({endedAt = 0, outcome}) => outcome === 'ok' && endedAt > time)
+}
+
+/** Returns the recorded restore steps of a service, newest first, without those of an earlier disaster. */
 export function restoreSteps(state: AutopilotState, service: string): ServiceStep<'recover'>[] {
-  return state.stepsOf(restoreStep(service), RECENT_STEPS, ['recover'])
+  const steps = state.stepsOf(restoreStep(service), RECENT_STEPS, ['recover'])
+  const end = steps.findIndex((step) => isHistory(state, service, step))
+  return end === -1 ? steps : steps.slice(0, end)
+}
+
+/**
+ * True if a service is back in use after a deployed autopilot's recovery. That autopilot keeps its state database, so
+ * the next disaster would otherwise look like a retry, in which a finished restore is never repeated.
+ */
+function isHistory(state: AutopilotState, service: string, {result, run, startedAt}: ServiceStep<'recover'>): boolean {
+  if (!('deployed' in recordedPlan(state, run)!.request.source)) return false
+
+  const isLeftStopped = (result?.held ?? result?.split?.ageConflict) !== undefined
+  const isStarted = state.step(run, startStep(service))?.outcome === 'ok' && !isLeftStopped
+  return isStarted || isUsedSince(state, service, startedAt)
 }
 
 /**

@@ -30,6 +30,8 @@ export interface RecoveryOptions extends RunOptions {
   applySettings(): Promise<Pick<ApplySettings, 'keepSecret' | 'staged'>>
   /** Installs the recovered config file and its secrets on this machine. */
   install(plan: RecoveryPlan): ResultAsync<StepResult, Failure>
+  /** Holds the backups that have more than the recovered services. Takes the place of `install` if deployed. */
+  hold(): Promise<void>
 }
 
 interface Target {
@@ -106,6 +108,11 @@ export class RecoveryRuns extends Runs<Target, 'recover', RecoveryOptions> {
       return options.install(plan).map((result) => ({...result, manual: [...lost, ...(result.manual ?? [])]}))
     }
 
+    if (name === STEPS.hold) {
+      await options.hold()
+      return ok({})
+    }
+
     if (name === STEPS.before || name === STEPS.after) return restoreSettings(autopilot, run, name, options)
 
     const planned = plan.services.find((service) =>
@@ -146,7 +153,7 @@ async function lostDisks(autopilot: Autopilot): Promise<Note[]> {
   return notes
 }
 
-function stepsOf({hasCluster, services}: RecoveryPlan): string[] {
+function stepsOf({hasCluster, request, services}: RecoveryPlan): string[] {
   const needs = services.map(({name, providers = []}) => ({name, dependsOn: [...providers]}))
   const withProviders = (name: string): string[] => inDependencyOrder([name], needs).map(restoreStep)
   const restores = (isWanted: (service: PlannedService) => boolean): string[] =>
@@ -160,7 +167,7 @@ function stepsOf({hasCluster, services}: RecoveryPlan): string[] {
     ...services
       .filter(({action, kind}) => kind !== 'system' && action !== 'blocked')
       .flatMap(({isLate, name}) => (isLate ? [...withProviders(name), startStep(name)] : startStep(name))),
-    STEPS.install,
+    'deployed' in request.source ? STEPS.hold : STEPS.install,
   ]
   return [...new Set(steps)]
 }

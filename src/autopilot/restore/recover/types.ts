@@ -8,11 +8,13 @@ import type {Moves} from './moves.js'
 /**
  * Where a recovery starts: a recovery kit file, a Proxmox storage, or a backup destination. The destination can be a
  * name from the config file, a folder, or a restic repository. With a kit, `from` is the current path of its folder.
+ * `deployed` stands for the destinations of the deployed autopilot that runs the recovery, and has no flag.
  */
 export type RecoverySource =
   | {readonly kit: string; readonly from?: string}
   | {readonly storage: string}
   | {readonly from: string}
+  | {readonly deployed: true}
 
 /** The command-line flags of a recovery. Running it again with the same flags resumes an interrupted recovery. */
 export interface RecoveryRequest {
@@ -188,6 +190,7 @@ export const STEPS = {
   before: 'restore cluster settings',
   after: 'restore pools, permissions, jobs and firewall',
   install: 'install the autopilot config',
+  hold: 'hold the backups that have more data',
 } as const
 
 export const restoreStep = (service: string): string => `restore service ${service}`

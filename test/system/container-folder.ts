@@ -41,7 +41,8 @@ case "$1" in
     eval "setsid $line >/var/log/homelab-autopilot.log 2>&1 </dev/null & echo \\$! >$pid";;
 esac`
 
-export function containerFolder(): ContainerFolder {
+/** @param env variables for every command in the container */
+export function containerFolder(env: Readonly<Record<string, string>> = {}): ContainerFolder {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-container-'))
   const [root, programs, log] = ['disk/root', 'programs', 'log'].map((name) => path.join(folder, name)) as [
     string,
@@ -80,11 +81,12 @@ export function containerFolder(): ContainerFolder {
   write(path.join(root, 'usr/local/sbin/systemctl'), SYSTEMCTL)
   write(path.join(programs, 'ssh'), SSH)
   const kill = path.join(folder, 'kill')
+  const variables = Object.entries({HOME: '/root', ...env}).map(([name, value]) => `${name}=${value}`)
   write(
     path.join(programs, 'pct'),
     `shift 3; printf '%s\\0' "$*" >>${log}
 [ "$(tr -cd '\\0' <${log} | wc -c)" != "$(cat ${kill} 2>/dev/null)" ] || { kill -KILL $CALLER; exit 1; }
-exec env -i HOME=/root PATH="$PATH" chroot ${root} "$@"`,
+exec env -i ${variables.join(' ')} PATH="$PATH" chroot ${root} "$@"`,
   )
   return {
     programs,

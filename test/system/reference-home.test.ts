@@ -1,0 +1,100 @@
+import fs from 'node:fs'
+import {expect} from 'chai'
+import {NOON} from '../helpers/cli/program.js'
+import {buildPostgresImage, POSTGRES_DATA, waitInContainer} from '../helpers/programs/database-images.js'
+import {describeAsRoot} from '../helpers/programs/docker.js'
+import {HOST, ReferenceHome} from './reference-home.js'
+
+/** Each test continues where the one before it has ended. */
+describeAsRoot('the disasters of the reference home', function () {
+  this.bail(true)
+  this.timeout(900_000)
+  let home: ReferenceHome
+  const at = (name: string): string => home.docker.at(name)
+  const docker = (...args: readonly string[]): string => home.docker.run('docker', ...args).trim()
+  const sql = (text: string): string => docker('exec', 'db', 'psql', '-XAt', '-U', 'postgres', '-c', text)
+  const running = (): string[] => docker('ps', '--format', '{{.Names}}').split('\n').filter(Boolean).sort()
+  const fingerprint = (name: string): string => home.docker.run('find', at(name), '-printf', '%p %i %C@\n')
+  const awaitDatabase = () => waitInContainer(home.docker, 'db', 'pg_isready')
+
+  /** Returns the commands that a text suggests. Each has a line of its own, or ends one. */
+  const commandsIn = (text: string): string[] =>
+    [...text.matchAll(/(?:^|: ) *((?:homelab|ssh|ssh-keygen) .*)$/gm)].map(([, command]) => command!)
+
+  /** What a recovery of the Docker host must leave alone. */
+  const autopilotState = (): string[] => [
+    home.container.read('/root/.config/homelab/homelab-autopilot.yaml'),
+    home.container.read('/run/homelab-autopilot.pid'),
+    ...home.cluster.requests.filter(({method}) => method !== 'GET').map(({path}) => path),
+  ]
+
+  function addPhoto(id: number): void {
+    home.write(`data/library/${id}.jpg`, `photo ${id}`)
+    sql(`INSERT INTO photos VALUES (${id})`)
+  }
+
+  before(async () => {
+    home = new ReferenceHome()
+    await home.start()
+    const shared = {image: buildPostgresImage(home.docker), network_mode: 'none'}
+    const db = {environment: {POSTGRES_PASSWORD: 'secret'}, volumes: [`./db:${POSTGRES_DATA}`]}
+    const web = {entrypoint: ['sleep', '10000'], stop_signal: 'SIGKILL', volumes: [`${at('data/library')}:/library`]}
+    const services = {db: {...shared, ...db, container_name: 'db'}, web: {...shared, ...web, container_name: 'web'}}
+    home.write('system/photos/compose.yaml', JSON.stringify({services}))
+    home.docker.compose(at('system/photos'), 'up', '--detach')
+    await awaitDatabase()
+    sql('CREATE TABLE photos (id int)')
+    addPhoto(1)
+
+    const settings = {
+      timezone: NOON,
+      backup: {root: '/mnt/backups', backend: 'restic', restore_testing: {enabled: false}},
+      deploy: {mount: 'local-lvm:8GiB,mp=/mnt/backups', ssh_from: ['127.0.0.1']},
+      services: [{name: 'photos', type: 'docker', host: HOST, compose: at('system/photos')}],
+    }
+    home.write('laptop/config/homelab-autopilot.yaml', JSON.stringify(settings))
+    await home.homelab('homelab autopilot deploy --storage local-lvm --yes')
+    await home.homelab('homelab autopilot backup run')
+  })
+  after(() => home.stop())
+
+  it('the Docker host loses its system disk, and the printed commands bring back all but the surviving library', async () => {
+    addPhoto(2)
+    const library = fingerprint('data')
+    docker('rm', '--force', 'db', 'web')
+    fs.rmSync(at('system'), {recursive: true})
+    await home.installHost()
+
+    const refused = await home.homelab('homelab autopilot recover --yes', 8)
+    const [forget, accept, deploy] = commandsIn(refused.stderr)
+    home.shell(`${forget} && ${accept}`)
+    // The deployment reports that the project is missing.
+    await home.homelab(`${deploy} --yes`, 9)
+
+    const before = autopilotState()
+    const {stdout} = await home.homelab('homelab autopilot recover --yes', 9)
+    expect(stdout).to.contain('is older than the surviving files')
+    expect(running()).not.to.include('web')
+    await home.homelab(commandsIn(stdout)[0]!)
+    await awaitDatabase()
+    expect([running(), sql('TABLE photos')]).to.deep.equal([['db', 'web'], '1'])
+    expect(fingerprint('data')).to.equal(library)
+    expect(autopilotState()).to.deep.equal(before)
+  })
+
+  it('the Docker host later loses its data disk, and the library comes back beside the newer database', async () => {
+    await home.homelab('homelab autopilot backup run photos')
+    sql('INSERT INTO photos VALUES (2)')
+    docker('stop', 'db', 'web')
+    const project = fingerprint('system')
+    fs.rmSync(at('data'), {recursive: true})
+
+    const {stdout} = await home.homelab('homelab autopilot recover --yes', 9)
+    expect(running()).to.deep.equal([])
+    expect(fingerprint('system')).to.equal(project)
+    await home.homelab(commandsIn(stdout).find((command) => command.includes('autopilot start'))!)
+    await awaitDatabase()
+    expect(sql('TABLE photos')).to.equal('1\n2')
+    expect(docker('exec', 'web', 'cat', '/library/1.jpg', '/library/2.jpg')).to.equal('photo 1photo 2')
+  })
+})

@@ -1,0 +1,134 @@
+import {spawn, type ChildProcess} from 'node:child_process'
+import {once} from 'node:events'
+import fs from 'node:fs'
+import path from 'node:path'
+import {expect} from 'chai'
+import sinon from 'sinon'
+import {DeployedContainer, PROGRAM} from '../../src/autopilot/setup/deploy/container.js'
+import {HOMELAB} from '../helpers/cli/program.js'
+import {runCommand, type RunOutcome} from '../helpers/cli/run-command.js'
+import {ALLOW_SSH} from '../helpers/network/fake-ssh.js'
+import {freePort} from '../helpers/network/free-port.js'
+import {TestDocker} from '../helpers/programs/docker.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
+import {containerFolder} from './container-folder.js'
+
+/** The Docker host's alias in the laptop's SSH config. */
+export const HOST = 'root@apps'
+
+/**
+ * The setup that the README recommends: a laptop, a Docker host behind a real SSH server, and an autopilot that
+ * `deploy` puts in a container. The cluster is simulated, and the container is a folder.
+ */
+export class ReferenceHome {
+  readonly docker = new TestDocker()
+  readonly container = containerFolder(ALLOW_SSH)
+  cluster!: TestCluster
+  #server: ChildProcess | undefined
+  #port = 0
+
+  /** The laptop's config folder. */
+  get configFolder(): string {
+    return this.docker.at('laptop/config')
+  }
+
+  async start(): Promise<void> {
+    const {container, docker} = this
+    await docker.start()
+    this.cluster = await startCluster()
+    this.#port = await freePort()
+    this.#setUpLaptop()
+    await this.installHost()
+    this.shell(`ssh ${HOST} true`)
+
+    // Building the standalone binary takes minutes, so the container gets a script that starts this checkout.
+    this.write('laptop/program', `${'\u007FELF'.padEnd(18, '\0')}>\0`)
+    sinon.stub(DeployedContainer.prototype, 'pushProgram').callsFake(function (this: DeployedContainer) {
+      const script = `printf '#!/bin/sh\\nexec %s "$@"\\n' "$1" >${PROGRAM}; chmod 755 ${PROGRAM}`
+      return this.run('copy the homelab binary', script, {words: [HOMELAB]})
+    })
+    container.empty()
+    const {fingerprint, tokenId, tokenSecret, url} = this.cluster.simulator
+    const login = ['auth', 'login', url, '--fingerprint', fingerprint, '--token-id', tokenId, '--secret-stdin', '--use']
+    await runCommand(login, {configDir: this.configFolder, stdin: tokenSecret})
+  }
+
+  async stop(): Promise<void> {
+    sinon.restore()
+    this.#server?.kill()
+    this.container.remove()
+    await this.cluster.stop()
+    await this.docker.stop()
+  }
+
+  /** Gives the Docker host a new host key. It then accepts only the owner's key, as after an installation. */
+  async installHost(): Promise<void> {
+    const {docker} = this
+    if (this.#server?.kill()) await once(this.#server, 'exit')
+
+    fs.rmSync(docker.at('host'), {recursive: true, force: true})
+    this.write('host/.ssh/authorized_keys', fs.readFileSync(docker.at('laptop/key.pub'), 'utf8'))
+    const {DOCKER_CONFIG, DOCKER_HOST, PATH} = docker.environment
+    const config = [
+      `ListenAddress 127.0.0.1:${this.#port}`,
+      'KexAlgorithms curve25519-sha256',
+      'HostKey /etc/ssh/ssh_host_ed25519_key',
+      `AuthorizedKeysFile ${docker.at('host/.ssh/authorized_keys')}`,
+      'StrictModes no',
+      'UsePAM no',
+      'PidFile none',
+      `SetEnv HOME=${docker.at('host')} DOCKER_CONFIG=${DOCKER_CONFIG} DOCKER_HOST=${DOCKER_HOST} "PATH=${PATH}"`,
+    ]
+    this.write('host/etc/sshd_config', `${config.join('\n')}\n`)
+    docker.run('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', docker.at('host/etc/ssh_host_ed25519_key'))
+    fs.mkdirSync('/run/sshd', {recursive: true})
+    const script = 'mount --bind "$0" /etc/ssh && exec /usr/sbin/sshd -D -e'
+    const words = ['--mount', 'sh', '-c', script, docker.at('host/etc')]
+    this.#server = spawn('unshare', words, {stdio: ['ignore', 'ignore', 'pipe']})
+    await new Promise((resolve) => this.#server!.stderr!.on('data', resolve))
+  }
+
+  /** Runs a command line without quotes on the laptop, such as `homelab autopilot status`. */
+  async homelab(line: string, exitCode = 0): Promise<RunOutcome> {
+    const argv = line.split(' ').slice(1)
+    // With the standalone binary, `deploy` needs no --program.
+    if (argv[1] === 'deploy') argv.push('--program', this.docker.at('laptop/program'))
+
+    const env = {...ALLOW_SSH, PATH: this.#laptopPath}
+    const outcome = await runCommand(argv, {configDir: this.configFolder, env})
+    expect(outcome.exitCode, `${line}\n${outcome.stdout}${outcome.stderr}`).to.equal(exitCode)
+    return outcome
+  }
+
+  /** Runs a line in the laptop's shell. The owner answers OpenSSH's questions with yes. */
+  shell(line: string): string {
+    const answer = ['SSH_ASKPASS_REQUIRE=force', `SSH_ASKPASS=${this.docker.at('laptop/answer')}`]
+    return this.docker.run('env', `PATH=${this.#laptopPath}`, ...answer, 'sh', '-c', line)
+  }
+
+  write(name: string, text: string, mode = 0o600): void {
+    fs.mkdirSync(path.dirname(this.docker.at(name)), {recursive: true, mode: 0o755})
+    fs.writeFileSync(this.docker.at(name), text, {mode})
+  }
+
+  get #laptopPath(): string {
+    return `${this.docker.at('laptop/bin')}:${this.container.programs}:${process.env.PATH}:/usr/sbin`
+  }
+
+  /** OpenSSH ignores HOME, so wrappers name the laptop's files. Any host but the Docker host is a simulated node. */
+  #setUpLaptop(): void {
+    const [key, config, known] = ['key', 'ssh_config', 'known_hosts'].map((name) => this.docker.at(`laptop/${name}`))
+    const settings = `HostName 127.0.0.1\nPort ${this.#port}\nIdentityFile ${key}\nUserKnownHostsFile ${known}`
+    this.write('laptop/ssh_config', `Host apps\n${settings}\n`)
+    this.docker.run('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', key!)
+
+    const scripts = {
+      answer: 'echo yes',
+      'bin/ssh-keygen': `exec /usr/bin/ssh-keygen -f ${known} "$@"`,
+      'bin/ssh': `for word do [ "$word" != ${HOST} ] || exec /usr/bin/ssh -F ${config} "$@"; done
+case " $* " in *' -G '*) printf 'user root\\nhostname 127.0.0.1\\nport 1\\n'; exit;; esac
+HOME=${this.docker.at('node')} exec ${this.container.programs}/ssh "$@"`,
+    }
+    for (const [name, text] of Object.entries(scripts)) this.write(`laptop/${name}`, `#!/bin/sh\n${text}\n`, 0o755)
+  }
+}

@@ -216,7 +216,7 @@ describe('a deployed autopilot', () => {
     expect((await homelab.json('autopilot status', {exitCode: 3})).error.code).to.equal('unreachable')
     await homelab.run('lxc stop autopilot --yes')
     await homelab.run('lxc delete autopilot --yes')
-    const steps = /recover --storage STORAGE.*deploy autopilot --adopt VMID/
+    const steps = /recover --storage STORAGE.*deploy --adopt VMID/
     expect((await homelab.json('autopilot runs', {exitCode: 5})).error.hint).to.match(steps)
     const {error} = await homelab.json('autopilot recover', {exitCode: 2})
     expect(error.message).to.contain('missing backup source')

@@ -13,6 +13,7 @@ import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {SshSettings} from '../../../domain/shell/ssh-command.js'
 import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import type {Pve} from '../../../repositories/pve.js'
+import {adoptCommand} from '../../platforms/proxmox/deployed.js'
 import {
   isRestore,
   localPathFlag,
@@ -96,7 +97,7 @@ export function lostContainerAdvice({name}: DeploymentRecord, platform: NodeJS.P
       : homelab`proxmox backup restore VMID --vmid VMID`
   return sentences(
     prose`If the container is lost, follow the recovery kit, which names its storage and VMID. Restore it: ${restore}`,
-    prose`Then adopt it: ${homelab`autopilot deploy ${name} --adopt VMID`}`,
+    prose`Then adopt it: ${adoptCommand(name, 'VMID')}`,
   )
 }
 

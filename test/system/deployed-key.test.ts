@@ -79,7 +79,7 @@ describe('the forced command of a deployed SSH key', () => {
     } as unknown as Ssh
     const host = reachedHost({destination: login})
     const accept = async (acceptance: Acceptance) =>
-      expectOk(await authorizeKeyOn(host, host.target, NAMES, acceptance, admin, true))
+      expectOk(await authorizeKeyOn(host, host.target, NAMES, acceptance, admin))
     const keys = (): string => fs.readFileSync(at('.ssh/authorized_keys'), 'utf8')
     const client = (name: string, args: readonly string[], input = '') =>
       spawnSync(at(`client/${name}`), args, {encoding: 'utf8', input})
@@ -144,7 +144,7 @@ StrictModes no\nUsePAM no\nPidFile none\nSubsystem sftp internal-sftp\nSetEnv HO
       expect(refused.kind).to.equal('permission')
       expect(refused.message).to.contain('homelab autopilot deploy')
 
-      expect((await revokeKeyOn(host.target, NAMES, admin, true)).isOk()).to.equal(true)
+      expect((await revokeKeyOn(host.target, NAMES, admin)).isOk()).to.equal(true)
       expect(keys()).to.equal(OTHERS)
       expect(fs.readdirSync(at('.ssh'))).to.deep.equal(['authorized_keys'])
     })

@@ -202,7 +202,6 @@ export default class AutopilotDeploy extends AutopilotCommand {
   private async parts(flags: DeployFlags): Promise<DeployParts> {
     const {environment, runtime, signal} = this
     const [pve, context, options] = [await this.pve(), await this.settings(), applyOptions(this, flags)]
-    // The spinner would erase a question of ssh, and the command would seem to hang.
-    return {pve, context, environment, runtime, signal, batch: true, options, tls: flags.tls}
+    return {pve, context, environment, runtime, signal, options, tls: flags.tls}
   }
 }

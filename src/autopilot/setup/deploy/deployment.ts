@@ -47,8 +47,6 @@ export interface DeployParts {
   readonly environment: AppEnvironment
   readonly runtime: Runtime
   readonly signal: AbortSignal
-  /** If true, SSH never prompts for passwords or host keys. */
-  readonly batch: boolean
   readonly options: WaitOptions
   /** False if the dashboard is served over plain HTTP. */
   readonly tls: boolean
@@ -332,12 +330,15 @@ export function savedStateFile(environment: AppEnvironment, name: string): strin
   return path.join(stateFolder(environment), 'deployed', `${name}.tgz`)
 }
 
-/** Prepares to run scripts in a container. Fails if this machine has no SSH route to its node. */
+/**
+ * Prepares to run scripts in a container. SSH never prompts, because the spinner would erase its question. Fails if this
+ * machine has no SSH route to the container's node.
+ */
 export async function openContainer(parts: DeployParts, container: Guest): Promise<Result<DeployedContainer, Failure>> {
-  const {batch, context, pve, runtime, signal} = parts
+  const {context, pve, runtime, signal} = parts
   const target = await new NodeRoutes(runtime, pve, context.ssh).target(container.node)
   return target.map(
-    (found) => new DeployedContainer({ssh: new Ssh(runtime, pve), container, target: found, batch, signal}),
+    (found) => new DeployedContainer({ssh: new Ssh(runtime, pve), container, target: found, batch: true, signal}),
   )
 }
 

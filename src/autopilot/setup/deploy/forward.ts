@@ -13,7 +13,6 @@ import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {SshSettings} from '../../../domain/shell/ssh-command.js'
 import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import type {Pve} from '../../../repositories/pve.js'
-import {adoptCommand} from '../../platforms/proxmox/deployed.js'
 import {
   isRestore,
   localPathFlag,
@@ -21,6 +20,7 @@ import {
   remoteArguments,
   type TypedCommand,
 } from '../../cli/remote/command-line.js'
+import {adoptCommand} from '../../platforms/proxmox/deployed.js'
 import {ENVIRONMENT, PROGRAM} from './container.js'
 import {deployedContainer} from './identity.js'
 

@@ -51,8 +51,6 @@ interface KeyParts {
   readonly context: Pick<ContextSettings, 'name' | 'ssh'>
   readonly environment: AppEnvironment
   readonly runtime: Runtime
-  /** If true, SSH never prompts for passwords or host keys. */
-  readonly batch: boolean
   readonly options: Pick<WaitOptions, 'onWarning'>
 }
 
@@ -173,13 +171,13 @@ export class DeployedKey {
     hosts: readonly GrantedHost[],
     acceptances: Record<GrantedHost['access'], Acceptance>,
   ): Promise<{known: KnownHost[]; touched: ReachedHost[]; failures: string[]}> {
-    const {batch, options} = this.parts
+    const {options} = this.parts
     const [known, touched, failures]: [KnownHost[], ReachedHost[], string[]] = [[], [], []]
     // Set up one host at a time, because ssh may prompt, and because the nodes of a cluster share one authorized_keys
     // file.
     for (const {access, ...host} of hosts) {
       const route = await this.routeTo(host)
-      const accepted = await authorizeKeyOn(host, route, this.names, acceptances[access], this.ssh, batch)
+      const accepted = await authorizeKeyOn(host, route, this.names, acceptances[access], this.ssh)
       if (accepted.isOk() || !NO_LOGIN.test(accepted.error.message)) touched.push(host)
       if (accepted.isErr()) {
         const hostAndReason = accepted.error.message
@@ -206,7 +204,7 @@ export class DeployedKey {
     const left: {host: ReachedHost; warning: Prose}[] = []
     let isClusterDone = false
     for (const host of distinctHosts(hosts)) {
-      const removed = await revokeKeyOn(await this.routeTo(host), this.names, this.ssh, this.parts.batch)
+      const removed = await revokeKeyOn(await this.routeTo(host), this.names, this.ssh)
       if (removed.isOk()) {
         isClusterDone ||= isShared(host)
         continue

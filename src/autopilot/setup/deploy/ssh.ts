@@ -208,7 +208,6 @@ export interface KnownHost {
  * Authorizes the autopilot's SSH key on a host, and returns its host keys. This machine's ssh makes the connection, so
  * the host keys come from a trusted source. Fails with `unreachable` if ssh or the script fails.
  * @param route how this machine reaches the host, which may differ from the container's way
- * @param batch never prompt for a password or an unknown host key
  */
 export function authorizeKeyOn(
   {label, target}: ReachedHost,
@@ -216,14 +215,13 @@ export function authorizeKeyOn(
   {comment, folder}: KeyNames,
   {gate, line, lineOnNode = line}: Acceptance,
   ssh: Ssh,
-  batch: boolean,
 ): ResultAsync<KnownHost, Failure> {
   const words = [comment, folder, line, lineOnNode, gate?.file ?? '', gate?.program ?? '']
   return ssh
     .settingsOf(target.host)
     .andThen(outputOf)
     .andThen((settings) =>
-      runRemoteScript(ssh, route, AUTHORIZE_KEY, words, batch).map((printed) => {
+      runRemoteScript(ssh, route, AUTHORIZE_KEY, words).map((printed) => {
         const setting = (name: string): string => new RegExp(`^${name} (\\S+)$`, 'm').exec(settings)?.[1] ?? ''
         const [host, port] = [setting('hostname'), String(target.port ?? setting('port'))]
         const address = port === '22' ? host : `[${host}]:${port}`
@@ -246,13 +244,8 @@ export function authorizeKeyOn(
  * Removes the autopilot's SSH key and its forced command from a host. Fails with `unreachable` if ssh or the script
  * fails.
  */
-export function revokeKeyOn(
-  target: SshTarget,
-  {comment, folder}: KeyNames,
-  ssh: Ssh,
-  batch: boolean,
-): ResultAsync<string, Failure> {
-  return runRemoteScript(ssh, target, REVOKE_KEY, [comment, folder], batch)
+export function revokeKeyOn(target: SshTarget, {comment, folder}: KeyNames, ssh: Ssh): ResultAsync<string, Failure> {
+  return runRemoteScript(ssh, target, REVOKE_KEY, [comment, folder])
 }
 
 /** Returns a shell command that removes the autopilot's SSH key from a host manually. */
@@ -267,10 +260,11 @@ function runRemoteScript(
   target: SshTarget,
   script: string,
   words: readonly string[],
-  batch: boolean,
 ): ResultAsync<string, Failure> {
   const line = shellLine(['/bin/sh', '-c', script, 'sh', ...words])
-  return ssh.run(target, {line, tty: false, batch, stdin: 'none', stdout: 'keep', stderr: 'keep'}).andThen(outputOf)
+  return ssh
+    .run(target, {line, tty: false, batch: true, stdin: 'none', stdout: 'keep', stderr: 'keep'})
+    .andThen(outputOf)
 }
 
 function outputOf({exitCode, stderr, stdout}: ProcessEnd): ResultAsync<string, Failure> {

@@ -100,7 +100,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
     await this.unwrap(checkSshLogins(parts, {node: container.node, isNew: false}, []))
 
     const adoption = new Adoption(parts, container, file)
-    try {
+    return adoption.during(async () => {
       if (await this.unwrap(adoption.isStopped())) {
         const step = `start ${guestLabel(container)} to read its config, because this machine has no config file`
         if (flags['dry-run']) return this.present({dryRun: true, name, steps: [step]}, {text: step})
@@ -113,11 +113,8 @@ export default class AutopilotDeploy extends AutopilotCommand {
       this.#copy = {...this.unwrap(await adoption.read()), file}
       this.note(this.unwrap(adoption.plan(await this.fileSettings())))
       if (!flags['dry-run']) await confirm(this, 'Is this your configuration?', flags)
-      return await this.deploy(name, container, flags, adoption)
-    } finally {
-      const stopped = await adoption.undoStart()
-      if (stopped.isErr()) await this.warning(`${guestLabel(container)} may still run: ${stopped.error.message}`)
-    }
+      return this.deploy(name, container, flags, adoption)
+    })
   }
 
   private async deploy(
@@ -178,6 +175,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
     await confirm(this, 'Install the autopilot there?', flags)
     this.progress.start(`deploy ${name}`)
     if (copy !== undefined) await this.unwrap(copy.save())
+
     await this.unwrap(plan.apply(options))
     const container =
       (await this.unwrap(deployedContainer(pve, name))) ??

@@ -27,7 +27,6 @@ import {confirmFlags, dryRunFlag, textFlag, textsFlag} from '../../cli/flags.js'
 import {overcommitDataFlag} from '../../cli/placement-flags.js'
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 import type {Question} from '../../cli/terminal/questions.js'
-import type {DeploymentRecord} from '../../config/deployments.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 
 export default class AutopilotRecover extends RecoveryCommand {
@@ -69,7 +68,7 @@ export default class AutopilotRecover extends RecoveryCommand {
   protected override readonly needsGuests = false
 
   /** If the container is gone, the recovery runs here, and needs a source. */
-  protected override async forwardingTarget(): Promise<DeploymentRecord | undefined> {
+  protected override async forwardingTarget(): ReturnType<RecoveryCommand['forwardingTarget']> {
     const record = this.deploymentRecord()
     if (record === undefined || this.runtime.platform !== 'linux') return record
 

@@ -16,6 +16,7 @@ describe('restoring a synchronized library beside its index', () => {
   beforeEach(async () => {
     site = new FolderSite()
     for (const name of ['CURRENT', 'MANIFEST-000001']) writeIndex(name, 2)
+
     for (const name of ['.stfolder/marker.txt', 'letter.txt']) site.write(`photos/Sync/${name}`, name)
 
     expect((await site.homelab('autopilot', 'backup', 'run')).exitCode).to.equal(0)

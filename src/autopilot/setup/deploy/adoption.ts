@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {AUTOPILOT_FILE, filesOf} from '../../../config/autopilot-files.js'
 import {identityOf, recordDeployment} from '../../../config/deployments.js'
 import type {AppEnvironment} from '../../../config/locations.js'
@@ -56,9 +56,16 @@ export class Adoption {
     return this.#power('start')
   }
 
-  /** Stops the container if `start` started it, unless its config was accepted. */
-  undoStart(): ResultAsync<unknown, Failure> {
-    return this.#hasStarted ? this.#power('stop') : okAsync()
+  /** Runs the steps of an adoption. Then stops the container if they started it, unless its config was accepted. */
+  async during<T>(steps: () => Promise<T>): Promise<T> {
+    try {
+      return await steps()
+    } finally {
+      const stopped = this.#hasStarted ? await this.#power('stop') : ok()
+      if (stopped.isErr()) {
+        this.parts.options.onWarning?.(`${guestLabel(this.container)} may still run: ${stopped.error.message}`)
+      }
+    }
   }
 
   /**

@@ -83,6 +83,7 @@ export function foreignConfig(
       for (const value of yield* parseValues(file)) {
         const document = new Document(yield* withOwnSecrets(value, name, copying))
         if (name === AUTOPILOT_FILE) replaceMachineSettings(document, hypervisor)
+
         texts.push(document.toString(YAML_STYLE))
       }
 
@@ -114,6 +115,7 @@ function parseListing(listing: string): Result<Map<string, ConfigFile>, Failure>
     }
 
     if (kind !== 'data' && kind !== 'program') return fail('refused', `${name} is a link or a special file`)
+
     files.set(name, {path: name, text, binary: kind})
   }
 

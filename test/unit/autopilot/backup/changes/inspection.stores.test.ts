@@ -19,6 +19,7 @@ for (const hasChecksums of [true, false]) {
     beforeEach(() => {
       service = new InspectedService({hasChecksums})
       for (const name of ['CURRENT', 'MANIFEST-1']) service.write(`/srv/db/${name}`, 100)
+
       for (let index = 0; index < TABLES; index++) service.write(`/srv/db/${index}.ldb`, 4000, 60)
 
       service.backUp()
@@ -47,6 +48,7 @@ for (const hasChecksums of [true, false]) {
       service.backUp()
 
       for (const [path, file] of original) service.files.set(path, file)
+
       service.remove(tables().slice(5))
       service.write('/srv/db/merged.ldb', TABLES * 4000)
       service.backUp({restored: 'run0', path: '/srv/db'})
@@ -60,6 +62,7 @@ for (const hasChecksums of [true, false]) {
     })) {
       it(`files that are ${harm} in a store are a loss`, () => {
         for (const path of tables()) damage(path)
+
         service.backUp()
 
         expect(codes()).to.eql(['files-lost'])
@@ -92,6 +95,7 @@ for (const hasChecksums of [true, false]) {
 
     it("MongoDB's preallocated journal does not hide the loss of its collections", () => {
       for (const name of ['WiredTiger', 'WiredTiger.turtle']) service.write(`/srv/mongo/${name}`, 100)
+
       service.write('/srv/mongo/journal/WiredTigerLog.1', 10_000_000)
       service.fill('/srv/mongo/collections', 20)
       service.backUp()

@@ -134,7 +134,7 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   )
   const saved = serviceFiles(source.value)
   const unsaved = [...(options.serviceTexts?.keys() ?? [])].filter(
-    (name) => !saved.some((copy) => path.basename(copy) === path.basename(name)),
+    (name) => name !== file.value && !saved.some((copy) => path.basename(copy) === path.basename(name)),
   )
   const more = [...saved, ...unsaved].map((copy): Result<readonly RawService[], ConfigProblem[]> => {
     const original = path.join(path.dirname(file.value), 'services.d', path.basename(copy))

@@ -4,13 +4,14 @@
  */
 
 import path from 'node:path'
+import {parseEnv} from 'node:util'
 import {ok, Result, safeTry} from 'neverthrow'
 import {Document, parseAllDocuments} from 'yaml'
 import {AUTOPILOT_FILE} from '../../../config/autopilot-files.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {utf8Text} from '../../../domain/text/bytes.js'
 import {replaceMachineSettings} from '../../config/hypervisor.js'
 import type {RawHypervisor} from '../../config/schema.js'
-import {withoutLogin} from '../../core/settings/location.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {YAML_STYLE, type ConfigFile} from '../../restore/bundle/portable-config.js'
 import {FOLDER, SOURCE} from './files.js'
@@ -35,8 +36,24 @@ const NAME = /^[\p{L}\p{N}_ .,=@+-]+(?<![. ])$/u
 const SERVICE_FILE = /^services\.d\/[^./][^/]*\.ya?ml$/
 /** An SSH destination that neither ssh nor the shell of a `ProxyCommand` reads as anything else. */
 const DESTINATION = /^[\w[:][\w.@:[\]-]*$/
-/** The keys whose values run, or choose what runs. restic takes commands from its variables and from an rclone address. */
-const RUNS = /^(?:check|command|environment_file|plugin|post|pre|repository|script|undo)$/
+/** The keys whose values run, or choose what runs. */
+const RUNS = /^(?:check|command|plugin|post|pre|script|undo)$/
+/** The variables that an `environment_file` may set. Others can make restic run a command, or read a local file. */
+const PLAIN_VARIABLES: ReadonlySet<string> = new Set([
+  'AWS_ACCESS_KEY_ID',
+  'AWS_DEFAULT_REGION',
+  'AWS_SECRET_ACCESS_KEY',
+  'AWS_SESSION_TOKEN',
+  'AZURE_ACCOUNT_KEY',
+  'AZURE_ACCOUNT_NAME',
+  'AZURE_ACCOUNT_SAS',
+  'B2_ACCOUNT_ID',
+  'B2_ACCOUNT_KEY',
+  'RESTIC_COMPRESSION',
+  'RESTIC_PACK_SIZE',
+  'RESTIC_REST_PASSWORD',
+  'RESTIC_REST_USERNAME',
+])
 /** The secrets get new names in their own folder, so that none can be a saved login of this machine. */
 const SECRETS = 'secrets/adopted'
 
@@ -143,8 +160,9 @@ function withOwnSecrets(value: unknown, file: string, copying: Copying): Result<
       // The next parser would take this key for a merge, which could bring back a removed setting.
       if (key === '<<') return fail('refused', `${file} has a quoted merge key (<<)`)
 
-      const shown = key === 'repository' && typeof inner === 'string' ? withoutLogin(inner) : inner
-      if (RUNS.test(key)) copying.programs.add(`${key}: ${JSON.stringify(shown)}`)
+      // Such an address can name a command for rclone to run, and ordinary commands open repositories on this machine.
+      if (key === 'repository' && /^\s*rclone:/i.test(String(inner))) return fail('refused', `${file} uses rclone`)
+      if (RUNS.test(key)) copying.programs.add(`${key}: ${JSON.stringify(inner)}`)
 
       const copied = SOURCE.test(key) ? copySecret(key, inner, file, copying) : withOwnSecrets(inner, file, copying)
       entries.push([key, yield* copied])
@@ -164,6 +182,13 @@ function copySecret(key: string, value: unknown, file: string, copying: Copying)
   const secret = copying.found.get(name)
   if (secret === undefined) {
     return fail('refused', `${key} in ${file} is ${JSON.stringify(value)}, which is not among the copied files`)
+  }
+
+  const text = utf8Text(Buffer.from(secret.text, 'base64')) ?? ''
+  const variables = key === 'environment_file' ? Object.keys(parseEnv(text)) : []
+  const unsafe = variables.find((variable) => !PLAIN_VARIABLES.has(variable))
+  if (unsafe !== undefined) {
+    return fail('refused', `${key} in ${file} sets ${JSON.stringify(unsafe)}, which is no plain login`)
   }
 
   const target = `${SECRETS}/${copying.files.length}-${key.replace(/_file$/, '')}`

@@ -25,6 +25,7 @@ describe("the copy of a container's config", () => {
     'a path that leaves the folder': ['url_file: /root/.config/homelab/../../.ssh/id', 'not among the copied files'],
     'a saved login': ['environment_file: config.yaml', 'not among the copied files'],
     'a list of files': ['url_file: [/etc/passwd]', 'not among the copied files'],
+    'an rclone address': ['backup: {repository: "rclone::sftp,ssh=id:"}', 'uses rclone'],
     'a quoted merge key': ['"<<": {state_dir: /home}', 'merge key'],
     'an alias to itself': ['a: &a [*a]', 'not valid YAML'],
   }
@@ -35,6 +36,15 @@ describe("the copy of a container's config", () => {
       expect(expectErr(copy({[MAIN]: '{}', 'services.d/a.yml': text})).message).to.contain(reason)
     })
   }
+
+  it('an environment file may hold a login, but no variable that runs a command or names a file', () => {
+    const withVariables = (text: string) => copy({[MAIN]: 'backup: {environment_file: secrets/s3}', 'secrets/s3': text})
+
+    expectOk(withVariables('AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b'))
+    for (const name of ['LD_PRELOAD', 'RESTIC_PASSWORD_COMMAND', 'GOOGLE_APPLICATION_CREDENTIALS']) {
+      expect(expectErr(withVariables(`${name}=a`)).message).to.contain(name)
+    }
+  })
 
   it('links and file names that could leave the folder are refused', () => {
     expect(expectErr(copy({[MAIN]: '{}'}, ['link  plugins.d'])).message).to.contain('is a link')

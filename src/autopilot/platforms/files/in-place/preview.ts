@@ -1,5 +1,6 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
+import {joinProse} from '../../../../domain/text/advice.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {isKept} from '../../../core/drivers/path-selection.js'
 import type {RestorePlan, RestoreRequest} from '../../../core/drivers/restorer.js'
@@ -48,7 +49,7 @@ export function withPreview(
     const extended = {
       ...plan,
       preview: {...plan.preview, stopped, replaced},
-      text: [plan.text, ...steps.map((step) => `  ${step}`)].join('\n'),
+      text: joinProse([plan.text, ...steps.map((step) => `  ${step}`)], '\n'),
       warnings: [...plan.warnings, ...warnings],
     }
     return withChangedFiles(extended, context, request, () => okAsync(new Map(replaced.map((path) => [path, path]))))
@@ -111,7 +112,7 @@ function withChangedFiles(
       ...plan,
       warnings,
       preview: {...plan.preview, changedFiles: changed, addedFiles: added},
-      text: lines.join('\n'),
+      text: joinProse(lines, '\n'),
     })
   }).orElse(({message}) =>
     ok({...plan, warnings: [...plan.warnings, `cannot list the files that would change: ${message}`]}),

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
-import type {Container} from '../../../../../src/autopilot/platforms/docker/compose/types.js'
-import {containerCheck} from '../../../../../src/autopilot/platforms/docker/container-check.js'
-import {testsApplication} from '../../../../../src/autopilot/platforms/docker/updates/health.js'
+import type {Container} from '../../../../../../src/autopilot/platforms/docker/compose/types.js'
+import {containerCheck} from '../../../../../../src/autopilot/platforms/docker/container-check.js'
+import {testsApplication} from '../../../../../../src/autopilot/platforms/docker/updates/health.js'
 
 describe('health checks that confirm a rollback', () => {
   const PLAIN = {status: 'running'} as Container

@@ -80,7 +80,7 @@ export function containerSteps(container: KitContainer): KitStep[] {
       command: homelab`autopilot recover --storage ${backups}`,
     },
     {
-      why: 'Start the other guests, allow SSH to your hosts with ssh-copy-id, and take over the container',
+      why: 'Start the other guests, allow SSH to your hosts with ssh-copy-id, and take over the container (with Node.js, add --program and the Linux binary)',
       command: adoptCommand(name, vmid),
     },
     {why: 'Restore the folders and Docker services that were lost', command: homelab`autopilot recover`},

@@ -67,6 +67,7 @@ export function hostProblem(host: RemoteHost | undefined, failed: Failure): Pick
       [
         prose`If you reinstalled the host, forget its old host key: ${runOn('this-computer')`ssh-keygen -R ${address}`}`,
         prose`Accept the new one: ${runOn('this-computer')`ssh ${portOption} ${destination} true`}`,
+        'If it asks for a password, also authorize your own key there with ssh-copy-id',
         prose`Give the autopilot access again: ${homelab`autopilot deploy`}`,
         'Once the host is reachable, run this recovery again',
       ],

@@ -107,7 +107,8 @@ function existingStep(container: ExistingGuest): string {
  * Fails with `usage` if there is none or it is not for Linux x86-64, and with `not-found` if it cannot be read.
  */
 export function programFor(named: string | undefined, root: string, cwd: string): Result<string, Failure> {
-  const hint = prose`Use homelab-linux-amd64 of the same version (node scripts/release/standalone.mjs linux-amd64 builds it): ${homelab`autopilot deploy --program FILE`}`
+  const hint =
+    'Add --program FILE to the same command. Use homelab-linux-amd64 of the same version (node scripts/release/standalone.mjs linux-amd64 builds it)'
   if (named === undefined && !root.startsWith('/$bunfs/')) {
     return fail('usage', 'missing --program: the container needs the standalone homelab binary for Linux', {hint})
   }

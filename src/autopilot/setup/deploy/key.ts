@@ -37,7 +37,13 @@ import {
 } from './ssh.js'
 
 const CREATE = `mkdir -p -m 700 ~/.ssh; [ -f ~/.ssh/id_ed25519 ] || ssh-keygen -q -t ed25519 -N '' -C "$1" -f ~/.ssh/id_ed25519; cat ~/.ssh/id_ed25519.pub`
-const CONFIGURE = `umask 077; printf %s "$1" >~/.ssh/config; printf %s "$2" >~/.ssh/known_hosts`
+/**
+ * Shell script that writes the container's SSH config ($1) and host keys ($2). With $3, it keeps the old ones too,
+ * because a host that this machine could not reach may still accept the container's key.
+ */
+const CONFIGURE = `umask 077; cd ~/.ssh || exit
+write() { old=$([ -z "$3" ] || cat "$1" 2>/dev/null); printf '%s%s\\n' "$2" "$old" >"$1"; }
+write config "$1" "$3" && write known_hosts "$2" "$3"`
 /**
  * Matches valid names for the autopilot's container. The name must be safe to use in an `authorized_keys` line and in a
  * path.
@@ -111,6 +117,8 @@ export class DeployedKey {
     const {failures, known, touched} = await this.install(hosts, this.acceptances(key, from, needs))
     yield* this.hosts.replace(distinctHosts([...kept, ...touched]))
     const words = [known.map(({config}) => config).join(''), known.map(({keys}) => keys).join('')]
+    if (failures.length > 0) words.push('keep')
+
     yield* inside.run('write the SSH configuration', CONFIGURE, {words})
     return ok([...problems, ...failures])
   }
@@ -173,7 +181,7 @@ export class DeployedKey {
   ): Promise<{known: KnownHost[]; touched: ReachedHost[]; failures: string[]}> {
     const {options} = this.parts
     const [known, touched, failures]: [KnownHost[], ReachedHost[], string[]] = [[], [], []]
-    // Set up one host at a time, because ssh may prompt, and because the nodes of a cluster share one authorized_keys
+    // Set up one host at a time, because the nodes of a cluster share one authorized_keys
     // file.
     for (const {access, ...host} of hosts) {
       const route = await this.routeTo(host)

@@ -4,7 +4,7 @@ import {Ssh} from '../../../cli/shell/ssh.js'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {copyKeyCommand, SSH_FAILED, sshLabel, type SshTarget} from '../../../domain/shell/ssh-command.js'
-import {prose, sentences, type Prose} from '../../../domain/text/advice.js'
+import {prose, runOn, sentences, type Prose} from '../../../domain/text/advice.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import type {DeployParts} from './deployment.js'
 import {distinctHosts, type ReachedHost} from './ssh.js'
@@ -16,14 +16,14 @@ interface FailedLogin {
 
 /**
  * Tries every SSH login of a deployment, without prompts. Fails with `unreachable` if the container's node refuses, or
- * if any host does and the container is new. Otherwise the hosts only cause a warning, so that a broken host cannot
+ * if any host does and the container is new. Otherwise it returns a warning about the hosts, so that a broken host cannot
  * block changes to a running autopilot. Also fails like `NodeRoutes.target` and `Ssh.run`.
  */
 export function checkSshLogins(
-  {context, options, pve, runtime, signal}: DeployParts,
+  {context, pve, runtime, signal}: DeployParts,
   container: {readonly node: string; readonly isNew: boolean},
   hosts: readonly ReachedHost[],
-): ResultAsync<void, Failure> {
+): ResultAsync<Prose | undefined, Failure> {
   const ssh = new Ssh(runtime, pve)
   const routes = new NodeRoutes(runtime, pve, context.ssh)
   return safeTry(async function* () {
@@ -35,7 +35,7 @@ export function checkSshLogins(
 
     const failed = compact(yield* ResultAsync.combine(targets.map((target) => tryLogin(ssh, target, signal))))
     if (signal.aborted) return fail('interrupted', 'interrupted')
-    if (failed.length === 0) return ok()
+    if (failed.length === 0) return ok(undefined)
 
     const reasons = failed.map(({reason, target}) => `${sshLabel(target)} (${reason})`)
     const message = `cannot log in over SSH without a prompt: ${reasons.join(', ')}`
@@ -43,8 +43,7 @@ export function checkSshLogins(
       return fail('unreachable', message, {hint: loginHint(failed), details: {reason: 'ssh'}})
     }
 
-    options.onWarning?.(sentences(message, loginHint(failed)))
-    return ok()
+    return ok(sentences(message, loginHint(failed)))
   })
 }
 
@@ -59,8 +58,15 @@ function tryLogin(ssh: Ssh, target: SshTarget, signal: AbortSignal): ResultAsync
 }
 
 function loginHint(failed: readonly FailedLogin[]): Prose {
+  const unverified = failed.filter(({reason}) => reason.includes('Host key verification failed'))
   return sentences(
+    ...unverified.map(({target}) => forgetKeyAdvice(target)),
     ...failed.map(({target}) => prose`To set up the login to ${target.host}: ${copyKeyCommand(target)}`),
     'If you have no SSH key, first create one with ssh-keygen. If your key has a passphrase, load it with ssh-add',
   )
+}
+
+function forgetKeyAdvice({host, port = 22}: SshTarget): Prose {
+  const name = port === 22 ? host : `[${host}]:${port}`
+  return prose`If you reinstalled ${host}, first forget its old host key: ${runOn('this-computer')`ssh-keygen -R ${name}`}`
 }

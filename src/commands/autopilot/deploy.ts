@@ -6,7 +6,12 @@ import {DEFAULT_CONTAINER, tokenOf} from '../../autopilot/platforms/proxmox/depl
 import {createLoginLink} from '../../autopilot/server/dashboard/access/login-codes.js'
 import {DeployedAccess} from '../../autopilot/setup/deploy/access.js'
 import {Adoption, missingConfigFile} from '../../autopilot/setup/deploy/adoption.js'
-import {backupDiskWarning, checkOldDisks, keepContainer} from '../../autopilot/setup/deploy/backup-disk.js'
+import {
+  backupDiskWarning,
+  checkOldDisks,
+  detachedDiskWarning,
+  keepContainer,
+} from '../../autopilot/setup/deploy/backup-disk.js'
 import {planContainer, programFor} from '../../autopilot/setup/deploy/container-plan.js'
 import {Deployment, type DeployParts} from '../../autopilot/setup/deploy/deployment.js'
 import {deployFlags, CONTAINER_FLAGS} from '../../autopilot/setup/deploy/flags.js'
@@ -136,7 +141,8 @@ export default class AutopilotDeploy extends AutopilotCommand {
     if (diskWarning !== undefined) await this.warning(diskWarning)
 
     const oldDisks = existing === undefined ? await this.unwrap(checkOldDisks(pve, settings, flags.mount)) : undefined
-    if (oldDisks !== undefined) await this.warning(oldDisks)
+    const detached = existing && flags.adopt !== undefined ? await detachedDiskWarning(pve, existing) : undefined
+    for (const text of compact([oldDisks, detached])) await this.warning(text)
 
     const request = {...guest, ...(mount.length > 0 && {mount}), name, template: flags.template, timezone}
     const plan = await this.unwrap(planContainer(pve, existing, request, await this.settings(), input, options))
@@ -167,10 +173,11 @@ export default class AutopilotDeploy extends AutopilotCommand {
 
     this.progress.start('test the SSH logins')
     const destination = {node: plan.node, isNew: existing === undefined}
-    await this.unwrap(checkSshLogins(await this.parts(flags), destination, granted.hosts))
+    const sshWarning = await this.unwrap(checkSshLogins(await this.parts(flags), destination, granted.hosts))
     this.progress.stop()
 
     for (const step of steps) this.note(step)
+    if (sshWarning !== undefined) await this.warning(sshWarning)
 
     await confirm(this, 'Install the autopilot there?', flags)
     this.progress.start(`deploy ${name}`)

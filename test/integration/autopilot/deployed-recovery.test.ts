@@ -1,6 +1,8 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
+import type {SinonStub} from 'sinon'
+import {DeployedContainer} from '../../../src/autopilot/setup/deploy/container.js'
 import {DeployedLab} from '../../helpers/autopilot/deployed-lab.js'
 import {runCommand, type RunOutcome} from '../../helpers/cli/run-command.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'
@@ -122,6 +124,24 @@ describe('a deployed autopilot with a backup disk', () => {
     expect(Number(config()['protection'])).to.equal(1)
     await succeeds(lab.deploy('--remove'))
     expect(guests().get(VMID)).to.equal(undefined)
+  })
+
+  it('--adopt warns about a backup disk that the restored container does not mount', async () => {
+    expect((await lab.deploy('--adopt', String(VMID), '--dry-run')).stderr).not.to.contain('does not mount')
+    const {mp0: _, ...others} = config()
+    guests().update(VMID, {config: {...others, unused0: disk}})
+
+    expect((await lab.deploy('--adopt', String(VMID), '--dry-run')).stderr).to.contain(`does not mount ${disk}`)
+  })
+
+  it('--remove looks for backups on the mount point, even if the config file names none there', async () => {
+    lab.laptop.write(MAIN, JSON.stringify({backup: {storage: 'nas'}, services: [{name: 'dns', type: 'lxc'}]}))
+    fs.rmSync(onLaptop('services.d'), {recursive: true})
+    await succeeds(lab.deploy('--remove'))
+
+    const calls = (DeployedContainer.prototype.run as SinonStub).getCalls()
+    const search = calls.find(({args}) => args[0] === 'check for stored backups')!
+    expect(search.args[2].words).to.deep.equal([path.join(lab.container.path, 'disk')])
   })
 
   it('--remove revokes the access of a stopped container, and neither starts nor deletes it', async () => {

@@ -106,6 +106,21 @@ export function checkOldDisks(
   })
 }
 
+/**
+ * Returns a warning if a restored container has a volume that it does not mount. Proxmox VE's own restore gives it an
+ * empty backup disk, and leaves the old one beside it. Says nothing if the volumes cannot be read.
+ */
+export async function detachedDiskWarning(pve: Pve, container: Guest): Promise<Prose | undefined> {
+  const disks = await readDisks(pve, container).unwrapOr([])
+  const mounted = disks.filter(({kind}) => kind !== 'unused').map(({volume}) => volume)
+  const volumes = await oldDisks(pve, compact(disks.map(({storage}) => storage))).unwrapOr([])
+  const detached = volumes.filter((volume) => ownerOf(volume) === container.vmid && !mounted.includes(volume))
+  if (detached.length === 0) return undefined
+
+  const command = homelab`proxmox lxc disk attach --help`
+  return prose`the container does not mount ${shortList(detached)}, which may hold its backups. Attach that disk in place of the empty one first. To see how: ${command}`
+}
+
 /** Lists the guest volumes on these storages that their guest does not use, or that belong to another autopilot. */
 function oldDisks(pve: Pve, names: readonly string[]): ResultAsync<string[], Failure> {
   if (names.length === 0) return okAsync([])

@@ -22,8 +22,10 @@ import {AddressService} from '../../../services/guest/addresses.js'
 import {DeleteService} from '../../../services/guest/delete.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {CERTIFICATE_FILE} from '../../cli/serve.js'
+import {outermost} from '../../core/programs/paths.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
-import {tokenOf} from '../../platforms/proxmox/deployed.js'
+import {destinationsOf, localFolder} from '../../core/settings/target.js'
+import {readDisks, tokenOf} from '../../platforms/proxmox/deployed.js'
 import {DeployedAccess} from './access.js'
 import {findApiRoute} from './api-route.js'
 import {withoutProtection} from './backup-disk.js'
@@ -266,8 +268,13 @@ export class Deployment {
    * delete them too.
    */
   async checkBackups(): Promise<Result<void, Failure>> {
-    const {backup, copies} = this.settings
-    const folders = compact([backup, ...copies.map((copy) => copy.backup)].map(({root}) => root))
+    const disks = await readDisks(this.parts.pve, this.container)
+    if (disks.isErr()) return err(disks.error)
+
+    // A mount point may hold backups that the config file no longer names.
+    const mountPoints = disks.value.filter(({kind}) => kind === 'mount').map(({mountPath}) => mountPath)
+    const configured = destinationsOf(this.settings).flatMap(({backup}) => [backup.root, localFolder(backup)])
+    const folders = outermost([...new Set(compact([...configured, ...mountPoints]))])
     const opened = await openContainer(this.parts, this.container)
     const listNonEmptyFolders = `for folder do [ ! -d "$folder" ] || [ -z "$(find "$folder" -type f -print -quit)" ] || echo "$folder"; done`
     const found = await opened.asyncAndThen((inside) =>

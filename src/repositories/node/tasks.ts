@@ -20,6 +20,7 @@ import {
   type Fields,
 } from '../reply.js'
 import {Repository} from '../repository.js'
+import {listNodeRows} from './node-rows.js'
 
 /** The response to `GET /nodes/{node}/tasks/{upid}/status`. `exitStatus` is set when the task has ended. */
 interface TaskStatus {
@@ -122,7 +123,7 @@ export class TaskRepository extends Repository<'serverTime' | 'session'> {
 
   /** Newest first. Leaves out the nodes that are down. */
   #ofAllNodes(): ResultAsync<TaskSummary[], Failure> {
-    const nodes = requestRows('list the nodes', () => this.api.nodes.$get())
+    const nodes = listNodeRows(this.api)
     const list = (node: string) => this.list(node)
     return safeTry(async function* () {
       const online = (yield* nodes).filter(({status}) => status !== 'offline')

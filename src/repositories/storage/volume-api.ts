@@ -4,6 +4,7 @@ import {mayHang, skippedStorage, stallReason, type StorageAccess} from '../../do
 import {defined} from '../../domain/defined.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {isUnanswered} from '../failure.js'
+import {listNodeRows} from '../node/node-rows.js'
 import {NodeRepository} from '../node/nodes.js'
 import {asFlag, asNumber, asText, requestAndParse, requestRecord, requestRows, type Fields} from '../reply.js'
 import {Repository} from '../repository.js'
@@ -123,7 +124,7 @@ export abstract class VolumeApi extends Repository<'storageWatch'> {
   /** True if a node has stopped reporting its status. For the first five minutes, only its frozen uptime shows that. */
   private isStalled(node: string): ResultAsync<boolean, Failure> {
     const {connection} = this
-    const listed = requestRows('list the nodes', () => this.api.nodes.$get())
+    const listed = listNodeRows(this.api)
     return safeTry(async function* () {
       const rows = yield* listed
       const reported = rows.find((row) => row.node === node)

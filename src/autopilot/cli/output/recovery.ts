@@ -32,10 +32,15 @@ function doubtOf({problem, split}: PlannedService): string | undefined {
   return split?.loss?.problem ?? problem ?? split?.ageConflict?.problem
 }
 
+function warningsOf({manual, services, warnings}: RecoveryPlan): Note[] {
+  const rewound = compact(services.map(({split}) => split?.rewound))
+  return [...warnings, ...sortNotes([...manual, ...rewound]).warnings]
+}
+
 /** Returns the JSON output for a recovery plan. */
 export function planDocument(plan: RecoveryPlan): object {
   const {bundle, deleted = [], mapping, problems, unsearched = []} = plan
-  const {failures, manual, warnings} = sortNotes(plan.manual)
+  const {failures, manual} = sortNotes(plan.manual)
   const services = plan.services.map((planned) => {
     const {action, backup, discovery, guest, kind, name, reason, split} = planned
     return {
@@ -64,14 +69,14 @@ export function planDocument(plan: RecoveryPlan): object {
     mapping,
     problems,
     failures,
-    warnings: [...plan.warnings, ...warnings],
+    warnings: warningsOf(plan),
     manual,
   }
 }
 
 export function planText(plan: RecoveryPlan): Prose {
   const {deleted = [], mapping, problems, request, services, unsearched = []} = plan
-  const {failures, manual, warnings} = sortNotes(plan.manual)
+  const {failures, manual} = sortNotes(plan.manual)
   const restored = services.filter(({action}) => action === 'restore')
   const bytes = restored.reduce((sum, {backup}) => sum + (backup?.sizeBytes ?? 0), 0)
   const kept = services.filter(({action, split}) => action === 'keep' && split === undefined).map(({name}) => name)
@@ -90,7 +95,7 @@ export function planText(plan: RecoveryPlan): Prose {
       ...section('Existing guests that will be kept, without checking their disks', kept),
       ...section(DELETED, deleted.map(noteLine)),
       ...section('Mapping (to change it: --map KIND:FROM=TO)', mapping.map(mappedLine)),
-      ...section('Warnings', [...plan.warnings, ...warnings].map(noteLine)),
+      ...section('Warnings', warningsOf(plan).map(noteLine)),
       ...section('Manual steps after the recovery', manual.map(noteLine)),
     ],
     '\n',
@@ -190,9 +195,10 @@ function keptLine(planned: PlannedService): Prose[] {
   const kept = action === 'keep' ? folders : keptFolders
   if (split === undefined || kept.length === 0) return []
 
-  const {containers, loss} = split
+  const {containers, loss, rewound} = split
+  const verdict = action === 'keep' ? 'no loss of files was found' : 'these folders have survived'
   const lines = compact([
-    loss?.problem ?? (action === 'keep' ? 'no loss of files was found' : 'these folders have survived'),
+    loss?.problem ?? (rewound === undefined ? verdict : 'they may be outdated; see the warning below'),
     ...kept,
     containers === 'compose' && loss === undefined && 'it will be started from its Compose files',
   ])

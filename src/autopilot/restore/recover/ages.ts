@@ -28,7 +28,7 @@ export interface HostFile extends FileEntry {
   readonly changedAt: number
 }
 
-interface Inventory {
+export interface Inventory {
   readonly databases: readonly StoredDatabase[]
   /** The files of the backup. */
   readonly stored: readonly FileEntry[]

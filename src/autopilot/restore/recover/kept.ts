@@ -12,7 +12,7 @@ import {until} from '../../../domain/time/until.js'
 import {isDataLoss} from '../../backup/catalog/findings.js'
 import {shortBackupId} from '../../backup/catalog/selection.js'
 import {inspect} from '../../backup/changes/inspection.js'
-import {skipTest} from '../../backup/changes/paths.js'
+import {isWithinAny, parentOf, skipTest} from '../../backup/changes/paths.js'
 import {incompleteDatabase} from '../../backup/changes/rows.js'
 import {pathOfSubject, quotedPath} from '../../backup/changes/wording.js'
 import {readFileList} from '../../backup/lookup.js'
@@ -26,7 +26,7 @@ import {databasePath, storedDatabases} from '../../platforms/files/in-place/ages
 import {listHost} from '../../platforms/files/in-place/survey.js'
 import {identitiesOf} from '../../platforms/files/roots.js'
 import {kindOf} from '../../platforms/service-kinds.js'
-import {findAgeConflict, moveAwayAdvice, type HostFile} from './ages.js'
+import {findAgeConflict, moveAwayAdvice, type HostFile, type Inventory} from './ages.js'
 import {restoreCommand} from './backups.js'
 import type {Note} from './cluster/types.js'
 import {movedPath, type Moves} from './moves.js'
@@ -37,6 +37,8 @@ import type {Loss, Split, StepResult} from './types.js'
 /** How long a database server that was just started may take to answer. It may have to recover from a crash. */
 const SERVER_START_MS = 120_000
 const SERVER_PAUSE_MS = 5000
+/** So many of a backup's newest files must be missing before they suggest an older disk. Deleting one or two is normal. */
+const MIN_NEWEST_FILES = 3
 
 interface Counted {
   readonly components: readonly Component[]
@@ -62,8 +64,8 @@ export function hasFolders({drivers}: Autopilot, service: ServiceSettings): bool
 }
 
 /**
- * Compares the surviving files with a backup, by their sizes and modification times, and sets `loss`, `ageConflict`
- * and `replaced`. A comparison that fails counts as a loss.
+ * Compares the surviving files with a backup, by their sizes and modification times, and sets `loss`, `ageConflict`,
+ * `replaced` and `rewound`. A comparison that fails counts as a loss.
  */
 export function judgeSurvivors(subject: Subject, split: Split): Promise<Split> {
   const {autopilot, backup, service} = subject
@@ -79,12 +81,53 @@ export function judgeSurvivors(subject: Subject, split: Split): Promise<Split> {
     const replaced = yield* findReplaced(subject, split)
     const loss = survivors.length === 0 ? undefined : findLoss(subject, {...split, replaced}, stored, live)
     const ageConflict = yield* findAgeConflict(subject, split, {databases, stored, live})
-    return ok({...split, replaced, loss, ageConflict})
+    const rewound = loss === undefined ? findRewound(subject, split, {databases, stored, live}) : undefined
+    return ok({...split, replaced, loss, ageConflict, rewound})
   })
   return judged.match<Split>(
     (result) => result,
     (failed) => ({...split, loss: notCompared(subject, failed)}),
   )
+}
+
+/** Warns if the survivors are older than the backup. The rules for lost data miss that if little has changed since. */
+function findRewound(subject: Subject, split: Split, {databases, live, stored}: Inventory): Note | undefined {
+  const {service} = subject
+  const isVolatile = skipTest(service.volatile ?? [], split.survivors, undefined)
+  const saved = stored.filter(({path, type}) => type === 'file' && isSurviving(path, split) && !isVolatile(path))
+  const times = new Map(live.map(({modifiedAt, path}) => [path, modifiedAt]))
+  const older = saved.find(({modifiedAt = 0, path}) => (times.get(path) ?? Infinity) < modifiedAt)
+  // A database deletes its own files all the time.
+  const folders = databases.map(({path}) => path)
+  const ordinary = saved.filter(({path}) => !isWithinAny(path, folders))
+  const example = older ?? missingNewest(ordinary, live)
+  if (example === undefined) return undefined
+
+  const name = quotedPath(movedPath(example.path, split.moves))
+  const evidence = older ? `it has a newer version of ${name}` : `its newest files are missing, such as ${name}`
+  return {
+    subject: service.name,
+    message: `the kept files seem to be older than the backup: ${evidence}. The host may have been restored from an older backup`,
+    hint: restoreHint(subject),
+    kind: 'warning',
+  }
+}
+
+/** Returns one of the files that are gone and newer than every unchanged file, if there are enough of them. */
+function missingNewest(saved: readonly FileEntry[], live: readonly FileEntry[]): FileEntry | undefined {
+  // A file that was moved or renamed keeps its size and time.
+  const versionOf = ({modifiedAt, sizeBytes}: FileEntry): string => `${sizeBytes} ${modifiedAt}`
+  const files = live.filter(({type}) => type === 'file')
+  const versions = new Set(files.map(versionOf))
+  const newestFirst = saved.toSorted((a, b) => (b.modifiedAt ?? 0) - (a.modifiedAt ?? 0))
+  const unchanged = newestFirst.find((file) => versions.has(versionOf(file)))
+  if (unchanged === undefined) return undefined
+
+  // A folder with recent files may just have replaced them, as with logs or nightly exports.
+  const isRecent = ({modifiedAt = 0}: FileEntry): boolean => modifiedAt > (unchanged.modifiedAt ?? Infinity)
+  const active = new Set(files.filter(isRecent).map(({path}) => parentOf(path)))
+  const missing = newestFirst.filter((file) => isRecent(file) && !active.has(parentOf(file.path)))
+  return missing.length >= MIN_NEWEST_FILES ? missing[0] : undefined
 }
 
 /** Returns the survivors that are other directories than the backup has read, unless a recovery has created them. */
@@ -133,7 +176,7 @@ export async function checkSurvivors(
   if (checked.isErr()) return {...notCompared(subject, checked.error), held}
 
   const {loss, manual} = checked.value
-  if (loss === undefined) return {manual}
+  if (loss === undefined) return {manual: compact([...manual, split.rewound])}
 
   const stopped = wasStarted ? await kindOf(service).power?.('stop', service, autopilot) : undefined
   if (stopped !== undefined) warnOnFailure(stopped, `stop ${service.name}`, autopilot.installation)

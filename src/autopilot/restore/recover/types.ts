@@ -61,6 +61,8 @@ export interface Split {
   readonly replaced?: readonly string[]
   /** Set if a database and the application's other data would be of different ages. */
   readonly ageConflict?: Loss | undefined
+  /** The warning that the survivors seem to be older than the backup. */
+  readonly rewound?: Note | undefined
 }
 
 export interface PlannedService {

@@ -18,6 +18,7 @@ import {deployFlags, CONTAINER_FLAGS} from '../../autopilot/setup/deploy/flags.j
 import {grantLines, sideEffects} from '../../autopilot/setup/deploy/grant-text.js'
 import {aclOf, apiGrants} from '../../autopilot/setup/deploy/grants.js'
 import {adoptedContainer, deployedContainer} from '../../autopilot/setup/deploy/identity.js'
+import {withKitNeeds} from '../../autopilot/setup/deploy/needs.js'
 import {readNeeds} from '../../autopilot/setup/deploy/read-needs.js'
 import {removeDeployment} from '../../autopilot/setup/deploy/remove.js'
 import {checkSshLogins} from '../../autopilot/setup/deploy/ssh-check.js'
@@ -148,7 +149,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
     const plan = await this.unwrap(planContainer(pve, existing, request, await this.settings(), input, options))
     const needs = await this.unwrap(readNeeds(pve, settings, 'deployed-token'))
     const granted = await this.unwrap(sshGrants(pve, needs, (await this.settings()).ssh))
-    const grants = apiGrants(needs)
+    const grants = apiGrants(withKitNeeds(needs, settings, plan.vmid))
     const revoked = await this.unwrap(pve.service(DeployedAccess).revocations(name, aclOf(grants)))
     const access = {grants, revoked, sideEffects: sideEffects(grants, needs.facts.release)}
     for (const service of needs.notFound) await this.warning(`${service} gets no privileges: its guest was not found`)

@@ -79,6 +79,18 @@ describe('a deployed autopilot with a backup disk', () => {
     await succeeds(lab.deploy())
   })
 
+  it('the kit names the container and the storage of its job, although the config lists no guests', async () => {
+    const photos = {name: 'photos', type: 'generic', backup_paths: [onLaptop('services.d')]}
+    lab.laptop.write('services.d/photos.yaml', JSON.stringify(photos))
+    lab.laptop.write(MAIN, JSON.stringify({backup: {root: path.join(lab.container.path, 'disk')}}))
+    await steps.done('job', 'create', String(VMID), '--storage', 'nas', '--schedule', 'daily')
+    await succeeds(lab.deploy())
+
+    const kit = await runCommand(['autopilot', 'recovery-kit', '--yes'], {configDir: lab.container.path})
+    expect(kit.stdout).to.contain(disk).and.to.contain('recover --storage nas').and.to.contain(`--adopt ${VMID}`)
+    expect(lab.privilegesOn('/vms/200')).not.to.include('VM.Audit')
+  })
+
   it('adopting a hostile config runs nothing on the laptop, and uploads none of its files', async () => {
     await lab.resetLaptop()
     await steps.done('lxc', 'stop', String(VMID), '--yes')

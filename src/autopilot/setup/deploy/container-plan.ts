@@ -36,6 +36,8 @@ interface ContainerRequest {
 interface ContainerPlan {
   readonly text: string
   readonly node: string
+  /** Undefined if the cluster chooses it when it creates the container. */
+  readonly vmid: number | undefined
   apply(options: ApplyOptions): ResultAsync<unknown, Failure>
 }
 
@@ -79,6 +81,7 @@ export function planContainer(
       return ok<ContainerPlan>({
         text: start === undefined ? '' : existingStep(start.preview),
         node: existing.node,
+        vmid: existing.vmid,
         apply: (apply) => markContainer(pve, name, existing, apply).andThen(() => start?.apply(apply) ?? okAsync()),
       })
     }
@@ -87,6 +90,7 @@ export function planContainer(
     return ok<ContainerPlan>({
       text: newGuestText('create', plan!.guest, terminalWidth(input.runtime.stdout)),
       node: plan!.guest.node,
+      vmid: plan!.guest.vmid,
       apply: (apply) =>
         expectContainer(pve, name, description, apply)
           .andThen(() => plan!.apply(apply))

@@ -33,6 +33,7 @@ import {DeployedContainer, PROGRAM} from './container.js'
 import {filesToDeploy, loginFiles} from './files.js'
 import {aclOf, apiGrants} from './grants.js'
 import {DeployedKey} from './key.js'
+import {withKitNeeds} from './needs.js'
 import {readNeeds} from './read-needs.js'
 import {resumeJobs, waitForJobs} from './running-jobs.js'
 import {shareSigningKey} from './signing-key.js'
@@ -101,6 +102,7 @@ export class Deployment {
     if (needs.isErr()) return err(needs.error)
 
     const [inside, ip] = [opened.value, address.value.address.address]
+    const acl = aclOf(apiGrants(withKitNeeds(needs.value, settings, container.vmid)))
     const digest = digestOf(settings.file)
     const problems: string[] = []
     let secret: string | undefined
@@ -127,7 +129,7 @@ export class Deployment {
           return (await this.#access.newToken(name, options)).map((value) => (secret = value))
         },
       ],
-      ['grant privileges to the API token', () => this.#access.grant(name, aclOf(apiGrants(needs.value)), options)],
+      ['grant privileges to the API token', () => this.#access.grant(name, acl, options)],
       [
         'copy the configuration',
         async () => {

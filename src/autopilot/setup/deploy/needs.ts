@@ -9,7 +9,7 @@ import {
   type AutopilotSettings,
   type ServiceSettings,
 } from '../../core/settings/settings.js'
-import {destinationsOf, isInCluster, targetsOf} from '../../core/settings/target.js'
+import {destinationsOf, isInCluster, localFolder, targetsOf} from '../../core/settings/target.js'
 import {isProxmoxStorage} from '../../destinations/proxmox/volumes.js'
 import {RESTORE_POOL, TEST_POOL} from '../../platforms/proxmox/deployed.js'
 
@@ -54,6 +54,7 @@ export type Purpose =
   | 'start and stop'
   | 'system files'
   | 'the cluster export'
+  | 'the recovery kit'
   | 'updates'
 
 export interface Need {
@@ -150,6 +151,23 @@ export function accessNeeds(settings: AutopilotSettings, facts: ClusterFacts): A
     facts,
     ...namedHosts(settings),
   }
+}
+
+/**
+ * Lets an autopilot that holds backups see its own container and the backup jobs, so that its recovery kit can name the
+ * VMID, the disk and the storage with the container's backups. A token that sees all guests needs nothing more.
+ */
+export function withKitNeeds(needs: AccessNeeds, settings: AutopilotSettings, vmid: number | undefined): AccessNeeds {
+  const holdsBackups = destinationsOf(settings).some(({backup}) => localFolder(backup) !== undefined)
+  if (!holdsBackups || needs.privileges.some(({path}) => path === '/vms')) return needs
+
+  const purpose = 'the recovery kit'
+  const added: PrivilegeNeed[] = [
+    {purpose, path: '/', privilege: 'Sys.Audit'},
+    {purpose, path: '/pool', privilege: 'Pool.Audit'},
+    {purpose, path: `/vms/${vmid ?? 'VMID'}`, privilege: 'VM.Audit'},
+  ]
+  return {...needs, privileges: [...needs.privileges, ...added]}
 }
 
 function clusterUses({clusterExport, guests, hasSystemFiles, monitoring, services}: AutopilotSettings): Use[] {

@@ -12,6 +12,8 @@ export interface ContainerFolder {
   commands(): readonly string[]
   /** Makes the nth call of `pct` kill the process that started ssh. */
   killAt(call: number): void
+  /** Saves the home folder, as vzdump saves the root disk. The result stops the autopilot, and puts that copy back. */
+  backUp(): () => void
   /** Removes everything that was installed. */
   empty(): void
   remove(): void
@@ -98,6 +100,15 @@ exec env -i ${variables.join(' ')} PATH="$PATH" chroot ${root} "$@"`,
         .split('\0')
         .slice(0, -1)
         .map((line) => line.replace(/^.*? \/bin\/sh -c /s, '')),
+    backUp() {
+      const [home, copy] = [path.join(root, 'root'), path.join(folder, 'vzdump')]
+      execFileSync('cp', ['-aT', home, copy])
+      return () => {
+        execFileSync('chroot', [root, 'systemctl', 'stop'])
+        execFileSync('find', [home, '-mindepth', '1', '-delete'])
+        execFileSync('cp', ['-aT', copy, home])
+      }
+    },
     killAt(call) {
       fs.rmSync(log, {force: true})
       fs.writeFileSync(kill, String(call))

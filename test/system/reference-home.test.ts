@@ -1,20 +1,26 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
 import {NOON} from '../helpers/cli/program.js'
+import {stepsOn} from '../helpers/guests/guest-steps.js'
 import {buildPostgresImage, POSTGRES_DATA, waitInContainer} from '../helpers/programs/database-images.js'
 import {describeAsRoot} from '../helpers/programs/docker.js'
 import {HOST, ReferenceHome} from './reference-home.js'
+
+/** The VMIDs of the autopilot's container and of another guest. */
+const [VMID, DNS] = [300, 200]
 
 /** Each test continues where the one before it has ended. */
 describeAsRoot('the disasters of the reference home', function () {
   this.bail(true)
   this.timeout(900_000)
   let home: ReferenceHome
+  const steps = stepsOn(() => home.cluster)
   const at = (name: string): string => home.docker.at(name)
   const docker = (...args: readonly string[]): string => home.docker.run('docker', ...args).trim()
   const sql = (text: string): string => docker('exec', 'db', 'psql', '-XAt', '-U', 'postgres', '-c', text)
   const running = (): string[] => docker('ps', '--format', '{{.Names}}').split('\n').filter(Boolean).sort()
   const fingerprint = (name: string): string => home.docker.run('find', at(name), '-printf', '%p %i %C@\n')
+  const backupDisk = (): string => String(steps.config(VMID)['mp0']).split(',')[0]!
   const awaitDatabase = () => waitInContainer(home.docker, 'db', 'pg_isready')
 
   /** Returns the commands that a text suggests. Each has a line of its own, or ends one. */
@@ -27,6 +33,12 @@ describeAsRoot('the disasters of the reference home', function () {
     home.container.read('/run/homelab-autopilot.pid'),
     ...home.cluster.requests.filter(({method}) => method !== 'GET').map(({path}) => path),
   ]
+
+  /** Returns the IDs of the backups, newest first. */
+  async function backupIds(): Promise<string[]> {
+    const {stdout} = await home.homelab('homelab autopilot backup list')
+    return [...stdout.matchAll(/^photos .* (\w+)$/gm)].map(([, id]) => id!)
+  }
 
   function addPhoto(id: number): void {
     home.write(`data/library/${id}.jpg`, `photo ${id}`)
@@ -49,11 +61,11 @@ describeAsRoot('the disasters of the reference home', function () {
     const settings = {
       timezone: NOON,
       backup: {root: '/mnt/backups', backend: 'restic', restore_testing: {enabled: false}},
-      deploy: {mount: 'local-lvm:8GiB,mp=/mnt/backups', ssh_from: ['127.0.0.1']},
+      deploy: {mount: 'nas:8GiB,mp=/mnt/backups', ssh_from: ['127.0.0.1']},
       services: [{name: 'photos', type: 'docker', host: HOST, compose: at('system/photos')}],
     }
     home.write('laptop/config/homelab-autopilot.yaml', JSON.stringify(settings))
-    await home.homelab('homelab autopilot deploy --storage local-lvm --yes')
+    await home.homelab(`homelab autopilot deploy --storage local-lvm --vmid ${VMID} --yes`)
     await home.homelab('homelab autopilot backup run')
   })
   after(() => home.stop())
@@ -96,5 +108,39 @@ describeAsRoot('the disasters of the reference home', function () {
     await awaitDatabase()
     expect(sql('TABLE photos')).to.equal('1\n2')
     expect(docker('exec', 'web', 'cat', '/library/1.jpg', '/library/2.jpg')).to.equal('photo 1photo 2')
+  })
+
+  it("the node's system disk dies with the database, and the kit brings everything back from a new laptop", async () => {
+    await home.homelab(`homelab proxmox job create dns ${VMID} --storage nas --schedule yearly`)
+    await home.homelab(`homelab proxmox backup run dns ${VMID} --storage nas`)
+    const rewindContainer = home.container.backUp()
+    const {stdout: kit} = await home.homelab('homelab autopilot recovery-kit --yes')
+    // The restored container's catalog will lack this backup.
+    addPhoto(3)
+    await home.homelab('homelab autopilot backup run photos')
+    const [rows, library, disk] = [sql('TABLE photos'), fingerprint('data'), backupDisk()]
+    const backups = await backupIds()
+
+    await home.loseSystemDisk(disk)
+    rewindContainer()
+    docker('rm', '--force', 'db', 'web')
+    fs.rmSync(at('system'), {recursive: true})
+    await home.logIn()
+
+    const [restore, adopt, recover] = commandsIn(kit).filter((command) => command.startsWith('homelab autopilot'))
+    await home.homelab(`${restore} --yes`)
+    // The deployment reports that the project is missing.
+    await home.homelab(`${adopt} --yes`, 9)
+    await home.homelab(`${recover} --yes`)
+    await awaitDatabase()
+    expect([running(), sql('TABLE photos')]).to.deep.equal([['db', 'web'], rows])
+    expect([fingerprint('data'), backupDisk()]).to.deep.equal([library, disk])
+    expect(steps.config(DNS)['hostname']).to.equal('dns')
+
+    await home.homelab('homelab autopilot backup run')
+    expect(await backupIds())
+      .to.include.members(backups)
+      .and.to.have.length(backups.length + 1)
+    await home.homelab('homelab autopilot status')
   })
 })

@@ -4,7 +4,9 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
 import sinon from 'sinon'
+import {DEPLOYED_USER} from '../../src/autopilot/platforms/proxmox/deployed.js'
 import {DeployedContainer, PROGRAM} from '../../src/autopilot/setup/deploy/container.js'
+import {volumeKey} from '../../src/simulator/kernel/state.js'
 import {HOMELAB} from '../helpers/cli/program.js'
 import {runCommand, type RunOutcome} from '../helpers/cli/run-command.js'
 import {ALLOW_SSH} from '../helpers/network/fake-ssh.js'
@@ -48,6 +50,12 @@ export class ReferenceHome {
       return this.run('copy the homelab binary', script, {words: [HOMELAB]})
     })
     container.empty()
+    await this.logIn()
+  }
+
+  /** Leaves only a login in the laptop's config folder. */
+  async logIn(): Promise<void> {
+    fs.rmSync(this.configFolder, {recursive: true, force: true})
     const {fingerprint, tokenId, tokenSecret, url} = this.cluster.simulator
     const login = ['auth', 'login', url, '--fingerprint', fingerprint, '--token-id', tokenId, '--secret-stdin', '--use']
     await runCommand(login, {configDir: this.configFolder, stdin: tokenSecret})
@@ -86,6 +94,25 @@ export class ReferenceHome {
     const words = ['--mount', 'sh', '-c', script, docker.at('host/etc')]
     this.#server = spawn('unshare', words, {stdio: ['ignore', 'ignore', 'pipe']})
     await new Promise((resolve) => this.#server!.stderr!.on('data', resolve))
+  }
+
+  /** Deletes the guests, pools and jobs, the autopilot's access to the cluster, and all disks but the volume `survivor`. */
+  async loseSystemDisk(survivor: string): Promise<void> {
+    await this.homelab(`homelab proxmox user delete ${DEPLOYED_USER} --yes`)
+    const {store} = this.cluster.simulator.world
+    for (const {vmid} of [...store.of('guests').values()]) store.of('guests').delete(vmid)
+
+    for (const volume of [...store.of('volumes').values()]) {
+      const isDisk = volume.content === 'images' || volume.content === 'rootdir'
+      if (isDisk && volume.volid !== survivor) store.of('volumes').delete(volumeKey(volume))
+    }
+
+    for (const {poolid} of [...store.of('pools').values()]) store.of('pools').delete(poolid)
+
+    for (const {id} of [...store.of('backupJobs').values()]) store.of('backupJobs').delete(String(id))
+
+    fs.rmSync(this.docker.at('node'), {recursive: true, force: true})
+    await this.cluster.simulator.advance(30)
   }
 
   /** Runs a command line without quotes on the laptop, such as `homelab autopilot status`. */

@@ -120,7 +120,8 @@ describeAsRoot('restores of Docker services in place', () => {
     const plan = autopilot('new-state', 'restore', 'shop', '--in-place', '--dry-run', '--json')
     const {addedFiles, changedFiles} = JSON.parse(plan) as Record<string, string[]>
     expect([addedFiles, changedFiles?.map((file) => path.basename(file))]).to.deep.equal([[], ['note']])
-    autopilot('new-state', 'restore', 'shop')
+    // The library has lost its only file beside a newer database, so the restore asks first.
+    autopilot('new-state', 'restore', 'shop', '--yes')
     expect(inside('web', '/busybox cat /files/note /uploads/photo.jpg')).to.equal('edited\na photo')
     expect(field('web', '.State.StartedAt')).to.equal(startedAt)
   })

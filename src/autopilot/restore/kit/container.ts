@@ -1,4 +1,4 @@
-/** The way back to backups that are on a disk of a deployed autopilot's container. */
+/** The recovery steps for backups that are on a disk of a deployed autopilot's container. */
 
 import path from 'node:path'
 import {deploymentOf} from '../../../config/deployments.js'

@@ -246,7 +246,7 @@ async function findLostRows(
   })
 }
 
-/** Finds a database that the application has created anew, because it was started before the recovery. */
+/** Finds a database that the application has created again, because it was started before the recovery. */
 function newDatabase({backup, service}: Subject, split: Split, components: readonly Component[]): Damage | undefined {
   const isVolatile = skipTest(service.volatile ?? [], split.survivors, undefined)
   const [found] = compact(

@@ -214,7 +214,7 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
     const {summary, ...details} = restored
     let problem: string | undefined
     const check = async (): Promise<Result<RestoreResult, Failure> | undefined> => {
-      problem = await this.autopilot.part(Monitor).checkOnce(checks)
+      problem = await this.autopilot.part(Monitor).checkOnce(checks, {sharesLogin: true})
       return problem === undefined ? ok(restored) : undefined
     }
 

@@ -35,6 +35,7 @@ import {stateAlert} from '../core/alert.js'
 import {Autopilot, type FolderUse, type Installation} from '../core/autopilot.js'
 import {programEnvironment, storageVariables} from '../core/programs/environment.js'
 import {Programs} from '../core/programs/program.js'
+import {SshConnections} from '../core/programs/ssh-connections.js'
 import {checkLinux, checkThisMachine, type LinuxWork} from '../core/programs/system.js'
 import type {RunResult} from '../core/runs/service-runs.js'
 import {newServiceName} from '../core/settings/known-guest.js'
@@ -206,7 +207,17 @@ export abstract class AutopilotCommand extends BaseCommand {
 
   /** Runs programs before there is a config file. */
   protected get programs(): Programs {
-    return new Programs(programEnvironment(this.runtime.env), {signal: this.signal})
+    const variables = programEnvironment(this.runtime.env)
+    return new Programs(variables, {signal: this.signal, connections: this.#connections(variables)})
+  }
+
+  /** Returns SSH connections that end with this command. OpenSSH for Windows cannot share connections. */
+  #connections(variables: ReturnType<typeof programEnvironment>): SshConnections | undefined {
+    if (this.runtime.platform === 'win32') return undefined
+
+    const connections = new SshConnections(variables)
+    this.onClose(() => connections.close())
+    return connections
   }
 
   /** Checks that this machine can make backups of files. Call it before saving a setting that relies on that. */
@@ -377,7 +388,9 @@ export abstract class AutopilotCommand extends BaseCommand {
     if (simulator.isOk()) trackTrial(catalogDatabase, onHosts, simulator.value, timing.now())
 
     const onWarning = (text: Prose): void => void this.warning(text)
-    const programs = new Programs(programEnvironment(this.runtime.env, settings.environment), {
+    const variables = programEnvironment(this.runtime.env, settings.environment)
+    const programs = new Programs(variables, {
+      connections: this.#connections(variables),
       signal: this.signal,
       timeoutMs: settings.programMs,
       simulation,

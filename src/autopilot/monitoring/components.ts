@@ -17,7 +17,7 @@ export async function observeComponents(autopilot: Autopilot, {checks, name}: Se
   const at = timing.now()
   const answers = await Promise.all(
     checks.map((check) =>
-      programs.within(check.timeoutMs, async (limited) => {
+      programs.withNewLogins().within(check.timeoutMs, async (limited) => {
         const kind = autopilot.checkKind(check)
         return kind.components === undefined ? [] : kind.components(check, limited)
       }),

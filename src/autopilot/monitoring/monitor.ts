@@ -45,12 +45,14 @@ interface ObserveOptions {
   readonly withCluster: boolean
   /** How long to wait for slow health checks. Results that arrive later are collected in the next round. */
   readonly waitMs: number
+  /** True if health checks may use an open SSH connection. */
+  readonly sharesLogin?: boolean | undefined
 }
 
 const FRESH = {maxAgeMs: 0, withCluster: false} as const
 
 /** The state of the cluster and of the internet connection. Both are read before the services are checked. */
-interface CheckContext {
+interface CheckContext extends Pick<ObserveOptions, 'sharesLogin'> {
   /** The reason why the internet connection is down. Absent if the connection works. */
   readonly offline?: string
   readonly cluster?: Result<ClusterFacts, Failure>
@@ -168,8 +170,12 @@ export class Monitor {
   }
 
   /** Checks a service once, without recording or reporting the result. Returns the problem, or undefined. */
-  async checkOnce(service: ServiceChecks): Promise<string | undefined> {
-    const observed = await this.observeNow([service], byName([monitored('service', service.name)]))
+  async checkOnce(
+    service: ServiceChecks,
+    {sharesLogin}: Pick<ObserveOptions, 'sharesLogin'> = {},
+  ): Promise<string | undefined> {
+    const only = byName([monitored('service', service.name)])
+    const observed = await this.observeNow([service], only, {...FRESH, waitMs: Infinity, sharesLogin})
     const result = observed.find(({name}) => name === service.name)
     return result?.isStopped ? `${service.name} is stopped` : result?.problem
   }
@@ -228,7 +234,7 @@ export class Monitor {
   private async observeNow(
     services: readonly ServiceChecks[],
     only: Selection | undefined,
-    {maxAgeMs, waitMs, withCluster}: ObserveOptions = {...FRESH, waitMs: Infinity},
+    {maxAgeMs, sharesLogin, waitMs, withCluster}: ObserveOptions = {...FRESH, waitMs: Infinity},
   ): Promise<Observation[]> {
     const isDue = (subject: Monitored): boolean => only?.has(subject.name) ?? true
     const due = services.filter((service) => isChecked(service) && isDue(monitored('service', service.name)))
@@ -251,7 +257,7 @@ export class Monitor {
       usesCluster ? this.cluster.get(maxAgeMs) : undefined,
     ])
     const offline = uplinkFound?.value
-    const context = defined({offline, cluster: clusterFound?.value, clusterAt: clusterFound?.at})
+    const context = defined({offline, cluster: clusterFound?.value, clusterAt: clusterFound?.at, sharesLogin})
     const observed = [
       ...(await this.results.of(due, (service) => this.service(service, context), waitMs)).flat(),
       ...(await this.outside.of(outside, (service) => this.external(service, context), waitMs)),
@@ -381,7 +387,7 @@ export class Monitor {
   private async probeAll(
     checks: readonly HealthCheck[],
     dependsOn: readonly Monitored[],
-    {offline}: CheckContext,
+    {offline, sharesLogin}: CheckContext,
   ): Promise<{outcomes: CheckOutcome[]; verdict: Pick<Observation, 'at' | 'dependsOn' | 'problem' | 'responseMs'>}> {
     const {timing} = this.autopilot
     const checker = this.autopilot.part(Checker)
@@ -394,7 +400,7 @@ export class Monitor {
         const isCutOff = offline !== undefined && this.isExternal(check)
         const problem = isCutOff
           ? `no ${UPLINK.name}`
-          : await checker.probe(check, (warning) => certificates.push(warning))
+          : await checker.probe(check, {onCertificate: (warning) => certificates.push(warning), sharesLogin})
         return {check, problem, certificates}
       }),
     )

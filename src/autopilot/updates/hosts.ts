@@ -30,6 +30,9 @@ export function hostUpdater(
   const {host} = update
   const run = ([command = '', ...args]: readonly string[]): Promise<Result<string, Failure>> =>
     programs.run({command, args, host})
+  // An update can break the login, and a rollback can reboot the host.
+  const tryLogin = async (): Promise<Result<void, Failure>> =>
+    (await programs.withNewLogins().run({command: 'true', args: [], host})).map(() => undefined)
   const isPlugin = update.strategy === 'plugin'
   const installer = isPlugin
     ? pluginInstaller(update.plugin, name, programs)
@@ -47,7 +50,7 @@ export function hostUpdater(
   return {
     available: () => installer.available(),
     applyAge: (found, rule) => installer.applyAge(found, rule),
-    probe: () => installer.probe(),
+    probe: () => (isPlugin ? installer.probe() : tryLogin()),
     apply: async (id, again, only) =>
       (await installer.apply(id, again, only)).map((applied) =>
         applied.needsRestart ? {...applied, warnings: ['a reboot is required to complete the updates']} : applied,

@@ -1,6 +1,6 @@
 import {spawn, type ChildProcessWithoutNullStreams} from 'node:child_process'
 import {randomUUID} from 'node:crypto'
-import {Transform, type TransformCallback} from 'node:stream'
+import {once} from 'node:events'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {notSimulated, type SimulatedHosts} from '../../../domain/shell/simulation.js'
@@ -8,8 +8,10 @@ import {homelab, prose, runOn} from '../../../domain/text/advice.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import {isTimeLimitAbort, withTimeLimit} from '../../../domain/time/time-limit.js'
+import {AfterMark, MARK} from './banner.js'
 import {abandon, DYING_MS, killProcessGroup, ProgramTimeout} from './ending.js'
 import {currentTransfer} from './progress.js'
+import {SSH_FAILED, withoutFallbackLines, type Session, type SshConnections} from './ssh-connections.js'
 import {countOutput, pipedBytes, StallWatch, usageOf} from './stall.js'
 
 /** A remote host that is reached with OpenSSH. */
@@ -90,7 +92,8 @@ export interface Ended {
 
 const DEFAULT_TIMEOUT_MS = 12 * 3_600_000
 const MAX_STDERR_LENGTH = 4096
-const SSH_FAILED = 255
+/** How long a program waits for a shared connection before it logs in by itself. */
+const MAX_LOGIN_MS = 60_000
 /**
  * The exit code and message prefix that mean a node has refused a command. The autopilot's SSH key is restricted to a
  * forced command, which allows only certain requests.
@@ -102,46 +105,6 @@ export const GATE_REFUSAL = {exitCode: 126, prefix: 'homelab-gate: '} as const
  * script.
  */
 const GATE_MISSING = /Can't open perl script ".*\/homelab-gate\//
-
-/** Maximum size of the login banner that a remote shell may print before a program starts, in bytes. */
-const MAX_BANNER_BYTES = 2 ** 20
-/** Marker that is printed over SSH before a program's output, to separate it from any login banner. */
-export const MARK = 'homelab:output'
-
-/**
- * Drops everything before the output marker. A remote shell may print a login banner, which would otherwise end up in
- * an archive.
- */
-class AfterMark extends Transform {
-  private before: Buffer | undefined = Buffer.alloc(0)
-  private left = MAX_BANNER_BYTES
-
-  /**
-   * Creates the stream that strips the SSH login banner.
-   * @param onFlood called once if the banner is too large
-   */
-  constructor(private readonly onFlood: () => void) {
-    super()
-  }
-
-  override _transform(piece: Buffer, _encoding: string, done: TransformCallback): void {
-    if (this.before === undefined) return done(null, piece)
-
-    this.before = Buffer.concat([this.before, piece])
-    const at = this.before.indexOf(`${MARK}\n`)
-    if (at < 0) {
-      // A marker line separates the SSH login banner from the program's output. It has not arrived yet, so discard the
-      // data. Keep the last bytes, in case the marker is split across chunks.
-      this.before = this.before.subarray(-MARK.length)
-      if (this.left > 0 && (this.left -= piece.length) <= 0) this.onFlood()
-      return done()
-    }
-
-    const rest = this.before.subarray(at + MARK.length + 1)
-    this.before = undefined
-    done(null, rest)
-  }
-}
 
 /** A cache for the results of external programs. */
 interface ProgramMemory {
@@ -164,6 +127,8 @@ interface ProgramsOptions {
   readonly simulation?: () => SimulatedHosts | undefined
   /** Cache for program results. If absent, nothing is cached. */
   readonly memory?: ProgramMemory
+  /** Lets remote programs share their logins. If absent, each one logs in by itself. */
+  readonly connections?: SshConnections | undefined
   /** Told about what a failed cleanup has left on a host. */
   readonly onWarning?: (text: string) => void
 }
@@ -195,6 +160,14 @@ export class Programs {
   /** Returns a program runner whose programs keep running after an interruption such as Ctrl-C. */
   uninterruptible(): Programs {
     return this.with({signal: undefined, isLimited: false, limitMs: undefined})
+  }
+
+  /**
+   * Returns a program runner whose remote programs each log in by themselves. Use it to test a login or to wait for a
+   * reboot: an open connection says nothing about either.
+   */
+  withNewLogins(): Programs {
+    return this.with({connections: undefined})
   }
 
   /**
@@ -253,9 +226,20 @@ export class Programs {
 
   private spawn(program: Program, hasFixedLimit: boolean): Running {
     const {args, cause: pattern, command, cwd, env, host, stallMs, withoutTerminal = false} = program
-    const {isLimited = false, limitMs, signal, timeoutMs = DEFAULT_TIMEOUT_MS} = this.options
+    const {connections, isLimited = false, limitMs, signal, timeoutMs = DEFAULT_TIMEOUT_MS} = this.options
+    let problem = ''
+    let isUnreachable = false
+    const onUnreachable = (error: string): void => {
+      problem = error
+      isUnreachable = true
+      child.kill('SIGKILL')
+    }
+
+    const session = host && connections?.session(loginArguments(host), onUnreachable)
     const [file, words] =
-      host === undefined ? [command, args] : ['ssh', sshArguments(host, [command, ...args], limitMs)]
+      host === undefined
+        ? [command, args]
+        : ['ssh', [...(session?.options ?? []), ...loginArguments(host), remoteLine([command, ...args], limitMs)]]
     // Mark a local program with a unique environment variable. Its child processes inherit the variable, so they can be
     // found and killed. ssh is not marked, because other programs share its background connection.
     const mark = isLimited && host === undefined ? {AUTOPILOT_PROGRAM: randomUUID()} : undefined
@@ -270,7 +254,8 @@ export class Programs {
     const {stdout} = child
     countOutput(stdout)
     countOutput(child.stderr)
-    let problem = ''
+    if (session !== undefined) watchSession(child, session)
+
     const onFlood = (): void => {
       problem = `the shell of ${host?.destination} printed more than 1 MiB before ${command} started`
       child.kill('SIGKILL')
@@ -288,7 +273,7 @@ export class Programs {
     let cause: string | undefined
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       cause ??= pattern && trimmedLines(stderr + text).find((line) => pattern.test(line))
-      stderr = (stderr + text).slice(-MAX_STDERR_LENGTH)
+      stderr = withoutFallbackLines(stderr + text).slice(-MAX_STDERR_LENGTH)
     })
     // Write errors are ignored, because a program that ends early closes its input. Its exit code tells whether it failed.
     child.stdin.on('error', () => {})
@@ -307,7 +292,8 @@ export class Programs {
       child.on('error', (error: NodeJS.ErrnoException) =>
         resolve({stderr: error.message, notFound: error.code === 'ENOENT'}),
       )
-      child.on('close', (code) => {
+      child.on('close', (exitCode) => {
+        const code = isUnreachable ? SSH_FAILED : exitCode
         const end = (): void =>
           resolve({
             stderr: problem || stderr.trimEnd(),
@@ -366,6 +352,10 @@ export class Programs {
       })
     }
 
+    const {connections} = this.options
+    const loginFailure = program.host && connections && (await this.#connect(program, program.host, connections))
+    if (loginFailure !== undefined) return err(loginFailure)
+
     const {ended, process: child, stop} = this.start(program, true)
     const parts: Buffer[] = []
     let left = mostBytes
@@ -380,6 +370,17 @@ export class Programs {
 
     const failed = failureOfProgram(program, end, accepted)
     return failed === undefined ? ok(Buffer.concat(parts).toString()) : err(failed)
+  }
+
+  /** Waits for the shared connection of a remote program, so that programs that start together log in only once. */
+  async #connect(program: Program, host: RemoteHost, connections: SshConnections): Promise<Failure | undefined> {
+    const {signal, timeoutMs = DEFAULT_TIMEOUT_MS} = this.options
+    if (signal?.aborted) return undefined
+
+    const wait = (limit: AbortSignal) =>
+      Promise.race([connections.connect(loginArguments(host)), once(limit, 'abort').then(() => undefined)])
+    const stderr = await withTimeLimit(Math.min(timeoutMs, MAX_LOGIN_MS), wait, signal)
+    return stderr === undefined ? undefined : failureOfProgram(program, {code: SSH_FAILED, stderr, notFound: false})
   }
 }
 
@@ -403,20 +404,34 @@ function sshAction({args, command, env = {}, host}: Program): string | undefined
 export const LIMITED = 'command -v timeout >/dev/null && exec timeout "$0" "$@"; exec "$@"'
 
 /**
- * Returns the arguments for ssh, with options so that it never prompts for a password or waits forever for an offline
- * host.
+ * Returns the arguments for ssh up to the destination, with options so that it never prompts for a password or waits
+ * forever for an offline host.
+ */
+function loginArguments(host: RemoteHost): string[] {
+  const options = ['-oBatchMode=yes', '-oConnectTimeout=10', '-oServerAliveInterval=15']
+  return [...options, ...sshOptions(host), '--', host.destination]
+}
+
+/**
+ * Returns the command line for the remote shell.
  * @param limitMs time limit for the program
  */
-function sshArguments(host: RemoteHost, words: readonly string[], limitMs: number | undefined): string[] {
+function remoteLine(words: readonly string[], limitMs: number | undefined): string {
   const limited = limitMs === undefined ? [] : ['sh', '-c', LIMITED, String(Math.ceil(limitMs / 1000))]
-  const options = ['-oBatchMode=yes', '-oConnectTimeout=10', '-oServerAliveInterval=15']
-  return [
-    ...options,
-    ...sshOptions(host),
-    '--',
-    host.destination,
-    `echo ${shellWord(MARK)}; ${shellLine([...limited, ...words])}`,
-  ]
+  return `echo ${shellWord(MARK)}; ${shellLine([...limited, ...words])}`
+}
+
+/** Reports the start and the end of a command to its shared connection. */
+function watchSession(ssh: ChildProcessWithoutNullStreams, session: Session): void {
+  ssh.stdout.prependOnceListener('data', () => session.started())
+  ssh.once('error', () => session.started()).once('close', () => session.end())
+  ssh.once('exit', (code) => {
+    if (code !== null && code !== SSH_FAILED) return
+
+    // The connection holds the pipes of a killed ssh for as long as the remote program runs.
+    const timer = setTimeout(abandon, DYING_MS, ssh)
+    ssh.once('close', () => clearTimeout(timer))
+  })
 }
 
 /** Matches the error of the docker command if its daemon is stopped. Newer versions use the second wording. */
@@ -460,7 +475,7 @@ export function failureOfProgram(
 
   const last = trimmedLines(stderr).slice(-3).join('; ')
   if (host !== undefined && code === SSH_FAILED) {
-    return failure('unreachable', `cannot connect to ${host.destination}: ${last}`, {
+    return failure('unreachable', `cannot connect to ${host.destination}: ${last || 'the connection was lost'}`, {
       hint: prose`This command must work without a password: ${runOn('this-computer')`ssh ${sshOptions(host)} ${host.destination} true`}`,
     })
   }

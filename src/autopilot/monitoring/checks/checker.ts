@@ -8,6 +8,11 @@ import {PushReports} from './reports.js'
 
 const MAX_PROGRAMS = 16
 
+interface ProbeOptions extends Pick<HealthCheckContext, 'onCertificate'> {
+  /** True to use an open SSH connection. By default, a check logs in, so that it also notices a broken login. */
+  readonly sharesLogin?: boolean | undefined
+}
+
 /** Runs health checks, and limits how many external programs they start at the same time. */
 export class Checker {
   private readonly limit = new NodeLimit(MAX_PROGRAMS)
@@ -15,14 +20,14 @@ export class Checker {
   constructor(private readonly autopilot: Autopilot) {}
 
   /** Runs a health check. Returns the problem that it found, or undefined if the check passed. */
-  probe(check: HealthCheck, onCertificate?: HealthCheckContext['onCertificate']): Promise<CheckProblem> {
+  probe(check: HealthCheck, {onCertificate, sharesLogin}: ProbeOptions = {}): Promise<CheckProblem> {
     const {autopilot} = this
+    const programs = sharesLogin ? autopilot.programs : autopilot.programs.withNewLogins()
     const kind = autopilot.checkKind(check)
     const lastReport = (service: string): Report => autopilot.part(PushReports).last(service)
     const askHypervisor = (guest: HealthCheck, signal: AbortSignal): Promise<CheckProblem> =>
       (guest as GuestCheck & HealthCheck).findProblem(autopilot, signal)
-    const run = (): Promise<CheckProblem> =>
-      probe(kind, check, autopilot.programs, lastReport, {askHypervisor, onCertificate})
+    const run = (): Promise<CheckProblem> => probe(kind, check, programs, lastReport, {askHypervisor, onCertificate})
     return kind.usesPrograms === true ? this.limit.run('programs', run) : run()
   }
 }

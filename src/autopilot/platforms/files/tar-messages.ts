@@ -4,6 +4,7 @@ import type {Failure} from '../../../domain/failure.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import type {OnUnreadable} from '../../core/drivers/payload.js'
 import {failureOfProgram, type Ended, type Program, type Running} from '../../core/programs/program.js'
+import {withoutFallbackLines} from '../../core/programs/ssh-connections.js'
 import {toBytes, toText} from '../../core/programs/tar-format.js'
 import {absoluteName} from '../../core/programs/tar.js'
 
@@ -40,7 +41,9 @@ export function withAllMessages(running: Running): Running {
     if (stderr.length < MAX_STDERR_LENGTH) stderr += text
   })
   const ended = running.ended.then((end) =>
-    (end.code === CHANGED || end.code === FAILED) && end.refusal === undefined ? {...end, stderr} : end,
+    (end.code === CHANGED || end.code === FAILED) && end.refusal === undefined
+      ? {...end, stderr: withoutFallbackLines(stderr)}
+      : end,
   )
   return {...running, ended}
 }

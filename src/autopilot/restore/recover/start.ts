@@ -140,7 +140,7 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
 
   let problem: string | undefined
   const check = async (): Promise<Result<StepResult, Failure> | undefined> => {
-    problem = await autopilot.part(Monitor).checkOnce(checks)
+    problem = await autopilot.part(Monitor).checkOnce(checks, {sharesLogin: true})
     const message = checks.checks.length === 0 ? 'running' : 'its health checks pass'
     return problem === undefined ? ok({isHealthy: true, message}) : undefined
   }

@@ -53,7 +53,7 @@ export async function testAccess(autopilot: Autopilot, batch: object): Promise<A
     ),
     ...hosts.map((host) => ({
       name: `SSH to ${addressOf(host)}`,
-      run: () => programs.run({command: 'true', args: [], host}, {mostBytes: MAX_OUTPUT_BYTES}),
+      run: () => programs.withNewLogins().run({command: 'true', args: [], host}, {mostBytes: MAX_OUTPUT_BYTES}),
     })),
   ]
   const attempt = async ({run}: Trial): Promise<Result<object, Failure>> =>
@@ -163,7 +163,9 @@ export function tryNode(
     const login = `${target.user}@${target.host}`
     const port = target.port === undefined ? [] : ['-p', target.port]
     const sudo = target.user === 'root' ? '' : ', and allow sudo without a password'
-    const ran = await autopilot.programs.run(asRoot(target, nodeCommand('ping')), {mostBytes: MAX_OUTPUT_BYTES})
+    const ran = await autopilot.programs
+      .withNewLogins()
+      .run(asRoot(target, nodeCommand('ping')), {mostBytes: MAX_OUTPUT_BYTES})
     return ran.mapErr((failed) => ({
       ...failed,
       message: `${failed.message} (needed for ${purposesOf(reasons)})`,

@@ -1,5 +1,6 @@
 import type {NodeOperation} from '../../../../domain/shell/node-commands.js'
-import {GATE_REFUSAL, LIMITED, MARK} from '../../../core/programs/program.js'
+import {MARK} from '../../../core/programs/banner.js'
+import {GATE_REFUSAL, LIMITED} from '../../../core/programs/program.js'
 
 /**
  * A command pattern that the autopilot's SSH key may run on a node. Each regular expression must match an entire

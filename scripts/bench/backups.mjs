@@ -31,6 +31,13 @@ const SCENARIOS = {
     run: files.resticCpu,
     rows: [['ratio', 'CPU of an unchanged night with 100,000 files, relative to `restic backup`', atMost(2)]],
   },
+  ssh: {
+    run: files.nightOverSsh,
+    rows: [
+      ['ratio', 'Time of an unchanged night over OpenSSH, relative to restic on that host', atMost(2)],
+      ['logins', 'SSH logins of that night, with three services', atMost(5)],
+    ],
+  },
   processes: {
     run: files.resticProcesses,
     rows: [['count', 'restic processes for five services', atMost(20)]],

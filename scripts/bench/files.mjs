@@ -3,8 +3,9 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {FILES_PER_FOLDER, makeTree, photos, smallFiles, withCheapKey} from './data.mjs'
-import {Lab, sum, together} from './lab.mjs'
+import {Lab, resticPath, sum, together} from './lab.mjs'
 import {restServer} from './servers.mjs'
+import {startSshd} from './sshd.mjs'
 
 const PASSWORD = 'a-long-enough-password'
 /** The retention that `autopilot init` writes. */
@@ -138,6 +139,41 @@ export function resticCpu(scaled) {
 
     return {ratio: sum(ours.slice(1)) / sum(plain.slice(1))}
   })
+}
+
+/** Compares unchanged nights of three services over real OpenSSH with `ssh HOST restic backup` for each of them. */
+export function nightOverSsh(scaled) {
+  return Lab.use(async (lab) => {
+    const sshd = await startSshd(lab)
+    const folders = ['a', 'b', 'c'].map((name) => lab.path(name))
+    for (const folder of folders) await makeTree(folder, smallFiles(), scaled(10_000))
+
+    configure(lab, 'remote', folders)
+    const restic = `RESTIC_PASSWORD=${PASSWORD} '${resticPath()}' -q -r '${lab.path('plain')}' --cache-dir '${lab.path('cache')}'`
+    const plainNight = async () => {
+      for (const folder of folders) await lab.run(['ssh', 'nas', `${restic} backup '${folder}'`])
+    }
+
+    await lab.run(['ssh', 'nas', `${restic} init`])
+    await lab.night(0)
+    await plainNight()
+
+    const [ours, plain, logins] = [[], [], []]
+    for (const night of [1, 2, 3]) {
+      const loginsBefore = sshd.logins()
+      ours.push(await elapsedMs(() => lab.night(night)))
+      logins.push(sshd.logins() - loginsBefore)
+      plain.push(await elapsedMs(plainNight))
+    }
+
+    return {ratio: sum(ours) / sum(plain), logins: Math.max(...logins)}
+  })
+}
+
+async function elapsedMs(work) {
+  const startedAt = performance.now()
+  await work()
+  return performance.now() - startedAt
 }
 
 /** Counts the processes of a night in which every service has an expired backup. */

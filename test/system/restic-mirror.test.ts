@@ -230,6 +230,52 @@ describe('restic backups through a mirror', () => {
     await expectRestorable()
   })
 
+  it('an interrupted backup continues in a new work folder', async () => {
+    for (const name of ['dog.jpg', 'eel.jpg']) lab.write(name, randomBytes(400_000))
+
+    limitSpace(1_200_000)
+    beforeRead = () => (fetched.length === 1 ? 'fail' : undefined)
+    expectErr(await store())
+    beforeRead = () => {}
+    lab.workFolder = fs.mkdtempSync(lab.at('work-'))
+    expect(await backUp()).to.deep.equal(['dog.jpg', 'eel.jpg'])
+    await expectRestorable()
+  })
+
+  describe('with a library of 4 MB, a small work folder and the repository on the same disk', () => {
+    function setFreeSpace(workFolder: number, cache: number): void {
+      fs.statfsSync = ((file: string) => {
+        if (file.includes('.homelab-work')) return {bavail: workFolder, bsize: 1}
+        return file.includes('mirrors') ? {bavail: cache, bsize: 1} : statfsSync(file)
+      }) as typeof statfsSync
+    }
+
+    beforeEach(() => {
+      fs.rmSync(path.join(lab.source, 'cat.jpg'))
+      for (let number = 0; number < 40; number++) lab.write(`${number}.jpg`, randomBytes(100_000))
+
+      lab.workFolder = fs.mkdtempSync(lab.at('work-'))
+    })
+
+    it('the mirror moves for batches of a tenth, and the next backup fetches nothing', async () => {
+      setFreeSpace(600_000, 6_000_000)
+      await backUp()
+      expect(fetched).to.have.length(10)
+      expect(fs.readdirSync(path.join(lab.workFolder!, '.homelab-work'))).to.deep.equal([])
+      expect(lab.warnings).to.deep.equal([])
+      expect(await backUp()).to.deep.equal([])
+      await expectRestorable()
+    })
+
+    it('only the backup that had no space for large batches has a warning', async () => {
+      setFreeSpace(600_000, 4_000_000)
+      await backUp()
+      expect(String(lab.warnings)).to.match(/took 20 batches, and would take about 10 .*backup.work_folder/)
+      await backUp()
+      expect(lab.warnings).to.deep.equal([])
+    })
+  })
+
   it('an unchanged file that no longer fits does not end incremental backups', async () => {
     await backUp()
     limitSpace(500_000)

@@ -24,6 +24,8 @@ export const WORK_FOLDER_HINT =
 /** Work leaves the rest of the free space and inodes to the repository or the state on the same disk. */
 const SHARE_OF_BYTES = 0.5
 const SHARE_OF_INODES = 0.9
+/** Moving a mirror costs a scan of its files, so a slow folder is only left for a much faster one. */
+const WORTHWHILE_SPEEDUP = 2
 const SPARSE_PROBE_BYTES = 2 ** 20
 
 /** The size of the files that will be written, without any reserve. */
@@ -37,6 +39,8 @@ interface WorkNeed {
     /** The work folder that has the mirror now, which is preferred, and the inodes that the mirror uses there. */
     readonly current: {readonly folder: string; readonly inodes: number} | undefined
   }
+  /** Rates a folder in which the work fits, from 0. A rating of 1 is fast enough, and is the default. */
+  readonly speedIn?: (folder: WorkFolder) => number
 }
 
 /** An existing folder, in which the caller creates a private one of its own. */
@@ -53,6 +57,8 @@ export interface WorkFolder {
  * Returns the first permitted folder in which the work takes at most half of the free space, and leaves some inodes:
  * the usual folder, then a private one in `backup.root`. `backup.work_folder` replaces the latter, and comes first. If
  * neither fits, returns the one with the most free space, and a `shortage`. Never fails.
+ *
+ * A folder that `speedIn` rates as slow is passed over if the other one is fast enough, or twice as fast.
  */
 export async function chooseWorkFolder(autopilot: Autopilot, need: WorkNeed): Promise<WorkFolder> {
   const {root, workFolder} = autopilot.settings.backup
@@ -62,6 +68,7 @@ export async function chooseWorkFolder(autopilot: Autopilot, need: WorkNeed): Pr
   if (workFolder !== undefined || need.mirror?.current?.folder === folders.at(-1)) folders.reverse()
 
   let roomiest: WorkFolder = {folder: usual, freeBytes: 0, freeInodes: 0}
+  let slow: {readonly work: WorkFolder; readonly speed: number} | undefined
   const shortages: string[] = []
   for (const folder of folders) {
     try {
@@ -70,7 +77,14 @@ export async function chooseWorkFolder(autopilot: Autopilot, need: WorkNeed): Pr
       if (need.mirror !== undefined) requireSparseFiles(folder)
 
       const measured = measure(folder, need)
-      if (measured.shortage === undefined) return measured
+      if (measured.shortage === undefined) {
+        const speed = need.speedIn?.(measured) ?? 1
+        if (speed >= 1) return measured
+        if (slow === undefined || speed > slow.speed * WORTHWHILE_SPEEDUP) slow = {work: measured, speed}
+
+        continue
+      }
+
       if (measured.freeBytes > roomiest.freeBytes) roomiest = measured
 
       shortages.push(measured.shortage)
@@ -79,7 +93,7 @@ export async function chooseWorkFolder(autopilot: Autopilot, need: WorkNeed): Pr
     }
   }
 
-  return {...roomiest, shortage: shortages.join(', and ')}
+  return slow?.work ?? {...roomiest, shortage: shortages.join(', and ')}
 }
 
 /** True if this many files and folders leave a reserve of inodes. */

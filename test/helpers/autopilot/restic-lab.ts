@@ -45,6 +45,8 @@ export class ResticLab {
   /** The value of `backup.work_folder`. */
   workFolder: string | undefined
   isDeployed = false
+  /** The warnings of the last payload that was written. */
+  warnings: readonly string[] = []
   readonly #env = {PATH: `${this.at('bin')}:${process.env['PATH']}`, HOME: this.home}
   readonly #startedAt = Date.now()
   readonly #values = new Map<string, unknown>()
@@ -119,6 +121,7 @@ export class ResticLab {
     return destination.begin(label, {isResumed: false, ...options}).andThen((upload) =>
       upload
         .write(payload)
+        .andTee(({warnings}) => (this.warnings = warnings))
         .andThen(() => upload.commit(summary))
         .map(async (listed) => upload.close().then(() => listed))
         .mapErr(async (failed) => upload.close().then(() => failed)),

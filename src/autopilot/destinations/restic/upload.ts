@@ -141,7 +141,8 @@ function upload(
       // paths and reread every file.
       const prefersMirror = tree === undefined || (base !== undefined && contentsOf(base).format === INDEXED)
       if (prefersMirror && fileSet !== undefined && stream !== undefined && mirrors !== undefined) {
-        return writeMirror(writing, {fileSet, stream}, {autopilot, cache: mirrors}, base?.id)
+        const site = {autopilot, cache: mirrors, repository: repository.folder?.path}
+        return writeMirror(writing, {fileSet, stream}, site, base?.id)
       }
 
       if (tree !== undefined) return writeTree(writing, tree, base?.id)

@@ -110,6 +110,21 @@ describe('the work folder', () => {
     }
   })
 
+  for (const [usual, root, expected] of [
+    [1, 9, 'usual'],
+    [0.9, 1, 'root'],
+    [0.1, 0.3, 'root'],
+    [0.2, 0.3, 'usual'],
+    [0, 0, 'usual'],
+  ] as const) {
+    it(`work with the speed ${usual} in the usual folder and ${root} in backup.root goes to ${expected}`, async () => {
+      const speedIn = ({folder}: {folder: string}): number => (folder === '/var/tmp' ? usual : root)
+      const {folder, shortage} = await chooseWorkFolder(autopilotWith(), {...SMALL, speedIn})
+      expect(folder).to.equal(expected === 'usual' ? '/var/tmp' : at('root/.homelab-work'))
+      expect(shortage).to.equal(undefined)
+    })
+  }
+
   it('a mirror is refused on a filesystem without sparse files', async () => {
     sinon.stub(fs, 'fstatSync').returns({blocks: 2048} as never)
     const need = {...LARGE, mirror: {usual: at('cache'), current: undefined}}

@@ -1,12 +1,20 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import {ok, type Result} from 'neverthrow'
+import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {ignoreFailure} from '../../../../domain/minor-failure.js'
 import type {Autopilot} from '../../../core/autopilot.js'
-import {chooseWorkFolder, hasInodes, isOwnFolder, usedWorkFolders, WORK_FOLDER_HINT} from '../../../core/work-folder.js'
+import {
+  chooseWorkFolder,
+  hasInodes,
+  isOwnFolder,
+  usedWorkFolders,
+  WORK_FOLDER_HINT,
+  type WorkFolder,
+} from '../../../core/work-folder.js'
 import {DEPLOYED_MIRRORS} from '../../../platforms/files/temporary.js'
 import {tryFiles} from '../../../platforms/files/unpack.js'
+import {batchLimit, MAX_BATCH_BYTES, speedIn, type Backlog} from './batches.js'
 import {unpack, type PackedList} from './changes.js'
 import {Mirror} from './mirror.js'
 
@@ -20,20 +28,31 @@ export interface MirrorSite {
   readonly autopilot: Autopilot
   /** The folder for mirrors in the cache. */
   readonly cache: string
+  /** The folder of the repository, if it is local. */
+  readonly repository: string | undefined
 }
 
 export interface PlacedMirror {
   readonly mirror: Mirror
   /** Why the largest file may not fit. That matters only if it has changed. */
   readonly shortage: string | undefined
+  /** Moves the open mirror to a folder that allows larger batches, if its own is too small for these files. */
+  makeRoomFor(backlog: Backlog): ResultAsync<BatchRoom, Failure>
+}
+
+interface BatchRoom {
+  /** The size that a batch should not exceed, even if there is more free space. */
+  readonly limitBytes: number
+  /** True if the folder is still too small for batches of the wanted size. */
+  readonly isCramped: boolean
 }
 
 /**
  * Chooses the folder of a service's mirror, and deletes the mirror from the other folders. A mirror that moves is
- * rebuilt from the previous snapshot, without a transfer. Fails with `not-supported` if no folder can hold it.
+ * rebuilt from its index, without a transfer. Fails with `not-supported` if no folder can hold it.
  */
 export async function placeMirror(
-  {autopilot, cache}: MirrorSite,
+  {autopilot, cache, repository}: MirrorSite,
   name: string,
   listing: PackedList,
 ): Promise<Result<PlacedMirror, Failure>> {
@@ -49,20 +68,41 @@ export async function placeMirror(
   const [last] = used
   const current = last === undefined ? undefined : {folder: last, inodes: await mirrorIn(last).countEntries()}
   const usual = isDeployed ? DEPLOYED_MIRRORS : cache
-  const need = {bytes: neededBytes(listing), inodes: listing.length, mirror: {usual, current}}
-  const chosen = await chooseWorkFolder(autopilot, need)
+  const need = {bytes: neededBytes(listing), inodes: listing.length}
+  const chosen = await chooseWorkFolder(autopilot, {...need, mirror: {usual, current}})
   const {folder, shortage} = chosen
   if (shortage !== undefined && !hasInodes(chosen, need.inodes)) {
     for (const other of used) await mirrorIn(other).remove()
     return fail('not-supported', shortage, {hint: WORK_FOLDER_HINT})
   }
 
+  const mirror = mirrorIn(last ?? folder)
+  const isHome = (other: string): boolean => fs.realpathSync(other) === fs.realpathSync(path.dirname(mirror.folder))
   for (const other of used) {
-    if (fs.realpathSync(other) !== fs.realpathSync(folder)) await mirrorIn(other).remove()
+    if (!isHome(other)) await mirrorIn(other).remove()
   }
 
-  if (isDeployed) await hideFromBackupServer(folder)
-  return ok({mirror: mirrorIn(folder), shortage})
+  async function moveTo(target: string): Promise<Result<void, Failure>> {
+    if (isDeployed) await hideFromBackupServer(target)
+    return isHome(target) ? ok() : mirror.moveTo(path.join(target, name))
+  }
+
+  function makeRoomFor(backlog: Backlog): ResultAsync<BatchRoom, Failure> {
+    return safeTry(async function* () {
+      if (backlog.files === 0) return ok({limitBytes: MAX_BATCH_BYTES, isCramped: false})
+
+      const home = path.dirname(mirror.folder)
+      const now = home === current?.folder ? current : {folder: home, inodes: 0}
+      const speed = (work: WorkFolder): number => speedIn(work, backlog, need, repository)
+      const work = await chooseWorkFolder(autopilot, {...need, mirror: {usual, current: now}, speedIn: speed})
+      if (work.shortage !== undefined) return ok({limitBytes: MAX_BATCH_BYTES, isCramped: true})
+
+      yield* await moveTo(work.folder)
+      return ok({limitBytes: batchLimit(work, backlog, repository), isCramped: speed(work) < 1})
+    })
+  }
+
+  return (await moveTo(folder)).map(() => ({mirror, shortage, makeRoomFor}))
 }
 
 /** Files are fetched in batches, so only the largest one must fit, beside the index and the folders. */

@@ -51,20 +51,34 @@ export interface ExpectedFiles {
  * Methods fail with `not-supported` if the folder cannot hold the files.
  */
 export class Mirror {
-  /** The working directory of restic. */
-  readonly root: string
-  readonly #index: string
-  readonly #incoming: string
-  /** Path of a file that records which restic snapshot this local mirror matches. It holds the snapshot's tree ID. */
-  readonly #state: string
+  #folder: string
   #checksum: string | undefined
   #hollow: (() => void) | undefined
 
-  constructor(readonly folder: string) {
-    this.root = path.join(folder, 'files')
-    this.#index = path.join(this.root, INDEX_FILE)
-    this.#incoming = path.join(folder, 'incoming')
-    this.#state = path.join(folder, 'state')
+  constructor(folder: string) {
+    this.#folder = folder
+  }
+
+  get folder(): string {
+    return this.#folder
+  }
+
+  /** The working directory of restic. */
+  get root(): string {
+    return path.join(this.folder, 'files')
+  }
+
+  get #index(): string {
+    return path.join(this.root, INDEX_FILE)
+  }
+
+  get #incoming(): string {
+    return path.join(this.folder, 'incoming')
+  }
+
+  /** Path of a file that records which restic snapshot this local mirror matches. It holds the snapshot's tree ID. */
+  get #state(): string {
+    return path.join(this.folder, 'state')
   }
 
   /**
@@ -73,13 +87,25 @@ export class Mirror {
    */
   open(): ResultAsync<string | undefined, Failure> {
     return this.#try(async () => {
-      fs.mkdirSync(this.root, {recursive: true, mode: 0o700})
-      fs.chmodSync(this.folder, 0o700)
-      fs.rmSync(this.#incoming, {recursive: true, force: true})
-      fs.mkdirSync(this.#incoming)
+      this.#create()
       this.#checksum = await sha256Of(this.readIndex()).catch(() => undefined)
       const [tree, checksum] = (await fs.promises.readFile(this.#state, 'utf8').catch(() => '')).split(' ')
       return checksum !== undefined && checksum === this.#checksum ? tree : undefined
+    })
+  }
+
+  /** Moves the mirror between two batches. Only its index and state are copied, and `update` recreates the rest. */
+  moveTo(folder: string): ResultAsync<void, Failure> {
+    const old = new Mirror(this.folder)
+    this.#folder = folder
+    return this.#try(async () => {
+      try {
+        this.#create()
+        if (fs.existsSync(old.#index)) fs.copyFileSync(old.#index, this.#index)
+        if (fs.existsSync(old.#state)) fs.copyFileSync(old.#state, this.#state)
+      } finally {
+        await old.remove()
+      }
     })
   }
 
@@ -239,6 +265,13 @@ export class Mirror {
   async remove(): Promise<void> {
     const removed = await this.#try(() => fs.rmSync(this.folder, {recursive: true, force: true}))
     ignoreFailure(removed, 'the folder is only a cache')
+  }
+
+  #create(): void {
+    fs.mkdirSync(this.root, {recursive: true, mode: 0o700})
+    fs.chmodSync(this.folder, 0o700)
+    fs.rmSync(this.#incoming, {recursive: true, force: true})
+    fs.mkdirSync(this.#incoming)
   }
 
   #incomingFile(number: number): string {

@@ -2,6 +2,7 @@ import {createHash} from 'node:crypto'
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {failAsync, failure, type Failure} from '../../../../domain/failure.js'
 import {formatSize} from '../../../../domain/text/size.js'
+import type {Remedies} from '../../../core/drivers/destination.js'
 import {withCleanup, type FileSet, type Stream} from '../../../core/drivers/payload.js'
 import {collectGarbage} from '../../../core/programs/garbage.js'
 import {startMeter, type Meter} from '../../../core/programs/progress.js'
@@ -12,19 +13,23 @@ import {tryFiles} from '../../../platforms/files/unpack.js'
 import {INCOMPLETE} from '../direct-selection.js'
 import {CHECKPOINT, contentsOf, INDEXED, isCheckpointOf, type SnapshotRecord} from '../snapshots.js'
 import {backUp, loadSnapshot, TREE_WALK_OPTIONS, writeStream, type Draft, type WriteContext} from '../write.js'
+import {
+  backlogOf,
+  MAX_BATCH_FILES,
+  OVERHEAD_BYTES,
+  SHARE_OF_FREE_BYTES,
+  SHARE_OF_FREE_INODES,
+  SHARE_OF_LIMIT,
+  wantedSpace,
+  type Backlog,
+} from './batches.js'
 import {sortedListing, unpack, type PackedFile, type PackedList} from './changes.js'
 import {INDEX_FILE, listIndex} from './index-file.js'
 import {placeMirror, type MirrorSite, type PlacedMirror} from './location.js'
 import type {ExpectedFiles, Mirror} from './mirror.js'
 
-/**
- * Limits for one batch of files fetched from a remote host. A snapshot is saved after each batch, so an interruption
- * loses at most one batch.
- */
-const MAX_BATCH_BYTES = 32 * 2 ** 30
-const MAX_BATCH_FILES = 50_000
-/** The disk space that each file is assumed to need in addition to its contents. */
-const OVERHEAD_BYTES = 4096
+/** A backup warns about its work folder if it takes this many times the wanted number of batches. */
+const SLOW_FACTOR = 1.5
 /**
  * A backup with more changed files than this may end with an extra restic snapshot. It stores file metadata that would
  * otherwise enlarge the next backup.
@@ -46,6 +51,7 @@ interface Transfer extends PlacedMirror {
 interface Stored {
   readonly record: SnapshotRecord
   readonly warnings: readonly string[]
+  readonly remedies: Remedies
 }
 
 /**
@@ -133,20 +139,18 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): ResultA
     // metadata changes would bloat the next backup. Avoid that by taking one more snapshot after emptying them.
     const endsEmpty = changed.length > Math.max(MANY_FILES, listing.length / 2)
     const warnings = new Set(listWarnings)
-    let totalBytes = 0
-    for (const file of changed.from()) totalBytes += unpack(file).sizeBytes
+    const backlog = backlogOf(changed)
+    const {isCramped, limitBytes} = yield* context.makeRoomFor(backlog)
 
-    meter = startMeter({totalBytes, isBatched: true})
+    meter = startMeter({totalBytes: backlog.bytes, isBatched: true})
     const counted = withMeter(source, meter)
     let done = 0
-    for (let parent = first; ;) {
-      // Files are downloaded to a local folder and then stored in the restic repository. Both may be on the same disk,
-      // so downloads may use only half of the free space.
+    for (let parent = first, batches = 1; ; batches++) {
       const free = yield* mirror.freeSpace()
-      const maxBytes = free.bytes / 2
-      // A changed file needs a second inode until it replaces its placeholder.
-      const maxFiles = Math.min(free.inodes / 2, MAX_BATCH_FILES)
-      const batch = yield* nextBatch(changed.from(done), {maxBytes, maxFiles}, context)
+      const maxBytes = free.bytes * SHARE_OF_FREE_BYTES
+      const targetBytes = Math.min(maxBytes * SHARE_OF_LIMIT, limitBytes)
+      const maxFiles = Math.min(free.inodes * SHARE_OF_FREE_INODES, MAX_BATCH_FILES)
+      const batch = yield* nextBatch(changed.from(done), {maxBytes, maxFiles, targetBytes}, context)
       done += batch.length
       const isLast = done === changed.length && (batch.length === 0 || !endsEmpty)
       const stored = safeTry(async function* () {
@@ -163,7 +167,10 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): ResultA
       })
       const record: SnapshotRecord = yield* withCleanup(stored, () => mirror.release())
       yield* mirror.recordSnapshot(record.tree)
-      if (isLast) return ok({record, warnings: [...warnings]})
+      if (isLast) {
+        const remedies = isCramped ? slownessOf(batches, backlog) : new Map<string, string>()
+        return ok({record, warnings: [...remedies.keys(), ...warnings], remedies})
+      }
 
       // A large backup is uploaded in batches. Keep each finished batch's snapshot, so that a failed backup can resume
       // from it. The next successful backup removes these snapshots.
@@ -172,6 +179,16 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): ResultA
     }
   })
   return withCleanup(transferred, async () => meter?.end())
+}
+
+/** Returns a warning and its remedy if a backup took far more batches than it would with enough space. */
+function slownessOf(batches: number, backlog: Backlog): Remedies {
+  if (batches <= backlog.batches * SLOW_FACTOR) return new Map()
+
+  const {bytes, inodes} = wantedSpace(backlog)
+  const space = `${formatSize(bytes)} and ${Math.ceil(backlog.files + inodes)} inodes`
+  const counts = `fetching took ${batches} batches, and would take about ${Math.ceil(backlog.batches)} with ${space} to spare`
+  return new Map([[`${counts}: a larger backup.work_folder makes large backups faster`, WORK_FOLDER_HINT]])
 }
 
 /** Wraps the files to back up, so that the progress meter counts the bytes read from them. */
@@ -193,11 +210,9 @@ function withMeter(source: FileSet, meter: Meter): FileSet {
 
 function nextBatch(
   pending: Iterable<PackedFile>,
-  {maxBytes, maxFiles}: {readonly maxBytes: number; readonly maxFiles: number},
+  {maxBytes, maxFiles, targetBytes}: Readonly<Record<'maxBytes' | 'maxFiles' | 'targetBytes', number>>,
   {mirror, shortage}: PlacedMirror,
 ): ResultAsync<readonly PackedFile[], Failure> {
-  // Keep each batch of files well below the size limit, because files may grow after they were listed.
-  const targetBytes = Math.min(maxBytes * 0.75, MAX_BATCH_BYTES)
   const batch: PackedFile[] = []
   let bytes = 0
   for (const file of pending) {
@@ -250,11 +265,11 @@ function snapshotMirror(
   })
 }
 
-function draftOf(mirror: Mirror, {record, warnings}: Stored): ResultAsync<Draft, Failure> {
+function draftOf(mirror: Mirror, {record, remedies, warnings}: Stored): ResultAsync<Draft, Failure> {
   const listEntries = (): AsyncIterable<FileEntry> => listIndex(mirror.readIndex())
   return tryFiles(`read the file index in ${mirror.folder}`, async () => {
     let sizeBytes = 0
     for await (const entry of listEntries()) sizeBytes += entry.sizeBytes ?? 0
-    return {record, contents: {format: INDEXED}, sizeBytes, warnings, listEntries}
+    return {record, contents: {format: INDEXED}, sizeBytes, warnings, remedies, listEntries}
   })
 }

@@ -230,6 +230,17 @@ describe('restic backups through a mirror', () => {
     await expectRestorable()
   })
 
+  it('a backup that stops while restic stores a batch continues with that batch', async () => {
+    for (const name of ['dog.jpg', 'eel.jpg']) lab.write(name, randomBytes(400_000))
+
+    limitSpace(1_200_000)
+    fakeProgram('restic', 'case $* in backup*--parent*) exit 1; esac; exec $real "$@"')
+    expectErr(await store())
+    fakeProgram('restic', 'exec $real "$@"')
+    expect(await backUp()).to.deep.equal(['dog.jpg', 'eel.jpg'])
+    await expectRestorable()
+  })
+
   it('an interrupted backup continues in a new work folder', async () => {
     for (const name of ['dog.jpg', 'eel.jpg']) lab.write(name, randomBytes(400_000))
 

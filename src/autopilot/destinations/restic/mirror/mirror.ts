@@ -82,15 +82,15 @@ export class Mirror {
   }
 
   /**
-   * Creates the staging folder if needed. If it still holds a valid file list from an earlier restic snapshot, returns
-   * that snapshot's tree ID.
+   * Creates the staging folder if needed. Returns the tree ID of the last snapshot that was made of it, if any, and
+   * whether the local index is still that snapshot's.
    */
-  open(): ResultAsync<string | undefined, Failure> {
+  open(): ResultAsync<{readonly tree: string | undefined; readonly hasIndex: boolean}, Failure> {
     return this.#try(async () => {
       this.#create()
       this.#checksum = await sha256Of(this.readIndex()).catch(() => undefined)
       const [tree, checksum] = (await fs.promises.readFile(this.#state, 'utf8').catch(() => '')).split(' ')
-      return checksum !== undefined && checksum === this.#checksum ? tree : undefined
+      return {tree, hasIndex: checksum !== undefined && checksum === this.#checksum}
     })
   }
 

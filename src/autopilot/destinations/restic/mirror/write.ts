@@ -111,18 +111,18 @@ function chooseParent(
   checkpoints: readonly SnapshotRecord[],
 ): ResultAsync<SnapshotRecord | undefined, Failure> {
   return safeTry(async function* () {
-    const tree = yield* mirror.open()
+    const {hasIndex, tree} = yield* mirror.open()
     // Snapshots of interrupted backups are unsigned, so they could be forged. Resume from one only if its content hash
     // (restic's tree ID) matches the one saved on this machine.
     const known = [previous, ...checkpoints].find((snapshot) => snapshot !== undefined && snapshot.tree === tree)
-    if (known !== undefined) return ok(known)
-    if (previous === undefined || contentsOf(previous).format !== INDEXED) return ok(undefined)
+    if (known !== undefined && hasIndex) return ok(known)
 
-    const dumped = yield* repository.restic.pipe(['dump', previous.id, INDEX_FILE], (bytes) =>
-      mirror.replaceIndex(bytes),
-    )
+    const parent = known ?? previous
+    if (parent === undefined || (parent === previous && contentsOf(parent).format !== INDEXED)) return ok(undefined)
+
+    const dumped = yield* repository.restic.pipe(['dump', parent.id, INDEX_FILE], (bytes) => mirror.replaceIndex(bytes))
     if (dumped.failure?.kind === 'unreachable') return err(dumped.failure)
-    return ok(dumped.failure === undefined ? previous : undefined)
+    return ok(dumped.failure === undefined ? parent : undefined)
   })
 }
 

@@ -118,6 +118,15 @@ for (const backend of ['files', 'restic']) {
       expect(result, JSON.stringify(result)).to.include({ok: true})
     })
 
+    it('a service that fits is backed up in the same run as one that fills the disk', async () => {
+      await backUp('photos', 1, 2)
+      fs.writeFileSync(at('photos/data'), randomBytes(14 * MIB))
+      fs.writeFileSync(at('music/data'), randomBytes(80 * MIB))
+      const {results} = await autopilot('backup', 'run')
+      expect(results.map(({ok}: {ok: boolean}) => ok)).to.deep.equal([false, true])
+      expect(freeBytes()).to.be.above(30 * MIB)
+    })
+
     it('a backup that cannot fit fails with the sizes, and leaves the space to other services', async () => {
       expect(await backUp('photos', 1, 2)).to.include({ok: true})
       const {error} = await backUp('photos', 80, 2)

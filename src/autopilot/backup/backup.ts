@@ -28,6 +28,7 @@ import {expiredAt, maintainPools, maintainUnlessPooled, type Maintenance} from '
 import {reviewRestoreAccess} from './restore-access.js'
 import {ScanBatch, scanTarget} from './scan.js'
 import {recordStored, storeReplica, type StoreOptions} from './store.js'
+import {didNotFit, storeInTurn} from './turns.js'
 import {reviewUncovered} from './uncovered.js'
 
 export interface BackupOptions extends StoreOptions {
@@ -157,7 +158,9 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
     const {autopilot} = this
     const targets = services.map((service) => primaryTarget(autopilot.settings, service))
     const added = services.filter(({name}) => !autopilot.catalog.hasReplicas(name))
-    const {results} = await super.executeRun(run, services, {...options, batch: new ScanBatch(autopilot, targets)})
+    const isLast = (service: ServiceSettings) => didNotFit(autopilot, run, primaryTarget(autopilot.settings, service))
+    const ordered = services.toSorted((a, b) => Number(isLast(a)) - Number(isLast(b)))
+    const {results} = await super.executeRun(run, ordered, {...options, batch: new ScanBatch(autopilot, targets)})
     const updated = []
     for (const target of targets) {
       const replica = autopilot.catalog.replicas(target).find(({receipt}) => receipt.run === run)
@@ -177,7 +180,17 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
     return {run, results: completed}
   }
 
-  protected async work(
+  protected work(
+    run: string,
+    service: ServiceSettings,
+    options: BackupOptions,
+    before: Step<'backup'>,
+  ): Promise<Result<ServiceResult, Failure>> {
+    const target = primaryTarget(this.autopilot.settings, service)
+    return storeInTurn(this.autopilot, {options, run, target}, (current) => this.backUp(run, service, current, before))
+  }
+
+  private async backUp(
     run: string,
     service: ServiceSettings,
     {batch, force = false}: BackupOptions,

@@ -28,6 +28,7 @@ import {maintainPools, maintainUnlessPooled, type Maintenance} from './prune.js'
 import {ensureBundle, refreshBundle} from './recovery-bundle.js'
 import {ScanBatch, scanTarget} from './scan.js'
 import {recordStored, storeReplica, type StoreOptions} from './store.js'
+import {didNotFit, storeInTurn} from './turns.js'
 import {readReplica, refreshTargets, scrubTarget} from './verify.js'
 
 export interface CopyResult {
@@ -179,7 +180,9 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     options: StoreOptions,
   ): Promise<RunResult<CopyResult>> {
     const {autopilot} = this
-    const {results} = await super.executeRun(run, targets, {...options, batch: new ScanBatch(autopilot, targets)})
+    const isLast = (target: BackupTarget) => didNotFit(autopilot, run, target)
+    const ordered = targets.toSorted((a, b) => Number(isLast(a)) - Number(isLast(b)))
+    const {results} = await super.executeRun(run, ordered, {...options, batch: new ScanBatch(autopilot, targets)})
     const updated = []
     for (const target of targets) {
       const result = results.find((candidate) => candidate.target === target.name)
@@ -210,7 +213,16 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     return {run, results: completed}
   }
 
-  protected async work(
+  protected work(
+    run: string,
+    target: BackupTarget,
+    options: StoreOptions,
+    before: Step<'copy'>,
+  ): Promise<Result<CopyResult, Failure>> {
+    return storeInTurn(this.autopilot, {options, run, target}, (current) => this.copy(run, target, current, before))
+  }
+
+  private async copy(
     run: string,
     target: BackupTarget,
     {batch}: StoreOptions,

@@ -107,6 +107,7 @@ export interface Installation extends Wiring {
  */
 export class Autopilot {
   readonly #parts = new Map<unknown, unknown>()
+  #lastingParts = new Map<unknown, unknown>()
   #cluster: Promise<Result<Pve, Failure>> | undefined
   #installation: Installation
   /**
@@ -186,6 +187,12 @@ export class Autopilot {
     return part
   }
 
+  /** Like `part`, but the instance survives `reload` and `fresh`, so all runs of a daemon share it. */
+  lastingPart<T>(type: new () => T): T {
+    if (!this.#lastingParts.has(type)) this.#lastingParts.set(type, new type())
+    return this.#lastingParts.get(type) as T
+  }
+
   /** Returns the shared connection to the cluster. If connecting fails, the next call tries again. */
   async cluster(): Promise<Result<Pve, Failure>> {
     this.#cluster ??= this.installation.connect()
@@ -208,6 +215,8 @@ export class Autopilot {
    * may have been unmounted or the cluster upgraded since the previous run.
    */
   fresh(): Autopilot {
-    return new Autopilot(this.installation)
+    const fresh = new Autopilot(this.installation)
+    fresh.#lastingParts = this.#lastingParts
+    return fresh
   }
 }

@@ -211,6 +211,14 @@ describeAsRoot("Restore tests on a service's host", () => {
     expect(expectErr(await test()).message).to.match(/^skipped: .*lost its connection/)
   })
 
+  it('a database that is far larger than its dump is not loaded beside the live one, and the test says why', async () => {
+    await startWithDatabase()
+    sql('CREATE TABLE sparse WITH (fillfactor = 10) AS SELECT generate_series(1, 100000) AS id')
+    expectOk(await lab.backUp())
+    const reason = /too little free space to load it: .* about [\d.]+ MiB, .* half of the 12[\d.]+ MiB that are free/
+    expect(String(expectOk(await test()).warnings)).to.match(reason)
+  })
+
   it('no application starts on a host without spare memory, permission, a safe folder or a valid signature', async () => {
     start({web: web('true')})
     expectOk(await lab.backUp())
@@ -246,8 +254,7 @@ describeAsRoot("Restore tests on a service's host", () => {
     await afterBackup()
     expect(leftovers()).to.equal('')
 
-    const [backup] = expectOk(await lab.list())
-    const during = withHostFolders(lab.open(), host.address, backup!, () =>
+    const during = withHostFolders(lab.open(), host.address, () =>
       ResultAsync.fromSafePromise(afterBackup()).map(leftovers),
     )
     expect(expectOk(await during)).to.equal('.homelab-work')

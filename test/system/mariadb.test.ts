@@ -133,6 +133,7 @@ describeAsRoot('MariaDB dumps', () => {
   it('restores the data, stored programs and accounts of a MariaDB server from a repeatable dump @smoke', async () => {
     const {contents, folder} = await dump()
     assert.deepEqual(contents.tables, {...APP_TABLES, 'other-äpp.odd` name': 1})
+    assert.ok(contents.liveBytes! > 10 * 2 ** 20, 'the size includes the files of the data directory')
     assert.equal(contents.skipped, undefined)
     const again = await dump()
     assert.ok(fs.readFileSync(`${folder}/dump.sql`).equals(fs.readFileSync(`${again.folder}/dump.sql`)))

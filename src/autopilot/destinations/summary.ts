@@ -26,6 +26,7 @@ const componentSchema = z.object({
       tables: z.optional(z.int()),
       filledTables: z.optional(z.int()),
       rows: z.optional(z.int()),
+      liveBytes: z.optional(z.number()),
       databases: z.optional(z.array(z.object({name: z.string(), rows: z.int(), filledTables: z.optional(z.int())}))),
     }),
   ),

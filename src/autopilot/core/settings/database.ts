@@ -46,6 +46,8 @@ export interface DatabaseSummary {
   /** The number of tables that have rows. */
   readonly filledTables?: number
   readonly rows?: number
+  /** The disk space that a dumped server's databases took, with their indexes. Older backups lack it. */
+  readonly liveBytes?: number
   /** The totals of each database on a server, so that a small one cannot disappear behind a large one. */
   readonly databases?: readonly (RowTotals & {readonly name: string})[]
 }

@@ -1,4 +1,5 @@
 import {compact} from '../../../domain/compact.js'
+import {defined} from '../../../domain/defined.js'
 import type {Component} from '../../core/settings/component.js'
 import {filesOf} from './activity.js'
 import {dumpFolder} from './capture-server.js'
@@ -22,10 +23,10 @@ export function databaseComponents(
   isRequired: (path: string) => boolean,
 ): Component[] {
   const live = outcomes.filter((outcome) => !isColdCopy(outcome, previous))
-  const components = live.map(({database, method, problem, tables}): Component => {
+  const components = live.map(({database, liveBytes, method, problem, tables}): Component => {
     const {declared, engine, name, path} = database
     const databases = engine === 'sqlite' ? undefined : tables && totalsByDatabase(tables)
-    const summary = {engine, method, ...(tables && totalsOf(tables)), ...(databases && {databases})}
+    const summary = {engine, method, ...(tables && totalsOf(tables)), ...defined({databases, liveBytes})}
     const common = {database: summary, ...problem}
     if (engine === 'sqlite') {
       return {name, ...common, ...(declared === undefined && !isRequired(name) && {mayBeEmpty: true})}

@@ -27,6 +27,8 @@ export interface DumpContents {
   readonly settings: Readonly<Record<string, string>>
   /** Databases that were left out of the dump, because the database user may not read them. */
   readonly skipped?: readonly string[]
+  /** The disk space of the live databases, with their indexes. */
+  readonly liveBytes?: number
 }
 
 /** The result of loading a dump. */
@@ -40,6 +42,8 @@ export interface LoadedDump {
 export interface Dumper {
   /** The system account that the engine's packages create for the server. */
   readonly account: string
+  /** Returns the disk space that the server's log takes while a database of this size is loaded. */
+  logBytes(dataBytes: number): number
   /**
    * Logs in to the running database server, with the credentials from the config file or else those in the shell's
    * environment. Fails if a tool is missing, the login is refused, or the server does not use `shell.dataPath`. The

@@ -29,6 +29,7 @@ export interface DatabaseCapture {
   readonly staged?: readonly string[]
   readonly dump?: StoredDump
   readonly tables?: RowCounts
+  readonly liveBytes?: number
   /** Why the rows of an SQLite database could not be counted. */
   readonly uncounted?: string
   /**

@@ -7,6 +7,7 @@ import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {isKept, type PathSelection} from '../../core/drivers/path-selection.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import type {Component} from '../../core/settings/component.js'
 import type {DeclaredDatabase} from '../../core/settings/database.js'
 import {readImage, removeScratchContainer, writersOf} from './containers.js'
 import {findDatabases} from './detect.js'
@@ -233,6 +234,8 @@ interface TestOptions extends Pick<DatabaseTargets, 'imageOf'> {
   readonly host?: RemoteHost | undefined
   /** Keeps no data directories. Only root could delete them. */
   readonly discardsData?: boolean
+  /** The components of the backup, which have the sizes of the live databases. */
+  readonly components?: readonly Component[] | undefined
 }
 
 /**
@@ -262,8 +265,10 @@ export function testDatabases(
       const directory = path.join(scratch, dump.folder)
       // The test containers of an application need the data directory afterwards.
       const keptPath = options.discardsData ? undefined : dump.container && dump.path
+      const liveBytes = options.components?.find(({name}) => name === titleOf(dump))?.database?.liveBytes
       const loaded = await requireDocker(host)
         .andThen(() => prepareLoad(dump, metadata, options, host))
+        .map((load) => ({...load, liveBytes}))
         .andThen((load) => (keptPath === undefined ? testLoad(load, host) : testLoadInto(load, directory, host)))
       if (loaded.isOk()) {
         passed.push(loaded.value.summary)
@@ -284,15 +289,16 @@ export function testDatabases(
 /**
  * Test-loads one dump of a restored backup. Fails with `check-failed` only if the dump is faulty or missing.
  * @param root the folder on the shell's host with the restored metadata folder
- * @param title names the database, such as `PostgreSQL in /srv/db`
  */
-export function testDump(root: string, title: string, host: Shell): ResultAsync<unknown, Failure> {
+export function testDump(root: string, {database, name}: Component, host: Shell): ResultAsync<unknown, Failure> {
   const metadata = path.join(root, METADATA_FOLDER)
   return safeTry(async function* () {
     const {dumps} = yield* readManifest(metadata, host)
-    const dump = dumps.find((candidate) => titleOf(candidate) === title)
+    const dump = dumps.find((candidate) => titleOf(candidate) === name)
     if (dump === undefined) return fail('check-failed', `it is missing from ${MANIFEST} in the backup`)
-    return testLoad(yield* prepareLoad(dump, metadata, {}, host), host)
+
+    const load = yield* prepareLoad(dump, metadata, {}, host)
+    return testLoad({...load, liveBytes: database?.liveBytes}, host)
   })
 }
 

@@ -1,17 +1,24 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {formatSize} from '../../../domain/text/size.js'
+import {KIB} from '../../../domain/units.js'
 import {containerShell, withScratchContainer} from './containers.js'
+import {ENGINES} from './list.js'
 import {CHANGE_OWNER, imageFor, loadAndCompare, loadInto, NAME_USER, NOBODY, type DumpToLoad} from './load.js'
 import type {StoredDump} from './manifest.js'
 import type {Shell} from './shell.js'
 
 const DATA_DIRECTORY = '/homelab-scratch'
-/** A loaded database is larger than its dump, because of its indexes and logs. */
-export const SPACE_FACTOR = 3
-/** Shell script that fails unless `$1` KiB are free in the folder `$2`, whose disk the live containers may need. */
-const REQUIRE_SPACE = `set -- "$1" $(df -Pk "$2" | tail -n 1)
-[ "\${5:-$1}" -ge "$1" ] || { echo 'there is too little free space to load it' >&2; exit 1; }`
+/** A loaded database is usually at least this much larger than its dump, because of its indexes. */
+const DUMP_FACTOR = 3
+/** Shell script that prints the free KiB in the folder `$1`. */
+const FREE_KIB = 'set -- $(df -Pk "$1" | tail -n 1); echo "$4"'
+
+interface DumpToTest extends DumpToLoad {
+  /** See `DatabaseSummary.liveBytes`. */
+  readonly liveBytes: number | undefined
+}
 
 /** Matches the errors of programs that ran out of disk space. */
 export const DISK_FULL = /No space left on device|quota exceeded|table '.*' is full|disk (?:is )?full/i
@@ -32,15 +39,14 @@ export function requireDocker(host: Shell): ResultAsync<unknown, Failure> {
  *
  * Fails with `check-failed` if the dump is faulty, and with `not-supported` if it cannot be tested here.
  */
-export function testLoad({dump, folder, image: own}: DumpToLoad, host: Shell): ReturnType<typeof loadAndCompare> {
+export function testLoad(load: DumpToTest, host: Shell): ReturnType<typeof loadAndCompare> {
+  const {dump, folder, image: own} = load
   const user = own === undefined ? NOBODY : (dump.user ?? NOBODY)
   return safeTry(async function* () {
     const image = own ?? (yield* officialImage(dump).asyncAndThen((name) => findOrPull(dump, name, host)))
-    const kib = yield* neededKib(folder, host)
     return withScratchContainer({key: folder, image, isTest: true}, host, (id) => {
       const asRoot = containerShell(host, id, '0:0', DATA_DIRECTORY)
-      return asRoot
-        .run(REQUIRE_SPACE, {args: [kib, '/']})
+      return requireSpace(load, host, asRoot.run(FREE_KIB, {args: ['/']}))
         .andThen(() => asRoot.run(`${NAME_USER}\nmkdir -- "$2" && ${CHANGE_OWNER}`, {args: [user, DATA_DIRECTORY]}))
         .andThen(() => loadAndCompare(dump, folder, containerShell(host, id, user, DATA_DIRECTORY)))
     })
@@ -52,18 +58,36 @@ export function testLoad({dump, folder, image: own}: DumpToLoad, host: Shell): R
 }
 
 /** Like `loadInto`, but with the limits of a test. Fails with `not-supported` if there is too little free space. */
-export function testLoadInto(load: DumpToLoad, directory: string, host: Shell): ReturnType<typeof loadInto> {
-  return neededKib(load.folder, host)
-    .andThen((kib) => host.run(REQUIRE_SPACE, {args: [kib, posix.dirname(directory)]}))
+export function testLoadInto(load: DumpToTest, directory: string, host: Shell): ReturnType<typeof loadInto> {
+  return requireSpace(load, host, host.run(FREE_KIB, {args: [posix.dirname(directory)]}))
     .mapErr((failed) => asObstacle(failed, host))
     .andThen(() => loadInto({...load, isTest: true}, directory, host))
     .mapErr((failed) => (DISK_FULL.test(failed.message) ? asObstacle(failed, host) : failed))
 }
 
-function neededKib(dumpFolder: string, host: Shell): ResultAsync<string, Failure> {
-  return host
-    .run('du -sk -- "$1" || echo 0', {args: [dumpFolder]})
-    .map((text) => String(Number.parseInt(text, 10) * SPACE_FACTOR))
+/** Estimates the disk space that a dump takes while it is loaded: the tables, their indexes and the server's log. */
+export function loadedBytes(engine: string, dumpBytes: number, liveBytes = 0): number {
+  const dataBytes = Math.max(dumpBytes * DUMP_FACTOR, liveBytes)
+  return dataBytes + (ENGINES.find(({name}) => name === engine)?.dumper.logBytes(dataBytes) ?? 0)
+}
+
+/** Fails with `no-capacity` if a load would take more than half of the free space, which live containers may need. */
+function requireSpace(
+  {dump, folder, liveBytes}: DumpToTest,
+  host: Shell,
+  freeKib: ResultAsync<string, Failure>,
+): ResultAsync<void, Failure> {
+  return safeTry(async function* () {
+    const freeBytes = Number.parseInt(yield* freeKib, 10) * KIB
+    const dumpKib = yield* host.run('du -sk -- "$1" || echo 0', {args: [folder]})
+    const neededBytes = loadedBytes(dump.engine, Number.parseInt(dumpKib, 10) * KIB, liveBytes)
+    // An image may lack `df`.
+    if (Number.isNaN(freeBytes) || neededBytes <= freeBytes / 2) return ok()
+
+    const needs = `with its indexes and log, it needs about ${formatSize(neededBytes)}`
+    const limit = `a test may use only half of the ${formatSize(freeBytes)} that are free`
+    return fail('no-capacity', `there is too little free space to load it: ${needs}, and ${limit}`)
+  })
 }
 
 /** Returns the official Docker image for the server that made a dump. Fails with `not-supported` if there is none. */

@@ -41,7 +41,8 @@ export function testContents(
     const record = service.type === 'docker' ? yield* applicationOf(trial, {host, root}) : undefined
     const images = await localImages(typeof record === 'object' ? record : undefined, shell)
     const imageOf = (id: string): string => images.get(id) ?? id
-    const databases = yield* testDatabases(root, dumps, {host, imageOf, discardsData: lacksRoot}, programs)
+    const options = {host, imageOf, discardsData: lacksRoot, components: trial.backup.components}
+    const databases = yield* testDatabases(root, dumps, options, programs)
     for (const warning of [...databases.warnings, ...databases.differences]) warn(warning)
 
     let project: ProjectResult = {passed: []}

@@ -1,7 +1,8 @@
 import path from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-import {fail, type Failure} from '../../../domain/failure.js'
+import {fail, failAsync, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
+import {formatSize} from '../../../domain/text/size.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {dumpedDatabases, loadHistory, saveLoadHistory, type LoadHistory} from '../../backup/catalog/load-history.js'
 import {isTrusted} from '../../backup/catalog/selection.js'
@@ -21,7 +22,7 @@ import {requireDocker} from '../../platforms/databases/test-load.js'
 import {discardFolder, processFolder} from '../../platforms/files/temporary.js'
 import {tryFiles} from '../../platforms/files/unpack.js'
 import {extractMetadata} from './streamed.js'
-import {chooseTestHost, dumpBytes, hostSpace, removeHostLeftovers, withHostFolders} from './test-host.js'
+import {chooseTestHost, hostSpace, removeHostLeftovers, withHostFolders} from './test-host.js'
 
 /** Slightly less than a week, so that a nightly backup that starts a little earlier is still tested on the same weekday. */
 const INTERVAL_MS = 6.5 * DAY_MS
@@ -92,14 +93,14 @@ function loadDumps(
   databases: readonly Component[],
 ): ResultAsync<Map<string, Result<unknown, Failure>>, Failure> {
   const {programs, state} = autopilot
-  const sizeBytes = dumpBytes(backup)
+  const sizeBytes = dumpedDatabases(backup).reduce((sum, database) => sum + (database.sizeBytes ?? 0), 0)
   const inodes = dumpedDatabases(backup).reduce((sum, database) => sum + (database.files ?? 0), 0)
   const part = {path: METADATA_FOLDER, files: 0, sizeBytes}
   const loadIn = (root: string, shell: Shell) =>
     safeTry(async function* () {
       yield* extractMetadata(yield* openBackup(autopilot, service, backup), {backup, part}, root, shell)
       const results = new Map<string, Result<unknown, Failure>>()
-      for (const {name} of databases) results.set(name, await testDump(root, name, shell))
+      for (const database of databases) results.set(database.name, await testDump(root, database, shell))
       return ok(results)
     })
 
@@ -107,10 +108,11 @@ function loadDumps(
     const host = yield* chooseTestHost(autopilot, service, backup)
     const shell = new Shell(programs, host, undefined)
     if (host !== undefined) {
-      return withHostFolders(autopilot, host, backup, ({budget, root}) => {
-        const fits = sizeBytes <= budget.bytes && inodes <= budget.inodes
-        const space = fits ? ok() : fail('no-capacity', `${hostSpace(host)} has too little free space`)
-        return space.asyncAndThen(() => loadIn(root, shell))
+      return withHostFolders(autopilot, host, ({budget, root}) => {
+        if (sizeBytes <= budget.bytes && inodes <= budget.inodes) return loadIn(root, shell)
+
+        const amounts = `the dumps need ${formatSize(sizeBytes)}, and a test may use ${formatSize(budget.bytes)}`
+        return failAsync('no-capacity', `${hostSpace(host)} has too little free space or too few inodes: ${amounts}`)
       })
     }
 

@@ -23,11 +23,13 @@ export interface Budget {
   readonly isForDatabasesOnly?: boolean
 }
 
-/** The paths in a backup that matter to a test. */
+/** The parts of a backup that matter to a test. */
 interface Layout {
   readonly sqliteFiles: readonly string[]
   /** The folders, volumes and mounts of the service. They may be nested. */
   readonly folders: readonly string[]
+  /** The part of the budget that other files must leave for loading the dumps. */
+  readonly loadBytes?: number
 }
 
 /** Returns one spelling for a path. Programs replace invalid UTF-8 with different numbers of characters. */
@@ -58,9 +60,9 @@ export function chooseFiles(index: FileIndex, layout: Layout, budget: Budget): R
   if (!choice.add([...metadata, ...entriesAt(layout.sqliteFiles)])) return undefined
   if (budget.isForDatabasesOnly) return choice.entries
 
-  choice.freeBytes = Math.min(choice.freeBytes, MAX_FILE_BYTES)
   // Even an empty folder gives a container its mount, with the right owner.
   choice.add(entriesAt(layout.folders).filter(({type}) => type === 'directory'))
+  choice.freeBytes = Math.min(choice.freeBytes - (layout.loadBytes ?? 0), MAX_FILE_BYTES)
 
   const levels: (FileEntry[] | undefined)[] = []
   for (const folder of smallestFirst(index, layout.folders, choice.entries)) {

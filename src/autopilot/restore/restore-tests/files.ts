@@ -101,13 +101,13 @@ async function workFolderFor(
 }
 
 function testOnHost(trial: RunningTest, {entries}: TestPlan, host: RemoteHost): ResultAsync<TestProof, Failure> {
-  const {autopilot, backup, service} = trial
-  return withHostFolders(autopilot, host, backup, ({budget, isRoot, ...folders}) => {
+  const {autopilot, service} = trial
+  return withHostFolders(autopilot, host, ({budget, isRoot, ...folders}) => {
     const isForDatabasesOnly = !isRoot || service.type !== 'docker'
     return restoreAndCheck(trial, {
       restore: () => restoreStreamed(trial, [...entries], folders, {...budget, isForDatabasesOnly}),
       check: (lacksFiles) => testContents(trial, folders, {lacksFiles, lacksRoot: !isRoot}),
-      space: hostSpace(host),
+      space: `${formatSize(budget.bytes * 2)} that are free in ${hostSpace(host)}`,
     })
   })
 }
@@ -127,7 +127,7 @@ async function testLocally(trial: RunningTest, plan: TestPlan): Promise<Result<T
     return restoreAndCheck(trial, {
       restore: () => restoreAndCompare(trial, plan, folders.root),
       check: (lacksFiles) => testContents(trial, folders, {lacksFiles}),
-      space: `${plan.work.folder}. ${WORK_FOLDER_HINT}`,
+      space: `${formatSize(plan.work.freeBytes)} that are free in ${plan.work.folder}. ${WORK_FOLDER_HINT}`,
     })
   })
   const removed = await tryFiles(`delete ${folder}`, () => removeFolder(folder, autopilot.programs))
@@ -138,7 +138,7 @@ async function testLocally(trial: RunningTest, plan: TestPlan): Promise<Result<T
 interface TestSteps {
   readonly restore: () => ResultAsync<RestoredData, Failure>
   readonly check: (lacksFiles: boolean) => ResultAsync<TestProof, Failure>
-  /** Ends the warning about too little space: the folder, and any advice. */
+  /** Ends the warning about too little space: the free space, its folder, and any advice. */
   readonly space: string
 }
 
@@ -153,7 +153,7 @@ function restoreAndCheck(trial: RunningTest, steps: TestSteps): ResultAsync<Test
       streamed && `read ${formatSize(streamed.readBytes)} and wrote ${formatSize(streamed.writtenBytes)}`,
     ])
     if (omitted === 'all') {
-      warn(`only the files were checked, because the databases need more than half of the free space in ${steps.space}`)
+      warn(`only the files were checked, because the databases need more than half of the ${steps.space}`)
       return ok({...streamed, checks, partial: true as const})
     }
 

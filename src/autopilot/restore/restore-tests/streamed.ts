@@ -1,6 +1,7 @@
 import path from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {dumpedDatabases} from '../../backup/catalog/load-history.js'
 import {notTestable} from '../../backup/catalog/test-outcome.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {Payload, Stream} from '../../core/drivers/payload.js'
@@ -15,6 +16,7 @@ import {MAX_SQLITE_COMPONENTS} from '../../platforms/databases/components.js'
 import {MANIFEST} from '../../platforms/databases/manifest.js'
 import {readManifest} from '../../platforms/databases/restore.js'
 import {Shell} from '../../platforms/databases/shell.js'
+import {loadedBytes} from '../../platforms/databases/test-load.js'
 import type {Host} from '../../platforms/files/in-place/host.js'
 import {extract} from '../../platforms/files/restore-files.js'
 import {tarOfPart} from '../../platforms/files/restore-part.js'
@@ -45,7 +47,7 @@ export function restoreStreamed(
     const stream = yield* tarOf(payload, backup.id)
     const index = indexFiles(entries.filter(({type}) => COMPARED_TYPES.has(type)))
     const sqliteFiles = yield* sqliteFilesOf(trial, payload, index, folder, shell)
-    const chosen = chooseFiles(index, {sqliteFiles, folders: foldersOf(trial)}, budget)
+    const chosen = chooseFiles(index, {sqliteFiles, folders: foldersOf(trial), loadBytes: loadBytesOf(backup)}, budget)
     yield* unpackChosen(stream, index, chosen ?? new Set(), folder, shell)
 
     const files = [...index.values()].filter(({type}) => type === 'file')
@@ -56,6 +58,15 @@ export function restoreStreamed(
     if (chosen === undefined) return ok<RestoredData>({...restored, omitted: 'all'})
     return ok<RestoredData>(chosen.size < index.size ? {...restored, omitted: 'some'} : restored)
   })
+}
+
+function loadBytesOf(backup: Backup): number {
+  let bytes = 0
+  for (const {database, sizeBytes = 0} of dumpedDatabases(backup)) {
+    bytes += loadedBytes(database!.engine, sizeBytes, database!.liveBytes)
+  }
+
+  return bytes
 }
 
 function foldersOf({backup: {components = []}, service}: RunningTest): string[] {

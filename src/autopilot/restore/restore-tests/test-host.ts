@@ -17,7 +17,7 @@ import {StoredValue} from '../../core/state/stored-value.js'
 import {TEMPORARY, WORK_SUBFOLDER} from '../../core/work-folder.js'
 import {isRootOn} from '../../platforms/databases/load.js'
 import {Shell} from '../../platforms/databases/shell.js'
-import {DISK_FULL, requireDocker, SPACE_FACTOR} from '../../platforms/databases/test-load.js'
+import {DISK_FULL, requireDocker} from '../../platforms/databases/test-load.js'
 import {TEST_LABEL, TEST_PROJECT} from '../../platforms/docker/compose/types.js'
 import {measureFree} from '../../platforms/files/folder-space.js'
 import {withOpenDirectory} from '../../platforms/files/in-place/host.js'
@@ -97,7 +97,6 @@ function hasDocker(host: RemoteHost | undefined, programs: Programs): ResultAsyn
 export function withHostFolders<T>(
   {programs, state}: Autopilot,
   host: RemoteHost,
-  backup: Backup,
   use: (folders: HostFolders) => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
   const shell = new Shell(programs, host, undefined)
@@ -110,7 +109,7 @@ export function withHostFolders<T>(
     const free = yield* measureFree(shell, temporary)
     if (free.bytes === Infinity) return err(failure('no-capacity', `cannot measure the space in ${hostSpace(host)}`))
 
-    const budget = {bytes: free.bytes / 2 - dumpBytes(backup) * SPACE_FACTOR, inodes: free.inodes / 2}
+    const budget = {bytes: free.bytes / 2, inodes: free.inodes / 2}
     return withOpenDirectory(shell, [CLAIM], (_, pid) => {
       hasBegun = true
       const name = `test-${pid}`
@@ -142,9 +141,4 @@ async function sweep(shell: Shell, finished = ''): Promise<void> {
 /** Names the folder whose free space limits the tests on a host. */
 export function hostSpace(host: RemoteHost): string {
   return `${TEMPORARY} on ${host.destination}`
-}
-
-/** Returns the total size of the database dumps in a backup. */
-export function dumpBytes(backup: Backup): number {
-  return dumpedDatabases(backup).reduce((sum, database) => sum + (database.sizeBytes ?? 0), 0)
 }

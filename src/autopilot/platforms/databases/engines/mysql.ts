@@ -1,5 +1,6 @@
 import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure, type FailureKind} from '../../../../domain/failure.js'
+import {KIB, MIB} from '../../../../domain/units.js'
 import type {Connection, Database, DumpContents, Engine, LoadedDump, RowCounts} from '../engine.js'
 import type {ScriptOptions, Shell} from '../shell.js'
 import {COUNT_DUMP, DUMP, INSPECT, LOGIN, SYSTEM_SCHEMAS, UNUSABLE_HASH, VARIABLES} from './mysql/dump-scripts.js'
@@ -7,6 +8,8 @@ import {makeFloatsExact, type Login} from './mysql/floats.js'
 import {CHECK, LOAD, REQUIRE_FILES, SERVER_VERSION} from './mysql/load-scripts.js'
 
 const DUMP_FILE = 'dump.sql'
+/** A new server allocates about 100 MiB for its redo log, and up to 60 MiB for its undo and temporary tablespaces. */
+const LOG_BYTES = 160 * MIB
 /**
  * Matches the files in a MySQL data directory that a dump cannot recreate: option files (including the health check's
  * login), certificates and version markers.
@@ -30,7 +33,7 @@ export const mysql: Engine = {
   title: 'MariaDB/MySQL',
   markers: ['ibdata1', 'aria_log_control', 'mysql.ibd'],
   isDataDirectory: '{ [ -f "$1/mysql/user.frm" ] || { [ -f "$1/mysql.ibd" ] && [ -d "$1/mysql" ]; }; }',
-  dumper: {account: 'mysql', connect, load},
+  dumper: {account: 'mysql', logBytes: () => LOG_BYTES, connect, load},
 }
 
 function connect(database: Database, shell: Shell): ResultAsync<Connection, Failure> {
@@ -100,8 +103,24 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
       ...(rounded.length > 0 && {roundedFloats: rounded.join(', ')}),
     }
     const skipped = missingDatabases(valuesOf('folder'), databases)
-    return ok({tables, settings, ...(skipped.length > 0 && {skipped})})
+    return ok({tables, settings, liveBytes: liveBytesOf(facts, schemas), ...(skipped.length > 0 && {skipped})})
   })
+}
+
+/**
+ * Returns the disk space of the live tables. The server's statistics can be a day old, so its files count if they are
+ * larger. Binary logs do not count, because a load writes none.
+ */
+function liveBytesOf(facts: readonly (readonly string[])[], schemas: readonly string[]): number {
+  const amountOf = (text = ''): number => (/^\d{1,15}$/.test(text) ? Number(text) : 0)
+  let reportedBytes = 0
+  let diskBytes = 0
+  for (const [type, value = '', bytes] of facts) {
+    if (type === 'size' && schemas.includes(Buffer.from(value, 'hex').toString())) reportedBytes += amountOf(bytes)
+    if (type === 'disk-kib') diskBytes = amountOf(value) * KIB
+  }
+
+  return Math.max(reportedBytes, diskBytes)
 }
 
 /**

@@ -141,6 +141,7 @@ const USER_RELATIONS = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 export const DESCRIBE_DATABASE = `${LOG_IN}
 export PGDATABASE="$1"
 query "SELECT json_build_object(
+  'sizeBytes', pg_database_size(current_database()),
   'isReadable', NOT EXISTS (SELECT FROM ${USER_RELATIONS} AND c.relkind = 'r' AND NOT has_table_privilege(c.oid, 'SELECT')),
   'extensionTables', ARRAY(SELECT ${TABLE_NAME} FROM ${USER_RELATIONS} AND c.oid IN (SELECT unnest(extconfig) FROM pg_extension)))"`
 

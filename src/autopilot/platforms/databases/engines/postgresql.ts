@@ -2,6 +2,7 @@ import {randomUUID} from 'node:crypto'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {GIB} from '../../../../domain/units.js'
 import {withCleanup} from '../../../core/drivers/payload.js'
 import type {Connection, Database, DumpContents, Engine, LoadedDump} from '../engine.js'
 import type {Shell} from '../shell.js'
@@ -9,13 +10,15 @@ import * as scripts from './postgresql-scripts.js'
 
 const ROLES_FILE = 'roles.sql'
 const CONFIGURATION_FILE = 'configuration.tar'
+/** The default of `max_wal_size`. Up to this size, the write-ahead log keeps all that was loaded. */
+const MAX_WAL_BYTES = GIB
 
 const SERVER = z.object({
   isSuperuser: z.boolean(),
   databases: z.array(z.object({name: z.string(), canConnect: z.boolean()})),
   settings: z.record(z.string(), z.string()),
 })
-const DATABASE = z.object({isReadable: z.boolean(), extensionTables: z.array(z.string())})
+const DATABASE = z.object({sizeBytes: z.int(), isReadable: z.boolean(), extensionTables: z.array(z.string())})
 const COUNT = z.tuple([z.string(), z.number()])
 
 const SETTINGS = z.object({
@@ -49,7 +52,7 @@ export const postgresql: Engine = {
   markers: ['PG_VERSION'],
   // Check for `global/pg_control`, because the subfolder of each database also has a PG_VERSION file.
   isDataDirectory: '[ -f "$1/global/pg_control" ]',
-  dumper: {account: 'postgres', connect, load},
+  dumper: {account: 'postgres', logBytes: (dataBytes) => Math.min(dataBytes, MAX_WAL_BYTES), connect, load},
 }
 
 function connect({declared}: Database, shell: Shell): ResultAsync<Connection, Failure> {
@@ -98,6 +101,7 @@ function dump(
     const tables = new Map<string, number>()
     const dumped: string[] = []
     const skipped: string[] = []
+    let liveBytes = 0
     for (const {canConnect, name} of only === undefined ? server.databases : [{name: only, canConnect: true}]) {
       const database = canConnect
         ? yield* run(scripts.DESCRIBE_DATABASE, [name]).andThen((text) => parse(text, DATABASE))
@@ -117,6 +121,7 @@ function dump(
       }
 
       dumped.push(name)
+      liveBytes += database.sizeBytes
     }
 
     if (shell.dataPath !== undefined) {
@@ -128,6 +133,7 @@ function dump(
     return ok({
       tables: Object.fromEntries(tables),
       settings: {...server.settings, databases: JSON.stringify(dumped), origin},
+      liveBytes,
       ...(skipped.length > 0 && {skipped}),
     })
   })

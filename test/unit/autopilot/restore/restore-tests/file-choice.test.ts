@@ -38,6 +38,14 @@ describe('the files that a streamed restore test writes', () => {
     expect(choose(entries, 7)).to.deep.equal(['/volume/a/b', '/app/config/a/b/c'])
   })
 
+  it('other files leave the space for loading the dumps, which are written in any case', () => {
+    const index = indexFiles([file('/_homelab/dump'), file('/app/a'), file('/app/b')])
+    const countWith = (blocks: number) =>
+      chooseFiles(index, {...LAYOUT, loadBytes: blocks * DISK_BLOCK_BYTES}, {bytes: 3 * DISK_BLOCK_BYTES, inodes: 9})
+        ?.size
+    expect([0, 1, 9].map((blocks) => countWith(blocks))).to.deep.equal([3, 2, 1])
+  })
+
   it('the limit of 10 GiB does not count the databases', () => {
     const entries = ['/_homelab/dump', '/app/a', '/app/b'].map((path) => file(path, 6 * BLOCKS_PER_GIB))
     expect(choose(entries, Infinity)).to.deep.equal(['/_homelab/dump', '/app/a'])

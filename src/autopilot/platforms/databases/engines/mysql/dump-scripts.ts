@@ -150,10 +150,13 @@ export const INSPECT = `${LOGIN}
 [ -z "$is_admin" ] || echo admin
 sql "SHOW GLOBAL VARIABLES WHERE variable_name IN (${sqlList(['version', ...VARIABLES])});
   SELECT 'database', HEX(schema_name) FROM information_schema.schemata ORDER BY 2;
+  SELECT 'size', HEX(table_schema), SUM(data_length + index_length) FROM information_schema.tables
+    WHERE ${IS_USER_TABLE} GROUP BY table_schema;
   SELECT DISTINCT 'needs-lock', HEX(table_schema) FROM information_schema.tables
     WHERE ${IS_USER_TABLE} AND engine <> 'InnoDB'" || exit
 [ -n "$data" ] || exit 0
 cd "$data" && ls >/dev/null || exit
+du -skcL -- */ ibdata* 2>/dev/null | { set -- $(tail -n 1); printf 'disk-kib\\t%s\\n' "$1"; }
 for folder in *; do
   for file in "$folder"/*.frm "$folder"/*.ibd "$folder"/*.sdi; do
     [ -f "$file" ] && printf 'folder\\t%s\\n' "$folder" && break

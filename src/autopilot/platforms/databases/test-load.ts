@@ -66,9 +66,10 @@ export function testLoadInto(load: DumpToTest, directory: string, host: Shell): 
 }
 
 /** Estimates the disk space that a dump takes while it is loaded: the tables, their indexes and the server's log. */
-export function loadedBytes(engine: string, dumpBytes: number, liveBytes = 0): number {
-  const dataBytes = Math.max(dumpBytes * DUMP_FACTOR, liveBytes)
-  return dataBytes + (ENGINES.find(({name}) => name === engine)?.dumper.logBytes(dataBytes) ?? 0)
+export function loadedBytes(engine: string, dumpBytes: number, liveBytes?: number): number {
+  const estimatedBytes = dumpBytes * DUMP_FACTOR
+  const logBytes = ENGINES.find(({name}) => name === engine)?.dumper.logBytes(liveBytes ?? estimatedBytes) ?? 0
+  return Math.max(estimatedBytes, liveBytes ?? 0) + logBytes
 }
 
 /** Fails with `no-capacity` if a load would take more than half of the free space, which live containers may need. */

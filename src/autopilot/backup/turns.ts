@@ -9,6 +9,7 @@ import type {StoreOptions} from './store.js'
 
 /** The time in which one backup or copy writes to a destination. */
 interface Turn {
+  readonly run: string
   readonly destination: string
   readonly isAlone: boolean
   wasShared: boolean
@@ -32,7 +33,7 @@ export async function storeInTurn<T, Options extends StoreOptions>(
   {options, run, target}: {readonly options: Options; readonly run: string; readonly target: BackupTarget},
   store: (options: Options) => Promise<Result<T, Failure>>,
 ): Promise<Result<T, Failure>> {
-  const newTurn = (isAlone: boolean): Turn => ({destination: target.destination.name, isAlone, wasShared: false})
+  const newTurn = (isAlone: boolean): Turn => ({run, destination: target.destination.name, isAlone, wasShared: false})
   const first = newTurn(didNotFit(autopilot, run, target))
   const stored = await takeTurn(autopilot, first, () => store(options))
   if (stored.isOk() || stored.error.kind !== 'no-capacity' || !first.wasShared) return stored
@@ -48,11 +49,14 @@ export async function storeInTurn<T, Options extends StoreOptions>(
   return takeTurn(autopilot, newTurn(true), retry)
 }
 
-/** A turn that waits to be alone delays nobody, because another upload may take days. */
+/**
+ * An upload may take days, so a turn that is alone, or waits to be, does not delay the first attempts of other runs.
+ * If they fail beside it, they are repeated.
+ */
 async function takeTurn<T>(autopilot: Autopilot, turn: Turn, work: () => Promise<T>): Promise<T> {
   const turns = autopilot.lastingPart(Turns)
   const others = () => [...turns.keys()].filter(({destination}) => destination === turn.destination)
-  const findObstacle = () => others().find(({isAlone}) => isAlone || turn.isAlone)
+  const findObstacle = () => others().find((other) => turn.isAlone || (other.isAlone && other.run === turn.run))
   for (let obstacle = findObstacle(); obstacle !== undefined; obstacle = findObstacle()) await turns.get(obstacle)
 
   for (const other of others()) {

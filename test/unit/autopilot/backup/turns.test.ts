@@ -75,6 +75,24 @@ describe('services that share a full destination', () => {
     expect(uploads).to.deep.equal(['small', 'large'])
   })
 
+  it('a long upload of the one that did not fit does not delay another run', async () => {
+    fillWithLarge(lab.primary)
+    await lab.backups.start([serviceNamed('large')], PARALLEL)
+    sinon.restore()
+    lab.clock.advance(DAY_MS)
+    const open = lab.primary.destination.bind(lab.primary)
+    const backUpSmall = () => new BackupRuns(lab.autopilot.fresh()).start([serviceNamed('small')], PARALLEL)
+    sinon.stub(lab.primary, 'destination').callsFake((service) => ({
+      ...open(service),
+      begin(label, options) {
+        const meanwhile = service === 'large' ? backUpSmall() : Promise.resolve()
+        return ResultAsync.fromSafePromise<unknown>(meanwhile).andThen(() => open(service).begin(label, options))
+      },
+    }))
+    await new BackupRuns(lab.autopilot.fresh()).start([serviceNamed('large')], PARALLEL)
+    expect(lab.primary.runs('small')).to.have.length(1)
+  })
+
   it('the one that fits is copied, and goes first the next night', async () => {
     lab.addCopies()
     const uploads = fillWithLarge(lab.usb)

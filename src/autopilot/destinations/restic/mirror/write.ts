@@ -188,7 +188,8 @@ function slownessOf(batches: number, backlog: Backlog): Remedies {
   const {bytes, inodes} = wantedSpace(backlog)
   const space = `${formatSize(bytes)} and ${Math.ceil(backlog.files + inodes)} inodes`
   const counts = `fetching took ${batches} batches, and would take about ${Math.ceil(backlog.batches)} with ${space} to spare`
-  return new Map([[`${counts}: a larger backup.work_folder makes large backups faster`, WORK_FOLDER_HINT]])
+  const remedy = `This backup is complete, and only another large one would gain. ${WORK_FOLDER_HINT}`
+  return new Map([[`${counts}: a larger backup.work_folder makes large backups faster`, remedy]])
 }
 
 /** Wraps the files to back up, so that the progress meter counts the bytes read from them. */

@@ -94,6 +94,8 @@ const DEFAULT_TIMEOUT_MS = 12 * 3_600_000
 const MAX_STDERR_LENGTH = 4096
 /** How long a program waits for a shared connection before it logs in by itself. */
 const MAX_LOGIN_MS = 60_000
+/** The time to read the last words of an ssh that has exited. */
+const LAST_OUTPUT_MS = 100
 /**
  * The exit code and message prefix that mean a node has refused a command. The autopilot's SSH key is restricted to a
  * forced command, which allows only certain requests.
@@ -429,7 +431,7 @@ function watchSession(ssh: ChildProcessWithoutNullStreams, session: Session): vo
     if (code !== null && code !== SSH_FAILED) return
 
     // The connection holds the pipes of a killed ssh for as long as the remote program runs.
-    const timer = setTimeout(abandon, DYING_MS, ssh)
+    const timer = setTimeout(abandon, LAST_OUTPUT_MS, ssh)
     ssh.once('close', () => clearTimeout(timer))
   })
 }

@@ -223,7 +223,13 @@ class Connection {
 
   #ssh(args: readonly string[]): Promise<SshEnd> {
     const env = {...this.environment, LC_ALL: 'C'}
-    const child = spawn('ssh', args, {env, signal: this.#closing.signal, stdio: ['ignore', 'pipe', 'pipe']})
+    // Detached, so that Ctrl-C does not end the connection's proxy before the cleanup has run.
+    const child = spawn('ssh', args, {
+      detached: true,
+      env,
+      signal: this.#closing.signal,
+      stdio: ['ignore', 'pipe', 'pipe'],
+    })
     const output = {stdout: '', stderr: ''}
     child.stdout.setEncoding('utf8').on('data', (text: string) => (output.stdout += text))
     child.stderr.setEncoding('utf8').on('data', (text: string) => (output.stderr = (output.stderr + text).slice(-4096)))

@@ -71,6 +71,8 @@ const SCENARIOS = {
     rows: [
       ['firstNight', 'Peak memory with 300,000 files: first backup', atMost(500, ' MiB')],
       ['unchangedNight', 'Peak memory with 300,000 files: unchanged night', atMost(500, ' MiB')],
+      ['diff', 'Peak memory with 300,000 files: `backup diff` of all', atMost(500, ' MiB')],
+      ['find', 'Peak memory with 300,000 files: `backup find` of all', atMost(500, ' MiB')],
       ['restoreTest', 'Peak memory with 300,000 files: restore test', atMost(500, ' MiB')],
       ['missing', 'Peak memory with 300,000 files: putting back one file in 16', atMost(500, ' MiB')],
       ['inPlace', 'Peak memory with 300,000 files: restoring all files in place', atMost(500, ' MiB')],

@@ -30,7 +30,11 @@ export function manyFiles(scaled) {
 
     const step = (...args) => peakMiB(lab, binary, ['autopilot', ...args])
     const firstNight = await step('backup', 'run')
+    const betweenNights = new Date().toISOString()
     const unchangedNight = await step('backup', 'run')
+    // The worst cases: every file is listed. In the oldest backup, all files count as added.
+    const diff = await step('backup', 'diff', 'photos', '--before', betweenNights, '--json')
+    const find = await step('backup', 'find', 'preview')
     const restoreTest = await step('backup', 'test', 'photos')
 
     const lost = fs.readdirSync(thumbnails).filter((name) => name.startsWith('0'))
@@ -40,7 +44,7 @@ export function manyFiles(scaled) {
 
     await fs.promises.rm(thumbnails, {recursive: true})
     const inPlace = await step('restore', 'photos', '--in-place', '--yes')
-    return {firstNight, unchangedNight, restoreTest, missing, inPlace}
+    return {firstNight, unchangedNight, diff, find, restoreTest, missing, inPlace}
   })
 }
 
@@ -65,7 +69,7 @@ async function makeLibrary(root, count) {
 async function peakMiB(lab, binary, args) {
   // Collect garbage as in a container of 1 GiB.
   const env = {...lab.env, BUN_JSC_forceRAMSize: String(2 ** 30)}
-  const running = run(binary, args, {cwd: lab.folder, env})
+  const running = run(binary, args, {cwd: lab.folder, env, maxBuffer: Infinity})
   let peakKiB = 0
   const timer = setInterval(() => {
     peakKiB = Math.max(peakKiB, residentKiB(running.child.pid))

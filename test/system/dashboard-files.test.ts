@@ -118,6 +118,32 @@ describe('deleted files in the dashboard', () => {
     })
   }
 
+  for (const [device, viewport] of Object.entries({desktop: DESKTOP, phone: PHONE})) {
+    it(`the search and the changes of a backup each bring back a deleted file, on a ${device}`, async () => {
+      for (const name of ['family/blurry.jpg', HOSTILE]) fs.rmSync(at(name))
+
+      run('backup', 'run')
+      const page = await open({viewport})
+      const service = page.url()
+      await follow(link(page, 'Browse files'))
+      await page.getByLabel('File name').fill('BLUR')
+      await follow(button(page, 'Search all backups'))
+      expect(await page.locator('tbody tr').allTextContents()).to.have.length(1)
+      await expectUsable(page)
+      await follow(link(page, 'Restore'))
+      await confirm(page)
+      expect(read('family/blurry.jpg')).to.equal('family/blurry.jpg')
+
+      await page.goto(service)
+      await follow(link(page, 'Changes').first())
+      expect(await page.textContent('main')).to.contain('0 added, 0 changed, 2 deleted')
+      await expectUsable(page)
+      await follow(link(page, 'Restore').first())
+      await confirm(page)
+      expect(read(HOSTILE)).to.equal(HOSTILE)
+    })
+  }
+
   it('the button "Restore the held backup" puts back only the lost album', async () => {
     loseAlbum()
     const page = await open({viewport: DESKTOP})

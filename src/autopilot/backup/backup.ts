@@ -16,6 +16,7 @@ import {toRecord, type Label, type Receipt} from '../core/state/catalog-records.
 import type {ServiceStep, Step} from '../core/state/state.js'
 import {reconcile, type FindingChanges} from './catalog/findings.js'
 import {findingStatus, type FindingStatus} from './catalog/status.js'
+import type {ChangeCounts} from './changes/diff.js'
 import {succession} from './changes/moves.js'
 import {pathOfSubject} from './changes/wording.js'
 import {applyFindings, expireNotices, reviewTarget} from './findings.js'
@@ -45,6 +46,8 @@ export interface ServiceResult {
   readonly backup: string
   readonly time: string
   readonly sizeBytes: number
+  /** The numbers of files that differ from the previous backup. Absent for guests, or if its file list is unreadable. */
+  readonly changes?: ChangeCounts
   /** Old backups that were deleted after this one was made. */
   readonly deleted: readonly string[]
   readonly warnings?: readonly Prose[]
@@ -228,6 +231,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
         backup: receipt.id,
         time: new Date(receipt.time).toISOString(),
         sizeBytes: receipt.sizeBytes,
+        ...defined({changes: made.fileCounts}),
         deleted: [],
         ...(made.wasPaused && {wasPaused: true as const}),
         ...defined({warnings: receipt.warnings}),
@@ -268,6 +272,7 @@ interface BackupRequest {
 interface NewBackup {
   readonly receipt: Receipt
   readonly wasPaused?: boolean
+  readonly fileCounts?: ChangeCounts | undefined
   readonly cleanupFailure?: Failure | undefined
 }
 
@@ -293,7 +298,7 @@ function makeBackup(
     safeTry(async function* () {
       const read = yield* writeOrList(drivers.source(service), context, upload)
       const captured = stopWarning === undefined ? read : {...read, warnings: [stopWarning, ...read.warnings]}
-      const {components, findings, history} = yield* inspectBackup(autopilot, service, label, captured)
+      const {components, fileCounts, findings, history} = yield* inspectBackup(autopilot, service, label, captured)
       const scope = {service: service.name, codes: CONTENT_FINDINGS}
       const changes = reconcile(catalog.findings(service.name), scope, findings, timing.now())
       inspected = changes
@@ -305,13 +310,13 @@ function makeBackup(
         findings: changes.current.filter(({acknowledgedAt}) => acknowledgedAt === undefined).map(toRecord),
         baselines: history.baselines,
       })
-      return ok({stored: listed, changes, history, cleanupFailure: captured.cleanupFailure})
+      return ok({stored: listed, changes, fileCounts, history, cleanupFailure: captured.cleanupFailure})
     }),
   ).mapErr((failed) => {
     if (failed.kind !== 'no-capacity' || inspected === undefined) return failed
     return reportUnstoredLosses(autopilot, target, {changes: inspected, last: earlier[0]}, failed)
   })
-  return stored.map(({changes, cleanupFailure, history, stored: listed}) => {
+  return stored.map(({changes, cleanupFailure, fileCounts, history, stored: listed}) => {
     state.transaction(() => {
       recordStored(autopilot, target, listed)
       catalog.saveHistory(service.name, history)
@@ -324,7 +329,7 @@ function makeBackup(
       })
       reviewTarget(autopilot, target)
     })
-    return {receipt: listed.receipt, wasPaused, cleanupFailure}
+    return {receipt: listed.receipt, wasPaused, fileCounts, cleanupFailure}
   })
 }
 

@@ -6,6 +6,7 @@ import {isInFuture} from '../../domain/time/clock.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {FileQuery, WrittenData} from '../core/drivers/destination.js'
 import type {Captured} from '../core/drivers/source.js'
+import {collecting} from '../core/programs/garbage.js'
 import {isExternalRun} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {isInCluster, targetsOf} from '../core/settings/target.js'
@@ -19,6 +20,7 @@ import {
 } from '../core/state/catalog-records.js'
 import {restoredInstead} from './bypassed.js'
 import type {Restore} from './changes/context.js'
+import {changesBetween, totalsOf, type ChangeCounts} from './changes/diff.js'
 import {FileStore} from './changes/file-store.js'
 import {FileTable} from './changes/file-table.js'
 import type {InspectionInput} from './changes/input.js'
@@ -76,15 +78,15 @@ export function earlierBackups(autopilot: Autopilot, service: ServiceSettings): 
 }
 
 /**
- * Compares a new backup with earlier ones, after loading their file lists. Fails only if the file list of the new
- * backup cannot be read.
+ * Compares a new backup with earlier ones, after loading their file lists. `fileCounts` has the changes since the last
+ * backup, if both have a readable list. Fails only if the file list of the new backup cannot be read.
  */
 export function inspectBackup(
   autopilot: Autopilot,
   service: ServiceSettings,
   {run, time}: Label,
   {components, remedies = new Map(), retired, value: written, warnings}: Captured<UnstoredFiles | WrittenData>,
-): ResultAsync<Inspection, Failure> {
+): ResultAsync<Inspection & {readonly fileCounts: ChangeCounts | undefined}, Failure> {
   const {catalog} = autopilot
   // Someone else's backup has no list of components, and its size depends on another compression.
   const earlier = earlierBackups(autopilot, service).filter(
@@ -132,8 +134,24 @@ export function inspectBackup(
       refilled: refilledFolders(autopilot, service, earlier),
       ...defined({previous, history, earlierFiles}),
     }
-    return Result.fromThrowable(inspect)(input).orElse(() => ok(withoutComparison(input)))
+    const inspection = Result.fromThrowable(inspect)(input).unwrapOr(undefined) ?? withoutComparison(input)
+    const fileCounts = readFiles && (await countChanges(earlier, {files, modified}, readFiles))
+    return ok({...inspection, fileCounts})
   })
+}
+
+/** Counts the changes since the newest backup that is not damaged. In a first backup, all files count as added. */
+async function countChanges(
+  earlier: readonly Backup[],
+  {files, modified}: {readonly files: FileTable; readonly modified: ReadonlyMap<string, ReadonlySet<string>>},
+  readFiles: TableReader,
+): Promise<ChangeCounts | undefined> {
+  const last = earlier.find(({state}) => state !== 'damaged')
+  const before = last === undefined ? new FileTable() : await readFiles(last).unwrapOr(undefined)
+  if (before === undefined) return undefined
+
+  const {added, changed, deleted} = totalsOf(collecting(changesBetween(before, files, last && modified.get(last.run))))
+  return {added, changed, deleted}
 }
 
 /** Returns the restores in place since the newest backup, latest first. An undone or failed restore ends the list. */
@@ -176,7 +194,7 @@ function withoutComparison({current, findings, history, previous}: InspectionInp
 }
 
 /** Reads a backup's file list into a compact `FileTable`, without keeping an object per file in memory. */
-function readTable(
+export function readTable(
   read: (query: FileQuery) => ResultAsync<readonly FileEntry[], Failure>,
   store: FileStore,
 ): ResultAsync<FileTable, Failure> {

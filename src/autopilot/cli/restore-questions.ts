@@ -1,10 +1,9 @@
 /** The lists that guide a user through `autopilot restore` without arguments. */
 
-import type {ResultAsync} from 'neverthrow'
 import type {FlagValues} from '../../cli/list-command.js'
 import {askQuestions, type Answers, type Choice} from '../../cli/terminal/questions.js'
 import {compact} from '../../domain/compact.js'
-import type {Failure} from '../../domain/failure.js'
+import {groupBy} from '../../domain/group-by.js'
 import {counted} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
 import {formatTime} from '../../domain/time/format.js'
@@ -14,8 +13,8 @@ import type {MissingFiles} from '../core/drivers/restorer.js'
 import {isWithin} from '../core/programs/paths.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Backup} from '../core/state/catalog-records.js'
-import {findVersions, type Versions} from '../platforms/files/versions.js'
-import {findPath} from '../restore/browse/listing.js'
+import {findVersions} from '../platforms/files/versions.js'
+import {canRestoreInPlace, searchFiles, type Match} from '../restore/browse/search.js'
 import {chooseForRestore, optionsOf, type RestoreRequest} from '../restore/choice.js'
 import {questionTexts} from '../restore/question.js'
 import {newerDataText} from './backup-question.js'
@@ -27,6 +26,8 @@ import {unusedHostFolder} from './unused-folder.js'
 
 /** How many of the newest backups are searched for missing files, in addition to the held ones. */
 const MAX_SEARCHED = 10
+/** The longest list of found files in which a user can still choose. */
+const MAX_MATCHES = 200
 /** The value of the placeholder among the dates. An empty value would count as no answer, which is not checked. */
 const NO_DATE = '-'
 
@@ -38,10 +39,6 @@ type ChosenFlags = Partial<
 export interface ChosenRestore {
   readonly service: ServiceSettings
   readonly chosen: ChosenFlags
-}
-
-interface FileVersions extends Versions {
-  readonly path: string
 }
 
 interface Candidate {
@@ -63,7 +60,10 @@ export async function askRestore(
   const serviceOf = (answers: Answers): ServiceSettings => services.find(({name}) => name === answers['service']![0])!
   const whatOf = (answers: Answers): string => answers['?what']?.[0] ?? ''
   let candidates: readonly Candidate[] = []
-  let file: FileVersions | undefined
+  let matches: ReadonlyMap<string, readonly Match[]> = new Map()
+  const fileOf = (answers: Answers): Match | undefined => matches.get(answers['?file']?.[0] ?? '')?.[0]
+  // A deleted file is put back like other missing files, so that nothing is moved aside.
+  const scopeOf = (answers: Answers): string => (fileOf(answers)?.isDeleted ? fileOf(answers)!.path : whatOf(answers))
   const answers = await askQuestions(
     [
       {
@@ -85,28 +85,34 @@ export async function askRestore(
         },
       },
       {
-        key: '?file',
-        ask: 'Path of the file, absolute or within the backed-up folder:',
+        key: '?name',
+        ask: 'Name of the file, or a part of it:',
         when: (given) => whatOf(given) === 'version',
-        async refusal(wanted, given) {
-          command.progress.start(`search the backups for ${wanted}`)
-          const found = await searchVersions(autopilot, serviceOf(given), wanted)
-          command.progress.stop()
-          if (found.isErr()) return found.error.message
-
-          file = found.value
-          for (const warning of file.warnings) await command.warning(warning)
-          return file.versions.length === 0 ? `found no version of ${wanted}` : undefined
+        async refusal(pattern, given) {
+          matches = await searchByName(command, autopilot, serviceOf(given), pattern)
+          if (matches.size === 0) return `no name in the backups matches ${pattern}`
+          return matches.size > MAX_MATCHES ? `${matches.size} files match: type more of the name` : undefined
         },
+      },
+      {
+        key: '?file',
+        ask: 'Which file?',
+        when: (given) => whatOf(given) === 'version',
+        choices: () => [...matches.values()].map((versions) => fileChoice(versions)),
       },
       {
         key: '?backup',
         ask: 'From which date?',
         when: () => asksHow,
-        choices(given) {
-          const what = whatOf(given)
-          const dates = what === 'version' ? versionChoices(file!) : dateChoices(candidates, what)
-          return datesToOffer(command, autopilot, serviceOf(given), {what, file}, dates)
+        async choices(given) {
+          const file = fileOf(given)
+          const service = serviceOf(given)
+          const what = scopeOf(given)
+          const dates =
+            file === undefined
+              ? dateChoices(candidates, what)
+              : versionChoices(await versionsOf(command, autopilot, service, matches.get(file.path)!))
+          return datesToOffer(command, autopilot, service, {what, file}, dates)
         },
         refusal: async (id) => (id === NO_DATE ? 'there is no default: select a date with the arrow keys' : undefined),
       },
@@ -122,13 +128,13 @@ export async function askRestore(
   )
   if (answers === undefined) return command.fail('interrupted', 'cancelled')
 
-  const what = whatOf(answers)
+  const what = scopeOf(answers)
   const [backup] = answers['?backup'] ?? []
   const [to] = answers['?to'] ?? []
   const chosen: ChosenFlags = {
     ...(what.startsWith('/') && what !== '/' && {path: what}),
     ...(what === 'in-place' && {'in-place': true}),
-    ...(what === 'version' && {'in-place': true, path: file!.path}),
+    ...(what === 'version' && {'in-place': true, path: fileOf(answers)!.path}),
     ...(to !== undefined && {to}),
     ...(backup !== undefined && {backup}),
   }
@@ -140,7 +146,7 @@ export async function datesToOffer(
   command: AutopilotCommand,
   autopilot: Autopilot,
   service: ServiceSettings,
-  {file, what}: {what: string; file: FileVersions | undefined},
+  {file, what}: {what: string; file: {readonly path: string} | undefined},
   listed: readonly Choice[],
 ): Promise<readonly Choice[]> {
   const isMissingOnly = what.startsWith('/')
@@ -238,8 +244,8 @@ function otherChoices({drivers}: Autopilot, service: ServiceSettings): Choice[] 
 
   const version = {
     value: 'version',
-    text: 'An earlier version of one file',
-    details: 'moves the current version aside; asks first',
+    text: 'One file, found by its name',
+    details: 'a deleted file, or an earlier version; asks first',
   }
   return [
     {...toFolder, details: 'to get older versions; the originals stay as they are'},
@@ -252,21 +258,53 @@ function otherChoices({drivers}: Autopilot, service: ServiceSettings): Choice[] 
   ]
 }
 
-function searchVersions(
+/** Returns the versions of each matching path that can be restored in place, and prints what could not be searched. */
+async function searchByName(
+  command: AutopilotCommand,
   autopilot: Autopilot,
   service: ServiceSettings,
-  wanted: string,
-): ResultAsync<FileVersions, Failure> {
-  return chooseForRestore(autopilot, service, {paths: [wanted]})
-    .andThen(({verdict}) => findPath(autopilot, service, optionsOf(verdict).at(-1)!.backup, {wanted}))
-    .andThen(({path}) => findVersions(autopilot, service, path).map((versions) => ({...versions, path})))
+  pattern: string,
+): Promise<Map<string, Match[]>> {
+  const text = `search the backups for ${pattern}`
+  command.progress.start(text)
+  const onProgress = (number: number, total: number): void => command.progress.update(text, (number - 1) / total)
+  const {gaps, matches, warning} = await command.unwrap(searchFiles(autopilot, service, pattern, {onProgress}))
+  command.progress.stop()
+  for (const message of compact([...gaps, warning])) await command.warning(message)
+
+  const restorable = matches.filter((match) => canRestoreInPlace(autopilot, service, match))
+  return groupBy(restorable, ({path}) => path)
 }
 
-function versionChoices({versions}: Versions): Choice[] {
+function fileChoice(versions: readonly Match[]): Choice {
+  const {isDeleted, path, type} = versions[0]!
+  const notes = compact([isDeleted && 'deleted', type === 'directory' ? 'folder' : counted(versions.length, 'version')])
+  return {value: path, text: `${path}  ${notes.join(', ')}`}
+}
+
+/** Returns the versions of a found path. The search does not tell those of a folder apart. */
+async function versionsOf(
+  command: AutopilotCommand,
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  found: readonly Match[],
+): Promise<readonly Pick<Match, 'backup' | 'sizeBytes'>[]> {
+  const {path, type} = found[0]!
+  if (type !== 'directory') return found
+
+  const {versions} = await command.unwrap(findVersions(autopilot, service, path))
+  return versions.length > 0 ? versions : found
+}
+
+function versionChoices(versions: readonly Pick<Match, 'backup' | 'sizeBytes'>[]): Choice[] {
   return versions.map(({backup, sizeBytes}, index) => {
-    const notes = [formatSize(sizeBytes), index === 0 && 'newest version', problemOf(backup) && 'has a problem'].filter(
-      Boolean,
-    )
+    const notes = compact([
+      sizeBytes !== undefined && formatSize(sizeBytes),
+      index === 0 && 'newest version',
+      backup.from !== undefined && `from ${backup.from}`,
+      backup.isUnauthenticated && 'not signed',
+      problemOf(backup) !== undefined && 'has a problem',
+    ])
     return {value: backup.id, text: `${formatTime(backup.time)}  ${notes.join(', ')}`}
   })
 }

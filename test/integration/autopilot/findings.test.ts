@@ -240,6 +240,26 @@ describe('autopilot findings', () => {
     expect(restored('whole')).to.deep.equal(PHOTOS)
   })
 
+  it('restore without arguments finds a deleted file and an earlier version by a part of the name', async () => {
+    configure({retention: {keep_last: 5}})
+    for (const text of ['draft', 'final text']) {
+      homelab.folder.write('photos/Letter.txt', text)
+      await backUp()
+      day++
+    }
+
+    const cluster = await homelab.startCluster()
+    const byName = (...answers: string[]) =>
+      answer(cluster, ['autopilot', 'restore'], options(), ['', DOWN.repeat(3), ...answers])
+    expect((await byName('nothing', 'lett', '', DOWN, 'y')).stderr).to.contain('no name in the backups matches nothing')
+    expect(fs.readFileSync(at('photos/Letter.txt'), 'utf8')).to.equal('draft')
+
+    fs.rmSync(at('photos/Letter.txt'))
+    const {stderr} = await byName('lett', '', '', 'y')
+    expect(stderr).to.contain('deleted, 2 versions').and.not.contain('--in-place')
+    expect(fs.readFileSync(at('photos/Letter.txt'), 'utf8')).to.equal('final text')
+  })
+
   it('restore without arguments asks for the date again if Enter would decide between two losses', async () => {
     await losePhotos()
     day = 10

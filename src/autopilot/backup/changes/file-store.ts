@@ -39,10 +39,11 @@ export class FileStore {
   }
 
   /**
-   * Stores the metadata of one file, and returns its row number. To save memory, the checksum is shortened and the link
-   * target is dropped.
+   * Stores the metadata of one file, and returns its row number. To save memory, the checksum is shortened. Of a
+   * symbolic link's target, only a checksum is kept.
    */
-  add({modifiedAt, path, sha256, sizeBytes, type}: FileEntry): number {
+  add({link, modifiedAt, path, sha256: ofContents, sizeBytes, type}: FileEntry): number {
+    const sha256 = type === 'symlink' ? link : ofContents
     const id = this.#addPath(path)
     const row = this.rowCount
     const {bytes, view} = (this.#pages[Math.floor(row / PAGE_ROWS)] ??= newPage())

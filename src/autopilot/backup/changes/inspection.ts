@@ -1,4 +1,3 @@
-import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {Component} from '../../core/settings/component.js'
 import {suggestedFolder} from '../../core/settings/host-folder.js'
 import type {StoredFinding, FindingDraft, Hold} from '../../core/state/catalog-records.js'
@@ -6,12 +5,13 @@ import {compare, type Comparison} from './compare.js'
 import {componentOf, inspectComponents, pathsOf, withCounts, withIntention} from './components.js'
 import type {InspectionContext} from './context.js'
 import {withoutDeparted} from './departures.js'
+import {isBackupMetadata} from './diff.js'
 import {exclusionNotice, exclusionTest} from './exclusions.js'
 import {FileTable} from './file-table.js'
 import {inspectFiles, uncomparedBaselines} from './files.js'
 import {inspectIdentity, inspectSize} from './guests.js'
 import type {History, InspectionInput} from './input.js'
-import {isWithinAny, parentOf, skipTest} from './paths.js'
+import {isWithinAny, skipTest} from './paths.js'
 import {inspectRows, pathsCheckedByRows} from './rows.js'
 import {withCurrentVolumes, withStoredVolumes} from './volumes.js'
 import {inspectWarnings} from './warnings.js'
@@ -119,8 +119,7 @@ function contextOf(input: InspectionInput): InspectionContext {
     .filter(({isIntended, name}) => isIntended && service.notBackedUp?.includes(name))
     .map(({name}) => name)
   const unchecked = [...pathsCheckedByRows(components, earlier), ...intended]
-  const isSkipped = (path: string) =>
-    isVolatile(path) || isWithinAny(path, unchecked) || parentOf(path) === METADATA_FOLDER
+  const isSkipped = (path: string) => isVolatile(path) || isWithinAny(path, unchecked) || isBackupMetadata(path)
 
   const comparisons = new Map<string, Comparison>()
   function comparisonWith({run, time}: Hold): Comparison | undefined {

@@ -7,6 +7,7 @@ import {formatTime} from '../../../domain/time/format.js'
 import {withCreatedAt} from '../../../domain/time/output.js'
 import type {BackupPreview, ServiceResult} from '../../backup/backup.js'
 import {shortBackupId} from '../../backup/catalog/selection.js'
+import {countsText} from '../../backup/changes/diff.js'
 import {quoted} from '../../backup/changes/wording.js'
 import type {CopyResult} from '../../backup/copy.js'
 import type {LeftoverGuest, RestoreResult} from '../../core/drivers/restorer.js'
@@ -27,12 +28,14 @@ import {findingLines} from './findings.js'
 export const BACKUPS: RunTexts<ServiceResult> = {
   title: 'back up services',
   output: withCreatedAt,
-  done({backup, copies = [], deleted, findings = [], leftOut = [], service, sizeBytes, warnings = [], wasPaused}) {
+  done({backup, changes, copies = [], deleted, service, sizeBytes, wasPaused, ...result}) {
+    const {findings = [], leftOut = [], warnings = []} = result
+    const files = changes === undefined ? '' : `\n  files: ${countsText(changes)}`
     const pruned = deleted.length === 0 ? '' : `, ${counted(deleted.length, 'old backup')} deleted`
     const copied = copies.length === 0 ? '' : `, copied to ${copies.join(', ')}`
     const paused = wasPaused ? '\n  containers were paused while their files were copied' : ''
-    const id = shortBackupId(backup)
-    const text = withWarnings(`${service}: backed up (${formatSize(sizeBytes)}): ${id}${copied}${pruned}${paused}`, [
+    const headline = `${service}: backed up (${formatSize(sizeBytes)}): ${shortBackupId(backup)}${copied}${pruned}`
+    const text = withWarnings(`${headline}${files}${paused}`, [
       ...leftOut.map((component) => leftOutText(component)),
       ...warnings.filter((warning) => !findings.some(({message}) => message.includes(quoted(String(warning))))),
     ])

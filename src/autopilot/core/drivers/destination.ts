@@ -57,6 +57,11 @@ export interface Destination {
   /** Lists the files in a backup, from a signed index if there is one. Fails with `not-supported` for disk images. */
   files(receipt: Receipt, query?: FileQuery): ResultAsync<readonly FileEntry[], Failure>
   /**
+   * Returns the paths whose contents differ between two backups whose file lists have no checksums. Returns undefined
+   * for other backups.
+   */
+  modifiedFiles?(earlier: Receipt, later: Receipt): ResultAsync<ReadonlySet<string> | undefined, Failure>
+  /**
    * Verifies a backup by reading it from the disk, bypassing the page cache. If the backup is damaged, the call still
    * succeeds, and its result describes the damage.
    * @param depth `full` reads every byte. `routine` may check only a repository's structure and part of its data.

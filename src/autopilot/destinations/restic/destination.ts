@@ -13,7 +13,7 @@ import type {BackupTarget} from '../../core/settings/target.js'
 import type {Damage, FileEntry, ReadResult, Receipt} from '../../core/state/catalog-records.js'
 import type {DestinationKind} from '../kind.js'
 import {signingKeyOf} from '../signing.js'
-import {FileListCache} from './file-list.js'
+import {FileListCache, modifiedFiles} from './file-list.js'
 import {deletedSnapshotDamage} from './integrity.js'
 import {repositoryLogin} from './login.js'
 import {adoptRepository, ensureRepository, findRepository, locate, type OpenRepository} from './open.js'
@@ -141,6 +141,15 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
     })
   }
 
+  function compareContents(earlier: Receipt, later: Receipt): ResultAsync<ReadonlySet<string> | undefined, Failure> {
+    return safeTry(async function* () {
+      const before = yield* startReading(earlier, 'recent', () => {})
+      const after = yield* startReading(later, 'recent', () => {})
+      if ([before, after].some(({record}) => contentsOf(record).format !== FILES)) return ok(undefined)
+      return modifiedFiles(after.repository.restic, before.record.id, after.record.id)
+    })
+  }
+
   function verify(receipt: Receipt, depth: 'full' | 'routine'): ResultAsync<ReadResult, Failure> {
     return safeTry(async function* () {
       const found = yield* lookUp(receipt, depth === 'full' ? 'fresh' : 'recent')
@@ -203,6 +212,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
         .andThen((opened) => beginUpload(opened, target, autopilot, label, options)),
     get: (receipt, onDamage) => startReading(receipt, 'fresh', onDamage).map((reading) => payloadOf(reading)),
     files,
+    modifiedFiles: compareContents,
     verify,
     delete: remove,
     reclaim,

@@ -11,12 +11,20 @@ import {absoluteName} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {FileEntry, Backup} from '../../core/state/catalog-records.js'
 import {listFiles, partOf} from '../../platforms/files/restore-part.js'
+import {isSearchable} from './search.js'
 
 export interface WantedPath {
   /** The path to look up in the backup. It may be relative to one of the service's folders. */
   readonly wanted: string
   /** True to look up `wanted` only as an absolute path, without also searching for it inside the service's folders. */
   readonly isExact?: boolean
+}
+
+/** Returns the absolute paths that a wanted path may mean, the likeliest first. */
+export function candidatePaths(service: ServiceSettings, backup: Backup, {isExact, wanted}: WantedPath): string[] {
+  const components = (backup.components ?? []).map(({name}) => name)
+  const roots = isExact ? ['/'] : [...service.paths, ...components, '/']
+  return [...new Set(roots.map((root) => absoluteName(path.join('/', root, wanted))))]
 }
 
 /** Finds a file or folder in a backup, and lists everything in it except for directories. Fails with `not-found`. */
@@ -26,9 +34,7 @@ export function findPath(
   backup: Backup,
   {isExact = false, wanted}: WantedPath,
 ): ResultAsync<{readonly path: string; readonly files: readonly FileEntry[]}, Failure> {
-  const components = (backup.components ?? []).map(({name}) => name)
-  const roots = isExact ? ['/'] : [...service.paths, ...components, '/']
-  const paths = [...new Set(roots.map((root) => absoluteName(path.join('/', root, wanted))))]
+  const paths = candidatePaths(service, backup, {isExact, wanted})
   return listFiles(autopilot, service, backup, {paths, select: withoutChecksum}).andThen((listed) => {
     const found = paths.find((candidate) => listed.some((file) => isWithin(file.path, candidate)))
     if (found === undefined) {
@@ -47,9 +53,11 @@ export function findPath(
 
       const relativePathNote =
         isExact || service.paths.length === 0 ? '' : `Relative paths are resolved from ${service.paths.join(' or ')}. `
+      const search = prose`If the file was deleted, search all backups: ${homelab`autopilot backup find ${path.basename(wanted)} ${service.name}`}`
+      const browse = prose`If the file was deleted, choose an older backup with --before. To list the files: ${homelab`autopilot backup files ${service.name}`}`
       return fail('not-found', `${shortBackupId(backup.id)} does not contain ${wanted}`, {
         isDefinite: true,
-        hint: prose`${relativePathNote}If the file was deleted, choose an older backup with --before. To list the files: ${homelab`autopilot backup files ${service.name}`}`,
+        hint: prose`${relativePathNote}${isSearchable(autopilot, service) ? search : browse}`,
       })
     }
 

@@ -1,40 +1,48 @@
 import {Readable} from 'node:stream'
 import type {HttpBindings} from '@hono/node-server'
 import type {Context, Hono} from 'hono'
-import type {ResultAsync} from 'neverthrow'
+import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
-import {failAsync, type Failure} from '../../../domain/failure.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {chooseBackup} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {findVersions} from '../../platforms/files/versions.js'
 import {findDeleted} from '../../restore/browse/deleted.js'
+import {backupBefore, diffBackups} from '../../restore/browse/diff.js'
 import {download} from '../../restore/browse/download.js'
 import {FolderBrowser} from '../../restore/browse/folders.js'
 import {findPath} from '../../restore/browse/listing.js'
+import {canRestoreInPlace, isSearchable, searchFiles} from '../../restore/browse/search.js'
 import {chooseForRestore, optionsOf, type Choice, type Question} from '../../restore/choice.js'
 import type {Pages} from './actions.js'
+import {ChangesPage} from './pages/changes.js'
 import {BackupQuestionPage, FilesPage} from './pages/files.js'
+import {SearchPage} from './pages/search.js'
 import {VersionsPage} from './pages/versions.js'
 
-/** Adds the routes for browsing and downloading the files in a backup. */
+/** Adds the routes for browsing, searching, comparing and downloading the files in backups. */
 export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showError}: Pages): void {
   const browser = new FolderBrowser()
+  const serviceOf = (c: Context): Result<ServiceSettings, Failure> => {
+    const name = c.req.param('name')
+    const service = autopilot.settings.services.find((candidate) => candidate.name === name)
+    if (service === undefined) return fail('not-found', `service "${name}" not found`)
+    if (hasFiles(autopilot, service.name)) return ok(service)
+    return fail('not-supported', `cannot browse the backups of ${name}: they contain disk images, not files`, {
+      hint: 'To access the files, restore the backup as a new guest',
+    })
+  }
+
   const chosen = (
     c: Context,
     fresh: Autopilot,
   ): ResultAsync<{verdict: Choice | Question; gaps: readonly string[]; service: ServiceSettings}, Failure> => {
-    const name = c.req.param('name')
-    const service = autopilot.settings.services.find((candidate) => candidate.name === name)
-    if (service === undefined) return failAsync('not-found', `service "${name}" not found`)
-    if (!hasFiles(autopilot, service.name)) {
-      return failAsync('not-supported', `cannot browse the backups of ${name}: they contain disk images, not files`, {
-        hint: 'To access the files, restore the backup as a new guest',
-      })
-    }
-
     const id = c.req.query('backup')
     const request = {paths: [c.req.query('path') || '/'], isExact: true, ...defined({id})}
-    return chooseForRestore(fresh, service, request).map(({gaps, verdict}) => ({verdict, gaps, service}))
+    return serviceOf(c).asyncAndThen((service) =>
+      chooseForRestore(fresh, service, request).map(({gaps, verdict}) => ({verdict, gaps, service})),
+    )
   }
 
   const ask = (c: Context, page: 'download' | 'files', {name}: ServiceSettings, question: Question) =>
@@ -63,7 +71,14 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     const deleted = partInPlace && (await findDeleted(fresh, service, search))
     return show(
       c,
-      <FilesPage service={service.name} choice={choice} folder={folder} deleted={deleted} clock={clock()} />,
+      <FilesPage
+        service={service.name}
+        choice={choice}
+        folder={folder}
+        deleted={deleted}
+        isSearchable={isSearchable(fresh, service)}
+        clock={clock()}
+      />,
     )
   })
 
@@ -83,6 +98,35 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
 
     const canRestore = fresh.drivers.source(service).capabilities.partInPlace === true
     return show(c, <VersionsPage {...listed.value} service={service.name} canRestore={canRestore} clock={clock()} />)
+  })
+
+  app.get('/services/:name/find', async (c) => {
+    const fresh = autopilot.fresh()
+    const pattern = c.req.query('q')?.trim() ?? ''
+    const page = await safeTry(async function* () {
+      const service = yield* serviceOf(c)
+      if (!isSearchable(fresh, service)) return fail('not-supported', 'the disks of guests are not searched')
+
+      const {signal} = c.req.raw
+      const found = pattern === '' ? undefined : yield* await searchFiles(fresh, service, pattern, {signal})
+      const canRestore = (file: {readonly path: string}) => canRestoreInPlace(fresh, service, file)
+      return ok({service: service.name, pattern, found, canRestore})
+    })
+    return page.isOk() ? show(c, <SearchPage {...page.value} clock={clock()} />) : showError(c, page.error)
+  })
+
+  app.get('/services/:name/changes', async (c) => {
+    const fresh = autopilot.fresh()
+    const path = c.req.query('path')
+    const page = await safeTry(async function* () {
+      const service = yield* serviceOf(c)
+      const later = yield* chooseBackup(fresh, service, defined({id: c.req.query('backup')}))
+      const earlier = yield* backupBefore(fresh, service, later)
+      const diff = yield* diffBackups(fresh, service, {earlier, later, wanted: path})
+      const canRestore = (file: {readonly path: string}) => canRestoreInPlace(fresh, service, file)
+      return ok({service: service.name, diff, path, canRestore})
+    })
+    return page.isOk() ? show(c, <ChangesPage {...page.value} clock={clock()} />) : showError(c, page.error)
   })
 
   app.get('/services/:name/download', async (c) => {

@@ -58,9 +58,11 @@ export const ROUTE_SCOPES = dictionary<Scope>({
 
   // Even previewing a dashboard action requires the `act` scope, because the preview inspects the folders and guests
   // named in the request.
+  'GET /services/:name/changes': 'act',
   'GET /services/:name/do/:action': 'act',
   'GET /services/:name/download': 'act',
   'GET /services/:name/files': 'act',
+  'GET /services/:name/find': 'act',
   'GET /services/:name/versions': 'act',
   'POST /api/v1/runs': 'act',
   'POST /runs': 'act',

@@ -4,7 +4,7 @@ import type {BackupRow, ServiceDetails} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import {canAct} from './form.js'
 import {Ago, State} from './indicators.js'
-import {actionUrl, filesUrl} from './links.js'
+import {actionUrl, changesUrl, filesUrl} from './links.js'
 import {BACKUP_TONES} from './service-states.js'
 
 const MAX_EXPANDED = 5
@@ -77,6 +77,7 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
             <td class="number">{formatSize(sizeBytes)}</td>
             <td class="number">
               {canAct() && hasFiles && <a href={filesUrl(service.name, id)}>Files</a>}{' '}
+              {canAct() && hasFiles && <a href={changesUrl(service.name, id)}>Changes</a>}{' '}
               {canAct() && <a href={actionUrl(service.name, 'restore', {backup: id})}>Restore</a>}
             </td>
           </tr>

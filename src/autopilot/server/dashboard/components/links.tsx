@@ -13,6 +13,10 @@ export function actionUrl(service: string, action: string, choices?: Readonly<Re
 export const filesUrl = (service: string, backup: string): string =>
   `${servicePath(service, 'files')}?${new URLSearchParams({backup}).toString()}`
 
+/** Returns the URL of the changes in a backup, or in one of its folders. */
+export const changesUrl = (service: string, backup: string, path?: string): string =>
+  `${servicePath(service, 'changes')}?${new URLSearchParams(path === undefined ? {backup} : {backup, path}).toString()}`
+
 /** Links to the pages of several services, and shortens a long list. */
 export function ServiceLinks({names}: {readonly names: readonly string[]}) {
   return (

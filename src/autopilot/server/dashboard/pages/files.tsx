@@ -21,10 +21,11 @@ interface FilesProps {
   readonly folder: Folder
   /** Undefined if the service cannot put back single files. */
   readonly deleted: Result<DeletedFiles, Failure> | undefined
+  readonly isSearchable: boolean
   readonly clock: PageClock
 }
 
-const MAX_SHOWN = 1000
+export const MAX_SHOWN = 1000
 
 const inFolder = (folder: string, name: string): string => `${folder === '/' ? '' : folder}/${name}`
 
@@ -63,7 +64,25 @@ export function BackupQuestionPage({clock, page, path, question, service}: Quest
   )
 }
 
-export function FilesPage({choice, clock, deleted, folder: {entries, path: folder}, service}: FilesProps) {
+export function SearchForm({pattern, service}: {readonly service: string; readonly pattern?: string}) {
+  return (
+    <form class="filter" role="search" action={servicePath(service, 'find')}>
+      <input type="search" name="q" value={pattern} placeholder="Part of a file name" aria-label="File name" required />
+      <button type="submit" class="secondary">
+        Search all backups
+      </button>
+    </form>
+  )
+}
+
+export function FilesPage({
+  choice,
+  clock,
+  deleted,
+  folder: {entries, path: folder},
+  isSearchable,
+  service,
+}: FilesProps) {
   const {backup} = choice
   const link = (path: string): string => pageUrl(service, 'files', backup.id, path)
   const segments = folder.split('/').filter((segment) => segment !== '')
@@ -78,6 +97,7 @@ export function FilesPage({choice, clock, deleted, folder: {entries, path: folde
       <h1>
         Files of <a href={servicePath(service)}>{service}</a>
       </h1>
+      {isSearchable && <SearchForm service={service} />}
       <nav class="breadcrumbs" aria-label="Folder">
         <a href={link('/')}>/</a>
         {segments.map((segment, index) => (

@@ -1,0 +1,223 @@
+/** Searches the file lists of all backups by name. */
+
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {fail, failAsync, type Failure} from '../../../domain/failure.js'
+import {groupBy} from '../../../domain/group-by.js'
+import {formatTime} from '../../../domain/time/format.js'
+import {isTrusted, shortBackupId} from '../../backup/catalog/selection.js'
+import {differs, isBackupMetadata} from '../../backup/changes/diff.js'
+import {nameOf} from '../../backup/changes/paths.js'
+import {knownBackups, listBackups} from '../../backup/lookup.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {FileQuery} from '../../core/drivers/destination.js'
+import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
+import {expressionOf} from '../../core/programs/exclude-patterns.js'
+import {collectGarbage, pacedCollection} from '../../core/programs/garbage.js'
+import {isWithin} from '../../core/programs/paths.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {targetsOf} from '../../core/settings/target.js'
+import type {Backup, FileEntry} from '../../core/state/catalog-records.js'
+import {listFiles} from '../../platforms/files/restore-part.js'
+
+/** One version of a file, or a folder. */
+export interface Match extends Omit<FileEntry, 'link'> {
+  /** The newest backup that has this version. */
+  readonly backup: Backup
+  /** True if the path is gone from the host. If the host cannot tell, true if the newest backup lacks it. */
+  readonly isDeleted: boolean
+}
+
+export interface SearchResult {
+  /** Deleted paths first, then by path, and the newest version first. */
+  readonly matches: readonly Match[]
+  /** How many backups were searched. A backup and its copies count as one. */
+  readonly searched: number
+  /** One message for each backup or destination that could not be searched. */
+  readonly gaps: readonly string[]
+  /** Set if the host could not say which paths exist. */
+  readonly warning?: string | undefined
+}
+
+interface SearchOptions {
+  /** Called before each backup is read. `number` starts at 1. */
+  readonly onProgress?: (number: number, total: number) => void
+  /** Default: the signal of the autopilot. */
+  readonly signal?: AbortSignal
+}
+
+type FoundVersion = Omit<Match, 'isDeleted'> & {isDeleted: boolean}
+
+/**
+ * Shell script that reads one path per line, and prints the numbers of the lines whose path is gone. Below a folder
+ * that the login cannot enter, nothing counts as gone.
+ */
+const PRINT_GONE = `number=0
+while IFS= read -r path; do
+  number=$((number + 1))
+  if [ -e "$path" ] || [ -L "$path" ]; then continue; fi
+  while [ -n "$path" ] && [ ! -e "$path" ]; do path=\${path%/*}; done
+  [ ! -x "\${path:-/}" ] || echo "$number"
+done`
+const HOST_TIMEOUT_MS = 120_000
+
+/**
+ * Returns a test for absolute paths that ignores case. Plain text matches any part of a name, and a pattern with `*`,
+ * `?` or `[…]` a whole name. With a slash, both look at the path instead.
+ */
+export function nameTest(pattern: string): (path: string) => boolean {
+  // macOS writes accents as separate characters, also on a share.
+  const fold = (text: string): string => text.normalize().toLowerCase()
+  const wanted = fold(pattern).replace(/^\.\/|(?<=.)\/+$/g, '')
+  const glob = /[*?[]/.test(wanted) ? expressionOf(wanted) : undefined
+  return (path) => {
+    const subject = fold(wanted.includes('/') ? path : `/${nameOf(path)}`)
+    return subject.includes(wanted) || glob?.test(subject) === true
+  }
+}
+
+/** True if the backups of a service have files that can be searched. Those of guests have disks. */
+export function isSearchable({drivers}: Autopilot, service: ServiceSettings): boolean {
+  const {asNewGuest, hasFiles} = drivers.source(service).capabilities
+  return hasFiles && !asNewGuest
+}
+
+/** True if a match can be restored at its own path. */
+export function canRestoreInPlace(
+  {drivers}: Autopilot,
+  service: ServiceSettings,
+  {path}: Pick<Match, 'path'>,
+): boolean {
+  const {partInPlace} = drivers.source(service).capabilities
+  return partInPlace === true && !service.isRemoved && !isWithin(path, METADATA_FOLDER)
+}
+
+/**
+ * Finds the versions of the files whose name matches, in all backups at all destinations. Reads the newest backup
+ * first, and keeps only its matches. Fails only with `interrupted`.
+ * @param pattern see `nameTest`
+ */
+export async function searchFiles(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  pattern: string,
+  {onProgress, signal = autopilot.signal}: SearchOptions = {},
+): Promise<Result<SearchResult, Failure>> {
+  const isWanted = nameTest(pattern)
+  const collect = pacedCollection()
+  function select(file: FileEntry): FileEntry | undefined {
+    collect()
+    return isWanted(file.path) && !isBackupMetadata(file.path) ? file : undefined
+  }
+
+  const {gaps, runs} = await replicasByRun(autopilot, service)
+  const versions = new Map<string, FoundVersion[]>()
+  let searched = 0
+  for (const [index, replicas] of runs.entries()) {
+    onProgress?.(index + 1, runs.length)
+    collectGarbage()
+    const read = await readAny(autopilot, service, replicas, {select})
+    if (signal.aborted) return fail('interrupted', 'the search was interrupted')
+    if (read.isErr()) {
+      const {id, time} = replicas[0]!
+      gaps.push(`cannot search the backup ${shortBackupId(id)} from ${formatTime(time)}: ${read.error.message}`)
+      continue
+    }
+
+    for (const file of read.value.files) addVersion(versions, file, read.value.backup, searched > 0)
+
+    searched++
+  }
+
+  const warning = await markDeleted(autopilot, service, versions).match(
+    () => undefined,
+    ({message}) => `files that were deleted since the newest backup are not marked: ${message}`,
+  )
+  const matches = [...versions.keys()].sort().flatMap((path) => versions.get(path)!)
+  return ok({matches: deletedFirst(matches), searched, gaps, warning})
+}
+
+/** Sorts in place, and keeps the order otherwise. */
+export function deletedFirst<T extends Pick<Match, 'isDeleted'>>(matches: T[]): T[] {
+  return matches.sort((a, b) => Number(b.isDeleted) - Number(a.isDeleted))
+}
+
+/** Lists all backups, newest first. Each has its replicas in the order in which to try them. */
+async function replicasByRun(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+): Promise<{runs: Backup[][]; gaps: string[]}> {
+  const found: Backup[] = []
+  const gaps: string[] = []
+  for (const target of targetsOf(autopilot.settings, service)) {
+    const listed = await listBackups(autopilot, target)
+    if (listed.isOk()) {
+      found.push(...listed.value)
+      continue
+    }
+
+    // An unplugged disk does not matter if it has only copies of backups that were found.
+    const known = knownBackups(autopilot, target)
+    const isCovered = known.length > 0 && known.every(({run}) => found.some((backup) => backup.run === run))
+    if (!isCovered) gaps.push(`cannot search the destination ${target.destination.name}: ${listed.error.message}`)
+  }
+
+  const trustedFirst = found.toSorted((a, b) => Number(isTrusted(b)) - Number(isTrusted(a)))
+  const runs = [...groupBy(trustedFirst, ({run}) => run).values()]
+  return {runs: runs.sort(([a], [b]) => b!.time - a!.time), gaps}
+}
+
+/** Lists the files of the first readable replica. A damaged one is skipped, because its files may not come back. */
+function readAny(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  replicas: readonly Backup[],
+  query: FileQuery,
+): ResultAsync<{readonly backup: Backup; readonly files: readonly FileEntry[]}, Failure> {
+  const backup = replicas[0]!
+  const listed =
+    backup.state === 'damaged' && !backup.mayBeIntact
+      ? failAsync('check-failed', `it is damaged: ${backup.reason}`)
+      : listFiles(autopilot, service, backup, query)
+  return listed
+    .map((files) => ({backup, files}))
+    .orElse((failed) => (replicas.length === 1 ? err(failed) : readAny(autopilot, service, replicas.slice(1), query)))
+}
+
+/** @param isOlder true if a newer backup was searched */
+function addVersion(versions: Map<string, FoundVersion[]>, file: FileEntry, backup: Backup, isOlder: boolean): void {
+  const {modifiedAt, path, sha256, sizeBytes, type} = file
+  const known = versions.get(path)
+  const isSame = (other: FileEntry): boolean =>
+    type === 'directory' ? other.type === 'directory' : !differs(other, file)
+  if (known?.some(isSame)) return
+
+  const version = {path, type, sizeBytes, modifiedAt, sha256, backup, isDeleted: known?.[0]!.isDeleted ?? isOlder}
+  if (known === undefined) versions.set(path, [version])
+  else known.push(version)
+}
+
+/** Asks the host which paths are gone, because most files that people search for were deleted after the last backup. */
+function markDeleted(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  versions: ReadonlyMap<string, readonly FoundVersion[]>,
+): ResultAsync<void, Failure> {
+  // The host knows a name with U+FFFD by other bytes.
+  const isPlain = (path: string): boolean => /^\/[^\n\uFFFD]*$/.test(path)
+  const paths = [...versions.keys()].filter((path) => isPlain(path) && canRestoreInPlace(autopilot, service, {path}))
+  return safeTry(async function* () {
+    if (paths.length === 0) return ok()
+
+    const program = {command: 'sh', args: ['-c', PRINT_GONE], host: service.host}
+    const input = `${paths.join('\n')}\n`
+    const output = yield* await autopilot.programs.within(HOST_TIMEOUT_MS, (programs) =>
+      programs.run(program, {input, mostBytes: 16 * paths.length}),
+    )
+    const gone = new Set(output.split('\n').map(Number))
+    for (const [index, path] of paths.entries()) {
+      for (const version of versions.get(path)!) version.isDeleted = gone.has(index + 1)
+    }
+
+    return ok()
+  })
+}

@@ -1,0 +1,91 @@
+import {homelab} from '../../../../domain/text/advice.js'
+import {counted} from '../../../../domain/text/lines.js'
+import {formatSize} from '../../../../domain/text/size.js'
+import {problemOf} from '../../../backup/catalog/verdict.js'
+import type {Match, SearchResult} from '../../../restore/browse/search.js'
+import {Text} from '../components/advice.js'
+import {State} from '../components/indicators.js'
+import {Page} from '../components/layout.js'
+import {actionUrl, servicePath} from '../components/links.js'
+import type {PageClock} from '../data/page-clock.js'
+import {selectionFields} from '../selection.js'
+import {MAX_SHOWN, pageUrl, SearchForm} from './files.js'
+
+interface SearchProps {
+  readonly service: string
+  readonly pattern: string
+  /** Undefined if the pattern is empty. */
+  readonly found: SearchResult | undefined
+  readonly canRestore: (match: Match) => boolean
+  readonly clock: PageClock
+}
+
+/** Lists the versions of the files with a name. Its restore links only open a preview, which the user then confirms. */
+export function SearchPage({found, ...props}: SearchProps) {
+  const {pattern, service} = props
+  const {gaps = [], matches = [], searched = 0, warning} = found ?? {}
+  return (
+    <Page title={`Find a file of ${service}`} section="/">
+      <h1>
+        Find a file of <a href={servicePath(service)}>{service}</a>
+      </h1>
+      <SearchForm service={service} pattern={pattern} />
+      {[...gaps, warning].map((text) => text && <p>Warning: {text}</p>)}
+      {found && (
+        <p class="quiet">
+          {counted(matches.length, 'result')} in {counted(searched, 'backup')}.
+        </p>
+      )}
+      {matches.length > 0 && (
+        <div class="files">
+          <table>
+            <thead>
+              <tr>
+                <th scope="col">Path</th>
+                <th scope="col" class="number">
+                  Size
+                </th>
+                <td />
+              </tr>
+            </thead>
+            <tbody>
+              {matches.slice(0, MAX_SHOWN).map((match) => (
+                <MatchRow {...props} match={match} />
+              ))}
+            </tbody>
+          </table>
+        </div>
+      )}
+      {matches.length > MAX_SHOWN && (
+        <p>
+          {matches.length - MAX_SHOWN} more results are not shown. To list them all, run{' '}
+          <Text text={homelab`autopilot backup find ${pattern} ${service}`} />
+        </p>
+      )}
+    </Page>
+  )
+}
+
+function MatchRow({canRestore, clock, match, service}: Omit<SearchProps, 'found'> & {readonly match: Match}) {
+  const {backup, isDeleted, modifiedAt, path, sizeBytes, type} = match
+  const selection = {backup: backup.id, ...selectionFields([path])}
+  return (
+    <tr>
+      <td class="text">
+        {type === 'directory' ? <a href={pageUrl(service, 'files', backup.id, path)}>{path}/</a> : path}{' '}
+        {isDeleted && <State tone="warn">deleted</State>}
+        <p class="detail" title={backup.id}>
+          {modifiedAt !== undefined && `Modified ${clock.text(modifiedAt * 1000)}. `}
+          Last backed up {clock.dateAndAge(backup.time)}. {problemOf(backup) && 'That backup has a problem.'}
+        </p>
+      </td>
+      <td class="number">{sizeBytes !== undefined && formatSize(sizeBytes)}</td>
+      <td class="number">
+        <a href={pageUrl(service, 'download', backup.id, path)}>Download</a>{' '}
+        {canRestore(match) && (isDeleted || type !== 'directory') && (
+          <a href={actionUrl(service, isDeleted ? 'restore' : 'restore-in-place', selection)}>Restore</a>
+        )}
+      </td>
+    </tr>
+  )
+}

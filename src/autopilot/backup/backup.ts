@@ -25,6 +25,7 @@ import {reportUnstoredLosses, writeOrList} from './full-destination.js'
 import {CONTENT_FINDINGS, earlierBackups, inspectBackup} from './inspect.js'
 import {newestIntact} from './lookup.js'
 import {servicesSharingFiles} from './overlap.js'
+import {protectedRuns, protectionSummary, saveProtections} from './protections.js'
 import {expiredAt, maintainPools, maintainUnlessPooled, type Maintenance} from './prune.js'
 import {reviewRestoreAccess} from './restore-access.js'
 import {ScanBatch, scanTarget} from './scan.js'
@@ -35,6 +36,8 @@ import {reviewUncovered} from './uncovered.js'
 export interface BackupOptions extends StoreOptions {
   /** Overrides two refusals: an unfinished restore, and a VMID that seems to belong to another guest. */
   readonly force?: boolean
+  /** Protects the new backups from pruning. */
+  readonly protect?: boolean
   /** Receives the disk space forecasts for the destinations. Called after a run that made a service's first backup. */
   readonly onForecast?: (forecasts: readonly DestinationForecast[]) => void
 }
@@ -53,6 +56,7 @@ export interface ServiceResult {
   readonly warnings?: readonly Prose[]
   /** Set if containers were paused while their files were copied. */
   readonly wasPaused?: true
+  readonly protected?: true
   /** The disks, volumes, paths or databases of the service that are not in the backup. */
   readonly leftOut?: readonly Component[]
   /** The service's problems and notices that the user has not acknowledged, except for those about backup copies. */
@@ -160,6 +164,11 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
   ): Promise<RunResult<ServiceResult>> {
     const {autopilot} = this
     const targets = services.map((service) => primaryTarget(autopilot.settings, service))
+    // Record the protections first, so that they also apply if the run is interrupted and resumed.
+    for (const service of options.protect ? services : []) {
+      ignoreFailure(saveProtections(autopilot, service, {run, isProtected: true}), 'the step tries again')
+    }
+
     const added = services.filter(({name}) => !autopilot.catalog.hasReplicas(name))
     const isLast = (service: ServiceSettings) => didNotFit(autopilot, run, primaryTarget(autopilot.settings, service))
     const ordered = services.toSorted((a, b) => Number(isLast(a)) - Number(isLast(b)))
@@ -196,7 +205,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
   private async backUp(
     run: string,
     service: ServiceSettings,
-    {batch, force = false}: BackupOptions,
+    {batch, force = false, protect}: BackupOptions,
     before: Step<'backup'>,
   ): Promise<Result<ServiceResult, Failure>> {
     const {autopilot} = this
@@ -207,6 +216,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
     const stopWarning = await autopilot.drivers.source(service).startLeftStopped?.(obstacle)
     return safeTry(async function* () {
       if (unfinished !== undefined && !force) return err(unfinishedRestoreFailure(service.name, unfinished))
+      if (protect) yield* saveProtections(autopilot, service, {run, isProtected: true})
 
       state.closeRestores(service.name, run)
       await scanBeforeBackup(autopilot, target, batch)
@@ -234,6 +244,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
         ...defined({changes: made.fileCounts}),
         deleted: [],
         ...(made.wasPaused && {wasPaused: true as const}),
+        ...(protectedRuns(autopilot, service).has(run) && {protected: true as const}),
         ...defined({warnings: receipt.warnings}),
         ...(leftOut.length > 0 && {leftOut}),
       }
@@ -309,6 +320,7 @@ function makeBackup(
         warnings: [...captured.warnings, ...captured.value.warnings],
         findings: changes.current.filter(({acknowledgedAt}) => acknowledgedAt === undefined).map(toRecord),
         baselines: history.baselines,
+        ...protectionSummary(autopilot, service),
       })
       return ok({stored: listed, changes, fileCounts, history, cleanupFailure: captured.cleanupFailure})
     }),

@@ -11,12 +11,14 @@ import {
   CLUSTER_EXPORT,
   copyTargets,
   primaryTarget,
+  storesFiles,
   withExport,
   type BackupTarget,
 } from '../core/settings/target.js'
 import type {Receipt, Replica} from '../core/state/catalog-records.js'
 import type {Step} from '../core/state/state.js'
 import type {ServiceResult} from './backup.js'
+import {shortBackupId} from './catalog/selection.js'
 import {targetStatus} from './catalog/target-status.js'
 import {assess, isUsable} from './catalog/verdict.js'
 import {reviewTarget} from './findings.js'
@@ -24,6 +26,7 @@ import {reviewSpace} from './forecast.js'
 import {probeTargets} from './immutability.js'
 import {openBackup} from './lookup.js'
 import {bundleWarning} from './lost-guests.js'
+import {protectedRuns} from './protections.js'
 import {maintainPools, maintainUnlessPooled, type Maintenance} from './prune.js'
 import {ensureBundle, refreshBundle} from './recovery-bundle.js'
 import {ScanBatch, scanTarget} from './scan.js'
@@ -247,6 +250,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
         ? ensureBundle(autopilot, target, {run})
         : copyNewest(autopilot, target, {batch, isResumed})
       const maintenance = await maintainUnlessPooled(autopilot, {target, time: receipt.time})
+      const warnings = service.name === CLUSTER_EXPORT ? [] : await copyProtected(autopilot, target)
       const result = {
         service: service.name,
         place: destination.name,
@@ -255,14 +259,16 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
         sizeBytes: receipt.sizeBytes,
         isNew,
         deleted: [],
+        ...(warnings.length > 0 && {warnings}),
       }
       return ok(withMaintenance(result, maintenance))
     })
   }
 }
 
-function withMaintenance(result: CopyResult, {deleted, warnings}: Maintenance): CopyResult {
-  return {...result, deleted, ...(warnings.length > 0 && {warnings})}
+function withMaintenance(result: CopyResult, maintenance: Maintenance): CopyResult {
+  const warnings = [...(result.warnings ?? []), ...maintenance.warnings]
+  return {...result, deleted: maintenance.deleted, ...(warnings.length > 0 && {warnings})}
 }
 
 /** Returns every combination of a backed-up service and a destination that it is copied to. */
@@ -317,6 +323,32 @@ function copyNewest(
   })
 }
 
+/** Copies the protected backups that a destination has missed, and returns a warning for each failure. */
+async function copyProtected(autopilot: Autopilot, target: BackupTarget): Promise<string[]> {
+  const {catalog, settings} = autopilot
+  // A copy on a Proxmox storage is a new backup of the live guest, so it cannot be made later.
+  if (!storesFiles(target.destination.backup)) return []
+
+  const usableAt = (place: BackupTarget): Receipt[] =>
+    catalog
+      .replicas(place)
+      .filter((replica) => isUsable(assess(replica)))
+      .map(({receipt}) => receipt)
+  const missed = protectedRuns(autopilot, target.service)
+  for (const {run} of usableAt(target)) missed.delete(run)
+
+  const warnings: string[] = []
+  for (const original of usableAt(primaryTarget(settings, target.service)).filter(({run}) => missed.has(run))) {
+    const copied = await ensureCopy(autopilot, target, original, {batch: undefined, isResumed: false})
+    if (copied.isOk()) continue
+
+    const id = shortBackupId(original.id)
+    warnings.push(`the protected backup ${id} was not copied to ${target.destination.name}: ${copied.error.message}`)
+  }
+
+  return warnings
+}
+
 /** Copies a backup to a destination, unless an intact copy is already there. */
 function ensureCopy(
   autopilot: Autopilot,
@@ -350,9 +382,9 @@ function ensureCopy(
     yield* checkCopyable(autopilot, target, original)
     const payload = yield* openBackup(autopilot, target.service, original)
     const description = payload.describeOriginal === undefined ? {} : yield* payload.describeOriginal()
-    const {baselines, components, computer, configFile, findings, host, run, time, warnings} = original
+    const {baselines, components, computer, configFile, findings, host, protections, run, time, warnings} = original
     const label = {run, time, ...defined({computer, configFile, host})}
-    const summary = defined({baselines, components, findings, warnings})
+    const summary = defined({baselines, components, findings, protections, warnings})
     const replaces = existing?.receipt
     const options = {isResumed, summary, original: {...original, ...description}, ...defined({replaces})}
     const {stored} = yield* storeReplica(autopilot, target, {label, options}, (upload) =>

@@ -23,23 +23,28 @@ import {
 } from './catalog/selection.js'
 import {assess, isUsable, verdict} from './catalog/verdict.js'
 import {reviewTarget} from './findings.js'
+import {protectedRuns} from './protections.js'
 import {scanTarget, type ScanOptions} from './scan.js'
 
 const YEAR_MS = 365 * DAY_MS
 
 /** Returns the recorded backups of a service at one destination, newest first, without contacting the destination. */
-export function knownBackups({catalog}: Autopilot, target: BackupTarget): Backup[] {
+export function knownBackups(autopilot: Autopilot, target: BackupTarget): Backup[] {
+  const {catalog} = autopilot
   const {name} = target.service
   const replicas = catalog.replicas(target)
   const holders = [...catalog.openFindings(name), {id: 'baseline', holds: catalog.history(name)?.baselines ?? []}].map(
     ({holds = [], id}) => ({id, held: holds.flatMap((hold) => heldReplicas(replicas, hold))}),
   )
+  const kept = protectedRuns(autopilot, target.service)
   const backups: Backup[] = []
   for (const replica of replicas) {
     const backup = recordedBackup(name, replica)
     if (backup === undefined) continue
 
     const heldBy = holders.filter(({held}) => held.includes(replica)).map(({id}) => id)
+    if (kept.has(backup.run) || replica.protection === 'user') heldBy.push('protected')
+
     backups.push(withDestinationName(target, heldBy.length === 0 ? backup : {...backup, heldBy}))
   }
 

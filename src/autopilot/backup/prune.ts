@@ -9,6 +9,7 @@ import type {FindingDraft, Receipt, Replica} from '../core/state/catalog-records
 import {expiredReplicas} from './catalog/retention.js'
 import {assess} from './catalog/verdict.js'
 import {reportFindings, reviewTarget, scopeOf} from './findings.js'
+import {checkProtections, protectedRuns, saveProtections} from './protections.js'
 import {isManaged, ScanBatch, scanTarget} from './scan.js'
 import {updateHolds} from './update-holds.js'
 import {protectHeld, scrubTarget} from './verify.js'
@@ -136,12 +137,16 @@ function beyondRetention(
   const {catalog, settings} = autopilot
   const {destination, service} = target
   if (!destination.prune || catalog.owningJob(target) !== undefined) return []
+  if (checkProtections(autopilot).isErr()) return []
 
   const managed = catalog.replicas(target).filter((replica) => isManaged(autopilot, replica))
   const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until}
   const replicas = [...planned, ...managed]
   const holds = [...catalog.holds(service.name), ...updateHolds(autopilot, target, replicas)]
-  return expiredReplicas(replicas, {...rules, holds}).map(({receipt}) => receipt)
+  const kept = protectedRuns(autopilot, service)
+  return expiredReplicas(replicas, {...rules, holds})
+    .map(({receipt}) => receipt)
+    .filter(({run}) => !kept.has(run))
 }
 
 /**
@@ -155,10 +160,13 @@ function prune(autopilot: Autopilot, updated: readonly UpdatedTarget[]): ResultA
     // protected from deletion.
     if (state.isTemporary) return fail('refused', 'the state database is unavailable')
 
+    yield* checkProtections(autopilot)
     const expired = new Map<BackupTarget, Receipt[]>()
     let destination: Destination | undefined
     for (const {target, time} of updated) {
       destination = yield* drivers.destination(target)
+      // After a loss of the state folder, the expired backups may be the only record of a protection.
+      ignoreFailure(saveProtections(autopilot, target.service), 'pruning must work on a full disk')
       yield* protectHeld(autopilot, target, destination)
       expired.set(target, expiredAt(autopilot, target, time))
     }

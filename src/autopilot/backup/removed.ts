@@ -8,12 +8,15 @@ import type {AutopilotSettings, ServiceSettings} from '../core/settings/settings
 import {primaryTarget, storesFiles, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import type {Receipt} from '../core/state/catalog-records.js'
 import {assess} from './catalog/verdict.js'
+import {protectedRuns} from './protections.js'
 import {isManaged, scanTarget} from './scan.js'
 
 /** The backups that this autopilot made of one service, at one destination. */
 export interface OwnBackups {
   readonly target: BackupTarget
   readonly receipts: readonly Receipt[]
+  /** The IDs of the protected backups among them. */
+  readonly protectedIds: readonly string[]
   /** Why the backups cannot be deleted now. `receipts` may then be outdated. */
   readonly obstacle?: string
 }
@@ -78,10 +81,12 @@ export async function ownBackups(autopilot: Autopilot, service: ServiceSettings)
     const scanned = await scanTarget(autopilot, target)
     const own = existingReplicas(autopilot, target).filter((replica) => isManaged(autopilot, replica))
     const receipts = own.map(({receipt}) => receipt)
-    if (scanned.isErr()) found.push({target, receipts, obstacle: scanned.error.message})
+    const kept = protectedRuns(autopilot, service)
+    const backups = {target, receipts, protectedIds: receipts.filter(({run}) => kept.has(run)).map(({id}) => id)}
+    if (scanned.isErr()) found.push({...backups, obstacle: scanned.error.message})
     else if (receipts.length === 0) continue
-    else if (target.destination.isImmutable) found.push({target, receipts, obstacle: 'it is append-only'})
-    else found.push({target, receipts})
+    else if (target.destination.isImmutable) found.push({...backups, obstacle: 'it is append-only'})
+    else found.push(backups)
   }
 
   return found

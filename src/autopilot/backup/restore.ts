@@ -292,7 +292,15 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
  * clutter the output of `autopilot runs`.
  */
 function withoutSummary({isRemoved}: ServiceSettings, {from: backup, inPlace, missing}: RestoreJob): Backup {
-  const {baselines: _baselines, components, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
+  const {
+    baselines: _baselines,
+    components,
+    findings: _findings,
+    notes: _notes,
+    protections: _protections,
+    warnings: _warnings,
+    ...needed
+  } = backup
   // Keep the list of backed-up paths (`components`) only for a restore to the original paths, and for a removed service,
   // whose settings have no paths.
   const needsPaths = inPlace || missing !== undefined || isRemoved === true

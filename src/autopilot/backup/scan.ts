@@ -35,6 +35,7 @@ import {foreignBackup} from './catalog/selection.js'
 import {assess} from './catalog/verdict.js'
 import {isFromClone, reportClone} from './clones.js'
 import {applyFindings, reviewTarget} from './findings.js'
+import {protectedRuns} from './protections.js'
 
 /**
  * Maximum length of a host name read from another installation's backups, which are untrusted. This is the limit that
@@ -295,6 +296,7 @@ function recordDeletedReplicas(
     .flatMap((hold) => heldReplicas(replicas, hold))
     .filter(({protection}) => protection !== undefined)
     .map(({receipt}) => receipt.id)
+  const kept = protectedRuns(autopilot, service)
 
   for (const replica of newlyGone) {
     const {receipt} = replica
@@ -311,7 +313,8 @@ function recordDeletedReplicas(
     const isAwaited = !replica.isAcknowledged && holds.some(({run}) => run === receipt.run)
     const isWorthless = condition === 'damaged' && !isAwaited
     const hasOtherReplica = remaining.some((other) => other.receipt.run === receipt.run)
-    if (isExpired || isWorthless || hasOtherReplica || !service.backup) catalog.forget(target, receipt.id)
+    const isExpected = (isExpired || isWorthless) && !kept.has(receipt.run)
+    if (isExpected || hasOtherReplica || !service.backup) catalog.forget(target, receipt.id)
     else catalog.save(target, replica, {kind: 'missing', at: now})
   }
 }

@@ -1,5 +1,6 @@
 import {err, safeTry, type ResultAsync} from 'neverthrow'
 import {NAMED} from '../../domain/cluster/stalled.js'
+import {compact} from '../../domain/compact.js'
 import type {Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
@@ -18,6 +19,8 @@ import {shortBackupId} from './catalog/selection.js'
 import {assess, intactParent} from './catalog/verdict.js'
 import {storeCommand} from './findings.js'
 import {freeSpace} from './forecast.js'
+import {knownBackups} from './lookup.js'
+import {releaseCommand} from './protections.js'
 import {reclaimSpace} from './prune.js'
 import {measurementOf, scanTarget, type ScanBatch} from './scan.js'
 
@@ -72,7 +75,7 @@ export function storeReplica<T extends {readonly stored: Listed}>(
 
     if (sent.isErr() && sent.error.kind === 'no-capacity') {
       const failed = withSpaceDetails(autopilot, target, destination, sent.error, await free())
-      return err(withHeldBackups(autopilot, target, failed))
+      return err(withHeldBackups(autopilot, target, withProtectedBackups(autopilot, target, failed)))
     }
 
     // The upload failed verification, so older backups may be damaged too. Scan the destination to update their status.
@@ -112,6 +115,22 @@ function withSpaceDetails(
   ]
   const details = {...failed.details, freeBytes, backups: kept.length}
   return {...failed, message: `${failed.message} (${facts.join('; ')})`, hint: sentences(...steps), details}
+}
+
+/** Extends a "disk full" error with the protected backups of any service there, and how to release them. */
+function withProtectedBackups(autopilot: Autopilot, {destination}: BackupTarget, failed: Failure): Failure {
+  const {settings} = autopilot
+  const targets = settings.services.flatMap((service) => targetsOf(settings, service))
+  const steps: Prose[] = []
+  for (const target of targets.filter((other) => other.destination.name === destination.name)) {
+    const {service} = target
+    for (const {id} of knownBackups(autopilot, target).filter(({heldBy}) => heldBy?.includes('protected'))) {
+      steps.push(prose`A backup of ${service.name} is protected. To release it: ${releaseCommand(service, id)}`)
+    }
+  }
+
+  if (steps.length === 0) return failed
+  return {...failed, hint: sentences(...steps, ...compact([failed.hint]))}
 }
 
 /** Extends a "disk full" error with the backups of any service that findings hold there, and how to release them. */

@@ -25,6 +25,7 @@ import {
 } from './findings.js'
 import {probeTargets} from './immutability.js'
 import {formerAddressHint} from './lookup.js'
+import {protectedRuns} from './protections.js'
 import {ScanBatch, scanTarget} from './scan.js'
 
 /** When the next old backup should be read again, in ms since 1970, by target and disk. */
@@ -254,25 +255,28 @@ export function verifyTarget(
 }
 
 /**
- * Sets Proxmox's protected flag on the backups that are kept because of possible data loss, so that the storage's own
- * retention does not delete them.
+ * Sets Proxmox's protected flag on the backups that are kept because of possible data loss or by the user, so that the
+ * storage's own retention does not delete them.
  */
 export function protectHeld(
-  {catalog}: Autopilot,
+  autopilot: Autopilot,
   target: BackupTarget,
   destination: Destination,
 ): ResultAsync<void, Failure> {
+  const {catalog} = autopilot
+  const kept = protectedRuns(autopilot, target.service)
   const replicas = catalog.replicas(target).filter((replica) => assess(replica).condition !== 'missing')
   const held = new Set(catalog.holds(target.service.name).flatMap((hold) => heldReplicas(replicas, hold)))
   return safeTry(async function* () {
     if (destination.setProtected === undefined) return ok()
 
     for (const replica of replicas) {
-      const isHeld = held.has(replica)
-      if (replica.protection === 'user' || isHeld === (replica.protection === 'hold')) continue
+      const byHold = held.has(replica) ? 'hold' : undefined
+      const protection = kept.has(replica.receipt.run) ? 'user' : byHold
+      if (replica.protection === 'user' || replica.protection === protection) continue
 
-      yield* destination.setProtected(replica.receipt, isHeld)
-      catalog.save(target, {...replica, protection: isHeld ? 'hold' : undefined})
+      yield* destination.setProtected(replica.receipt, protection !== undefined)
+      catalog.save(target, {...replica, protection})
     }
 
     return ok()

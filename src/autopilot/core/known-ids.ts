@@ -41,7 +41,10 @@ export class KnownIds<T> {
     const values = contents[this.name]
     if (JSON.stringify(values?.[key]) === JSON.stringify(value)) return
 
-    const written = Result.fromThrowable(write)(destinationsFile, {...contents, [this.name]: {...values, [key]: value}})
+    const written = Result.fromThrowable(writeJsonFile)(destinationsFile, {
+      ...contents,
+      [this.name]: {...values, [key]: value},
+    })
     ignoreFailure(written, 'the state database has the value too')
   }
 }
@@ -51,7 +54,8 @@ function read(file: string | undefined): Contents {
   return Result.fromThrowable(() => fileSchema.parse(JSON.parse(fs.readFileSync(file, 'utf8'))))().unwrapOr({})
 }
 
-function write(file: string, contents: Contents): void {
+/** Replaces a private file atomically, and flushes it to disk. Throws the errors of the file system. */
+export function writeJsonFile(file: string, contents: object): void {
   fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
   const temporary = `${file}.${randomUUID()}.tmp`
   try {

@@ -58,6 +58,7 @@ const summarySchema = z.object({
   warnings: z.optional(z.array(z.string())),
   findings: z.optional(z.array(z.unknown())),
   baselines: z.optional(z.array(holdSchema)),
+  protections: z.optional(z.array(z.object({run: z.string(), at: z.number(), isProtected: z.boolean()}))),
 })
 
 /**

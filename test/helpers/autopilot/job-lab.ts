@@ -73,6 +73,7 @@ export class JobLab {
     })),
   }
   sharesStateFolder = false
+  stateFolder: string | undefined
   autopilot!: Autopilot
 
   constructor(
@@ -95,6 +96,7 @@ export class JobLab {
       settings,
       timing: clock,
       sharesStateFolder: this.sharesStateFolder,
+      stateFolder: this.stateFolder,
       state: new AutopilotState(database, now, this.processId),
       catalog: new Catalog(database, now),
       drivers: memoryDrivers(

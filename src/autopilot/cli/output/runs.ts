@@ -34,7 +34,8 @@ export const BACKUPS: RunTexts<ServiceResult> = {
     const pruned = deleted.length === 0 ? '' : `, ${counted(deleted.length, 'old backup')} deleted`
     const copied = copies.length === 0 ? '' : `, copied to ${copies.join(', ')}`
     const paused = wasPaused ? '\n  containers were paused while their files were copied' : ''
-    const headline = `${service}: backed up (${formatSize(sizeBytes)}): ${shortBackupId(backup)}${copied}${pruned}`
+    const id = `${shortBackupId(backup)}${result.protected ? ', protected' : ''}`
+    const headline = `${service}: backed up (${formatSize(sizeBytes)}): ${id}${copied}${pruned}`
     const text = withWarnings(`${headline}${files}${paused}`, [
       ...leftOut.map((component) => leftOutText(component)),
       ...warnings.filter((warning) => !findings.some(({message}) => message.includes(quoted(String(warning))))),

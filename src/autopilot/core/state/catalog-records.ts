@@ -43,6 +43,16 @@ export interface Summary {
    * policy must not delete these older backups.
    */
   readonly baselines?: readonly Hold[]
+  /** The backups that the user had protected or released. They are saved here in case the state folder is lost. */
+  readonly protections?: readonly Protection[]
+}
+
+/** A use of `backup protect`. The latest one for a run counts, so old metadata cannot undo a release. */
+export interface Protection {
+  readonly run: string
+  /** When the user made the change, in ms since 1970. */
+  readonly at: number
+  readonly isProtected: boolean
 }
 
 /** The metadata of one backup at one destination. It is written once when the backup is stored, and never updated. */
@@ -305,6 +315,7 @@ export interface Backup extends Receipt {
    * The reasons why this backup must not be pruned. Each is one of:
    * - the ID of a reported problem, such as lost files
    * - `baseline`: the backup is a reference for detecting gradual data loss
+   * - `protected`: the user has protected it
    */
   readonly heldBy?: readonly string[]
 }

@@ -216,11 +216,11 @@ function manifestOf({hostname, paths, time, tree}: SnapshotRecord, tags: readonl
 
 /**
  * Encodes a backup's metadata as restic tags. Long lists are shortened until the tags fit on a command line. `findings`
- * is shortened last, because it records which backups must be kept after a data loss.
+ * and `protections` are shortened last, because they record which backups must be kept.
  */
-function summaryTags({baselines, components, findings, warnings}: Summary): string[] {
-  let summary: Summary = defined({baselines, components, findings, warnings})
-  for (const field of ['warnings', 'components', 'baselines', 'findings'] as const) {
+function summaryTags({baselines, components, findings, protections, warnings}: Summary): string[] {
+  let summary: Summary = defined({baselines, components, findings, protections, warnings})
+  for (const field of ['warnings', 'components', 'baselines', 'findings', 'protections'] as const) {
     for (let kept = summary[field]?.length ?? 0; kept > 0 && !fits(summary);) {
       kept = Math.floor(kept / 2)
       summary = {...summary, [field]: summary[field]?.slice(0, kept)}

@@ -281,7 +281,14 @@ async function chooseFor(
 }
 
 function forPlan(backup: Backup): Backup {
-  const {baselines: _baselines, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
+  const {
+    baselines: _baselines,
+    findings: _findings,
+    notes: _notes,
+    protections: _protections,
+    warnings: _warnings,
+    ...needed
+  } = backup
   return needed
 }
 

@@ -3,6 +3,7 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
+import {shortBackupId} from '../../backup/catalog/selection.js'
 import {removedService, type OwnBackups} from '../../backup/removed.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -44,13 +45,25 @@ export function finishDeletion({catalog}: Autopilot, name: string, done: readonl
   return done.length === 0 ? [`Found no backups of ${name} that this autopilot has made.`] : []
 }
 
-export function deletionText(verb: string, {obstacle, receipts, target: {destination}}: OwnBackups): string {
+export function deletionText(
+  verb: string,
+  {obstacle, protectedIds, receipts, target: {destination}}: OwnBackups,
+): string {
   const where = destination.isPrimary ? 'the backup folder' : destination.name
   if (obstacle !== undefined) return `cannot delete the backups in ${where}: ${obstacle}`
-  return `${verb} ${counted(receipts.length, 'backup')} in ${where}`
+
+  const ids = protectedIds.map((id) => shortBackupId(id)).join(', ')
+  const including = ids === '' ? '' : `, including the protected ${ids}`
+  return `${verb} ${counted(receipts.length, 'backup')} in ${where}${including}`
 }
 
-export function deletionJson({obstacle, receipts, target}: OwnBackups): object {
+export function deletionJson({obstacle, protectedIds, receipts, target}: OwnBackups): object {
   const {name} = target.destination
-  return {destination: name, count: receipts.length, ok: obstacle === undefined, ...defined({reason: obstacle})}
+  return {
+    destination: name,
+    count: receipts.length,
+    ok: obstacle === undefined,
+    ...defined({reason: obstacle}),
+    ...(protectedIds.length > 0 && {protected: protectedIds}),
+  }
 }

@@ -21,7 +21,7 @@ import {fanOut} from '../../../services/operation/fan-out.js'
 export default class AutopilotBackupList extends AutopilotCommand {
   static override summary = 'List backups, newest first.'
   static override description =
-    'The HELD BY column names the findings that exempt a backup from retention. The value "comparison" means that files have started to disappear, so this earlier backup is kept for comparison.'
+    'The HELD BY column names the findings that exempt a backup from retention. The value "comparison" means that files have started to disappear, so this earlier backup is kept for comparison. "protected" means that you have protected it.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> photos']
   static override hiddenAliases = ['autopilot:backup:ls']
   static override args = serviceArgs

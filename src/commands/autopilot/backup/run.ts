@@ -40,6 +40,9 @@ export default class AutopilotBackupRun extends AutopilotCommand {
       description:
         'Back up the named services even if a restore is unfinished, or if a VMID seems to belong to another guest.',
     }),
+    protect: Flags.boolean({
+      description: 'Protect the new backups from pruning, like `homelab autopilot backup protect`.',
+    }),
   }
 
   protected override readonly needsLinux = 'backup'
@@ -67,6 +70,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
     const {clusterExport} = autopilot.settings
     if (clusterExport !== undefined && services.includes(clusterExport)) {
       if (services.length > 1) this.fail('usage', `${clusterExport.name} cannot be combined with other services`)
+      if (flags.protect) this.fail('usage', `--protect does not apply to ${clusterExport.name}`)
 
       const exported = await storeExport(autopilot, clusterExport, true)
       await this.deliver(autopilot)
@@ -77,7 +81,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
     }
 
     return this.report(autopilot, services.length, BACKUPS, async (onDone, onPhase) => {
-      const options = {force: flags.force, parallel: flags.parallel, signal: this.signal}
+      const options = {force: flags.force, protect: flags.protect, parallel: flags.parallel, signal: this.signal}
       const forecasts: DestinationForecast[] = []
       await storeFirstBundle(autopilot)
       const made = await runs.start(services, {...options, onDone, onForecast: (found) => forecasts.push(...found)})

@@ -17,8 +17,7 @@ interface BackupListProps {
 }
 
 /**
- * Lists the backups of a service by date and age. Older backups are collapsed, except for those kept from deletion
- * because of possible data loss.
+ * Lists the backups of a service by date and age. Older backups are collapsed, except for those kept from deletion.
  */
 export function BackupList(props: BackupListProps) {
   const {backup, backups} = props.service
@@ -88,10 +87,10 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
 }
 
 /**
- * Shows why a backup is kept from deletion. `holder` is either the ID of an unresolved problem or `baseline`, which
- * marks a reference backup for detecting gradual data loss.
+ * Shows why a backup is kept from deletion. `holder` is an entry of `Backup.heldBy`.
  */
 function Hold({holder}: {readonly holder: string}) {
+  if (holder === 'protected') return <State tone="held">protected</State>
   if (holder === 'baseline') return <State tone="held">kept as a reference to detect gradual file loss</State>
   return (
     <State tone="held">

@@ -116,9 +116,14 @@ describe('the record of backup tests', () => {
 
   it('makes a restore ask about a backup that failed its test', async () => {
     const [newest, older] = [10, 34].map((age) => ({id: backup(age).volume, run: `${age}`, time: -age}) as Backup)
-    const {catalog, timing, settings} = (await JobLab.create()).autopilot
+    const {catalog, installation, timing, settings} = (await JobLab.create()).autopilot
     const testRecord = {list: () => [backupTest({result: 'failed'})]}
-    const evidence = evidenceFor({catalog, timing, settings, testRecord} as never, settings.services[0]!, [], newest!)
+    const evidence = evidenceFor(
+      {catalog, installation, timing, settings, testRecord} as never,
+      settings.services[0]!,
+      [],
+      newest!,
+    )
     const verdict = await chooseAmong([newest!, older!], newest!, evidence)
     expect(optionsOf(verdict).map((option) => option.backup)).to.eql([older, newest])
   })

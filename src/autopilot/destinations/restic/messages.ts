@@ -48,6 +48,14 @@ export const BROKEN_FILE = new RegExp(
 )
 
 /**
+ * Matches the lines in which `restic check` names damage. Its output ends with repair commands that delete data, and a
+ * message must not quote those. For unknown damage, the sentence before those commands matches.
+ */
+export const DAMAGE_CAUSE = new RegExp(
+  `${BROKEN_FILE.source}|${UNREADABLE.source}|^The repository contains damaged pack files`,
+)
+
+/**
  * Matches the `restic check` errors for a pack file that holds different data than the index says. Such a pack may be
  * forged, even if its own checksum is valid.
  */

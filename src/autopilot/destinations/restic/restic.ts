@@ -10,7 +10,7 @@ import {metered} from '../../core/programs/progress.js'
 import {codeOf} from '../shared-folder.js'
 import {guardInput, type GuardedProgram} from './immutable/input-guard.js'
 import {packBytes, type Login} from './login.js'
-import {LOCKED, NO_SPACE, UNREADABLE} from './messages.js'
+import {DAMAGE_CAUSE, LOCKED, NO_SPACE, UNREADABLE} from './messages.js'
 import {Queue} from './queue.js'
 import {followStatus, statusVariables} from './status-lines.js'
 
@@ -28,10 +28,11 @@ const MAX_STDERR_LENGTH = 2 ** 23
 const ENVIRONMENT = {GOGC: '20', TZ: 'UTC'}
 /**
  * Patterns that find the real cause of a failure in the output of each restic command. The last lines do not show it,
- * because these commands continue with other files or print a stack trace.
+ * because these commands continue with other files, or print advice or a stack trace.
  */
 const CAUSE_PATTERNS: ReadonlyMap<string | undefined, RegExp> = new Map([
   ['backup', NO_SPACE],
+  ['check', DAMAGE_CAUSE],
   ['copy', new RegExp(`${UNREADABLE.source}|${NO_SPACE.source}`)],
   ['dump', UNREADABLE],
   ['forget', NO_SPACE],

@@ -5,7 +5,12 @@ describe('node power requests', () => {
   itSendsValidRequests(
     requestsOf((connection) => {
       const machines = new NodePowerRepository(connection)
-      return [machines.command('pve1', 'reboot'), machines.command('pve1', 'shutdown'), machines.wake('pve1')]
+      return [
+        machines.command('pve1', 'reboot'),
+        machines.command('pve1', 'shutdown'),
+        machines.wake('pve1'),
+        machines.hasWakeAddress('pve1'),
+      ]
     }),
   )
 })

@@ -166,6 +166,13 @@ export class NodePowerRepository extends Repository {
     return requestChange(`${command} node ${node}`, () => this.api.nodes.$(node).status.$post({command}))
   }
 
+  /** True if the node's options have a MAC address for Wake-on-LAN. `GET /nodes/{node}/config` (needs Sys.Audit on `/`) */
+  hasWakeAddress(node: string): ResultAsync<boolean, Failure> {
+    return requestRecord(`read the options of node ${node}`, () => this.api.nodes.$(node).config.$get()).map(
+      (options) => options['wakeonlan'] !== undefined,
+    )
+  }
+
   /** Sends a Wake-on-LAN packet and returns the MAC address. `POST /nodes/{node}/wakeonlan` (needs Sys.PowerMgmt) */
   wake(node: string): ResultAsync<string, Failure> {
     return requestAndParse(`wake node ${node}`, () => this.api.nodes.$(node).wakeonlan.$post(), z.string())

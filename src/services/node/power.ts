@@ -5,7 +5,7 @@ import {guestLabel, type Guest} from '../../domain/guest.js'
 import type {DrainJournal} from '../../domain/migration/journal.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 import {takesMemory} from '../../domain/placement/facts.js'
-import {homelab, prose} from '../../domain/text/advice.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {NodeRepository, NodePowerRepository} from '../../repositories/node/nodes.js'
 import type {Pve} from '../../repositories/pve.js'
 import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
@@ -64,10 +64,11 @@ export class NodePowerService extends Service {
     node: string,
     force: boolean,
   ): ResultAsync<Plan<NodePowerPreview, NodePowerChange>, Failure> {
-    return new ResultAsync(this.check(verb, node, force)).map((changed) =>
+    return new ResultAsync(this.check(verb, node, force)).map(async (changed) =>
       makePlan({
         preview: {node, verb, changed},
         changes: changed,
+        warnings: changed && verb === 'shutdown' ? await this.wakeWarnings(node) : [],
         apply: (options) => new ResultAsync(this.run(verb, node, options)),
       }),
     )
@@ -129,6 +130,20 @@ export class NodePowerService extends Service {
           hint: prose`Start the other nodes first, or use --force. See: ${homelab`proxmox cluster status`}`,
           details: {node, votesLeft: left, votes: all},
         })
+  }
+
+  /** Warns about a missing MAC address, which can be set only while the node is on. A failed request gives no warning. */
+  private async wakeWarnings(node: string): Promise<Prose[]> {
+    if (await this.machines.hasWakeAddress(node).unwrapOr(true)) return []
+
+    // Only another node can send the packet.
+    const status = await this.cluster.status()
+    if (status.isErr() || status.value.members.length < 2) return []
+
+    const setAddress = homelab`proxmox api put ${`/nodes/${node}/config`} -d wakeonlan=MAC`
+    return [
+      prose`${node} has no MAC address for Wake-on-LAN, so node wake cannot power it on. Set one while the node is on: ${setAddress}`,
+    ]
   }
 
   /**

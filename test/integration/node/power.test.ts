@@ -68,6 +68,15 @@ for (const pveVersion of RELEASES) {
       expect(requested()).to.deep.equal([])
     })
 
+    it('a shutdown warns if the node has no MAC address for Wake-on-LAN', async () => {
+      const warningsOf = async (verb: string) => (await node(verb, 'pve3', '--force', '--dry-run')).stderr
+      expect(await warningsOf('shutdown')).to.contain('homelab proxmox api put /nodes/pve3/config -d wakeonlan=MAC')
+      expect(await warningsOf('reboot')).not.to.contain('Wake-on-LAN')
+
+      await cluster.run(['proxmox', 'api', 'put', '/nodes/pve3/config', '-d', 'wakeonlan=BC:24:11:00:00:03'])
+      expect(await warningsOf('shutdown')).not.to.contain('Wake-on-LAN')
+    })
+
     describe('waking a node', () => {
       beforeEach(async () => {
         await cluster.run(['proxmox', 'api', 'put', '/nodes/pve3/config', '-d', 'wakeonlan=BC:24:11:00:00:03'])

@@ -77,6 +77,7 @@ function lab(uptimeBefore: number, {device, guests = [], journal, live = {}}: Ap
       return okAsync(undefined)
     },
     wake: () => okAsync('00:11:22:33:44:55'),
+    hasWakeAddress: () => okAsync(true),
   }
   const votes = {
     quorumDevice: () => okAsync(device),
@@ -124,7 +125,10 @@ describe('node power', () => {
       [false, 'off'],
       [true, 'timeout'],
     ] as const) {
-      const pve = new StubPve().with(NodePowerRepository, {command: () => okAsync()})
+      const pve = new StubPve().with(NodePowerRepository, {
+        command: () => okAsync(),
+        hasWakeAddress: () => okAsync(true),
+      })
       const {status} = pve.stub(Inventory)
       status.returns(errAsync(failure('unreachable', 'no answer')))
       const before = okAsync({

@@ -101,6 +101,12 @@ function foreignFlagHint(flag: string, {argv, command, flags}: CommandLine): Pro
   return prose`to refresh every 2 seconds: ${watch}${top}`
 }
 
+/** A hint for a network flag of `lxc create` that was given to `lxc set`. */
+function networkFlagHint(typed: string, {command}: CommandLine): Prose | undefined {
+  if (!/^proxmox (lxc|ct) set$/.test(command.join(' ')) || !/^(ip|gateway|gw)$/.test(typed)) return undefined
+  return prose`the address belongs to a network interface: ${homelab`proxmox lxc nic set NAME net0 --ip ADDRESS --gateway GATEWAY`}`
+}
+
 /** A hint for a value of `--output` that kubectl or docker accept. */
 function foreignOutputHint(value: string, {flags}: CommandLine): string | undefined {
   if (value.startsWith('custom-columns') && flags.includes('columns')) return 'use --columns a,b to choose the columns'
@@ -217,6 +223,9 @@ function failureFromParser(error: OclifError, line: CommandLine): Failure | unde
 function unknownFlagHint(flags: readonly string[], line: CommandLine, help: Prose): Prose {
   const [first = ''] = flags
   const typed = first.replace(/^-+/, '')
+  const network = networkFlagHint(typed, line)
+  if (network !== undefined) return network
+
   const near = meantFlag(typed, line.flags)
   if (near !== undefined) return prose`did you mean --${near}? ${help}`
 

@@ -317,6 +317,14 @@ describe('commands from other tools', () => {
     expect(stderr).to.include('hint: did you mean: homelab proxmox vm reboot NAME')
   })
 
+  for (const typed of ['lxc set dns --ip dhcp', 'ct set dns --gateway=192.0.2.1 --ip 192.0.2.53/24']) {
+    it(`${typed} names the command that changes an address`, async () => {
+      const {exitCode, stderr} = await runCommand(typed.split(' '))
+      expect(exitCode).to.equal(2)
+      expect(stderr).to.contain('homelab proxmox lxc nic set NAME net0 --ip ADDRESS')
+    })
+  }
+
   for (const typed of WORKS) {
     it(`${typed} works`, async () => {
       const {exitCode, stderr} = await runCommand([...typed.split(' '), '--yes'])

@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import sinon from 'sinon'
+import {parse, stringify} from 'yaml'
 import {RollbackRuns} from '../../../src/autopilot/updates/rollback.js'
 import {interruptedUpdate} from '../../helpers/updates/interrupted-update.js'
 import {BAD_UPDATES, BREAKS, GOOD, UpdateLab} from '../../helpers/updates/update-lab.js'
@@ -28,6 +29,52 @@ describe('autopilot update', () => {
     lab.now += 25 * 3_600_000
     await lab.run('update')
     expect(lab.snapshotsOf(vmid)).to.deep.equal([])
+  })
+
+  describe('add updates for several services', () => {
+    const FILE = 'homelab-autopilot.yaml'
+    const add = (line: string) => lab.run('add', 'updates', ...line.split(' '))
+    const strategies = () => {
+      const services: {name: string; update?: {strategy: string}}[] = parse(lab.folder.read(FILE)).services
+      return Object.fromEntries(services.filter(({update}) => update).map(({name, update}) => [name, update?.strategy]))
+    }
+
+    beforeEach(() => {
+      lab.configure(GOOD)
+      const services = [
+        {name: 'scratch', type: 'vm'},
+        {name: 'db', type: 'vm'},
+        {name: 'dns', type: 'lxc', update: {strategy: 'apk'}},
+        {name: 'paperless', type: 'docker', compose: '/srv/paperless/compose.yaml', backup: false},
+        {name: 'router', type: 'generic', backup: false},
+      ]
+      lab.folder.write(FILE, stringify({services}))
+    })
+
+    it('adds the other services if the update check of one fails', async () => {
+      const {exitCode, result} = await add('scratch db --strategy apt')
+      expect([exitCode, result.summary]).to.deep.equal([9, {ok: 1, failed: 1}])
+      expect(strategies()).to.deep.equal({db: 'apt', dns: 'apk'})
+    })
+
+    it('--all selects the services without updates that suit the strategy', async () => {
+      await add('--all --strategy apt --skip-test --dry-run')
+      expect(strategies()).to.deep.equal({dns: 'apk'})
+
+      await add('--all --strategy apt --skip-test')
+      expect(strategies()).to.deep.equal({scratch: 'apt', db: 'apt', dns: 'apk'})
+      expect((await add('--all --strategy apt')).exitCode).to.equal(0)
+
+      const {stderr} = await lab.start('add', 'updates', '--all', '--strategy', 'compose', '--skip-test', '-o', 'table')
+      expect(stderr).to.contain('homelab autopilot update paperless')
+      expect(strategies()).to.include({paperless: 'compose'})
+    })
+
+    it('refuses a missing or ambiguous selection, and one host for several services', async () => {
+      for (const line of ['--skip-test', 'db --all', 'db scratch --host root@db', '--all --host root@db']) {
+        expect((await add(`${line} --strategy apt`)).exitCode, line).to.equal(2)
+      }
+    })
   })
 
   it('update --check does not report a service as up to date if it could not check it', async () => {

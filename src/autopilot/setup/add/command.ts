@@ -1,12 +1,14 @@
 import {Flags} from '@oclif/core'
-import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {Typed} from '../../../cli/ask-missing.js'
+import {CommandError} from '../../../cli/command-error.js'
 import {dryRunFlag} from '../../../cli/flags.js'
 import {replaceFile} from '../../../config/replace-file.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, joinProse, prose, type Advice, type Prose} from '../../../domain/text/advice.js'
 import type {Secret} from '../../../domain/text/secret.js'
 import {localZone} from '../../../domain/time/zone.js'
+import {fanOut, successfulValues} from '../../../services/operation/fan-out.js'
 import {AutopilotCommand} from '../../cli/command.js'
 import {inline} from '../../config/draft.js'
 import type {Insertion} from '../../config/insert.js'
@@ -31,6 +33,8 @@ export const addFlags = {
     description: 'Save the new entry without testing it, for example while a host is offline.',
   }),
 }
+
+type AddFlags = Readonly<Record<keyof typeof addFlags, boolean>>
 
 /** A new config entry, such as a folder or a notification channel, that `autopilot add` tests and saves. */
 export interface Addition {
@@ -130,12 +134,57 @@ export abstract class AddCommand extends AutopilotCommand {
   }
 
   /** Tests a new config entry, saves it, and suggests which command to run next. */
-  protected async add(addition: Addition, flags: {'dry-run': boolean; 'skip-test': boolean}): Promise<object> {
+  protected async add(addition: Addition, flags: AddFlags): Promise<object> {
+    const {result, text} = await this.testAndSave(addition, flags)
+    if (flags['dry-run']) return this.present(result, {text, verbatim: true})
+
+    const isFirst = this.initialText !== undefined
+    const [purpose, next] = this.nextStep(addition.next)
+    const schedule = isFirst ? [prose`To back up every night: ${homelab`autopilot install --start`}`] : []
+    const kit = prose`To prepare for the loss of this machine: ${homelab`autopilot recovery-kit`}`
+    const needsKit = isFirst || addition.noun === 'destination'
+    const steps = [...schedule, prose`To ${purpose}: ${next}`, ...(needsKit ? [kit] : [])]
+    return this.present({...result, next}, {text: joinProse([text, ...steps], '\n')})
+  }
+
+  /**
+   * Tests and saves several config entries. An entry that fails does not stop the others.
+   * @param nextFor returns the step to suggest for the names of the saved entries
+   */
+  protected async addEach(
+    additions: readonly Addition[],
+    flags: AddFlags,
+    nextFor: (names: readonly string[]) => Addition['next'],
+  ): Promise<object> {
+    const attempt = async (addition: Addition) => {
+      try {
+        return ok(await this.testAndSave(addition, flags))
+      } catch (error) {
+        if (error instanceof CommandError) return err(error.failure)
+
+        throw error
+      }
+    }
+
+    const done = await fanOut(additions, ({name}) => name, attempt, {parallel: 1, signal: this.signal})
+    const shown = this.showAll(done, additions.length, ({text}) => text, {output: ({result}) => result})
+
+    const saved = successfulValues(done).filter(({result}) => result.changed)
+    const [purpose, next] = this.nextStep(nextFor(saved.map(({result}) => result.name)))
+    if (saved.length > 0) this.note(prose`To ${purpose}: ${next}`)
+    return shown
+  }
+
+  private nextStep(next: Addition['next']): Addition['next'] {
+    if (this.container === undefined) return next
+    return ['apply the change to the deployed autopilot', homelab`autopilot deploy`]
+  }
+
+  private async testAndSave(addition: Addition, flags: AddFlags) {
     const {name, noun} = addition
     const dryRun = flags['dry-run']
     const settings = await this.settingsWith(addition)
-    const isFirst = this.initialText !== undefined
-    if (!isFirst) this.unwrap(checkEditable(settings.file, this.environment))
+    if (this.initialText === undefined) this.unwrap(checkEditable(settings.file, this.environment))
 
     const tested = flags['skip-test'] ? [] : [await this.testOrFail(addition, settings, dryRun)]
     const guests = await this.knownGuests()
@@ -150,18 +199,10 @@ export abstract class AddCommand extends AutopilotCommand {
     if (dryRun) {
       const lines = added.map(({key, value}) => `  ${key}: ${inline(value)}`)
       const text = [...tested, `would add ${noun} ${name} to ${file}:`, ...lines].join('\n')
-      return this.present({...result, dryRun}, {text, verbatim: true})
+      return {result: {...result, dryRun}, text}
     }
 
-    const [purpose, next] =
-      this.container === undefined
-        ? addition.next
-        : ['apply the change to the deployed autopilot', homelab`autopilot deploy`]
-    const schedule = isFirst ? [prose`To back up every night: ${homelab`autopilot install --start`}`] : []
-    const kit = prose`To prepare for the loss of this machine: ${homelab`autopilot recovery-kit`}`
-    const steps = [...schedule, prose`To ${purpose}: ${next}`, ...(isFirst || noun === 'destination' ? [kit] : [])]
-    const text = joinProse([...tested, `added ${noun} ${name} to ${file}`, ...steps], '\n')
-    return this.present({...result, next}, {text})
+    return {result, text: [...tested, `added ${noun} ${name} to ${file}`].join('\n')}
   }
 
   private async test(

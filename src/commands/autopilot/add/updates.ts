@@ -3,6 +3,7 @@ import {ok, safeTry} from 'neverthrow'
 import {fileWithService} from '../../../autopilot/config/save.js'
 import {typeLabel, type ServiceSettings} from '../../../autopilot/core/settings/settings.js'
 import {PACKAGE_MANAGERS} from '../../../autopilot/core/settings/update.js'
+import type {Fields} from '../../../autopilot/platforms/service-kind.js'
 import {addUpdatesCommand} from '../../../autopilot/platforms/updaters.js'
 import {AddCommand, addFlags, type Addition} from '../../../autopilot/setup/add/command.js'
 import {unanswered} from '../../../autopilot/setup/add/questions.js'
@@ -21,15 +22,22 @@ const PACKAGE_CHOICES: readonly Choice[] = [
 ]
 
 export default class AutopilotAddUpdates extends AddCommand {
-  static override summary = 'Turn on updates for a service.'
+  static override summary = 'Turn on updates for services.'
   static override description =
-    'Lists the available updates once, and adds the update strategy to the config file if that works. Nothing is installed. The daemon then reports new updates, or installs them if updates.mode is apply.'
+    'Lists the available updates once, and adds the update strategy to the config file if that works. Nothing is installed. The daemon then reports new updates, or installs them if updates.mode is apply. If one of several services fails, the others are still added.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> nextcloud --strategy apt',
-    '<%= config.bin %> <%= command.id %> paperless --strategy compose',
+    '<%= config.bin %> <%= command.id %> paperless immich --strategy compose',
+    '<%= config.bin %> <%= command.id %> --all --strategy apt',
   ]
-  static override args = {service: Args.string({description: 'Service to update.', required: true})}
+  static override args = {service: Args.string({description: 'Services to update.', ignoreStdin: true})}
+  static override strict = false
   static override flags = {
+    all: Flags.boolean({
+      description:
+        'Select all services without updates that suit --strategy: Proxmox guests for a package manager, otherwise Compose projects or Docker containers.',
+      exclusive: ['host'],
+    }),
     strategy: Flags.option({
       description: 'The package manager of the service, or compose or unraid for Docker images.',
       options: [...PACKAGE_MANAGERS, 'compose', 'unraid'] as const,
@@ -40,7 +48,11 @@ export default class AutopilotAddUpdates extends AddCommand {
 
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
     const {services} = await this.settingsWithGuests()
-    const candidates = services.filter(({isGone, update}) => update === undefined && !isGone)
+    const candidates = services.filter((service) => lacksUpdates(service))
+    if (typed.flags['all'] === true) {
+      return unanswered([{key: '--strategy', ask: 'How are they updated?'}], typed)
+    }
+
     const choices = candidates.map((service) => ({value: service.name, text: `${service.name}  ${typeLabel(service)}`}))
     const strategy: Question = {
       key: '--strategy',
@@ -54,48 +66,84 @@ export default class AutopilotAddUpdates extends AddCommand {
   }
 
   async run(): Promise<object> {
-    const {args, flags} = await this.parse(AutopilotAddUpdates)
-    const [service] = await this.named((await this.settingsWithGuests()).services, [args.service])
-    const {name, type, vmid} = service!
-    const {host, strategy} = flags
+    const {argv, flags} = await this.parse(AutopilotAddUpdates)
+    const {all, host, strategy} = flags
+    const names = argv as string[]
+    if (all && names.length > 0) this.fail('usage', 'cannot combine service names with --all')
+    if (!all && names.length === 0) {
+      this.fail('usage', 'missing SERVICE', {hint: 'Name one or more services, or use --all'})
+    }
+
+    if (host !== undefined && names.length > 1) {
+      this.fail('usage', '--host is the address of one service', {hint: 'Run the command once for each service'})
+    }
+
+    const {services} = await this.settingsWithGuests()
+    const named = [...new Set(await this.named(services, names))]
+    const [first] = named
     if (strategy === undefined) {
-      return this.fail('usage', 'missing flag --strategy', {hint: prose`For example: ${addUpdatesCommand(service!)}`})
+      const example =
+        first === undefined ? homelab`autopilot add updates --all --strategy apt` : addUpdatesCommand(first)
+      return this.fail('usage', 'missing flag --strategy', {hint: prose`For example: ${example}`})
     }
 
     const update = {strategy, ...defined({host})}
-    const addition: Addition = {
-      noun: 'update strategy for',
-      name,
-      insertions({file, services}) {
-        const current = services.find((other) => other.name === name)?.update
-        if (current !== undefined) {
-          return fail('already-exists', `${name} is already updated with the strategy ${current.strategy}`, {
-            hint: prose`To change that: ${homelab`autopilot edit`}`,
-          })
-        }
+    if (names.length === 1) return this.add(additionOf(first!, update), flags)
 
-        // With `guests: all`, a guest has no entry until it needs settings of its own.
-        if (fileWithService(file, name) === undefined) {
-          return ok([{keys: ['services'], value: [{name, type, vmid, update}]}])
-        }
+    const selected = all ? services.filter((service) => lacksUpdates(service) && suits(service, strategy)) : named
+    if (selected.length === 0) this.note(`no service without updates suits the strategy ${strategy}`)
 
-        return ok([{service: name, keys: ['update'], value: update}])
-      },
-      test: ({settings, updaters}, isDryRun, warnings) =>
-        safeTry(async function* () {
-          if (settings.updates.mode === 'apply') {
-            warnings.push(`the daemon will install the updates of ${name} on schedule, because updates.mode is apply`)
-          }
-
-          const updater = yield* await updaters.of(settings.services.find((other) => other.name === name)!)
-          // Listing updates refreshes the package lists in the guest.
-          if (isDryRun) return ok('a dry run does not check for updates')
-          return ok(`${name} has ${counted((yield* await updater.available()).length, 'available update')}`)
-        }),
-      next: ['update it now', homelab`autopilot update ${name}`],
-    }
-    return this.add(addition, flags)
+    const additions = selected.map((service) => additionOf(service, update))
+    return this.addEach(additions, flags, updateNow)
   }
+}
+
+function additionOf({name, type, vmid}: ServiceSettings, update: Fields): Addition {
+  return {
+    noun: 'update strategy for',
+    name,
+    insertions({file, services}) {
+      const current = services.find((other) => other.name === name)?.update
+      if (current !== undefined) {
+        return fail('already-exists', `${name} is already updated with the strategy ${current.strategy}`, {
+          hint: prose`To change that: ${homelab`autopilot edit`}`,
+        })
+      }
+
+      // With `guests: all`, a guest has no entry until it needs settings of its own.
+      if (fileWithService(file, name) === undefined) {
+        return ok([{keys: ['services'], value: [{name, type, vmid, update}]}])
+      }
+
+      return ok([{service: name, keys: ['update'], value: update}])
+    },
+    test: ({settings, updaters}, isDryRun, warnings) =>
+      safeTry(async function* () {
+        if (settings.updates.mode === 'apply') {
+          warnings.push(`the daemon will install the updates of ${name} on schedule, because updates.mode is apply`)
+        }
+
+        const updater = yield* await updaters.of(settings.services.find((other) => other.name === name)!)
+        // Listing updates refreshes the package lists in the guest.
+        if (isDryRun) return ok('a dry run does not check for updates')
+        return ok(`${name} has ${counted((yield* await updater.available()).length, 'available update')}`)
+      }),
+    next: updateNow([name]),
+  }
+}
+
+function updateNow(names: readonly string[]): Addition['next'] {
+  return [`update ${names.length === 1 ? 'it' : 'them'} now`, homelab`autopilot update ${names}`]
+}
+
+function lacksUpdates({isGone, update}: ServiceSettings): boolean {
+  return update === undefined && !isGone
+}
+
+/** True if `--all` selects the service. A package manager would update the whole host of a folder or a database. */
+function suits(service: ServiceSettings, strategy: string): boolean {
+  const isOffered = strategyChoices(service).some(({value}) => value === strategy)
+  return isOffered && ['docker', 'lxc', 'vm'].includes(service.type)
 }
 
 function strategyChoices(service: ServiceSettings | undefined): readonly Choice[] {

@@ -26,6 +26,7 @@ const MAX_STDERR_LENGTH = 2 ** 23
  * unambiguous when daylight saving time changes.
  */
 const ENVIRONMENT = {GOGC: '20', TZ: 'UTC'}
+const UNREADABLE_OR_FULL = new RegExp(`${UNREADABLE.source}|${NO_SPACE.source}`)
 /**
  * Patterns that find the real cause of a failure in the output of each restic command. The last lines do not show it,
  * because these commands continue with other files, or print advice or a stack trace.
@@ -33,13 +34,12 @@ const ENVIRONMENT = {GOGC: '20', TZ: 'UTC'}
 const CAUSE_PATTERNS: ReadonlyMap<string | undefined, RegExp> = new Map([
   ['backup', NO_SPACE],
   ['check', DAMAGE_CAUSE],
-  ['copy', new RegExp(`${UNREADABLE.source}|${NO_SPACE.source}`)],
+  ['copy', UNREADABLE_OR_FULL],
+  ['diff', UNREADABLE],
   ['dump', UNREADABLE],
-  ['forget', NO_SPACE],
-  ['forget', UNREADABLE],
+  ['forget', UNREADABLE_OR_FULL],
   ['ls', UNREADABLE],
-  ['prune', UNREADABLE],
-  ['prune', NO_SPACE],
+  ['prune', UNREADABLE_OR_FULL],
   ['restore', UNREADABLE],
   ['stats', UNREADABLE],
   ['tag', NO_SPACE],

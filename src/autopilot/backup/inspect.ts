@@ -6,7 +6,7 @@ import {isInFuture} from '../../domain/time/clock.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {FileQuery, WrittenData} from '../core/drivers/destination.js'
 import type {Captured} from '../core/drivers/source.js'
-import {collecting} from '../core/programs/garbage.js'
+import {collecting, pacedCollection} from '../core/programs/garbage.js'
 import {isExternalRun} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {isInCluster, targetsOf} from '../core/settings/target.js'
@@ -198,10 +198,15 @@ export function readTable(
   read: (query: FileQuery) => ResultAsync<readonly FileEntry[], Failure>,
   store: FileStore,
 ): ResultAsync<FileTable, Failure> {
+  const collect = pacedCollection()
   let table = new FileTable(store)
   const query: FileQuery = {
     onStart: () => (table = new FileTable(store)),
-    select: (file) => void table.add(file),
+    select(file) {
+      collect()
+      table.add(file)
+      return undefined
+    },
   }
   return read(query).map((unselected) => {
     for (const file of unselected) table.add(file)

@@ -12,8 +12,9 @@ import {counted} from '../../domain/text/lines.js'
 import {formatTime} from '../../domain/time/format.js'
 import {momentAt} from '../../domain/time/moment.js'
 import {makePlan} from '../../services/operation/plan.js'
-import {backupWarnings, shortBackupId} from '../backup/catalog/selection.js'
-import {chooseBackup, copiesOf} from '../backup/lookup.js'
+import {isDataLoss} from '../backup/catalog/findings.js'
+import {backupWarnings, isNewer, shortBackupId} from '../backup/catalog/selection.js'
+import {chooseBackup, copiesOf, heldBackups, knownBackups, targetOf} from '../backup/lookup.js'
 import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {RestoreResult, RestoreTarget} from '../core/drivers/restorer.js'
@@ -82,8 +83,37 @@ export interface RestoreCommand extends BackupCommand {
 
 /** Returns the backup selected by the flags, and warns if it is unverified or otherwise doubtful. */
 export async function chosenBackup(context: BackupCommand): Promise<Backup> {
-  const {autopilot, command, service} = context
-  return withWarnings(context, await command.unwrap(chooseBackup(autopilot, service, requestOf(context))))
+  const {autopilot, command, flags, service} = context
+  const request = requestOf(context)
+  const backup = await command.unwrap(chooseBackup(autopilot, service, request))
+  if (flags.backup === undefined) await warnAboutSkipped(context, backup, request.before)
+  return withWarnings(context, backup)
+}
+
+/** Names the damaged backups that were passed over for an earlier one. @param before in ms since 1970 */
+export async function warnAboutSkipped(
+  {autopilot, command, service}: Omit<BackupCommand, 'flags'>,
+  chosen: Backup,
+  before = Infinity,
+): Promise<void> {
+  for (const backup of knownBackups(autopilot, targetOf(autopilot, service, chosen))) {
+    if (backup.state !== 'damaged' || !isNewer(backup, chosen) || backup.time > before) continue
+
+    await command.warning(`skipped the damaged backup ${shortBackupId(backup.id)} from ${formatTime(backup.time)}`)
+  }
+}
+
+/** Warns if a backup was made after a loss that is still open, so that it may have the ruined files. */
+export async function warnAboutLosses(
+  {autopilot, command, service}: Omit<BackupCommand, 'flags'>,
+  chosen: Backup,
+): Promise<void> {
+  for (const {backup, finding} of heldBackups(autopilot, service)) {
+    if (!isDataLoss({kind: finding.code}) || !isNewer(chosen, backup)) continue
+
+    const [id, held] = [shortBackupId(chosen.id), shortBackupId(backup.id)]
+    await command.warning(`${id} was made after a loss, which holds the backup ${held}: ${finding.message}`)
+  }
 }
 
 function requestOf({autopilot, flags}: BackupCommand): {before?: number; id?: string; from?: string} {

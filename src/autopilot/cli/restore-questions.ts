@@ -14,7 +14,7 @@ import {isWithin} from '../core/programs/paths.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import {findVersions} from '../platforms/files/versions.js'
-import {canRestoreInPlace, searchFiles, type Match} from '../restore/browse/search.js'
+import {canPutBack, canRestoreInPlace, searchFiles, type Match} from '../restore/browse/search.js'
 import {chooseForRestore, optionsOf, type RestoreRequest} from '../restore/choice.js'
 import {questionTexts} from '../restore/question.js'
 import {newerDataText} from './backup-question.js'
@@ -63,7 +63,11 @@ export async function askRestore(
   let matches: ReadonlyMap<string, readonly Match[]> = new Map()
   const fileOf = (answers: Answers): Match | undefined => matches.get(answers['?file']?.[0] ?? '')?.[0]
   // A deleted file is put back like other missing files, so that nothing is moved aside.
-  const scopeOf = (answers: Answers): string => (fileOf(answers)?.isDeleted ? fileOf(answers)!.path : whatOf(answers))
+  const scopeOf = (answers: Answers): string => {
+    const file = fileOf(answers)
+    return file?.isDeleted && canPutBack(autopilot, serviceOf(answers), file) ? file.path : whatOf(answers)
+  }
+
   const answers = await askQuestions(
     [
       {
@@ -184,11 +188,11 @@ async function searchCandidates(
   const preferred = optionsOf(verdict).at(-1)!.backup
   const usable = found.filter(({state}) => state !== 'damaged').toSorted((a, b) => b.time - a.time)
   const backups = [preferred, ...usable.filter(({id}) => id !== preferred.id)]
-  const canPutBack = !service.isRemoved && autopilot.drivers.source(service).capabilities.partInPlace
+  const hasSingleFiles = !service.isRemoved && autopilot.drivers.source(service).capabilities.partInPlace
   const candidates: Candidate[] = []
   const failures = new Set<string>()
   for (const [index, backup] of backups.entries()) {
-    const isSearched = canPutBack && (index < MAX_SEARCHED || backup.heldBy !== undefined)
+    const isSearched = hasSingleFiles && (index < MAX_SEARCHED || backup.heldBy !== undefined)
     const planned = isSearched ? await planMissing({autopilot, service}, backup, '/', true) : undefined
     if (planned?.isErr()) failures.add(planned.error.message)
 
@@ -268,9 +272,9 @@ async function searchByName(
   const text = `search the backups for ${pattern}`
   command.progress.start(text)
   const onProgress = (number: number, total: number): void => command.progress.update(text, (number - 1) / total)
-  const {gaps, matches, warning} = await command.unwrap(searchFiles(autopilot, service, pattern, {onProgress}))
+  const {gaps, matches, warnings} = await command.unwrap(searchFiles(autopilot, service, pattern, {onProgress}))
   command.progress.stop()
-  for (const message of compact([...gaps, warning])) await command.warning(message)
+  for (const message of [...gaps, ...warnings]) await command.warning(message)
 
   const restorable = matches.filter((match) => canRestoreInPlace(autopilot, service, match))
   return groupBy(restorable, ({path}) => path)

@@ -1,3 +1,4 @@
+import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
@@ -106,6 +107,34 @@ describe('looking into backups', () => {
     )
   })
 
+  it('find warns if its next step would restore from after a loss', async () => {
+    for (const bytes of [1000, 2000]) {
+      for (let index = 0; index < 40; index++) {
+        site.write(`photos/${index}.jpg`, randomBytes(bytes))
+        fs.utimesSync(site.at(`photos/${index}.jpg`), 1e9, 1e9 + bytes)
+      }
+
+      await backUp()
+    }
+
+    expect((await homelab('autopilot backup find 39.jpg')).stderr).to.contain(`which holds the backup ${ids[0]}`)
+  })
+
+  it('a limit shortens the list with a warning, but not the totals', async () => {
+    await writeHistory()
+    const shortened = await homelab('autopilot backup diff photos --limit 1 --json')
+    expect(shortened.json().files).to.have.length(1)
+    expect(shortened.json().totals).to.include({added: 1, deleted: 1})
+    expect(shortened.stderr).to.contain('only the first 1 of 2 files')
+    expect(await find('letter --limit 1')).to.have.length(1)
+  })
+
+  it('diff names a damaged backup that it passes over', async () => {
+    await writeHistory()
+    fs.truncateSync(archiveOf('main', ids[2]!), 10)
+    expect((await homelab('autopilot backup diff photos')).stderr).to.contain(`skipped the damaged backup ${ids[2]}`)
+  })
+
   it('find and diff use a copy if the primary backup is damaged or gone', async () => {
     fs.mkdirSync(site.at('usb'))
     await writeHistory({copies: [{name: 'usb', root: site.at('usb')}]})
@@ -131,6 +160,7 @@ describe('looking into backups', () => {
 
     const tooEarly = await homelab('autopilot backup diff photos --since 9d', EXIT_CODES['not-found'])
     expect(tooEarly.stderr).to.contain('has no backup from before')
+    await homelab('autopilot backup diff photos --before 2h --since 3h', EXIT_CODES['not-found'])
     await homelab('autopilot backup diff photos --path nowhere', EXIT_CODES['not-found'])
   })
 })

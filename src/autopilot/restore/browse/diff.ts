@@ -4,6 +4,7 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {formatSize} from '../../../domain/text/size.js'
+import {pathsOf} from '../../backup/changes/components.js'
 import {
   changesBetween,
   countsText,
@@ -108,7 +109,7 @@ function hasPath(table: FileTable, folder: string): boolean {
 }
 
 function sourceFolders({paths}: ServiceSettings, {components = []}: Backup): string[] {
-  const stored = components.flatMap(({name, paths: own = [name]}) => own)
+  const stored = components.flatMap((component) => pathsOf(component))
   return [...paths, ...stored.filter((folder) => path.isAbsolute(folder)), METADATA_FOLDER]
 }
 

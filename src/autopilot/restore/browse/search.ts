@@ -1,13 +1,15 @@
 /** Searches the file lists of all backups by name. */
 
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {fail, failAsync, type Failure} from '../../../domain/failure.js'
 import {groupBy} from '../../../domain/group-by.js'
 import {formatTime} from '../../../domain/time/format.js'
 import {isTrusted, shortBackupId} from '../../backup/catalog/selection.js'
+import {pathsOf} from '../../backup/changes/components.js'
 import {differs, isBackupMetadata} from '../../backup/changes/diff.js'
-import {nameOf} from '../../backup/changes/paths.js'
-import {knownBackups, listBackups} from '../../backup/lookup.js'
+import {isWithinAny, nameOf} from '../../backup/changes/paths.js'
+import {formerAddressHint, knownBackups, listBackups} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {FileQuery} from '../../core/drivers/destination.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
@@ -34,8 +36,8 @@ export interface SearchResult {
   readonly searched: number
   /** One message for each backup or destination that could not be searched. */
   readonly gaps: readonly string[]
-  /** Set if the host could not say which paths exist. */
-  readonly warning?: string | undefined
+  /** Other limits of the result, such as a host that could not say which paths exist. */
+  readonly warnings: readonly string[]
 }
 
 interface SearchOptions {
@@ -47,17 +49,14 @@ interface SearchOptions {
 
 type FoundVersion = Omit<Match, 'isDeleted'> & {isDeleted: boolean}
 
-/**
- * Shell script that reads one path per line, and prints the numbers of the lines whose path is gone. Below a folder
- * that the login cannot enter, nothing counts as gone.
- */
-const PRINT_GONE = `number=0
-while IFS= read -r path; do
-  number=$((number + 1))
+/** Shell script that prints those of its arguments that are gone. Below a folder that the login cannot enter, none is. */
+const PRINT_GONE = `for path do
   if [ -e "$path" ] || [ -L "$path" ]; then continue; fi
-  while [ -n "$path" ] && [ ! -e "$path" ]; do path=\${path%/*}; done
-  [ ! -x "\${path:-/}" ] || echo "$number"
+  parent=$path
+  while [ -n "$parent" ] && [ ! -e "$parent" ]; do parent=\${parent%/*}; done
+  [ ! -x "\${parent:-/}" ] || printf '%s\\0' "$path"
 done`
+const PATHS_PER_REQUEST = 20_000
 const HOST_TIMEOUT_MS = 120_000
 
 /**
@@ -91,6 +90,17 @@ export function canRestoreInPlace(
   return partInPlace === true && !service.isRemoved && !isWithin(path, METADATA_FOLDER)
 }
 
+/** True if a restore of missing files brings a deleted match back. It leaves out databases. */
+export function canPutBack(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  {backup, path}: Pick<Match, 'backup' | 'path'>,
+): boolean {
+  const databases = (backup.components ?? []).filter(({database}) => database !== undefined)
+  const isDatabase = databases.some((database) => isWithinAny(path, pathsOf(database)))
+  return !isDatabase && canRestoreInPlace(autopilot, service, {path})
+}
+
 /**
  * Finds the versions of the files whose name matches, in all backups at all destinations. Reads the newest backup
  * first, and keeps only its matches. Fails only with `interrupted`.
@@ -103,14 +113,14 @@ export async function searchFiles(
   {onProgress, signal = autopilot.signal}: SearchOptions = {},
 ): Promise<Result<SearchResult, Failure>> {
   const isWanted = nameTest(pattern)
+  const versions = new Map<string, FoundVersion[]>()
   const collect = pacedCollection()
   function select(file: FileEntry): FileEntry | undefined {
     collect()
-    return isWanted(file.path) && !isBackupMetadata(file.path) ? file : undefined
+    return isWanted(file.path) && !isBackupMetadata(file.path) && !isKnownVersion(versions, file) ? file : undefined
   }
 
   const {gaps, runs} = await replicasByRun(autopilot, service)
-  const versions = new Map<string, FoundVersion[]>()
   let searched = 0
   for (const [index, replicas] of runs.entries()) {
     onProgress?.(index + 1, runs.length)
@@ -128,12 +138,13 @@ export async function searchFiles(
     searched++
   }
 
-  const warning = await markDeleted(autopilot, service, versions).match(
+  const unmarked = await markDeleted(autopilot, service, versions).match(
     () => undefined,
     ({message}) => `files that were deleted since the newest backup are not marked: ${message}`,
   )
   const matches = [...versions.keys()].sort().flatMap((path) => versions.get(path)!)
-  return ok({matches: deletedFirst(matches), searched, gaps, warning})
+  const moved = targetsOf(autopilot.settings, service).map((target) => formerAddressHint(autopilot, target))
+  return ok({matches: deletedFirst(matches), searched, gaps, warnings: compact([unmarked, ...moved])})
 }
 
 /** Sorts in place, and keeps the order otherwise. */
@@ -183,14 +194,16 @@ function readAny(
     .orElse((failed) => (replicas.length === 1 ? err(failed) : readAny(autopilot, service, replicas.slice(1), query)))
 }
 
+function isKnownVersion(versions: ReadonlyMap<string, readonly FoundVersion[]>, file: FileEntry): boolean {
+  const isSame = (other: FileEntry): boolean =>
+    file.type === 'directory' ? other.type === 'directory' : !differs(other, file)
+  return versions.get(file.path)?.some(isSame) === true
+}
+
 /** @param isOlder true if a newer backup was searched */
 function addVersion(versions: Map<string, FoundVersion[]>, file: FileEntry, backup: Backup, isOlder: boolean): void {
   const {modifiedAt, path, sha256, sizeBytes, type} = file
   const known = versions.get(path)
-  const isSame = (other: FileEntry): boolean =>
-    type === 'directory' ? other.type === 'directory' : !differs(other, file)
-  if (known?.some(isSame)) return
-
   const version = {path, type, sizeBytes, modifiedAt, sha256, backup, isDeleted: known?.[0]!.isDeleted ?? isOlder}
   if (known === undefined) versions.set(path, [version])
   else known.push(version)
@@ -203,19 +216,20 @@ function markDeleted(
   versions: ReadonlyMap<string, readonly FoundVersion[]>,
 ): ResultAsync<void, Failure> {
   // The host knows a name with U+FFFD by other bytes.
-  const isPlain = (path: string): boolean => /^\/[^\n\uFFFD]*$/.test(path)
+  const isPlain = (path: string): boolean => /^\/[^\0\uFFFD]*$/.test(path)
   const paths = [...versions.keys()].filter((path) => isPlain(path) && canRestoreInPlace(autopilot, service, {path}))
+  const program = {command: 'xargs', args: ['-0', 'sh', '-c', PRINT_GONE, 'sh'], host: service.host}
   return safeTry(async function* () {
-    if (paths.length === 0) return ok()
+    for (let start = 0; start < paths.length; start += PATHS_PER_REQUEST) {
+      const asked = paths.slice(start, start + PATHS_PER_REQUEST)
+      const input = `${asked.join('\0')}\0`
+      const output = yield* await autopilot.programs.within(HOST_TIMEOUT_MS, (programs) =>
+        programs.run(program, {input, mostBytes: Buffer.byteLength(input)}),
+      )
+      const gone = new Set(output.split('\0'))
+      for (const version of asked.flatMap((path) => versions.get(path)!)) version.isDeleted = gone.has(version.path)
 
-    const program = {command: 'sh', args: ['-c', PRINT_GONE], host: service.host}
-    const input = `${paths.join('\n')}\n`
-    const output = yield* await autopilot.programs.within(HOST_TIMEOUT_MS, (programs) =>
-      programs.run(program, {input, mostBytes: 16 * paths.length}),
-    )
-    const gone = new Set(output.split('\n').map(Number))
-    for (const [index, path] of paths.entries()) {
-      for (const version of versions.get(path)!) version.isDeleted = gone.has(index + 1)
+      collectGarbage()
     }
 
     return ok()

@@ -13,7 +13,7 @@ import {backupBefore, diffBackups} from '../../restore/browse/diff.js'
 import {download} from '../../restore/browse/download.js'
 import {FolderBrowser} from '../../restore/browse/folders.js'
 import {findPath} from '../../restore/browse/listing.js'
-import {canRestoreInPlace, isSearchable, searchFiles} from '../../restore/browse/search.js'
+import {canPutBack, canRestoreInPlace, isSearchable, searchFiles, type Match} from '../../restore/browse/search.js'
 import {chooseForRestore, optionsOf, type Choice, type Question} from '../../restore/choice.js'
 import type {Pages} from './actions.js'
 import {ChangesPage} from './pages/changes.js'
@@ -109,8 +109,12 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
 
       const {signal} = c.req.raw
       const found = pattern === '' ? undefined : yield* await searchFiles(fresh, service, pattern, {signal})
-      const canRestore = (file: {readonly path: string}) => canRestoreInPlace(fresh, service, file)
-      return ok({service: service.name, pattern, found, canRestore})
+      const actionFor = (match: Match) => {
+        if (match.isDeleted && canPutBack(fresh, service, match)) return 'restore'
+        return match.type !== 'directory' && canRestoreInPlace(fresh, service, match) ? 'restore-in-place' : undefined
+      }
+
+      return ok({service: service.name, pattern, found, actionFor})
     })
     return page.isOk() ? show(c, <SearchPage {...page.value} clock={clock()} />) : showError(c, page.error)
   })
@@ -123,7 +127,8 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
       const later = yield* chooseBackup(fresh, service, defined({id: c.req.query('backup')}))
       const earlier = yield* backupBefore(fresh, service, later)
       const diff = yield* diffBackups(fresh, service, {earlier, later, wanted: path})
-      const canRestore = (file: {readonly path: string}) => canRestoreInPlace(fresh, service, file)
+      const canRestore = (file: string) =>
+        earlier !== undefined && canPutBack(fresh, service, {backup: earlier, path: file})
       return ok({service: service.name, diff, path, canRestore})
     })
     return page.isOk() ? show(c, <ChangesPage {...page.value} clock={clock()} />) : showError(c, page.error)

@@ -8,8 +8,9 @@ import {
   type FolderChanges,
 } from '../../../autopilot/backup/changes/diff.js'
 import {chooseBackup} from '../../../autopilot/backup/lookup.js'
-import {backupFlags, chosenBackup, withCopies} from '../../../autopilot/cli/chosen-backup.js'
+import {backupFlags, chosenBackup, warnAboutSkipped, withCopies} from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
+import {limited, limitFlag} from '../../../autopilot/cli/file-limit.js'
 import type {Autopilot} from '../../../autopilot/core/autopilot.js'
 import type {ServiceSettings} from '../../../autopilot/core/settings/settings.js'
 import type {Backup} from '../../../autopilot/core/state/catalog-records.js'
@@ -84,6 +85,7 @@ export default class AutopilotBackupDiff extends AutopilotCommand {
     }),
     path: textFlag('Compare only this file or folder.', 'PATH'),
     'by-folder': Flags.boolean({description: 'Sum the changes by folder, with the most new data first.'}),
+    ...limitFlag,
     ...listFlags,
   }
 
@@ -103,6 +105,12 @@ export default class AutopilotBackupDiff extends AutopilotCommand {
     const context = {command: this, autopilot, service, flags}
     const chosen = await chosenBackup(context)
     const other = await this.namedBackup(autopilot, service, flags)
+    if (other?.run === chosen.run) {
+      const reason = flags.since === undefined ? 'they are the same backup' : `${labelOf(chosen)} is the last one`
+      this.fail('not-found', `${service.name} has no two backups to compare: ${reason}`, {
+        hint: prose`To list the backups: ${homelab`autopilot backup list ${service.name}`}`,
+      })
+    }
 
     this.progress.start(`compare the backups of ${service.name}`)
     const compared = withCopies(context, chosen, (replica) => {
@@ -119,6 +127,7 @@ export default class AutopilotBackupDiff extends AutopilotCommand {
     const second = other ?? earlier
     const doubts = second === undefined ? [] : backupWarnings(second, autopilot.timing.now(), later.place)
     for (const doubt of doubts) await this.warning(doubt)
+    if (other === undefined && earlier !== undefined) await warnAboutSkipped(context, earlier, later.time - 1)
 
     const result = {service: service.name, ...(earlier && {earlier: summaryOf(earlier)}), later: summaryOf(later)}
     const headline =
@@ -131,7 +140,7 @@ export default class AutopilotBackupDiff extends AutopilotCommand {
       nameKey: 'path',
     }
     if (!flags['by-folder']) {
-      const {files} = diff
+      const files = await limited(this, diff.files, flags.limit)
       return this.present({...result, files, totals}, {...view, rows: files, columns: FILE_COLUMNS})
     }
 

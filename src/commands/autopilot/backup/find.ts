@@ -1,24 +1,27 @@
 import {Args} from '@oclif/core'
 import {backupWarnings, shortBackupId} from '../../../autopilot/backup/catalog/selection.js'
 import {removedServices} from '../../../autopilot/backup/removed.js'
+import {warnAboutLosses} from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
+import {limited, limitFlag} from '../../../autopilot/cli/file-limit.js'
 import {restoreLine} from '../../../autopilot/cli/restore-line.js'
 import {unusedFolder} from '../../../autopilot/cli/unused-folder.js'
 import type {Autopilot} from '../../../autopilot/core/autopilot.js'
 import type {ServiceSettings} from '../../../autopilot/core/settings/settings.js'
 import {
-  canRestoreInPlace,
+  canPutBack,
   deletedFirst,
   isSearchable,
   searchFiles,
   type Match,
 } from '../../../autopilot/restore/browse/search.js'
+import {CommandError} from '../../../cli/command-error.js'
 import {listFlags} from '../../../cli/flags.js'
 import {asBytes, asTime, asYes} from '../../../cli/output/human.js'
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
 import {defined} from '../../../domain/defined.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
-import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
+import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {formatDate} from '../../../domain/time/format.js'
 
@@ -40,13 +43,13 @@ export default class AutopilotBackupFind extends AutopilotCommand {
     service: Args.string({description: 'Service names. Default: all services with files.', ignoreStdin: true}),
   }
   static override strict = false
-  static override flags = listFlags
+  static override flags = {...limitFlag, ...listFlags}
 
   protected override readonly queryKind = 'list'
   protected override readonly memoryFallbackNote = 'this command continues, but is not recorded'
 
   async run() {
-    const {args, argv} = await this.parse(AutopilotBackupFind)
+    const {args, argv, flags} = await this.parse(AutopilotBackupFind)
     const {pattern} = args
     if (pattern.trim() === '') this.fail('usage', 'the pattern is empty', {hint: "To list all files, use '*'"})
 
@@ -62,8 +65,7 @@ export default class AutopilotBackupFind extends AutopilotCommand {
       const onProgress = (number: number, total: number): void =>
         this.progress.update(`search the backups of ${service.name}`, (number - 1) / total, `${number} of ${total}`)
       const found = await this.unwrap(searchFiles(autopilot, service, pattern, {onProgress}))
-      for (const gap of found.gaps) await this.warning(`${service.name}: ${gap}`)
-      if (found.warning !== undefined) await this.warning(`${service.name}: ${found.warning}`)
+      for (const text of [...found.gaps, ...found.warnings]) await this.warning(`${service.name}: ${text}`)
       if (found.gaps.length > 0) this.endWith(EXIT_CODES.partial)
 
       matches = [...matches, ...found.matches]
@@ -71,7 +73,8 @@ export default class AutopilotBackupFind extends AutopilotCommand {
     }
 
     this.progress.stop()
-    const [first] = deletedFirst(matches)
+    matches = await limited(this, deletedFirst(matches), flags.limit)
+    const [first] = matches
     const owner = services.find(({name}) => name === first?.backup.service)
     const rows = matches.map((match) => rowOf(match))
     return this.present(rows, {
@@ -98,7 +101,7 @@ export default class AutopilotBackupFind extends AutopilotCommand {
     const services =
       names.length === 0
         ? [...(await this.services([])), ...removedServices(autopilot)]
-        : await this.restorableServices(names)
+        : await this.restorableServices(names).catch((error: unknown) => this.explainArguments(error))
     const guests = services.filter((service) => !isSearchable(autopilot, service)).map(({name}) => name)
     if (names.length > 0 && guests.length > 0) {
       this.fail('usage', `the disks of guests are not searched: ${guests.join(', ')}`, {
@@ -110,13 +113,26 @@ export default class AutopilotBackupFind extends AutopilotCommand {
     return services.filter((service) => isSearchable(autopilot, service))
   }
 
+  /** Ends the command. An unknown service is often a pattern in the wrong place, or one that the shell has expanded. */
+  private explainArguments(error: unknown): never {
+    if (!(error instanceof CommandError) || error.failure.kind !== 'not-found') throw error
+
+    const hint = sentences(
+      error.failure.hint,
+      'The pattern comes before the services, and needs quotes if it has * or ?',
+    )
+    return this.fail({...error.failure, hint})
+  }
+
   /** Returns the command that restores a match without overwriting anything, and warns if its backup is doubtful. */
   private async nextStep(autopilot: Autopilot, service: ServiceSettings, match: Match): Promise<Prose> {
     const {backup, isDeleted, path} = match
     for (const doubt of backupWarnings(backup, autopilot.timing.now(), backup.place)) await this.warning(doubt)
 
+    if (!isDeleted) await warnAboutLosses({command: this, autopilot, service}, backup)
+
     const {cwd} = this.runtime
-    const isPutBack = isDeleted && canRestoreInPlace(autopilot, service, match)
+    const isPutBack = isDeleted && canPutBack(autopilot, service, match)
     const to = isPutBack ? undefined : unusedFolder(autopilot, service, cwd)
     const command = restoreLine(service.name, backup.id, {from: backup.place, path, to}, cwd)
     return prose`${isPutBack ? 'To put the first one back' : 'To restore the first one to a new folder'}: ${command}`

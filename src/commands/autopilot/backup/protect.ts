@@ -3,7 +3,7 @@ import {shortBackupId} from '../../../autopilot/backup/catalog/selection.js'
 import {knownBackups} from '../../../autopilot/backup/lookup.js'
 import {protectBackup} from '../../../autopilot/backup/protect.js'
 import {releaseCommand} from '../../../autopilot/backup/protections.js'
-import {backupFlags, chosenBackup} from '../../../autopilot/cli/chosen-backup.js'
+import {backupFlags, chosenBackup, warnAboutLosses} from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {primaryTarget} from '../../../autopilot/core/settings/target.js'
 import {dryRunFlag} from '../../../cli/flags.js'
@@ -35,6 +35,8 @@ export default class AutopilotBackupProtect extends AutopilotCommand {
     const service = (await this.restorableServices([args.service]))[0]!
     const autopilot = await this.open()
     const backup = await chosenBackup({command: this, autopilot, service, flags})
+    if (!flags.off) await warnAboutLosses({command: this, autopilot, service}, backup)
+
     const isDryRun = flags['dry-run']
     const isChanged = await this.unwrap(protectBackup(autopilot, {service, backup, isProtected: !flags.off, isDryRun}))
 

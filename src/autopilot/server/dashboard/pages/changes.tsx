@@ -16,7 +16,8 @@ interface ChangesProps {
   readonly diff: BackupDiff
   /** The only folder that was compared. */
   readonly path: string | undefined
-  readonly canRestore: (file: {readonly path: string}) => boolean
+  /** True if a deleted file can be put back. */
+  readonly canRestore: (path: string) => boolean
   readonly clock: PageClock
 }
 
@@ -77,7 +78,7 @@ export function ChangesPage({canRestore, clock, diff, path: scope, service}: Cha
                   </td>
                   <td class="number">{sizeBytes !== undefined && formatSize(sizeBytes)}</td>
                   <td class="number">
-                    {change === 'deleted' && canRestore({path}) && (
+                    {change === 'deleted' && canRestore(path) && (
                       <a href={actionUrl(service, 'restore', {backup: earlier!.id, ...selectionFields([path])})}>
                         Restore
                       </a>

@@ -16,21 +16,24 @@ interface SearchProps {
   readonly pattern: string
   /** Undefined if the pattern is empty. */
   readonly found: SearchResult | undefined
-  readonly canRestore: (match: Match) => boolean
+  /** Returns the action that restores a match at its own path, if there is one. */
+  readonly actionFor: (match: Match) => 'restore-in-place' | 'restore' | undefined
   readonly clock: PageClock
 }
 
 /** Lists the versions of the files with a name. Its restore links only open a preview, which the user then confirms. */
 export function SearchPage({found, ...props}: SearchProps) {
   const {pattern, service} = props
-  const {gaps = [], matches = [], searched = 0, warning} = found ?? {}
+  const {gaps = [], matches = [], searched = 0, warnings = []} = found ?? {}
   return (
     <Page title={`Find a file of ${service}`} section="/">
       <h1>
         Find a file of <a href={servicePath(service)}>{service}</a>
       </h1>
       <SearchForm service={service} pattern={pattern} />
-      {[...gaps, warning].map((text) => text && <p>Warning: {text}</p>)}
+      {[...gaps, ...warnings].map((text) => (
+        <p>Warning: {text}</p>
+      ))}
       {found && (
         <p class="quiet">
           {counted(matches.length, 'result')} in {counted(searched, 'backup')}.
@@ -66,8 +69,9 @@ export function SearchPage({found, ...props}: SearchProps) {
   )
 }
 
-function MatchRow({canRestore, clock, match, service}: Omit<SearchProps, 'found'> & {readonly match: Match}) {
+function MatchRow({actionFor, clock, match, service}: Omit<SearchProps, 'found'> & {readonly match: Match}) {
   const {backup, isDeleted, modifiedAt, path, sizeBytes, type} = match
+  const action = actionFor(match)
   const selection = {backup: backup.id, ...selectionFields([path])}
   return (
     <tr>
@@ -82,9 +86,7 @@ function MatchRow({canRestore, clock, match, service}: Omit<SearchProps, 'found'
       <td class="number">{sizeBytes !== undefined && formatSize(sizeBytes)}</td>
       <td class="number">
         <a href={pageUrl(service, 'download', backup.id, path)}>Download</a>{' '}
-        {canRestore(match) && (isDeleted || type !== 'directory') && (
-          <a href={actionUrl(service, isDeleted ? 'restore' : 'restore-in-place', selection)}>Restore</a>
-        )}
+        {action && <a href={actionUrl(service, action, selection)}>Restore</a>}
       </td>
     </tr>
   )

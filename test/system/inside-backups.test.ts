@@ -1,3 +1,4 @@
+import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
@@ -5,6 +6,7 @@ import fc from 'fast-check'
 import {chooseBackup} from '../../src/autopilot/backup/lookup.js'
 import {backupBefore, diffBackups} from '../../src/autopilot/restore/browse/diff.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
+import {FolderSite} from '../helpers/autopilot/folder-site.js'
 import {expectOk} from '../helpers/result.js'
 import {scaled} from '../helpers/rounds/scale.js'
 
@@ -98,4 +100,20 @@ describe('the changes between backups', () => {
       })
     }
   }
+})
+
+describe('a search for a deleted database', () => {
+  let site: FolderSite
+  before(() => (site = new FolderSite()))
+  after(() => site.remove())
+
+  it('find restores an SQLite file to a folder, because it cannot be put back', async () => {
+    execFileSync('sqlite3', [site.at('photos/notes.db'), 'create table notes (text)'])
+    await site.homelab('autopilot', 'backup', 'run')
+    fs.rmSync(site.at('photos/notes.db'))
+    const {stdout} = await site.homelab('autopilot', 'backup', 'find', 'notes')
+    const restored = await site.homelab(.../: homelab (.*)/.exec(stdout)![1]!.split(' '))
+    expect(restored.exitCode, restored.stderr).to.equal(0)
+    expect(fs.readdirSync(site.at('photos-restored'))).to.deep.equal(['notes.db'])
+  })
 })

@@ -242,7 +242,8 @@ describe('dashboard', () => {
     const routes = guardedRoutes()
     expect(routes.map(({method, path}) => `${method} ${path}`)).to.have.members(Object.keys(ROUTE_SCOPES))
     for (const {example, method, path} of routes) {
-      const isAction = method !== 'GET' || /\/(?:do|download|files|log|report|screenshot|versions)\b/.test(path)
+      const isAction =
+        method !== 'GET' || /\/(?:changes|do|download|files|find|log|report|screenshot|versions)\b/.test(path)
       const allowed = path === '/metrics' ? SCOPES : isAction ? ['act'] : ['view', 'act']
       for (const scope of SCOPES) {
         for (const verb of method === 'GET' ? ['GET', 'HEAD'] : [method]) {

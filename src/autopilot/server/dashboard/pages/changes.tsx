@@ -74,7 +74,7 @@ export function ChangesPage({canRestore, clock, diff, path: scope, service}: Cha
                 <tr>
                   <td class="text">
                     {change === 'changed' ? <a href={pageUrl(service, 'versions', later.id, path)}>{path}</a> : path}{' '}
-                    <State tone={change === 'deleted' ? 'warn' : 'idle'}>{change}</State>
+                    {change === 'deleted' ? <State tone="warn">deleted</State> : <span class="quiet">{change}</span>}
                   </td>
                   <td class="number">{sizeBytes !== undefined && formatSize(sizeBytes)}</td>
                   <td class="number">

@@ -141,6 +141,13 @@ describe('a deployed autopilot', () => {
     expect((await homelab.run('autopilot restore dns --to nas:/srv/out')).stdout).to.contain('--to=nas:/srv/out')
   })
 
+  it('find, diff and protect are forwarded, with their patterns and paths unchanged', async () => {
+    program('echo "$@"')
+    for (const line of ['find * dns', 'diff dns --path=etc --since=2d', 'protect dns --off']) {
+      expect((await homelab.run(`autopilot backup ${line}`)).stdout).to.equal(`autopilot backup ${line}\n`)
+    }
+  })
+
   it('recover without a source is forwarded from every system, and asks nothing here', async () => {
     program('echo "$@"; exit 9')
     for (const platform of ['linux', 'darwin'] as const) {

@@ -72,7 +72,7 @@ export function restoreWrites(prepared: PreparedRestore): TaskWrites {
 
 /**
  * Decides before a restore whether it fits, and whether it may be stopped
- * (docs/guides/cluster/snapshots-and-backups.md, "If space is tight").
+ * (docs/concepts/restore-space.md).
  */
 export class RestoreSpaceCheck extends Service {
   private size: Promise<DataSize | undefined> | undefined

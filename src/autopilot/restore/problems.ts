@@ -51,7 +51,7 @@ export interface Scope {
   readonly isMissingOnly?: boolean | undefined
 }
 
-/** Lists the reasons why only the user may choose a backup. The rules are in docs/guides/backup/findings.md. */
+/** Lists the reasons why only the user may choose a backup. The rules are in docs/concepts/backups.md. */
 export function doubtsAbout(backup: Backup, evidence: Evidence, scope: Scope): Problem[] {
   const {failedTest, findings, history} = evidence
   const older = history.filter((other) => isNewer(backup, other))

@@ -6,7 +6,7 @@ import {dryRunFlag} from '../../cli/flags.js'
 import {markAsPreviews, showResults} from '../../cli/output/results.js'
 
 export default class AutopilotAck extends AutopilotCommand {
-  static override summary = 'Acknowledge a notice and release its held backup.'
+  static override summary = 'Close one expected notice and release its held backup. New losses are still reported.'
   static override description = [
     'Closes a notice that `homelab autopilot status` lists, such as deleted files. All checks stay active, so a further loss opens a new notice.',
     'If the notice holds a backup, the retention policy may delete that backup after the next backup run. Restore anything that you still need first.',

@@ -14,7 +14,7 @@ import {fail} from '../../domain/failure.js'
 import {homelab, joinProse, prose} from '../../domain/text/advice.js'
 
 export default class AutopilotIgnore extends AutopilotCommand {
-  static override summary = 'Declare the cause of a finding intended, in the config file.'
+  static override summary = 'Stop reporting a finding permanently, by adding an exception to the config file.'
   static override description = [
     'Adds the folder of a finding to the `volatile` list of its service, or a missing disk or mount to `not_backed_up`. Comments in the config file are kept. All findings that the entry covers are listed. Notices are then acknowledged, which releases their held backups, and problems end with the next backup.',
     'A finding of the backup audit, or about a full disk in a guest, goes to `audit.ignore` of the context, with its guests and its reason. Another guest or another reason is still reported.',

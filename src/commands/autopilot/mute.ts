@@ -4,7 +4,7 @@ import {durationFlag} from '../../cli/flags.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 
 export default class AutopilotMute extends MuteCommand {
-  static override summary = 'Mute alerts for a service, node or storage.'
+  static override summary = 'Pause the alerts for a service, node or storage. Its findings stay open.'
   static override description = [
     'By default, the alerts of a service stay muted until the service recovers. To mute alerts for a fixed time, use --for.',
     'To list all muted alerts, run `homelab autopilot mute` without arguments. To end a mute early, use `homelab autopilot unmute`.',

@@ -7,6 +7,7 @@ const TASKS = ['1', '2'].map((pid) => `UPID:pve1:0000000${pid}:00000001:65000000
 
 /** What to type after a command, besides a selection of guests. */
 const WORDS: Readonly<Record<string, readonly string[]>> = {
+  'autopilot:add:updates': ['--all', '--strategy', 'apt'],
   'autopilot:backup:run': [],
   'proxmox:backup:delete': ['git@latest', 'dns@latest'],
   'proxmox:backup:prune': ['--keep-last', '1'],

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Unpacks Docker, containerd and buildx from Debian unstable into a folder. They run on Debian 12 with its own runc.
+# Unpacks Docker, containerd, Compose and buildx from Debian unstable into a folder. They run on Debian 12 with its own runc.
 # apt gets sources and lists of its own, so that the machine's stay unchanged.
 #
 #     scripts/test/current-docker.sh FOLDER
@@ -31,13 +31,13 @@ options=(
   -o "APT::Sandbox::User=$(id -un)"
 )
 apt-get "${options[@]}" update
-apt-get "${options[@]}" download docker.io docker-cli containerd docker-buildx
+apt-get "${options[@]}" download docker.io docker-cli containerd docker-buildx docker-compose
 for package in *.deb; do
   dpkg-deb --extract "$package" root
 done
 
 # One day, these programs may need a newer C library than this machine has.
-for program in sbin/dockerd bin/docker bin/containerd; do
+for program in sbin/dockerd bin/docker bin/containerd bin/docker-compose; do
   "root/usr/$program" --version
 done
 mv root/usr "$target"

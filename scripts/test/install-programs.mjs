@@ -126,15 +126,11 @@ if (!existsSync(`${currentRestic}/bin/restic`) && run('command -v micromamba')) 
 }
 
 // Debian's stable Docker lacks the containerd image store, which new installations use.
+// Compose comes with it, because Debian's stable Compose 1.29 fails with a current Docker.
 const currentDocker = fileURLToPath(new URL('../../node_modules/.cache/docker', import.meta.url))
 const unpackDocker = fileURLToPath(new URL('current-docker.sh', import.meta.url))
 if (!existsSync(currentDocker) && !run(`'${unpackDocker}' '${currentDocker}'`)) {
   process.stderr.write('Cannot unpack a current Docker. The tests use the one on the PATH.\n')
-}
-
-const currentCompose = fileURLToPath(new URL('../../node_modules/.cache/compose', import.meta.url))
-if (!existsSync(`${currentCompose}/bin/docker-compose`) && !installFromConda(currentCompose, 'docker-compose>=5')) {
-  process.stderr.write('Cannot install a current Compose with micromamba. The tests use the one on the PATH.\n')
 }
 
 const windowsNode = fileURLToPath(new URL('../../node_modules/.cache/windows-node', import.meta.url))

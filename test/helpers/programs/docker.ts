@@ -10,13 +10,8 @@ import type {Suite} from 'mocha'
 import {removeFolder} from '../files/remove-folder.js'
 import {freePort} from '../network/free-port.js'
 
-/** Where scripts/test/install-programs.mjs unpacks the current programs. */
-const CACHE = fileURLToPath(new URL('../../../node_modules/.cache', import.meta.url))
-const CURRENT_DOCKER = `${CACHE}/docker`
-const CURRENT_PLUGINS = [
-  `${CACHE}/compose/bin/docker-compose`,
-  `${CURRENT_DOCKER}/libexec/docker/cli-plugins/docker-buildx`,
-]
+/** Where scripts/test/install-programs.mjs unpacks the current Docker, with Compose and buildx. */
+const CURRENT_DOCKER = fileURLToPath(new URL('../../../node_modules/.cache/docker', import.meta.url))
 
 /** Shell script that runs Compose in the folder `$0`. */
 export const COMPOSE = `cd "$0" && if docker compose version >/dev/null 2>&1; then docker compose "$@"; else docker-compose "$@"; fi`
@@ -151,13 +146,14 @@ export class TestDocker {
   }
 
   private linkPlugins(): void {
-    if (!this.usesContainerd) process.stderr.write("There is no current Docker, so this test uses the machine's.\n")
+    if (!this.usesContainerd) {
+      process.stderr.write("There is no current Docker, so this test uses the machine's.\n")
+      return
+    }
 
     fs.mkdirSync(this.at('config/cli-plugins'), {recursive: true})
-    for (const plugin of CURRENT_PLUGINS) {
-      const name = path.basename(plugin)
-      if (fs.existsSync(plugin)) fs.symlinkSync(plugin, this.at(`config/cli-plugins/${name}`))
-      else process.stderr.write(`There is no current ${name}, so this test uses the machine's.\n`)
+    for (const name of ['docker-buildx', 'docker-compose']) {
+      fs.symlinkSync(`${CURRENT_DOCKER}/libexec/docker/cli-plugins/${name}`, this.at(`config/cli-plugins/${name}`))
     }
   }
 

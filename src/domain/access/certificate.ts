@@ -9,7 +9,7 @@ export interface Certificate {
 interface CertificateRequest {
   /** Distinguished name of the subject, e.g. `CN=pve1, O=Lab`. */
   readonly subject: string
-  /** Host names and IP addresses. */
+  /** Host names and IP addresses. A certificate authority has none. */
   readonly hosts: readonly string[]
   /** Milliseconds since the epoch. */
   readonly now: number
@@ -28,6 +28,9 @@ export async function selfSignedCertificate({days, hosts, now, subject}: Certifi
   x509.cryptoProvider.set(webcrypto as never)
   const algorithm = {name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256'}
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify'])
+  const names = hosts.map((value) => ({type: IP.test(value) ? ('ip' as const) : ('dns' as const), value}))
+  // RFC 5280, section 4.2.1.6, forbids an empty list, and current versions of Node throw when they read one.
+  const alternativeNames = names.length > 0 ? [new x509.SubjectAlternativeNameExtension(names)] : []
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber: Buffer.from(webcrypto.getRandomValues(new Uint8Array(8)))
       .toString('hex')
@@ -40,7 +43,7 @@ export async function selfSignedCertificate({days, hosts, now, subject}: Certifi
     extensions: [
       new x509.BasicConstraintsExtension(false),
       new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
-      new x509.SubjectAlternativeNameExtension(hosts.map((value) => ({type: IP.test(value) ? 'ip' : 'dns', value}))),
+      ...alternativeNames,
     ],
   })
   const cert = certificate.toString('pem')

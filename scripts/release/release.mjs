@@ -125,7 +125,7 @@ for (const platform of PLATFORMS) {
 
 for (const architecture of PROCESSORS) {
   debianPackage(architecture)
-  // The number of threads would change the output.
+  // The Docker image and `autopilot deploy` need the plain file too. The number of threads would change the output.
   run('xz', '-1', '--threads=1', '--keep', binaryFile(`linux-${architecture}`))
   // macOS has no xz.
   run('gzip', '--no-name', binaryFile(`darwin-${architecture}`))
@@ -133,11 +133,8 @@ for (const architecture of PROCESSORS) {
 
 run(process.execPath, 'scripts/release/pack.mjs', release)
 fs.writeFileSync(path.join(release, 'install.sh'), installer, {mode: 0o755})
-// The uncompressed binaries stay for the Docker image and `autopilot deploy`.
-const unpublished = PROCESSORS.map((architecture) => binaryName(`linux-${architecture}`))
 const sums = fs
   .readdirSync(release)
-  .filter((file) => !unpublished.includes(file))
   .sort()
   .map(
     (file) =>

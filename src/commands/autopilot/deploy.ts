@@ -101,7 +101,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
 
   /** Deploys the container's own config, and saves it as `file`. */
   private async deployCopy(name: string, container: Guest, file: string, flags: DeployFlags): Promise<object> {
-    this.unwrap(programFor(flags.program, this.config.root, this.runtime.cwd))
+    this.unwrap(programFor(flags.program, this.config, this.runtime.cwd))
     const parts = await this.parts(flags)
     await this.unwrap(checkSshLogins(parts, {node: container.node, isNew: false}, []))
 
@@ -130,7 +130,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
     copy?: Adoption,
   ): Promise<object> {
     const {config, prompt, runtime, signal, environment} = this
-    const program = this.unwrap(programFor(flags.program, config.root, runtime.cwd))
+    const program = this.unwrap(programFor(flags.program, config, runtime.cwd))
     const [pve, settings, options] = [await this.pve(), await this.settingsWithGuests(), applyOptions(this, flags)]
     const input = {prompt, runtime, signal, environment}
     const guest = Object.fromEntries(Object.entries(flags).filter(([flag]) => flag in CONTAINER_FLAGS))

@@ -1,5 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
+import type {Config} from '@oclif/core'
 import {errAsync, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {readContainerCreate} from '../../../cli/create/container.js'
 import {newGuestText} from '../../../cli/create/preview-text.js'
@@ -110,9 +111,14 @@ function existingStep(container: ExistingGuest): string {
  * Returns the path of the standalone Linux binary to deploy: the value of `--program`, or else the running binary.
  * Fails with `usage` if there is none or it is not for Linux x86-64, and with `not-found` if it cannot be read.
  */
-export function programFor(named: string | undefined, root: string, cwd: string): Result<string, Failure> {
+export function programFor(
+  named: string | undefined,
+  {root, version}: Pick<Config, 'root' | 'version'>,
+  cwd: string,
+): Result<string, Failure> {
   const hint =
-    'Add --program FILE to the same command. Use homelab-linux-amd64 of the same version (node scripts/release/standalone.mjs linux-amd64 builds it)'
+    `Download homelab-linux-amd64 (without .xz) from the release page of version ${version}, and pass it with --program FILE. ` +
+    'In a clone, build it instead: node scripts/release/standalone.mjs linux-amd64'
   if (named === undefined && !root.startsWith('/$bunfs/')) {
     return fail('usage', 'missing --program: the container needs the standalone homelab binary for Linux', {hint})
   }

@@ -48,7 +48,7 @@ interface Proof {
 
 /** True if the running program is the standalone binary that the autopilot's container needs. */
 export function hasProgram({config, runtime}: BaseCommand): boolean {
-  return programFor(undefined, config.root, runtime.cwd).isOk()
+  return programFor(undefined, config, runtime.cwd).isOk()
 }
 
 /** Asks whether to make the first backup and where to run the daemon, unless the flags have answered that. */

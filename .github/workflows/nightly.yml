@@ -4,7 +4,6 @@ on:
   schedule:
     - cron: '23 2 * * *'
   workflow_dispatch:
-  workflow_call:
 
 permissions:
   contents: read
@@ -47,7 +46,7 @@ jobs:
           curl --fail --silent --show-error --output /tmp/node.exe https://nodejs.org/dist/latest-v22.x/win-x64/node.exe
           echo WINDOWS_NODE=/tmp/node.exe >>"$GITHUB_ENV"
       - run: npm run test:long -- ${{ matrix.part }}
-        # A release runs the usual rounds. Each night searches further, with a new seed.
+        # A run by hand has the usual rounds. Each night searches further, with a new seed.
         env:
           SOAK_SCALE: ${{ github.event_name == 'schedule' && 10 || 1 }}
           SOAK_SEED: ${{ github.event_name == 'schedule' && github.run_id || 1 }}

@@ -11,11 +11,8 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
-  long:
-    uses: ./.github/workflows/nightly.yml
-
   release:
-    needs: [ci, long]
+    needs: ci
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

@@ -62,7 +62,4 @@ jobs:
           gh release download "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --pattern '*.tgz' --pattern SHA256SUMS
           sha256sum --check --ignore-missing SHA256SUMS
       - name: Publish the package
-        env:
-          # npm uses the token only if trusted publishing is not set up.
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
         run: npm publish ./homelab-*.tgz --provenance --access public

@@ -11,7 +11,7 @@ import {ESXI_BACKUP_MODES, esxiHostname} from './settings.js'
 export const esxi: ServiceKind = {
   type: 'esxi',
   description:
-    'A virtual machine on an ESXi 7 or 8 host. The backup of an ESXi VM contains its disks, its `.vmx` file and its NVRAM. The built-in health check tests that the VM is running.',
+    'A virtual machine on an ESXi 7 or 8 host (experimental). The backup of an ESXi VM contains its disks, its `.vmx` file and its NVRAM. The built-in health check tests that the VM is running.',
   settings: {
     esxi_host: optional(text, 'Name of the entry in `esxi_hosts` on which the VM runs. Default: the only entry.'),
     vm: optional(text, 'Name of the VM on its ESXi host. Default: the name of the service.'),

@@ -23,7 +23,7 @@ const {exclude, host, post, pre, volatile} = fileSettings
 export const unraid: ServiceKind = {
   type: 'unraid',
   description:
-    'An Unraid server. The backup of an `unraid` service contains the boot device. The built-in health check tests the array, each disk and the last parity check. All other services with the same `host` depend on the `unraid` service.',
+    'An Unraid server (experimental). The backup of an `unraid` service contains the boot device. The built-in health check tests the array, each disk and the last parity check. All other services with the same `host` depend on the `unraid` service.',
   settings: {exclude, host, post, pre, volatile},
   withoutFiles: 'to back up other files, add a second service of type generic',
   system: {

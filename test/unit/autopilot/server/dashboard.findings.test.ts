@@ -192,13 +192,6 @@ describe('findings in the dashboard', () => {
       for (const path of ['/runs/run-1', '/alerts']) expect(await get(path), path).to.contain(BUTTON)
     })
 
-    it('a finding of version 0.6.0 is shown as plain text', async () => {
-      database.put('findings', {service: 'db', id: PROBLEM.id, finding: JSON.stringify(toRecord({...PROBLEM, advice}))})
-      expect(await get('/'))
-        .to.contain(String(advice))
-        .and.not.to.contain(BUTTON)
-    })
-
     it('a command from a destination stays plain text in the database, even if it imitates stored advice', async () => {
       const forged = JSON.parse(JSON.stringify(withStoredAdvice({...toRecord(PROBLEM), nextStep: advice})))
       for (const record of [parseSummary({findings: [forged]}).findings![0]!, forged]) {

@@ -13,7 +13,7 @@ export interface SnapshotRow extends Snapshot {
   readonly guest?: string
   readonly type: GuestType
   readonly node: string
-  /** Always false. Scripts for 0.2.0 use it to skip a row for the guest's current state. */
+  /** Always false. Proxmox VE lists the guest's current state as a snapshot, but it gets no row here. */
   readonly current: false
   /** True if the guest's current state is based on this snapshot. */
   readonly parentOfCurrent: boolean

@@ -140,7 +140,7 @@ describe('alerts', () => {
 
   it('advice with two commands keeps the first command and the other sentences', () => {
     const advice = prose`The node is empty. To fix it: ${homelab`doctor`}. To continue: ${homelab`autopilot resume 1`}\nAsk Ann`
-    // Version 0.6.0 stored plain text. Another body would count as a new problem, and repeat the alert.
+    // A finding from a receipt has plain text. Another body would count as a new problem, and repeat the alert.
     expect(alertAdvice(String(advice))).to.deep.equal({...alertAdvice(advice), step: undefined})
     expect(alertAdvice(advice)).to.deep.equal({
       explanations: ['The node is empty.', 'Ask Ann'],

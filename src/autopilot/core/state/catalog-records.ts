@@ -222,7 +222,7 @@ export interface FindingDraft extends Finding<FindingCode> {
   readonly holds?: readonly Hold[]
   /** How the user can declare the cause intended. Absent if no setting can. */
   readonly ignore?: IgnoreRule
-  /** How many files of a folder were affected, and how. Absent in receipts, and in records of 0.6.0 and earlier. */
+  /** How many files of a folder were affected, and how. Absent in receipts. */
   readonly loss?: {readonly files: number; readonly how: 'deleted or overwritten' | 'lost' | 'overwritten'}
   /** Set for the code `audit`. */
   readonly audit?: AuditDetails

@@ -1,8 +1,8 @@
 import {Advice} from '../../../domain/text/advice.js'
 
 /**
- * The fields of a stored record hold plain text, which every version can read. The commands are listed beside them, at
- * the top level, where no data from a destination or a server can put a key.
+ * The fields of a stored record hold plain text. The commands are listed beside them, at the top level, where no data
+ * from a destination or a server can put a key.
  */
 interface StoredAdvice {
   readonly $advice?: readonly {readonly field: string; readonly parts: Advice['parts']}[] | undefined

@@ -144,8 +144,7 @@ export class Deployment {
         () => this.#key.authorize(inside, container, needs.value).map((found) => problems.push(...found)),
       ],
       ['record the deployment', async () => recordDeployment(environment, {...this.identity, digest})],
-      // Wait for running jobs again before the restart, because old autopilot versions keep starting new jobs during a
-      // deployment.
+      // The block on new jobs expires during a slow deployment, so wait for running jobs again before the restart.
       this.waitStep(inside),
       [
         'start the autopilot',

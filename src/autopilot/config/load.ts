@@ -124,7 +124,6 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
         schema: autopilotSchema,
         knownKeys: (at) => keysAt(autopilotSchema, at),
         remedyAt: remedyFor,
-        replacementAt: (at) => REMOVED_KEYS[at.join('.').replace(/^global\./, '')],
         crossChecks,
       }),
     )
@@ -373,10 +372,6 @@ function servicesIn(
     )
     .map(({values}) => values)
 }
-
-const REMOVED_KEYS = dictionary<string>({
-  'backup.destinations': 'move the entries to backup.copies; rename path to root, and replace type with name',
-})
 
 const OTHER_HYPERVISORS = 'add an ESXi host under "esxi_hosts", and VMs on other hypervisors under "services"'
 

@@ -9,8 +9,6 @@ export interface Vocabulary {
   readonly knownKeys: (path: readonly PropertyKey[]) => readonly string[]
   /** Returns the hint on how to write the value at a path. If undefined, the hint is derived from the schema. */
   readonly remedyAt: (path: readonly PropertyKey[]) => string | undefined
-  /** Returns what to do instead, if the key at a path was removed from the format. */
-  readonly replacementAt?: (path: readonly PropertyKey[]) => string | undefined
   /** Replaces the standard explanation of an unknown key in the map at a path. */
   readonly unknownKey?: (key: string, path: readonly PropertyKey[]) => Omit<Violation, 'path'>
   /** True if the messages of the schema's own checks are hints for the user. */
@@ -86,9 +84,6 @@ export function violationsOf(issue: $ZodIssue, root: unknown, form: Vocabulary):
 }
 
 function unknownKey(key: string, path: readonly PropertyKey[], form: Vocabulary): Omit<Violation, 'path'> {
-  const remedy = form.replacementAt?.([...path, key])
-  if (remedy !== undefined) return {message: 'is no longer supported', remedy}
-
   const known = form.knownKeys(path)
   const near = closest(key, known)
   return {

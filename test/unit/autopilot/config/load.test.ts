@@ -65,14 +65,6 @@ describe('the autopilot config file', () => {
     expect(expectOk(loaded).restoreTests.includesDuration).to.equal(false)
   })
 
-  it('a removed key is refused with its replacement, also under global', async () => {
-    expect(await problems('backup: {destinations: [{type: nfs, path: /mnt/nas}]}')).to.deep.equal([
-      '1:10 backup.destinations: is no longer supported (move the entries to backup.copies; rename path to root, and replace type with name)',
-    ])
-    const [problem] = await problems('global: {backup: {destinations: []}}')
-    expect(problem).to.contain('destinations: is no longer supported (move')
-  })
-
   it('a cluster switch causes a warning only for a value that the autopilot does not follow', async () => {
     const sample = fs.readFileSync(path.join(SAMPLES, 'cluster-node-paths.yaml'), 'utf8')
     expect(expectOk(await load(sample.replace('updates: 1', 'updates: 2'))).warnings).to.deep.equal([

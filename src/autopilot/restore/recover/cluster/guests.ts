@@ -93,7 +93,8 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
     }))
     const mapping = compact(placed.map(({mapped}) => mapped))
     const bridges = bridgesOf(guest).map((from) => [from, context.network.bridge(guest.node, from)] as const)
-    const {manual, without} = await checkLines(guest, subject, hostOf(node, context))
+    const existing = occupant?.isRestoring === false ? occupant.config : {}
+    const {manual, without} = await checkLines(guest, subject, hostOf(node, context), existing)
 
     let reason: Note | undefined
     const warnings = survivorTexts(type, fates).map((message): Note => ({subject, message}))
@@ -207,7 +208,7 @@ function guestWithSameVmid(saved: SavedGuest, reader: ClusterReader) {
     // restore task running even if the recovery that started it was killed.
     const isRestoring = guest.type === saved.type && isPlaceholder(config)
     const isSame = isRestoring || (guest.type === saved.type && isRecovered(saved, config))
-    return ok({guest, isRestoring, isSame})
+    return ok({guest, config, isRestoring, isSame})
   })
 }
 
@@ -245,8 +246,13 @@ function hostOf(node: TargetNode, {mappings, pathExists, reader, storages}: Gues
   return {node, mappings, pathExists, hasVolume}
 }
 
-async function checkLines(guest: SavedGuest, subject: string, host: Host) {
+/**
+ * Returns the keys that a restore must leave out, and the notes about them.
+ * @param existing the configuration of the guest, if it has survived or was restored earlier
+ */
+async function checkLines(guest: SavedGuest, subject: string, host: Host, existing: Readonly<Record<string, unknown>>) {
   const values = valuesOf(guest)
+  const isInPlace = (key: string): boolean => String(existing[key]) === values[key]
   const onNode = runOn('node', host.node.name)
   const program = guest.type === 'qemu' ? 'qm' : 'pct'
   const manual: Note[] = []
@@ -259,6 +265,8 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
       continue
     }
 
+    if (isInPlace(key)) continue
+
     without.push(key)
     const hint = prose`When the device or path is available, run on ${host.node.name}: ${onNode`${program} set ${guest.vmid} --${key} ${value}`}`
     // An installation image in a CD drive is rarely needed again.
@@ -266,7 +274,7 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
     manual.push({subject, message: `the guest is restored without ${key}: ${lack.reason}`, hint, kind})
   }
 
-  if (guest.staysStopped === true && 'onboot' in values && values['onboot'] !== '0') {
+  if (guest.staysStopped === true && 'onboot' in values && values['onboot'] !== '0' && !isInPlace('onboot')) {
     without.push('onboot')
     const hint = prose`After you have checked the guest, run on ${host.node.name}: ${onNode`${program} set ${guest.vmid} --onboot 1`}`
     manual.push({subject, message: 'the guest is restored without onboot, so that it stays stopped', hint})
@@ -274,7 +282,7 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
 
   // Drop an unused EFI disk from the configuration. vzdump does not back it up, and the restored VM would not start
   // with a reference to a missing volume.
-  if ('efidisk0' in values && values['bios'] !== 'ovmf') {
+  if ('efidisk0' in values && values['bios'] !== 'ovmf' && !isInPlace('efidisk0')) {
     without.push('efidisk0')
     manual.push({
       subject,

@@ -162,6 +162,18 @@ describe('the recovery of a three-node cluster onto one new node', () => {
     expect(guests.map(({without}) => without)).to.eql([['efidisk0'], []])
   })
 
+  it('asks to turn onboot on again only for a guest that lacks it', async () => {
+    await createVm(100)
+    await createVm(101)
+    await send(target, 'PUT /nodes/pve/qemu/100/config', {onboot: 1})
+    const guests = [100, 101, 102].map((vmid) => ({...vm(vmid, 'onboot: 1'), staysStopped: true}))
+
+    const {manual} = await plan({guests})
+
+    const notes = manual.filter(({message}) => String(message).includes('without onboot'))
+    expect(notes.map(({subject}) => subject)).to.eql(['vm 101', 'vm 102'])
+  })
+
   it('leaves out only the bind mount whose folder is missing, and gives the command that adds it', async () => {
     target.simulator.world.store.of('nodes').update('pve', {missingPaths: ['/mnt/media']})
     const {guests, manual} = await plan({

@@ -106,6 +106,12 @@ describe('autopilot recover', () => {
     expect((await homelab.run('autopilot backup list photos', on('new'))).stdout).to.contain('photos')
   })
 
+  it('a drill says that a guest without a copy is only at the primary destination', async () => {
+    await backUpWithGuest()
+    const {stdout} = await homelab.run('autopilot drill recover', {...on('old'), exitCode: 10})
+    expect(stdout).to.contain('The drill assumes that only the copies survive').and.not.contain('storage add')
+  })
+
   it('brings a deleted guest back under its VMID and starts it, and leaves an existing one alone', async () => {
     await backUpWithGuest()
     expect(

@@ -242,11 +242,13 @@ async function chooseFor(
     return ok(unattendedChoice(await chooseAmong([], guest.backup, evidence)))
   }
 
-  const found = await findBackups(autopilot, service, {
-    skipsPrimary: isRehearsal === true && bundle.destination !== PRIMARY,
-    guest,
-    notes: manual,
-  })
+  const skipsPrimary = isRehearsal === true && bundle.destination !== PRIMARY
+  const found = await findBackups(autopilot, service, {skipsPrimary, guest, notes: manual})
+  if (found.isErr() && skipsPrimary && found.error.kind === 'not-found') {
+    const hint = prose`The drill assumes that only the copies survive. Check that a copy destination takes this service, and run: ${homelab`autopilot backup copy`}`
+    return err({...found.error, hint})
+  }
+
   if (found.isErr()) {
     const commands = isInCluster(service) ? compact(bundle.storages.map(({command}) => command)) : []
     const hint = prose`If the backups are on a storage that this cluster lacks, add that storage first: ${joinProse(commands, '; ')}`

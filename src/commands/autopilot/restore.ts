@@ -139,7 +139,9 @@ export default class AutopilotRestore extends AutopilotCommand {
     const words = Object.entries(shown).flatMap(([flag, value]) =>
       value === true ? `--${flag}` : [`--${flag}`, String(value)],
     )
-    if (asksHow) this.note(prose`$ ${homelab`autopilot restore ${service.name} ${words}`}`)
+    const command = this.hints.adapt(homelab`autopilot restore ${service.name} ${words}`)
+    if (asksHow) this.note(`$ ${String(command)}`)
+
     return {service, chosen}
   }
 }

@@ -12,7 +12,7 @@ import {
   detachedDiskWarning,
   keepContainer,
 } from '../../autopilot/setup/deploy/backup-disk.js'
-import {planContainer, programFor} from '../../autopilot/setup/deploy/container-plan.js'
+import {planContainer, programFor, versionProblem} from '../../autopilot/setup/deploy/container-plan.js'
 import {Deployment, type DeployParts} from '../../autopilot/setup/deploy/deployment.js'
 import {deployFlags, CONTAINER_FLAGS} from '../../autopilot/setup/deploy/flags.js'
 import {grantLines, sideEffects} from '../../autopilot/setup/deploy/grant-text.js'
@@ -194,15 +194,16 @@ export default class AutopilotDeploy extends AutopilotCommand {
     const deployment = new Deployment(await this.parts(flags), await this.settingsWithGuests(), container)
     const {token, ...deployed} = await this.unwrap(deployment.install(program))
     this.progress.stop()
-    for (const problem of deployed.problems) await this.warning(problem)
-    if (deployed.problems.length > 0) this.endWith(EXIT_CODES.partial)
+    const problems = compact([...deployed.problems, versionProblem(deployed.version, config.version)])
+    for (const problem of problems) await this.warning(problem)
+    if (problems.length > 0) this.endWith(EXIT_CODES.partial)
     if (deployed.fingerprint !== undefined) this.note(`certificate fingerprint (SHA-256): ${deployed.fingerprint}`)
 
     const {node, vmid} = container
     // Only a terminal gets a login link, because other output may be stored in logs.
     const link = runtime.stdout.isTTY ? createLoginLink(deployed.url, token, runtime.now()).loginUrl : deployed.url
     const text = `the autopilot runs in ${guestLabel(container)} on ${node}: ${link}`
-    return this.present({name, vmid, node, ...deployed, ...access}, {text})
+    return this.present({name, vmid, node, ...deployed, problems, ...access}, {text})
   }
 
   private async parts(flags: DeployFlags): Promise<DeployParts> {

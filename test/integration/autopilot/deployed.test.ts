@@ -16,7 +16,8 @@ const SETTINGS = 'backup: {storage: nas}\nservices: [{name: dns, type: vm}]\n'
 const PCT = `#!/bin/sh
 shift 3
 case "$*" in
-  *dpkg-query* | */dev/tcp* | *sha256sum* | *--version* | *known_hosts*) exit 0;;
+  *dpkg-query* | */dev/tcp* | *sha256sum* | *known_hosts*) exit 0;;
+  *--version*) echo "$DEPLOYED_VERSION"; exit 0;;
   *ssh-keygen*) echo ${PUBLIC_KEY}; exit 0;;
   *'node list'*) exit 0;;
   *'systemctl restart'*) echo restart >>"$BOX/log"; exit 0;;
@@ -93,6 +94,15 @@ describe('a deployed autopilot', () => {
     program('echo "$TZ $HOMELAB_FORWARDED_TZ"')
     expect((await homelab.run('autopilot runs')).stdout).to.equal('America/Los_Angeles 1\n')
     expect(ssh.calls().at(-1)!.at(-1)).to.contain('TZ=America/Los_Angeles')
+  })
+
+  it('deploy is incomplete if the program is left over from another version', async () => {
+    program('true')
+    const own = (await homelab.run('--version')).stdout
+    await deploy('', {env: {DEPLOYED_VERSION: own}})
+
+    const {stderr} = await deploy('', {env: {DEPLOYED_VERSION: 'homelab/0.9.0 linux-x64'}, exitCode: 9})
+    expect(stderr).to.contain('the container runs homelab/0.9.0').and.contain('Download homelab-linux-amd64')
   })
 
   it('deploy never lets ssh ask a question', async () => {

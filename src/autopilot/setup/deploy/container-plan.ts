@@ -116,9 +116,7 @@ export function programFor(
   {root, version}: Pick<Config, 'root' | 'version'>,
   cwd: string,
 ): Result<string, Failure> {
-  const hint =
-    `Download homelab-linux-amd64 (without .xz) from the release page of version ${version}, and pass it with --program FILE. ` +
-    'In a clone, build it instead: node scripts/release/standalone.mjs linux-amd64'
+  const hint = programHint(version)
   if (named === undefined && !root.startsWith('/$bunfs/')) {
     return fail('usage', 'missing --program: the container needs the standalone homelab binary for Linux', {hint})
   }
@@ -137,4 +135,21 @@ export function programFor(
   return start.toString('latin1', 0, 4) === '\u007FELF' && start.readUInt16LE(18) === 62
     ? ok(file)
     : fail('usage', `${file} is not a program for Linux on x86-64`, {hint})
+}
+
+/**
+ * Returns a problem if the container runs another version than this machine, as after an upgrade that kept the old
+ * file of `--program`. That file cannot be asked earlier, because it may not run on this machine.
+ * @param deployed the first word of `--version` in the container, such as `homelab/0.10.0`; empty if it is unknown
+ */
+export function versionProblem(deployed: string, version: string): string | undefined {
+  if (deployed === '' || deployed === `homelab/${version}`) return undefined
+  return `the container runs ${deployed}, but this machine has version ${version}. ${programHint(version)}`
+}
+
+function programHint(version: string): string {
+  return (
+    `Download homelab-linux-amd64 (without .xz) from the release page of version ${version}, and pass it with --program FILE. ` +
+    'In a clone, build it instead: node scripts/release/standalone.mjs linux-amd64'
+  )
 }

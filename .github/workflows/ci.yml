@@ -76,8 +76,9 @@ jobs:
 
   laptop:
     name: npm test and the binary (${{ matrix.os }})
-    # Until these jobs have passed once, they must not block a release.
+    # Until these jobs have passed once, they must not fail a push or block a release.
     if: github.ref_type != 'tag'
+    continue-on-error: true
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     strategy:

@@ -9,7 +9,7 @@ import {Page} from '../components/layout.js'
 import {actionUrl, changesUrl, servicePath} from '../components/links.js'
 import type {PageClock} from '../data/page-clock.js'
 import {selectionFields} from '../selection.js'
-import {MAX_SHOWN, pageUrl} from './files.js'
+import {Headings, MAX_SHOWN, pageUrl} from './files.js'
 
 interface ChangesProps {
   readonly service: string
@@ -97,19 +97,5 @@ export function ChangesPage({canRestore, clock, diff, path: scope, service}: Cha
         </p>
       )}
     </Page>
-  )
-}
-
-function Headings({first, second}: {readonly first: string; readonly second: string}) {
-  return (
-    <thead>
-      <tr>
-        <th scope="col">{first}</th>
-        <th scope="col" class="number">
-          {second}
-        </th>
-        <td />
-      </tr>
-    </thead>
   )
 }

@@ -162,15 +162,7 @@ function FileList({deleted: {backup, entries}, folder, rows, service, title}: Fi
       {rows.length === 0 && <p>This folder is empty.</p>}
       {rows.length > 0 && (
         <table>
-          <thead>
-            <tr>
-              <th scope="col">Name</th>
-              <th scope="col" class="number">
-                Size
-              </th>
-              <td />
-            </tr>
-          </thead>
+          <Headings first="Name" second="Size" />
           <tbody>
             {rows.slice(0, MAX_SHOWN).map(({isFolder, name, sizeBytes}, index) => {
               const path = inFolder(folder, name)
@@ -222,4 +214,19 @@ function markText({files, isFolder, isGone}: DeletedEntry): string {
   if (!isFolder) return 'deleted'
   if (isGone) return `deleted, ${counted(files, 'file')}`
   return files === 0 ? 'empty folders deleted' : `${counted(files, 'file')} deleted`
+}
+
+/** The head of a table of files: a name, a number, and a column for buttons. */
+export function Headings({first, second}: {readonly first: string; readonly second: string}) {
+  return (
+    <thead>
+      <tr>
+        <th scope="col">{first}</th>
+        <th scope="col" class="number">
+          {second}
+        </th>
+        <td />
+      </tr>
+    </thead>
+  )
 }

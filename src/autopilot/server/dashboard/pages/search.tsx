@@ -9,7 +9,7 @@ import {Page} from '../components/layout.js'
 import {actionUrl, servicePath} from '../components/links.js'
 import type {PageClock} from '../data/page-clock.js'
 import {selectionFields} from '../selection.js'
-import {MAX_SHOWN, pageUrl, SearchForm} from './files.js'
+import {Headings, MAX_SHOWN, pageUrl, SearchForm} from './files.js'
 
 interface SearchProps {
   readonly service: string
@@ -42,15 +42,7 @@ export function SearchPage({found, ...props}: SearchProps) {
       {matches.length > 0 && (
         <div class="files">
           <table>
-            <thead>
-              <tr>
-                <th scope="col">Path</th>
-                <th scope="col" class="number">
-                  Size
-                </th>
-                <td />
-              </tr>
-            </thead>
+            <Headings first="Path" second="Size" />
             <tbody>
               {matches.slice(0, MAX_SHOWN).map((match) => (
                 <MatchRow {...props} match={match} />

@@ -25,6 +25,7 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import type {Step} from '../core/state/state.js'
 import {Monitor} from '../monitoring/monitor.js'
+import {withoutSummary} from './catalog/selection.js'
 import {openBackup} from './lookup.js'
 import {servicesSharingFiles} from './overlap.js'
 
@@ -134,7 +135,7 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
       const replaced = order.inPlace ? this.unfinished(service) : []
       const inherited = replaced.find((open) => open.order.before !== undefined)?.order.before
       const before = inherited && {...inherited, isPartial: true}
-      this.saveProgress(run, service.name, defined({...order, from: withoutSummary(service, order), before}))
+      this.saveProgress(run, service.name, defined({...order, from: storedBackup(service, order), before}))
       return run
     })
   }
@@ -287,20 +288,9 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
   }
 }
 
-/**
- * Returns the backup without its bulky metadata, such as notes and warnings. A restore does not need it, and it would
- * clutter the output of `autopilot runs`.
- */
-function withoutSummary({isRemoved}: ServiceSettings, {from: backup, inPlace, missing}: RestoreJob): Backup {
-  const {
-    baselines: _baselines,
-    components,
-    findings: _findings,
-    notes: _notes,
-    protections: _protections,
-    warnings: _warnings,
-    ...needed
-  } = backup
+/** Returns the part of the backup that is stored with the run. */
+function storedBackup({isRemoved}: ServiceSettings, {from: backup, inPlace, missing}: RestoreJob): Backup {
+  const {components, ...needed} = withoutSummary(backup)
   // Keep the list of backed-up paths (`components`) only for a restore to the original paths, and for a removed service,
   // whose settings have no paths.
   const needsPaths = inPlace || missing !== undefined || isRemoved === true

@@ -114,3 +114,16 @@ export function backupWarnings(backup: Backup, now: number, askedPlace?: string)
 
   return doubts
 }
+
+/** Returns a backup without its bulky metadata, which a restore does not need and which would clutter stored runs. */
+export function withoutSummary(backup: Backup): Backup {
+  const {
+    baselines: _baselines,
+    findings: _findings,
+    notes: _notes,
+    protections: _protections,
+    warnings: _warnings,
+    ...needed
+  } = backup
+  return needed
+}

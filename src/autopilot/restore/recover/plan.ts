@@ -5,7 +5,7 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, joinProse, prose, runOn} from '../../../domain/text/advice.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
 import {findBypassed} from '../../backup/bypassed.js'
-import {backupWarnings, isNewer} from '../../backup/catalog/selection.js'
+import {backupWarnings, isNewer, withoutSummary} from '../../backup/catalog/selection.js'
 import {OTHER_FILE} from '../../backup/scan.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {leftOutText} from '../../core/settings/component.js'
@@ -279,19 +279,7 @@ async function chooseFor(
 
   const latest = optionsOf(verdict).at(-1)!.backup
   const isBypassed = ask === undefined && isNewer(latest, backup) && criticalNotices(latest).length === 0
-  return ok({...choice, backup: forPlan(backup), latest, ...(isBypassed && {bypassed: forPlan(latest)})})
-}
-
-function forPlan(backup: Backup): Backup {
-  const {
-    baselines: _baselines,
-    findings: _findings,
-    notes: _notes,
-    protections: _protections,
-    warnings: _warnings,
-    ...needed
-  } = backup
-  return needed
+  return ok({...choice, backup: withoutSummary(backup), latest, ...(isBypassed && {bypassed: withoutSummary(latest)})})
 }
 
 function planGuest(

@@ -52,7 +52,8 @@ async function refresh(
       return okAsync(identity === '' ? {} : {smbios1: `uuid=${identity}`, net0: `hwaddr=${identity}`})
     },
   }
-  const pve = {repository: () => repository} as unknown as Pve
+  const visibility = {hiddenPools: () => okAsync(new Map())}
+  const pve = {repository: () => repository, service: () => visibility} as unknown as Pve
   const autopilot = {settings: autopilotSettings(raw, [], READING), catalog, state, signal: READING.signal} as Autopilot
   const refreshed = await new AllGuests(autopilot).refresh(ok(pve))
   expect(refreshed.isOk()).to.equal(true)

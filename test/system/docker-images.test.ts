@@ -153,13 +153,17 @@ describeAsRoot('Docker images', () => {
     })
 
     it('a project that is built again and again has a usable image in its backup, and can be updated', async () => {
+      // Each build gets a new image ID. After `up --build`, Compose 5 keeps the container, but Compose 2 replaces it.
+      const buildAgain = () => void daemon.compose(daemon.at('app'), 'build')
       writeDockerfile(1)
       startProject({build: '.'})
-      startProject({build: '.'})
+      buildAgain()
+      expect(docker('image', 'inspect', '--format={{.Id}}', 'app-tool')).not.to.equal(field('tool', '.Image'))
+
       const {containers} = expectOk(await currentRecord(lab.service, lab.programs))
       for (const {image} of containers) expectOk(await obtainImage(image, undefined, lab.programs))
 
-      await updateAndRollBack(() => startProject({build: '.'}))
+      await updateAndRollBack(buildAgain)
     })
 
     it('an update does not start a new build that has deleted the running image', async () => {

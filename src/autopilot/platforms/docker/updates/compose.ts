@@ -111,7 +111,7 @@ function startProject(
     const shared = yield* sharedNetworks(project, programs)
     const inUse = shared.filter(({owner}) => owner.status === 'running').map(({owner}) => owner.service)
     const wanted = affected.filter(
-      (service) => !inUse.includes(service.name) && !isIrreplaceable(service, containers, images),
+      (service) => !inUse.includes(service.name) && !mustBeLeftAlone(service, containers, images),
     )
     if (wanted.length === 0) return ok()
 
@@ -157,16 +157,16 @@ function recreateOutdated(
 
 /**
  * True if a service gets no update, and runs an image that a later build has deleted. Compose would replace its
- * container with that build, and no rollback could undo it.
+ * container with that build, and no rollback could undo it. Compose 2 does so even if the build has changed nothing.
  */
-function isIrreplaceable(
+function mustBeLeftAlone(
   {image = '', name}: ComposeService,
   containers: readonly Container[],
   images: ImageIds,
 ): boolean {
-  return (
-    !images.has(image) && containers.some(({imageSource, service}) => service === name && imageSource === undefined)
-  )
+  const hasLostImage = ({imageSource, isImageRebuilt, status}: Container): boolean =>
+    imageSource === undefined || (isImageRebuilt === true && status === 'running')
+  return !images.has(image) && containers.some((container) => container.service === name && hasLostImage(container))
 }
 
 /** True if a container of the service does not run the image that `images` has for it. */

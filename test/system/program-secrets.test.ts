@@ -47,7 +47,8 @@ describe('programs that the autopilot starts', () => {
   function watch(name: string): void {
     const isReal =
       !name.startsWith('own-') && !['apprise', 'docker', 'docker-compose', 'restic', 'ssh', 'virsh'].includes(name)
-    const real = isReal ? execFileSync('sh', ['-c', `command -v ${name} || true`], {encoding: 'utf8'}).trim() : ''
+    // For a builtin such as `true`, `command -v` gives no path, and this program would start itself forever.
+    const real = isReal ? execFileSync('bash', ['-c', `type -P ${name} || true`], {encoding: 'utf8'}).trim() : ''
     // Without the command `compose`, the older program is used.
     const work = real === '' ? '[ "$1" != compose ] || exit 1; echo "{}"' : `exec ${real} "$@"`
     const log = `{ printf '%s\\0' "$@"; /bin/cat /proc/$$/environ; } >'${at('log')}/${name}'.$$`
@@ -140,8 +141,8 @@ describe('programs that the autopilot starts', () => {
       seen.set(name, new Set([...(seen.get(name) ?? []), ...found]))
     }
 
-    // loginctl only runs when the daemon is installed, cp only for nested mounts of a real container, and true only on other hosts.
-    expect([...all].filter((name) => !seen.has(name))).to.have.members(['cp', 'loginctl', 'true'])
+    // loginctl only runs when the daemon is installed, and cp only for nested mounts of a real container.
+    expect([...all].filter((name) => !seen.has(name))).to.have.members(['cp', 'loginctl'])
     for (const [name, secrets] of seen) {
       expect(
         [...secrets].filter((secret) => OWN[name]?.includes(secret) !== true),

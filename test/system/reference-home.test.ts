@@ -141,6 +141,8 @@ describeAsRoot('the disasters of the reference home', function () {
     expect(await backupIds())
       .to.include.members(backups)
       .and.to.have.length(backups.length + 1)
+    // The daemon's last health check may be from before the recovery.
+    await home.homelab('homelab autopilot check')
     await home.homelab('homelab autopilot status')
   })
 })

@@ -2,6 +2,8 @@ import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
+import {NO_FOLLOW} from '../../core/programs/no-follow.js'
+import {outermost} from '../../core/programs/paths.js'
 import {inPhase} from '../../core/programs/progress.js'
 import type {Component} from '../../core/settings/component.js'
 import {filesOf, readActivity, type Activity} from './activity.js'
@@ -16,15 +18,27 @@ import {remedyFor, type DatabaseCapture, type Stage} from './outcome.js'
 
 /**
  * Shell script that preloads a database's files into the page cache. The copy is then faster, so the database is paused
- * for less time.
+ * for less time. Unlike cat, tar does not wait for a FIFO. It needs the pipe, because it reads nothing for /dev/null.
  */
-const READ_AHEAD = 'find -H "$@" -type f -exec cat -- {} + >/dev/null 2>&1; true'
-/** Shell script that copies files and directories to the staging folder $1, and prints those that exist. */
-const COPY = `stage=$1; shift
+const READ_AHEAD = 'tar --sparse -cf - -- "$@" 2>/dev/null | cat >/dev/null'
+/**
+ * Shell script that copies files and directories to the staging folder $1, and prints those that exist. Each copy is
+ * new, because cp would write through the links in an existing one.
+ */
+const COPY = `${NO_FOLLOW}
+set -e
+cd -P -- "$1"
+stage=$PWD
+shift
 for path; do
   [ -e "$path" ] || continue
-  mkdir -p -- "$stage\${path%/*}" && cp -a --reflink=auto -T -- "$path" "$stage$path" || exit
-  [ -L "$path" ] || [ ! -d "$path" ] || rm -rf -- "$stage$path/${DISPLACED_FOLDER}"
+  copy=./\${path##*/}
+  make_and_enter "$stage\${path%/*}"
+  remove "$copy"
+  cp -a --reflink=auto -T -- "$path" "$copy"
+  if try_enter "$stage$path" 2>/dev/null; then
+    remove ./${DISPLACED_FOLDER}
+  fi
   printf '%s\\0' "$path"
 done`
 
@@ -173,7 +187,8 @@ function captureDuringInterruption(
     const interruption = interruptionOf(service, writers)
     if (interruption === undefined || reachable.length === 0) return ok([])
 
-    const files = reachable.flatMap(({database}) => filesOf(database))
+    // The copy of an outer path has the inner ones, or links that the application has put in their place.
+    const files = outermost(reachable.flatMap(({database}) => filesOf(database)))
     yield* host.run(READ_AHEAD, {args: files})
     const copied = await whileInterrupted(interruption, host, options, () => host.run(COPY, {args: [folder, ...files]}))
     if (copied.isErr()) {

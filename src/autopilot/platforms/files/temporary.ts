@@ -78,7 +78,8 @@ export function processFolder({holder}: Pick<AutopilotState, 'holder'>, parent =
 
 /** Lets the current user read and delete restored files, whose original permissions might not allow that. */
 export async function unlockFiles(folder: string, programs: Programs): Promise<void> {
-  if (!fs.existsSync(folder)) return
+  // Root needs no permissions, and chmod would follow a link that takes a file's place.
+  if (process.getuid?.() === 0 || !fs.existsSync(folder)) return
 
   const unlock = {command: 'chmod', args: ['-R', 'u+rwX', '--', folder]}
   const unlocked = await programs.uninterruptible().within(UNLOCK_MS, (limited) => limited.run(unlock))
@@ -90,8 +91,12 @@ export async function unlockFiles(folder: string, programs: Programs): Promise<v
  * @throws errors of the filesystem
  */
 export async function removeFolder(folder: string, programs: Programs): Promise<void> {
+  if (!fs.existsSync(folder)) return
+
   await unlockFiles(folder, programs)
-  fs.rmSync(folder, {force: true, recursive: true})
+  // A test container may still run here. Node's own deletion goes by paths, so it would follow that container's links.
+  const removed = await programs.uninterruptible().run({command: 'rm', args: ['-rf', '--', folder]})
+  if (removed.isErr()) throw new Error(removed.error.message)
 }
 
 /** Like `removeFolder`, but ignores errors, so that a failed cleanup does not fail the operation. */
@@ -100,11 +105,13 @@ export async function discardFolder(folder: string, programs: Programs): Promise
 }
 
 /** Deletes leftover temporary folders of killed backups on this machine. Never fails. */
-export async function removeLeftovers({settings, state}: Autopilot): Promise<void> {
-  for (const parent of [TEMPORARY, ...(await usedWorkFolders(settings))]) await removeLeftoversIn(parent, state)
+export async function removeLeftovers(autopilot: Autopilot): Promise<void> {
+  for (const parent of [TEMPORARY, ...(await usedWorkFolders(autopilot.settings))]) {
+    await removeLeftoversIn(parent, autopilot)
+  }
 }
 
-async function removeLeftoversIn(parent: string, state: AutopilotState): Promise<void> {
+async function removeLeftoversIn(parent: string, {programs, state}: Autopilot): Promise<void> {
   for (const name of await fs.promises.readdir(parent).catch(() => [])) {
     const run = /^homelab-(\d{8}-\d{6}-[0-9a-z]{4})-/.exec(name)?.[1]
     const holder = /^homelab-process-(.+)-\w+$/.exec(name)?.[1]?.replaceAll('_', ' ')
@@ -113,6 +120,6 @@ async function removeLeftoversIn(parent: string, state: AutopilotState): Promise
 
     const folder = path.join(parent, name)
     // Ignore errors, because files that a plugin wrote as another user cannot be deleted.
-    if (isOwnFolder(folder)) await fs.promises.rm(folder, {force: true, recursive: true}).catch(() => {})
+    if (isOwnFolder(folder)) await discardFolder(folder, programs)
   }
 }

@@ -171,13 +171,13 @@ function restoreAndCompare(
     yield* tryFiles(`create ${folder}`, () => fs.mkdirSync(folder, {mode: 0o700}))
     if (work.shortage === undefined) {
       yield* restoreAll(trial, folder)
-      await makeReadable(trial, folder)
+      await unlockFiles(folder, trial.autopilot.programs)
       return ok({files: yield* compareFiles([...entries], folder)})
     }
 
     const budget = {bytes: work.freeBytes / 2, inodes: work.freeInodes / 2}
     const restored = yield* restoreStreamed(trial, [...entries], {root: folder}, budget)
-    await makeReadable(trial, folder)
+    await unlockFiles(folder, trial.autopilot.programs)
     return ok(restored)
   })
 }
@@ -189,10 +189,4 @@ function restoreAll({autopilot, backup, open, service}: RunningTest, folder: str
   return restored.mapErr(({hint, ...failed}) =>
     hint === undefined || String(hint).includes(folder) ? failed : {...failed, hint},
   )
-}
-
-/** Root needs no change, and the original modes are safer: some containers refuse to start without them. */
-async function makeReadable({autopilot}: RunningTest, folder: string): Promise<void> {
-  const isRoot = fs.statSync(path.dirname(folder)).uid === 0
-  if (!isRoot) await unlockFiles(folder, autopilot.programs)
 }

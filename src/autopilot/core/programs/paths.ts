@@ -5,15 +5,6 @@ import type {Failure} from '../../../domain/failure.js'
 import type {Programs, RemoteHost} from './program.js'
 
 /**
- * Shell function that changes into a directory, and fails if its path contains a symbolic link. Working from inside the
- * directory is safe even if an attacker later replaces it with a link.
- */
-export const ENTER = `enter() {
-  cd -P -- "$1"
-  [ "$PWD" = "$1" ] || { printf '%s is behind a symbolic link\\n' "$1" >&2; exit 1; }
-}`
-
-/**
  * Runs a shell script on a host, and splits its output at NUL characters. NUL is the separator because file names can
  * contain line breaks. The first item of `args` becomes `$0`. Returns the failures of `Programs.run`.
  */

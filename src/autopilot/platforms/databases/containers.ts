@@ -124,6 +124,24 @@ export function writersOf(path: string, host: Shell, includesStopped = false): R
   })
 }
 
+/**
+ * Returns the running containers that can change the entries of a folder, and would gain from redirecting our writes.
+ * One that has Docker's socket controls the host anyway, and may be the autopilot itself. Fails like `Shell.run`.
+ */
+export function confinedWritersOf(
+  folder: string,
+  host: Shell,
+  includesStopped = false,
+): ResultAsync<Writer[], Failure> {
+  return safeTry(async function* () {
+    const writers = (yield* writersOf(folder, host, includesStopped)).filter(({path}) => path !== undefined)
+    if (writers.length === 0) return ok([])
+
+    const sockets = (yield* writableMounts(host, includesStopped)).filter(({Source}) => Source.endsWith('/docker.sock'))
+    return ok(writers.filter(({id}) => !sockets.some(({container}) => container.id === id)))
+  })
+}
+
 function closeness({path, source}: Writer): number {
   return path === undefined ? 0 : source.length
 }

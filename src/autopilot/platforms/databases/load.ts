@@ -3,7 +3,7 @@ import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {counted} from '../../../domain/text/lines.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
-import {ENTER} from '../../core/programs/paths.js'
+import {NO_FOLLOW} from '../../core/programs/no-follow.js'
 import {userShell} from './connect.js'
 import {containerShell, withScratchContainer} from './containers.js'
 import type {RowCounts} from './engine.js'
@@ -21,18 +21,19 @@ export const LOADING_FOLDER = '.homelab-loading'
  * prints `lost+found` and the folders of a restore. Later commands must work on `.`, because the server's account may
  * own a parent folder, and can then replace $1 with a link at any time.
  */
-const NEW_DIRECTORY = `${ENTER}
-mkdir -p -- "$1" || exit
-enter "$1"
+const NEW_DIRECTORY = `${NO_FOLLOW}
+make_and_enter "$1"
 [ -z "$(ls -A | grep -vx -e lost+found -e ${DISPLACED_FOLDER} -e '${LOADING_FOLDER}.*')" ] || { echo "$1 is not an empty directory" >&2; exit 1; }
 ls -A`
 /** Shell script that gives the data directory $1 the contents, owner and mode of the directory $2. */
-const MOVE_CONTENTS = `${ENTER}
-enter "$2" && exec 3<. || exit
-${NEW_DIRECTORY}
-loaded=/proc/self/fd/3/.
-find $loaded -mindepth 1 -maxdepth 1 -exec mv -t . {} + &&
-chown --reference=$loaded . && chmod --reference=$loaded . && rmdir -- "$2"`
+const MOVE_CONTENTS = `${NEW_DIRECTORY}
+set -e
+enter "$2"
+from_here_to "$1" find . -mindepth 1 -maxdepth 1 -exec mv -t $THERE {} +
+from_here_to "$1" chown --reference=. $THERE
+from_here_to "$1" chmod --reference=. $THERE
+enter "\${2%/*}"
+rmdir "./\${2##*/}"`
 const FIND_ACCOUNT = 'echo "$(id -u -- "$1"):$(id -g -- "$1")"'
 export const CHANGE_OWNER = 'chmod 700 -- "$2" && chown -- "$1" "$2"'
 /**

@@ -36,7 +36,7 @@ import {lastRestore, undoRestore} from './in-place/undo.js'
 import type {ServiceFiles} from './kind.js'
 import {checkDisks} from './mounts.js'
 import {listPacked, tarOfPart} from './restore-part.js'
-import {checkHostFolder, restoreToHost} from './restore-to-host.js'
+import {checkHostFolder, isInContainerMount, restoreToHost} from './restore-to-host.js'
 import {discardFolder, emptyFolder, unlockFiles} from './temporary.js'
 import {foreignFile, isReplicaAtFault, pipeInto, tryFiles} from './unpack.js'
 import {checkUsualDisks} from './usual-disk.js'
@@ -110,6 +110,9 @@ export function fileRestorer(service: ServiceSettings, files: ServiceFiles, auto
  */
 export function clearFolder(folder: string, programs: Programs): ResultAsync<void, Failure> {
   return tryFiles(`clear ${folder}`, async () => {
+    // `restoreToHost` cleans up after itself, and the container could have made the folder a link since.
+    if (await isInContainerMount(folder, programs)) return
+
     await unlockFiles(folder, programs)
     const names = fs.existsSync(folder) ? fs.readdirSync(folder) : []
     for (const name of names) fs.rmSync(path.join(folder, name), {force: true, recursive: true})
@@ -344,14 +347,17 @@ function restoreToFolder(
   request: RestoreRequest,
 ): ResultAsync<{readonly folder: string; readonly hasDumps: boolean}, Failure> {
   const {programs} = context.autopilot
+  const site = {host: context.service.host, programs, service: context.service.name}
   const remote = parseHostFolder(target)
   return safeTry(async function* () {
     if (remote !== undefined) {
       // The service may have moved to another host since an interrupted restore began.
       yield* resolveTarget(target, context.service.host, '/')
-      const {folder, hasDumps} = yield* restoreToHost(context, remote.folder, request)
+      const {folder, hasDumps} = yield* restoreToHost(site, remote.folder, request)
       return ok({folder: `${remote.host}:${folder}`, hasDumps})
     }
+
+    if (await isInContainerMount(target, programs)) return restoreToHost({...site, host: undefined}, target, request)
 
     const wasEmpty = isEmptyOrNew(target)
     const payload = yield* request.open()

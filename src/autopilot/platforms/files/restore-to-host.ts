@@ -7,19 +7,21 @@ import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {DISPLACED_FOLDER, METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {withCleanup} from '../../core/drivers/payload.js'
 import type {RestoreRequest} from '../../core/drivers/restorer.js'
-import {ENTER} from '../../core/programs/paths.js'
+import {NO_FOLLOW} from '../../core/programs/no-follow.js'
+import type {Programs} from '../../core/programs/program.js'
 import type {TarEntry} from '../../core/programs/tar-entries.js'
 import {toBytes, toText, type ByteString} from '../../core/programs/tar-format.js'
+import {confinedWritersOf} from '../databases/containers.js'
 import {DUMPS} from '../databases/manifest.js'
-import {queryScript, quote, runScript, withOpenDirectory, type Host} from './in-place/host.js'
-import {DISCARD} from './in-place/staging.js'
-import type {Context} from './in-place/steps.js'
-import {displacedFolderIn, moveIntoGaps, OPEN_STORE} from './in-place/swap.js'
-import {isPlainPath, parentOf} from './in-place/tree.js'
+import {Shell} from '../databases/shell.js'
+import {SET_ID_BITS} from './in-place/attributes.js'
+import {queryScript, quote, runScript, type Host} from './in-place/host.js'
+import {discardStagedIn, stagingName, withStagingFolders} from './in-place/staging.js'
+import {displacedFolderIn, moveIntoGaps} from './in-place/swap.js'
+import {isPlainPath} from './in-place/tree.js'
+import {checkNotRedirected} from './redirection.js'
 import {tarOfPart} from './restore-part.js'
 import {unpackConfined} from './unpack-confined.js'
-
-const SET_ID_BITS = 0o6000
 
 /**
  * Shell function that prints a path if something is there. An empty folder does not count, and neither do the leftovers
@@ -33,6 +35,14 @@ const IF_EXISTS = String.raw`if_exists() {
   if [ -e "$1" ] || [ -L "$1" ]; then printf '%s\0' "$1"; fi
 }`
 
+type FolderRequest = Pick<RestoreRequest, 'backup' | 'open' | 'part' | 'target'>
+
+/** True if a running container can write to a folder on this machine, so that only `restoreToHost` is safe there. */
+export async function isInContainerMount(folder: string, programs: Programs): Promise<boolean> {
+  const writers = await confinedWritersOf(folder, new Shell(programs, undefined, undefined))
+  return writers.isOk() && writers.value.length > 0
+}
+
 /**
  * Returns the absolute path of a folder on a host. Fails with `already-exists` if the restored files would meet existing
  * ones, and like `runCommand`.
@@ -40,7 +50,7 @@ const IF_EXISTS = String.raw`if_exists() {
 export function checkHostFolder(
   site: Host,
   typed: string,
-  {part, target}: RestoreRequest,
+  {part, target}: FolderRequest,
 ): ResultAsync<string, Failure> {
   const action = `inspect ${target}`
   return safeTry(async function* () {
@@ -48,6 +58,8 @@ export function checkHostFolder(
     const resolve = `cd 2>/dev/null || :; readlink -mz -- ${quote(toBytes(posix.dirname(typed)))}`
     const [parent = ''] = yield* queryScript(site, action, [resolve])
     if (!parent.startsWith('/')) return fail('task-failed', `cannot resolve the path ${target}`)
+
+    if (posix.isAbsolute(typed)) yield* checkNotRedirected(posix.dirname(typed), toText(parent), site)
 
     const folder = posix.join(toText(parent), posix.basename(typed))
     if (!isPlainPath(part?.path ?? '/')) return fail('refused', `${part?.path} is not a valid path in a backup`)
@@ -67,12 +79,11 @@ export function checkHostFolder(
  * been verified. Returns the absolute path of the folder. Fails like `checkHostFolder` and `unpackConfined`.
  */
 export function restoreToHost(
-  {autopilot: {programs}, service}: Context,
+  site: Host & {readonly service: string},
   typed: string,
-  request: RestoreRequest,
+  request: FolderRequest,
 ): ResultAsync<{readonly folder: string; readonly hasDumps: boolean}, Failure> {
   const {backup, part, target} = request
-  const site = {host: service.host, programs, service: service.name}
   const topPaths = new Set<ByteString>()
   let hasDumps = false
 
@@ -90,20 +101,19 @@ export function restoreToHost(
     const stream = yield* tarOfPart(yield* request.open(), backup.id, part)
 
     const base = toBytes(folder)
-    const name = `incoming-${encodeURIComponent(service.name)}`
-    const staging = displacedFolderIn(base, name)
-    const discard = [DISCARD, `discard ${quote(parentOf(staging))} ${quote(name)}`]
-    const create = `mkdir -p -m 700 ${quote(base)}; open_store ${quote(base)}; mkdir ${quote(name)}`
-    const unpacked = withOpenDirectory(site, [...discard, ENTER, OPEN_STORE, create], (store) =>
-      unpackConfined(site, stream, `${store}/${name}`, select),
+    yield* runScript(site, `create ${target}`, [NO_FOLLOW, `make_and_enter ${quote(base)} -m 700`])
+    yield* discardStagedIn(site, [base])
+
+    const staging = displacedFolderIn(base, stagingName(site))
+    const unpacked = withStagingFolders(site, [base], (folders) =>
+      unpackConfined(site, stream, folders.get(base)!, select),
     )
     const moved = unpacked.andThen(() => {
       const paths = part === undefined || part.path === '/' ? [...topPaths] : [toBytes(part.path)]
       return moveIntoGaps(site, new Map(paths.map((path) => [posix.join(base, posix.basename(path)), staging + path])))
     })
     const [taken] = yield* withCleanup(moved, async () => {
-      const lasting = {...site, programs: programs.uninterruptible()}
-      warnOnFailure(await runScript(lasting, 'clean up', discard), `delete the temporary files in ${target}`, programs)
+      warnOnFailure(await discardStagedIn(site, [base]), `delete the temporary files in ${target}`, site.programs)
     })
     if (taken === undefined) return ok({folder, hasDumps})
     return fail('already-exists', `${toText(taken)} appeared during the restore`, {hint: 'Choose a new folder'})

@@ -10,6 +10,7 @@ import type {BackupPart} from '../../core/drivers/restorer.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 import {extract} from '../../platforms/files/restore-files.js'
+import {isInContainerMount, restoreToHost} from '../../platforms/files/restore-to-host.js'
 import {discardFolder} from '../../platforms/files/temporary.js'
 import {tryFiles} from '../../platforms/files/unpack.js'
 import {findPart, type WantedPath} from './listing.js'
@@ -58,7 +59,13 @@ export function planPathRestore(
     const preview = {service: service.name, backup: backup.id, path: chosen, target, files, sizeBytes}
     const apply = (): ResultAsync<ChosenFile, Failure> =>
       safeTry(async function* () {
-        const payload = yield* openBackup(autopilot, service, backup)
+        const open = () => openBackup(autopilot, service, backup)
+        if (await isInContainerMount(folder, programs)) {
+          const site = {host: undefined, programs, service: service.name}
+          return restoreToHost(site, folder, {backup, open, part, target: folder}).map(() => preview)
+        }
+
+        const payload = yield* open()
         // Extract to a temporary folder first, so that the restored file appears under its final name only after its
         // data has been verified.
         const temporary = yield* tryFiles(`write to ${folder}`, () => {

@@ -9,7 +9,7 @@ import {isTrusted} from '../../backup/catalog/selection.js'
 import {notTestable} from '../../backup/catalog/test-outcome.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {withCleanup} from '../../core/drivers/payload.js'
-import {ENTER} from '../../core/programs/paths.js'
+import {NO_FOLLOW} from '../../core/programs/no-follow.js'
 import {addressOf, type Programs, type RemoteHost} from '../../core/programs/program.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
@@ -20,7 +20,7 @@ import {Shell} from '../../platforms/databases/shell.js'
 import {DISK_FULL, requireDocker} from '../../platforms/databases/test-load.js'
 import {TEST_LABEL, TEST_PROJECT} from '../../platforms/docker/compose/types.js'
 import {measureFree} from '../../platforms/files/folder-space.js'
-import {withOpenDirectory} from '../../platforms/files/in-place/host.js'
+import {withRunningShell} from '../../platforms/files/in-place/host.js'
 import type {Budget} from './file-choice.js'
 import type {TestFolders} from './mounts.js'
 
@@ -28,7 +28,7 @@ import type {TestFolders} from './mounts.js'
 const PARENT = `${TEMPORARY}/${WORK_SUBFOLDER}`
 
 /** Shell script that enters `PARENT`. Any account can write to /var/tmp, and could have prepared that name. */
-const ENTER_PARENT = `${ENTER}
+const ENTER_PARENT = `${NO_FOLLOW}
 cd -P ${TEMPORARY} || exit
 enter "$PWD/${WORK_SUBFOLDER}"
 [ -O . ] || { echo "$PWD belongs to another user" >&2; exit 1; }`
@@ -110,7 +110,7 @@ export function withHostFolders<T>(
     if (free.bytes === Infinity) return err(failure('no-capacity', `cannot measure the space in ${hostSpace(host)}`))
 
     const budget = {bytes: free.bytes / 2, inodes: free.inodes / 2}
-    return withOpenDirectory(shell, [CLAIM], (_, pid) => {
+    return withRunningShell(shell, [CLAIM], ({pid}) => {
       hasBegun = true
       const name = `test-${pid}`
       const folder = posix.join(temporary, WORK_SUBFOLDER, name)

@@ -77,9 +77,9 @@ export function inspectPaths(
   {host, programs}: Docker,
 ): ResultAsync<RestoreLocation[], Failure> {
   return query(EXAMINE, ['sh', ...paths], host, programs).map((records) =>
-    paths.map((_path, index) => {
+    paths.map((unresolved, index) => {
       const [path = '', content, permit] = records.slice(3 * index)
-      return {path, content: content as RestoreLocation['content'], hasPermit: permit === 'yes'}
+      return {unresolved, path, content: content as RestoreLocation['content'], hasPermit: permit === 'yes'}
     }),
   )
 }

@@ -4,6 +4,7 @@ import {fail, type Failure} from '../../../../domain/failure.js'
 import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
 import {METADATA_FOLDER} from '../../../core/drivers/metadata.js'
 import {isKept, type PathSelection} from '../../../core/drivers/path-selection.js'
+import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import {isWithin, outermost, query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import {inPhase} from '../../../core/programs/progress.js'
@@ -12,6 +13,7 @@ import type {ServiceSettings} from '../../../core/settings/settings.js'
 import type {ImageOf, Metadata} from '../../databases/restore.js'
 import type {RestorePreview, RestoreSteps, ServiceFiles} from '../../files/kind.js'
 import {checkDisks} from '../../files/mounts.js'
+import {checkNotRedirected} from '../../files/redirection.js'
 import type {Container} from '../compose/types.js'
 import {LABEL, listContainers} from '../containers.js'
 import {canKeepContainers, checkIdentity, checkNames} from './conflicts.js'
@@ -31,20 +33,39 @@ import {rebuildImage, startApplication} from './start.js'
  * interruption, this file allows the next attempt to overwrite the half-restored path. Errors are ignored, because the
  * restore itself does not need these files.
  */
-const CREATE_PERMITS = `for path; do mkdir -p -- "\${path%/*}/" && touch -- "$path${PERMIT}"; done 2>/dev/null; true`
-const REMOVE_PERMITS = `for path; do rm -f -- "$path${PERMIT}"; done 2>/dev/null; true`
+const CREATE_PERMITS = `${NO_FOLLOW}
+for path; do
+  (make_and_enter "$(dirname -- "$path")" && create_file "./\${path##*/}${PERMIT}") 2>/dev/null || :
+done`
+const REMOVE_PERMITS = `${NO_FOLLOW}
+for path; do
+  (enter "$(dirname -- "$path")" && rm -f "./\${path##*/}${PERMIT}") 2>/dev/null || :
+done`
 
 /**
- * Shell script that takes pairs of link and target. It creates the missing symbolic links, and prints those that point
- * elsewhere.
+ * Shell script that takes the `path`, `location` and `target` of each `Link`. It creates the missing links, and prints
+ * those that point elsewhere.
  */
-const LINK = `while [ $# -gt 0 ]; do
-  if [ ! -e "$2" ]; then :
-  elif [ ! -e "$1" ] && [ ! -L "$1" ]; then mkdir -p -- "\${1%/*}/" && ln -s -- "$2" "$1" || exit
-  elif [ "$(readlink -m -- "$1")" != "$2" ]; then printf '%s\\0' "$1" "$2"
+const LINK = `${NO_FOLLOW}
+while [ $# -gt 0 ]; do
+  path=$1 location=$2 target=$3
+  shift 3
+  [ -e "$target" ] || continue
+  if [ ! -e "$path" ] && [ ! -L "$path" ]; then
+    make_and_enter "$(dirname -- "$location")"
+    ln -sT -- "$target" "./\${location##*/}" || exit
+  elif [ "$(readlink -m -- "$path")" != "$target" ]; then
+    printf '%s\\0' "$path" "$target"
   fi
-  shift 2
 done`
+
+/** A symbolic link on the host, through which containers reach a restored path. */
+interface Link {
+  readonly path: string
+  /** The resolved `path` from before the restore, which may bring back links that an application has planted. */
+  readonly location: string
+  readonly target: string
+}
 
 interface Context extends Docker {
   readonly service: ServiceSettings
@@ -56,8 +77,7 @@ interface Context extends Docker {
 interface Survey extends Roots {
   readonly members: readonly Container[]
   readonly volumes: readonly HostVolume[]
-  /** The symbolic links on the host that containers use to access the restored paths, as a map from link to target. */
-  readonly links: ReadonlyMap<string, string>
+  readonly links: readonly Link[]
 }
 
 /**
@@ -168,7 +188,8 @@ function prepare(
       })
     const start = (): ResultAsync<readonly Prose[], Failure> =>
       safeTry(async function* () {
-        const [link, target] = yield* query(LINK, ['sh', ...[...links].flat()], host, programs)
+        const args = links.flatMap((link) => [link.path, link.location, link.target])
+        const [link, target] = yield* query(LINK, ['sh', ...args], host, programs)
         if (link !== undefined) {
           return fail(
             'conflict',
@@ -287,11 +308,16 @@ function survey(
     }
 
     const places = yield* inspectPaths([...links.keys()], context)
-    for (const place of places.filter(({content}) => content === 'nothing')) {
-      yield* checkTarget(service.name, place, {trusted})
+    const newLinks = places.filter(({content}) => content === 'nothing')
+    for (const place of newLinks) yield* checkTarget(service.name, place, {trusted})
+
+    const replaced = [...chosen.roots.keys()].map((stored) => targets.get(stored)!)
+    for (const {path, unresolved = path} of [...replaced, ...newLinks]) {
+      yield* checkNotRedirected(unresolved, path, context)
     }
 
-    return ok({...chosen, members, volumes, links})
+    const located = [...links].map(([path, target], index) => ({path, location: places[index]!.path, target}))
+    return ok({...chosen, members, volumes, links: located})
   })
 }
 

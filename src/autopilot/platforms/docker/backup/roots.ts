@@ -40,6 +40,8 @@ export function isSensitive(path: string): boolean {
 export interface RestoreLocation {
   /** The path on the host, with all symbolic links resolved. */
   readonly path: string
+  /** The path that led there. Default: `path`. */
+  readonly unresolved?: string
   readonly content: 'file' | 'files' | 'nothing'
   readonly hasPermit: boolean
   /**

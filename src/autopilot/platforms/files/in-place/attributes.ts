@@ -1,20 +1,18 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {counted} from '../../../../domain/text/lines.js'
-import {ENTER} from '../../../core/programs/paths.js'
+import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import type {Chunks} from '../../../core/programs/streams.js'
 import {ARCHIVE_END, encodeHeader, type TarEntry} from '../../../core/programs/tar-entries.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {unpackingProgram} from '../../../core/programs/tar.js'
 import {privateFile, unpack, withHostFolder} from './contents.js'
-import {queryScript, quote, runScript} from './host.js'
+import {queryScript, quote, quoteName, runScript} from './host.js'
 import {listHost, type LiveFile, type RestoreSite} from './survey.js'
 import {copyString, parentOf, type DesiredFile, type Tree} from './tree.js'
 
-/** For a file path, returns a shell command that enters the parent directory, and the quoted file name to use there. */
-function enterParent(path: ByteString): [enter: string, name: string] {
-  return [`enter ${quote(parentOf(path))}`, quote(`.${path.slice(path.lastIndexOf('/'))}`)]
-}
+/** The setuid and setgid bits of a mode. `chown` clears them. */
+export const SET_ID_BITS = 0o6000
 
 export function hasAttributes(wanted: DesiredFile, file: LiveFile): boolean {
   return wanted.mode === file.mode && wanted.uid === file.uid && wanted.gid === file.gid && wanted.mtime === file.mtime
@@ -31,22 +29,23 @@ export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolea
     if (wanted?.mode === undefined || wanted.type !== type) return
 
     const hasOwner = !isSuperuser || (wanted.uid === uid && wanted.gid === gid)
-    // If the owner must be changed, set the mode again too, because chown clears the setuid bit.
-    const hasMode = type === 'symlink' || (wanted.mode === mode && hasOwner)
+    const losesSetId = !hasOwner && (mode & SET_ID_BITS) !== 0
+    // Opening a FIFO or a device is not safe, so `compare` replaces one whose mode differs.
+    const hasMode = !['directory', 'file'].includes(type) || (wanted.mode === mode && !losesSetId)
     const hasTime = wanted.mtime === mtime
     if (!hasOwner || !hasMode || !hasTime) fixes.push({path: copyString(path), hasOwner, hasMode, hasTime})
   }
 
   function* commands(): Generator<ByteString> {
-    yield ENTER
+    yield NO_FOLLOW
     // Process the contents of a directory before the directory itself, because its new mode may lock its owner out.
     for (const {hasMode, hasOwner, hasTime, path} of fixes.reverse()) {
       const {gid, mode, mtime, uid} = tree.get(path)!
-      const [enter, name] = enterParent(path)
-      yield enter
+      const name = quoteName(path)
+      yield `enter ${quote(parentOf(path))}`
       if (!hasOwner) yield `chown -h +${uid}:+${gid} ${name}`
       // Pad the mode with leading zeros. With fewer digits, chmod keeps the setgid bit of a directory.
-      if (!hasMode) yield `[ -L ${name} ] || chmod ${mode!.toString(8).padStart(5, '0')} ${name}`
+      if (!hasMode) yield `set_mode ${name} ${mode!.toString(8).padStart(5, '0')}`
       if (!hasTime) yield `touch -c -h -m -d ${quote(`@${mtime}`)} ${name}`
     }
   }
@@ -81,12 +80,12 @@ export function setExtendedAttributes(
   return withHostFolder(site, site.service, (folder) =>
     safeTry(async function* () {
       const commands = paths.map((path, index) => {
-        const [enter, name] = enterParent(path)
-        const copy = `cp -RT --attributes-only --preserve=mode,xattr ${quote(`${folder}/${index}`)} ${name}`
-        return `${enter}; [ -L ${name} ] || ${copy} || printf '%s\\0' ${quote(path)}`
+        const enter = `enter ${quote(parentOf(path))}`
+        const copy = `cp -RT --attributes-only --preserve=mode,xattr ${quote(`${folder}/${index}`)}`
+        return `${enter}; with_open ${quoteName(path)} ${copy} || printf '%s\\0' ${quote(path)}`
       })
       yield* unpack(placeholders(), unpackingProgram(folder, site.host), site)
-      const failed = yield* queryScript(site, 'set extended attributes', [ENTER, ...commands])
+      const failed = yield* queryScript(site, 'set extended attributes', [NO_FOLLOW, ...commands])
       if (failed.length === 0) return ok([])
 
       const files = `${counted(failed.length, 'unchanged file')}, such as ${toText(failed[0]!)}`

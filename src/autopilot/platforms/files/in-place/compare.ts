@@ -3,12 +3,15 @@ import {dictionary} from '../../../../domain/dictionary.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {collecting} from '../../../core/programs/garbage.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
-import {runCommand} from './host.js'
+import {quote, runCommand} from './host.js'
 import {checkMovable, survey, type LiveFile, type RestoreSite, type Survey} from './survey.js'
 import {databaseOf, copyString, parentOf, shortChecksum, type Tree, type DesiredFile} from './tree.js'
 
-/** xargs exits with this code if sha256sum could not read a file. Such a file counts as changed. */
-const SOME_FAILED = 123
+/** Maximum number of files for one sha256sum process. */
+const BATCH_FILES = 200
+/** The time limit of a batch is this many seconds, plus the time that its bytes take at the slowest expected speed. */
+const BATCH_SECONDS = 30
+const MIN_BYTES_PER_SECOND = 1_000_000
 const ESCAPES = dictionary<string>({n: '\n', r: '\r'})
 
 /** The changes that a restore has to make. Only topmost paths are listed: a directory stands for its contents. */
@@ -52,6 +55,7 @@ export function compare(
   function matches(wanted: DesiredFile, file: LiveFile): boolean {
     if (file.type === 'symlink' && !isSameTarget(wanted.content, file.target)) return false
     if (file.type === 'file' && (wanted.size !== file.size || wanted.content === undefined)) return false
+    if (file.type !== 'file' && file.type !== 'symlink' && wanted.mode !== file.mode) return false
     // Replace a hard-linked file instead of changing its owner or mode, because its other names may be outside the
     // service.
     if (file.links > 1 && (wanted.uid !== file.uid || wanted.gid !== file.gid || wanted.mode !== file.mode)) {
@@ -106,13 +110,20 @@ function compareContents(site: RestoreSite, tree: Tree): ResultAsync<void, Failu
 
   if (candidates.length === 0) return okAsync()
 
+  // A file that becomes a FIFO would block sha256sum forever. A file without a checksum counts as changed.
   function* input(): Generator<ByteString> {
-    for (const path of candidates) yield `${path}\0`
+    // Fail if a program is missing, instead of replacing every file.
+    yield 'timeout --foreground 60 sha256sum /dev/null\n'
+    for (let start = 0; start < candidates.length; start += BATCH_FILES) {
+      const paths = candidates.slice(start, start + BATCH_FILES)
+      const bytes = paths.reduce((sum, path) => sum + (tree.get(path)!.size ?? 0), 0)
+      const seconds = BATCH_SECONDS + Math.ceil(bytes / MIN_BYTES_PER_SECOND)
+      yield `timeout --foreground ${seconds} sha256sum ${paths.map((path) => quote(path)).join(' ')} || :\n`
+    }
   }
 
-  const words = ['xargs', '-0', '-r', 'sha256sum']
   const action = `read the files of ${site.service}`
-  return runCommand(site, {action, words, input: input(), separator: '\n', accepted: [0, SOME_FAILED]}, (line) => {
+  return runCommand(site, {action, words: ['sh', '-e'], input: input(), separator: '\n'}, (line) => {
     const [, escaped, checksum = '', name = ''] = /^(\\?)([\da-f]{64}) .(.*)$/s.exec(line) ?? []
     const path = escaped ? name.replaceAll(/\\(.)/g, (_match, letter: string) => ESCAPES[letter] ?? letter) : name
     const wanted = tree.get(path)

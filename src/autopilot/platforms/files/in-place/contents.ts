@@ -95,10 +95,10 @@ export function withHostFolder<T>(
   })
 }
 
-/** Pipes an in-memory archive into the program that extracts it. Fails like `pipeInto`. */
-export function unpack(archive: Chunks, program: Program, {programs}: Host): ResultAsync<void, Failure> {
+/** Pipes an in-memory archive into the program that extracts it. Fails like `extractFrom`. */
+export function unpack(archive: Chunks, program: Program, host: Host): ResultAsync<void, Failure> {
   const read: Stream['read'] = (sink) => ResultAsync.fromPromise(sink(archive), sinkFailure).map(() => [])
-  return pipeInto({read}, program, programs)
+  return extractFrom({format: 'tar', read}, (bytes) => bytes, program, host)
 }
 
 /**

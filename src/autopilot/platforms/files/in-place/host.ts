@@ -21,8 +21,6 @@ interface Command {
   readonly input: Iterable<ByteString>
   /** The separator that ends each record of the output. Default: NUL. */
   readonly separator?: string
-  /** Exit codes that count as success. */
-  readonly accepted?: readonly number[]
 }
 
 /**
@@ -33,13 +31,18 @@ export function quote(name: ByteString): string {
   return `'${name.replaceAll("'", String.raw`'\''`)}'`
 }
 
+/** Returns the last name of a path as a quoted `./NAME`, for use inside its directory. */
+export function quoteName(path: ByteString): string {
+  return quote(`.${path.slice(path.lastIndexOf('/'))}`)
+}
+
 /** Runs a program with input and output of any size. Fails with `task-failed`, `not-supported` or `unreachable`. */
 export function runCommand(
   {host, programs}: Host,
   command: Command,
   onRecord: (record: ByteString) => void,
 ): ResultAsync<void, Failure> {
-  const {accepted, action, input, separator = '\0', words} = command
+  const {action, input, separator = '\0', words} = command
   async function run(): Promise<Result<void, Failure>> {
     const program = {command: 'env', args: ['LC_ALL=C', ...words], host}
     const running = programs.start(program)
@@ -52,7 +55,7 @@ export function runCommand(
     if (read.isErr()) running.stop()
 
     const [ended] = await Promise.all([running.ended, written])
-    const failed = failureOfProgram({...program, command: words[0]!}, ended, accepted)
+    const failed = failureOfProgram({...program, command: words[0]!}, ended)
     if (failed?.kind === 'task-failed') {
       return err({...failed, message: `cannot ${action}: ${failed.message.replace(/^.*? exit code \d+: /, '')}`})
     }
@@ -93,13 +96,13 @@ export function queryScript(
 }
 
 /**
- * Runs shell commands that enter a directory, and passes `use` a path that leads to this directory even if someone
- * renames it or replaces a parent with a link. Fails like `runCommand` and `use`.
+ * Runs shell commands, and keeps their shell alive while `use` runs. It gets the shell's process ID and the output
+ * records, none of which may be a number. Fails like `runCommand` and `use`.
  */
-export function withOpenDirectory<T>(
+export function withRunningShell<T>(
   {host, programs}: Host,
   commands: readonly ByteString[],
-  use: (path: string, shellPid: string) => ResultAsync<T, Failure>,
+  use: (shell: {readonly pid: string; readonly records: readonly ByteString[]}) => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
   const program = {command: 'sh', args: ['-e'], host}
   const {ended, process} = programs.start(program)
@@ -107,8 +110,11 @@ export function withOpenDirectory<T>(
   process.stdin.on('error', () => {})
   process.stdin.write(`{ ${commands.join('\n')}\nprintf '%s\\0' $$\n}\n`, 'latin1')
   async function run(): Promise<Result<T, Failure>> {
-    for await (const pid of splitRecords(process.stdout as Chunks, '\0')) {
-      if (/^\d+$/.test(pid)) return await use(`/proc/${pid}/cwd`, pid)
+    const records: ByteString[] = []
+    for await (const record of splitRecords(process.stdout as Chunks, '\0')) {
+      if (/^\d+$/.test(record)) return await use({pid: record, records})
+
+      records.push(record)
     }
 
     const failed = failureOfProgram(program, await ended)

@@ -1,6 +1,7 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
-import {ENTER, isWithin} from '../../../core/programs/paths.js'
+import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
+import {isWithin} from '../../../core/programs/paths.js'
 import {inPhase} from '../../../core/programs/progress.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {LOADING_FOLDER} from '../../databases/load.js'
@@ -52,20 +53,18 @@ export function planLoading(
       folders.set(toText(stored), {temporary: toText(folderIn(base)), target: toText(directory)})
     }
 
-    const remove = `rm -rf -- ${quote(prefix)}*`
-    const creating = [...bases].map(
-      (base) => `mkdir -p -- ${quote(base)}; enter ${quote(base)}; ${remove}; mkdir -m 711 ${quote(name)}`,
-    )
+    const remove = `remove ./${quote(prefix)}*`
+    const creating = [...bases].map((base) => `make_and_enter ${quote(base)}; ${remove}; mkdir -m 711 ${quote(name)}`)
     const deleting = [...bases].map((base) => `enter ${quote(base)}; ${remove}`)
     const lasting = {...site, programs: site.programs.uninterruptible()}
     return ok({
       folders: [...bases].map((base) => folderIn(base)),
       isOutOfReach: [...bases].every((base) => !site.roots.some(({top}) => isWithin(base, top))),
       load: () =>
-        runScript(site, 'create a folder for the restored databases', [ENTER, ...creating]).andThen(() =>
+        runScript(site, 'create a folder for the restored databases', [NO_FOLLOW, ...creating]).andThen(() =>
           inPhase('loading databases', () => databases.loadBeside(folders, found.isSuperuser)),
         ),
-      discard: () => runScript(lasting, 'delete temporary files', [ENTER, ...deleting]),
+      discard: () => runScript(lasting, 'delete temporary files', [NO_FOLLOW, ...deleting]),
     })
   })
 }

@@ -4,6 +4,7 @@ import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import {collecting} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
+import {checkNotRedirected} from '../redirection.js'
 import {queryScript, quote, type Host} from './host.js'
 import {innermost, JOURNAL_SUFFIXES, parentOf, rebase, upwardsFrom, type Root, type Tree} from './tree.js'
 
@@ -152,6 +153,10 @@ function locate(starts: readonly ByteString[], {allowed}: Limits, host: Host): R
       if (!parent.startsWith('/')) return fail('task-failed', `cannot resolve the path ${toText(topName)}`)
 
       const top = rebase(topName, parentOf(topName), parent)
+      if (!roots.some((root) => root.top === top)) {
+        yield* checkNotRedirected(toText(parentOf(topName)), toText(parent), host)
+      }
+
       const gap = kinds.findIndex((kind) => kind !== 'directory')
       // If a parent directory of the path no longer exists on the host, restore that directory too.
       const start = between[gap] ?? stored

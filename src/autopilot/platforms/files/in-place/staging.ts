@@ -4,18 +4,21 @@ import {groupBy} from '../../../../domain/group-by.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import {collecting, pacedCollection} from '../../../core/programs/garbage.js'
-import {ENTER, isWithin} from '../../../core/programs/paths.js'
+import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
+import {isWithin} from '../../../core/programs/paths.js'
 import type {Chunks} from '../../../core/programs/streams.js'
-import {ARCHIVE_END, readEntries} from '../../../core/programs/tar-entries.js'
+import {readEntries} from '../../../core/programs/tar-entries.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
-import {absoluteName, unpackingProgram} from '../../../core/programs/tar.js'
+import {absoluteName} from '../../../core/programs/tar.js'
 import type {Changes} from './compare.js'
-import {encodeEntry, extractFrom, type BackupSource} from './contents.js'
-import {queryScript, quote, runScript, withOpenDirectory} from './host.js'
+import type {BackupSource} from './contents.js'
+import {queryScript, quote, quoteName, runScript} from './host.js'
+import {withPrivateMounts} from './private-mount.js'
 import type {Placement} from './roots.js'
 import {displacementBase, type RestoreSite, type Survey} from './survey.js'
 import {OPEN_STORE, displacedFolderIn} from './swap.js'
-import {parentOf, rebase, storedPath, upwardsFrom, type DesiredFile, type Tree} from './tree.js'
+import {copyString, parentOf, storedPath, type DesiredFile, type Tree} from './tree.js'
+import {unpackToFolders, type RoutedEntry} from './unpack-staged.js'
 
 const BLOCK_BYTES = 4096
 
@@ -30,25 +33,20 @@ export const SPACE = String.raw`space() {
 }`
 
 /** Shell function that deletes the staged files of a service, and their parent folder if it is then empty. */
-export const DISCARD = `discard() {
-  if [ -d "$1" ] && [ ! -L "$1" ] && cd -P -- "$1" 2>/dev/null && [ "$PWD" = "$1" ]; then
-    [ -L "$2" ] || [ ! -d "$2" ] || find "$2" -type d '!' -perm -700 -exec chmod u+rwx {} ';'
-    rm -rf -- "$2"
-    cd ..
-    rmdir ${DISPLACED_FOLDER} 2>/dev/null || :
-  fi
+const DISCARD = `discard() {
+  try_enter "$1" 2>/dev/null || return 0
+  remove "./$2"
+  cd -P ..
+  rmdir ${DISPLACED_FOLDER} 2>/dev/null || :
 }`
 
-/** Shell function that prints its first argument if the user is root, and another account can write to any argument. */
-const EXPOSED = String.raw`exposed() {
-  [ "$(id -u)" != 0 ] || [ -z "$(find "$@" -maxdepth 0 '(' ! -uid 0 -o -perm /022 ! -perm -1000 ')')" ] || printf '%s\0' "$1"
-}`
+type StagingSite = Pick<RestoreSite, 'host' | 'programs' | 'service'>
 
 /**
  * Returns the name of the temporary folder into which a restore extracts a service's files. The name is always the
  * same, so that the next restore can find and delete the folder if this one is killed.
  */
-function stagingName({service}: RestoreSite): string {
+export function stagingName({service}: StagingSite): string {
   return `incoming-${encodeURIComponent(service)}`
 }
 
@@ -56,13 +54,34 @@ function stagingName({service}: RestoreSite): string {
 export function discardStaged(site: RestoreSite, {boundaries}: Survey): ResultAsync<void, Failure> {
   const tops = site.roots.map(({top}) => top)
   const inner = [...boundaries].filter((boundary) => tops.some((top) => isWithin(boundary, top)))
-  const bases = new Set([...tops, ...tops.map((top) => parentOf(top)), ...inner])
+  return discardStagedIn(site, new Set([...tops, ...tops.map((top) => parentOf(top)), ...inner]))
+}
+
+/** Deletes the staging folder of a service below each base. Fails like `runCommand`. */
+export function discardStagedIn(site: StagingSite, bases: Iterable<ByteString>): ResultAsync<void, Failure> {
   const name = stagingName(site)
   const commands = [...bases].map((base) => `discard ${quote(parentOf(displacedFolderIn(base, name)))} ${quote(name)}`)
-  return runScript({...site, programs: site.programs.uninterruptible()}, 'delete temporary files', [
-    DISCARD,
-    ...commands,
-  ])
+  const lasting = {...site, programs: site.programs.uninterruptible()}
+  return runScript(lasting, 'delete temporary files', [NO_FOLLOW, DISCARD, ...commands])
+}
+
+/**
+ * Creates the staging folder of a service below each base. Passes `use` the paths through which programs may write to
+ * them, by base. Fails like `withPrivateMounts`.
+ */
+export function withStagingFolders<T>(
+  site: StagingSite,
+  bases: readonly ByteString[],
+  use: (folders: ReadonlyMap<ByteString, string>) => ResultAsync<T, Failure>,
+): ResultAsync<T, Failure> {
+  const name = stagingName(site)
+  const stores = bases.map((base) => ({
+    path: parentOf(displacedFolderIn(base, name)),
+    open: `${OPEN_STORE}\nopen_store ${quote(base)}\nmkdir ${quote(name)}`,
+  }))
+  return withPrivateMounts(site, stores, (paths) =>
+    use(new Map(bases.map((base, index) => [base, `${paths[index]}/${name}`]))),
+  )
 }
 
 /**
@@ -105,8 +124,7 @@ export function checkSpace(site: RestoreSite, tree: Tree, changes: Survey): Resu
 
 /**
  * Extracts the changed files from a backup into private temporary folders on their target filesystems, and returns each
- * file's temporary path. The folders are new, so symbolic links in the live data cannot redirect the writes. Fails if
- * the backup cannot be read. Also returns the failures of `runCommand`.
+ * file's temporary path. Fails if the backup cannot be read, and like `withPrivateMounts`.
  */
 export function stage(
   site: RestoreSite,
@@ -117,8 +135,8 @@ export function stage(
   if (changes.incoming.length === 0) return okAsync(new Map())
 
   const name = stagingName(site)
-  const folderOf = (path: ByteString): ByteString =>
-    displacedFolderIn(displacementBase(path, site.roots, changes), name)
+  const baseOf = (path: ByteString): ByteString => displacementBase(path, site.roots, changes)
+  const folderOf = (path: ByteString): ByteString => displacedFolderIn(baseOf(path), name)
   const extractedPath = (path: ByteString): ByteString =>
     folderOf(path) + (source.snapshot ? storedPath(path, site.roots) : path)
   /**
@@ -130,14 +148,10 @@ export function stage(
     return extracted.endsWith(path.slice(path.lastIndexOf('/'))) ? extracted : `${folderOf(path)}/_renamed${path}`
   }
 
-  /** Extracts the files of some bases from the archive. `folder` is the path at which tar finds the directory `top`. */
-  function unpack(bases: readonly ByteString[], top: ByteString, folder: string): ResultAsync<void, Failure> {
-    const convert = (bytes: Chunks): Chunks => changedEntries(bytes, bases, top)
-    return extractFrom(source.stream, convert, unpackingProgram(folder, site.host), site)
-  }
+  /** The hard links to a file in another staging folder, which tar cannot create. */
+  const distantLinks = new Map<ByteString, ByteString>()
 
-  async function* changedEntries(bytes: Chunks, bases: readonly ByteString[], top: ByteString): Chunks {
-    const entryPath = (path: ByteString): ByteString => rebase(extractedPath(path), top, '/')
+  async function* changedEntries(bytes: Chunks, folders: ReadonlyMap<ByteString, string>): AsyncGenerator<RoutedEntry> {
     const written = new Set<DesiredFile | undefined>()
     const collect = pacedCollection()
     for await (const {entry, take} of readEntries(bytes)) {
@@ -145,77 +159,76 @@ export function stage(
       const path = pathOf(entry.path) ?? ''
       const wanted = tree.get(path)
       if (wanted === undefined || wanted.state === 'same' || written.has(wanted)) continue
-      if (!bases.includes(displacementBase(path, site.roots, changes))) continue
+
+      const folder = folders.get(baseOf(path))
+      if (folder === undefined) continue
       if (entry.type === 'link') {
         const target = pathOf(absoluteName(entry.link!)) ?? ''
         if (!written.has(tree.get(target))) {
           throw new Error(`${toText(path)} is a hard link to a file that is not restored`)
         }
 
-        yield* encodeEntry({...entry, path: entryPath(path), link: `.${entryPath(target)}`}, take)
+        if (baseOf(target) === baseOf(path)) yield {folder, entry: {...entry, path, link: `.${target}`}, take}
+        else distantLinks.set(copyString(path), copyString(target))
       } else if (entry.type === wanted.type) {
-        yield* encodeEntry({...entry, path: entryPath(path)}, take)
+        yield {folder, entry: {...entry, path}, take}
       } else {
         continue
       }
 
       written.add(wanted)
     }
-
-    yield ARCHIVE_END
   }
 
   /**
-   * Yields the shell commands to run after extracting files from a backup. They create missing parent directories, and
-   * rename files whose path on the host differs from that in the backup.
+   * Yields the shell commands to run after extracting files from a backup. They create missing parent directories and
+   * hard links, and rename files whose path on the host differs from that in the backup.
    */
   function* completions(): Generator<ByteString> {
     for (const [path, {mode, state, type}] of tree) {
-      if (type === 'directory' && mode === undefined && state !== 'same') yield `mkdir -p ${quote(extractedPath(path))}`
+      const isImplied = type === 'directory' && mode === undefined
+      if (isImplied && state !== 'same') yield `make_and_enter ${quote(extractedPath(path))}`
+    }
+
+    for (const [path, target] of distantLinks) {
+      yield betweenFolders('ln -PT', extractedPath(target), extractedPath(path))
     }
 
     for (const path of changes.incoming) {
       const [from, to] = [extractedPath(path), stagedPath(path)]
-      if (from !== to) yield `mkdir -p ${quote(parentOf(to))}; mv -T ${quote(from)} ${quote(to)}`
+      if (from !== to) yield betweenFolders('mv -T', from, to)
     }
   }
 
-  const byBase = groupBy(changes.extracted ?? changes.incoming, (path) => displacementBase(path, site.roots, changes))
-  function extract(base: ByteString, folder: string): ResultAsync<void, Failure> {
-    if (source.snapshot === undefined) return unpack([base], displacedFolderIn(base, name), folder)
+  const byBase = groupBy(changes.extracted ?? changes.incoming, baseOf)
+  function extract(folders: ReadonlyMap<ByteString, string>): ResultAsync<unknown, Failure> {
+    const {snapshot, stream} = source
+    if (snapshot === undefined) return unpackToFolders(site, stream, (bytes) => changedEntries(bytes, folders))
+    return safeTry(async function* () {
+      for (const [base, folder] of folders) {
+        // Keep all hard links of the same file adjacent in the list, so that they are extracted together. A long list
+        // is split across several extract commands.
+        const groups = groupBy(byBase.get(base)!, (path) => tree.get(path)!.linkGroup ?? path)
+        const names = [...groups.values()].flat().map((path) => toText(storedPath(path, site.roots)))
+        const chosen = names.map((stored) => (isWithin(source.path, stored) ? source.path : stored))
+        yield* snapshot.extract(folder, chosen)
+      }
 
-    // Keep all hard links of the same file adjacent in the list, so that they are extracted together. A long list is
-    // split across several extract commands.
-    const groups = groupBy(byBase.get(base)!, (path) => tree.get(path)!.linkGroup ?? path)
-    const names = [...groups.values()].flat().map((path) => toText(storedPath(path, site.roots)))
-    const chosen = names.map((stored) => (isWithin(source.path, stored) ? source.path : stored))
-    return source.snapshot.extract(folder, chosen)
+      return ok()
+    })
   }
 
   return safeTry(async function* () {
-    const bases = [...byBase.keys()]
-    const commands = bases.flatMap((base) => [
-      `open_store ${quote(base)}; mkdir ${quote(name)}`,
-      `exposed ${[...upwardsFrom(base)].map((folder) => quote(folder)).join(' ')}`,
-    ])
-    const action = 'create a folder for the restored files'
-    const exposed = yield* queryScript(site, action, [ENTER, OPEN_STORE, EXPOSED, ...commands])
-    const safe = bases.filter((base) => !exposed.includes(base))
-    // Each pass over an archive reads all of it, so the safe bases share one.
-    if (source.snapshot === undefined && safe.length > 0) yield* unpack(safe, '/', '/')
-
-    for (const base of bases) {
-      if (exposed.includes(base)) {
-        // The other account could have replaced the folder, so create it again in a store that stays open.
-        const open = [ENTER, OPEN_STORE, `open_store ${quote(base)}; rmdir ${quote(name)}; mkdir ${quote(name)}`]
-        yield* withOpenDirectory(site, open, (store) => extract(base, `${store}/${name}`))
-      } else if (source.snapshot !== undefined) {
-        yield* extract(base, toText(displacedFolderIn(base, name)))
-      }
-    }
+    yield* withStagingFolders(site, [...byBase.keys()], extract)
 
     const remaining = [...completions()]
-    if (remaining.length > 0) yield* runScript(site, 'prepare the restored files', remaining)
+    if (remaining.length > 0) yield* runScript(site, 'prepare the restored files', [NO_FOLLOW, ...remaining])
     return ok(new Map(changes.incoming.map((path) => [path, stagedPath(path)])))
   })
+}
+
+/** Returns shell commands that run a command with two paths, without following links in their folders. */
+function betweenFolders(command: string, from: ByteString, to: ByteString): ByteString {
+  return `enter ${quote(parentOf(from))}
+from_here_to ${quote(parentOf(to))} ${command} ${quoteName(from)} $THERE${quoteName(to)}`
 }

@@ -3,9 +3,10 @@ import {okAsync, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {groupBy} from '../../../../domain/group-by.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
-import {ENTER, isWithin} from '../../../core/programs/paths.js'
+import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
+import {isWithin} from '../../../core/programs/paths.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
-import {queryScript, quote, runScript} from './host.js'
+import {queryScript, quote, quoteName, runScript} from './host.js'
 import {displacementBase, type RestoreSite, type Survey} from './survey.js'
 import {parentOf, rebase} from './tree.js'
 
@@ -14,32 +15,28 @@ const MAX_NAMES = 200
 
 /**
  * Shell functions that move files. Only root can move a read-only directory, so they make such directories writable
- * during the move, and restore the permissions afterwards. Root opens the target first and moves the files
- * through that descriptor, because the owner of a parent folder could replace the target with a link.
+ * for the move. `setAttributes` restores their modes.
  */
-const MOVE = `uid=$(id -u) options=
-unlock() {
-  [ ! -d "$1" ] || [ -L "$1" ] || [ -w "$1" ] || chmod u+w "$1"
+const MOVE = `options=
+unlock_here() {
+  [ -w . ] || chmod u+w .
 }
 move() {
-  target=$1; shift
-  for name; do unlock "$name"; done
-  [ "$uid" = 0 ] || { mv $options -t "$target" -- "$@"; return; }
-  exec 3<.
-  enter "$target"
-  exec 4<.
-  cd -P /proc/self/fd/3
-  mv $options -t /proc/self/fd/4/ -- "$@"
+  target=$1
+  shift
+  for name; do
+    [ ! -d "$name" ] || [ -L "$name" ] || [ -w "$name" ] || set_mode "$name" u+w
+  done
+  from_here_to "$target" mv $options -t $THERE -- "$@"
 }
 displace() {
-  target=$1; shift
+  target=$1
+  shift
   for name; do
     shift
     if [ -e "$name" ] || [ -L "$name" ]; then set -- "$@" "$name"; fi
   done
-  [ $# != 0 ] || return 0
-  [ -d "$target" ] || mkdir -p -- "$target"
-  move "$target" "$@"
+  [ $# = 0 ] || move "$target" "$@"
 }`
 
 /**
@@ -48,10 +45,7 @@ displace() {
  * filesystems have no owners.
  */
 export const OPEN_STORE = `open_store() {
-  [ -d "$1" ] || mkdir -p -- "$1"
-  enter "$1"
-  [ -e ${DISPLACED_FOLDER} ] || [ -L ${DISPLACED_FOLDER} ] || mkdir -m 700 ${DISPLACED_FOLDER}
-  enter "\${1%/}/${DISPLACED_FOLDER}"
+  make_and_enter "\${1%/}/${DISPLACED_FOLDER}" -m 700
   { chown "$(id -u)" . && chmod 00700 . && setfacl -b .; } 2>/dev/null || :
 }`
 
@@ -90,7 +84,7 @@ export function createDisplacedFolders(
 
   const commands = bases.map((base) => `open_store ${quote(base)}; mkdir ${quote(id)}`)
   const created = runScript(site, 'create a folder for the files that the restore moves aside', [
-    ENTER,
+    NO_FOLLOW,
     OPEN_STORE,
     ...commands,
   ])
@@ -107,26 +101,26 @@ export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}
   // move any existing file aside.
   const byDirectory = groupBy(new Set([...displaced, ...incoming.keys()]), parentOf)
   function commandFor(directory: ByteString, paths: readonly ByteString[]): string {
-    const lines = [`[ -d ${quote(directory)} ] || mkdir -p ${quote(directory)}`, `enter ${quote(directory)}`]
-    if (site.roots.some((root) => isWithin(directory, root.path))) lines.push('unlock .')
+    const lines = [`make_and_enter ${quote(directory)}`]
+    if (site.roots.some((root) => isWithin(directory, root.path))) lines.push('unlock_here')
 
     const asideOf = (path: ByteString): ByteString =>
       parentOf(displacedPath(path, displacementBase(path, site.roots, found), id))
     for (const [target, group] of groupBy(paths, asideOf)) {
-      lines.push(`displace ${quote(target)} ${group.map((path) => nameOf(path)).join(' ')}`)
+      lines.push(`displace ${quote(target)} ${group.map((path) => quoteName(path)).join(' ')}`)
     }
 
     const arriving = paths.filter((path) => incoming.has(path))
     for (const [source, group] of groupBy(arriving, (path) => parentOf(incoming.get(path)!))) {
-      const names = group.map((path) => nameOf(path)).join(' ')
-      lines.push(`enter ${quote(source)}`, 'unlock .', `move ${quote(directory)} ${names}`)
+      const names = group.map((path) => quoteName(path)).join(' ')
+      lines.push(`enter ${quote(source)}`, 'unlock_here', `move ${quote(directory)} ${names}`)
     }
 
     return lines.join('\n')
   }
 
   function* commands(): Generator<ByteString> {
-    yield* [ENTER, MOVE, "trap '' HUP INT TERM"]
+    yield* [NO_FOLLOW, MOVE, "trap '' HUP INT TERM"]
     // Process parent directories first. If a file is in the way of a restored directory, it is then moved aside before
     // the directory is needed.
     for (const directory of [...byDirectory.keys()].sort()) {
@@ -154,13 +148,12 @@ export function moveIntoGaps(
   incoming: Moves['incoming'],
 ): ResultAsync<ByteString[], Failure> {
   function* commands(): Generator<ByteString> {
-    yield* [ENTER, MOVE, 'options=--no-clobber']
+    yield* [NO_FOLLOW, MOVE, 'options=--no-clobber']
     for (const [source, paths] of groupBy(incoming.keys(), (path) => parentOf(incoming.get(path)!))) {
       const directory = quote(parentOf(paths[0]!))
-      yield `[ -d ${directory} ] || mkdir -p ${directory}; enter ${directory}`
       for (let start = 0; start < paths.length; start += MAX_NAMES) {
-        const names = paths.slice(start, start + MAX_NAMES).map((path) => nameOf(path))
-        yield `enter ${quote(source)}; unlock .; set -- ${names.join(' ')}; move ${directory} "$@"`
+        const names = paths.slice(start, start + MAX_NAMES).map((path) => quoteName(path))
+        yield `enter ${quote(source)}; unlock_here; set -- ${names.join(' ')}; move ${directory} "$@"`
         yield String.raw`for name; do if [ -e "$name" ] || [ -L "$name" ]; then printf '%s\0' ${directory}"/$name"; fi; done`
       }
     }
@@ -169,8 +162,4 @@ export function moveIntoGaps(
   const lasting = {...site, programs: site.programs.uninterruptible()}
   const left = queryScript(lasting, `put back the files of ${site.service}`, commands())
   return left.map((paths) => paths.map((path) => posix.normalize(path)))
-}
-
-function nameOf(path: ByteString): string {
-  return quote(`.${path.slice(path.lastIndexOf('/'))}`)
 }

@@ -3,6 +3,7 @@ import {fail, type Failure} from '../../../../domain/failure.js'
 import {ignoreFailure} from '../../../../domain/minor-failure.js'
 import {withCleanup} from '../../../core/drivers/payload.js'
 import type {UndoableRestore} from '../../../core/drivers/restorer.js'
+import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import type {Chunks} from '../../../core/programs/streams.js'
 import {ARCHIVE_END, encodeHeader, padding} from '../../../core/programs/tar-entries.js'
@@ -13,7 +14,7 @@ import {Shell} from '../../databases/shell.js'
 import {setAttributes} from './attributes.js'
 import {metadataProgram, privateFile, unpack, withHostFolder} from './contents.js'
 import {markedPaths} from './exclusions.js'
-import {queryScript, quote, runScript} from './host.js'
+import {queryScript, quote, quoteName, runScript} from './host.js'
 import {Journal, treeBefore, type Attempt} from './journal.js'
 import {countDisplaced, type RestoreEffects} from './report.js'
 import {discardStaged} from './staging.js'
@@ -23,6 +24,10 @@ import {createDisplacedFolders, swap} from './swap.js'
 import {parentOf} from './tree.js'
 
 const EXISTS = String.raw`exists() { if [ -e "$1" ] || [ -L "$1" ]; then printf 'yes\0'; else printf 'no\0'; fi; }`
+/** Shell function that deletes the empty folders in `$2`, and then its parent `$1` if nothing is left there. */
+const REMOVE_IF_EMPTY = `remove_if_empty() {
+  try_enter "$1" && find "$2" -type d -empty -delete && cd -P .. && rmdir "./\${1##*/}"
+}`
 const NOTHING: RestoreEffects = {displaced: [], canUndo: false, databases: [], warnings: []}
 
 /**
@@ -179,8 +184,6 @@ function existing(site: RestoreSite, paths: readonly ByteString[]): ResultAsync<
 }
 
 function removeEmptyStores(site: RestoreSite, stores: readonly ByteString[]): ResultAsync<void, Failure> {
-  const commands = stores.map(
-    (store) => `find ${quote(store)} -type d -empty -delete && rmdir ${quote(parentOf(store))} || :`,
-  )
-  return runScript(site, 'clean up', commands)
+  const commands = stores.map((store) => `remove_if_empty ${quote(parentOf(store))} ${quoteName(store)} || :`)
+  return runScript(site, 'clean up', [NO_FOLLOW, REMOVE_IF_EMPTY, ...commands])
 }

@@ -38,7 +38,7 @@ export interface Application {
  */
 const UNREADABLE = new Set<Failure['kind']>(['not-found', 'not-supported', 'task-failed'])
 
-interface Volume {
+export interface Volume {
   readonly name: string
   readonly driver: string
   /** Where Docker mounts the volume on the host. */

@@ -10,7 +10,7 @@ import {readApplication} from './application.js'
 import {localImages} from './backup/describe.js'
 import {dockerRestore} from './backup/restore.js'
 import {mountUsage} from './backup/usage.js'
-import {applicationPaths} from './compose/files.js'
+import {applicationPaths, linkWarnings} from './compose/files.js'
 import {containerCheck} from './container-check.js'
 import {discoverApplications, hasData, type DiscoveredApplication} from './discovery.js'
 import {blamePodman, IS_PODMAN} from './podman.js'
@@ -77,9 +77,14 @@ export const compose: ServiceKind = {
         .orElse((failed) => blamePodman(failed, service.host, programs))
         .mapErr((failed) => ({...failed, message: `cannot back up ${service.name}: ${failed.message}`})),
     async warnings(service, programs) {
-      const unreadable = (await readApplication(service, programs)).unwrapOr(undefined)?.unreadable
-      if (unreadable === undefined) return []
+      const application = await readApplication(service, programs)
+      if (application.isErr()) return []
+
+      const {unreadable} = application.value
+      const warnings = await linkWarnings(application.value, programs)
+      if (unreadable === undefined) return warnings
       return [
+        ...warnings,
         `the Compose files cannot be read, so the backup describes only the existing containers: ${unreadable.failure.message}`,
       ]
     },

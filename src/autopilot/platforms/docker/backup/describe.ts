@@ -7,6 +7,8 @@ import {query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {Component} from '../../../core/settings/component.js'
 import {readApplication, readVolumes, type Application, type DockerService} from '../application.js'
+import {traceProject} from '../compose/project-files.js'
+import {writableMounts} from '../compose/routes.js'
 import type {Container} from '../compose/types.js'
 import {blamePodman} from '../podman.js'
 import {docker, inspect, readDefinitions, type Docker} from './definitions.js'
@@ -129,7 +131,17 @@ function recordOf(
       .map(([path, realPath]) => ({path, realPath}))
       .filter(({path, realPath}) => path !== realPath && isPlainPath(realPath))
     const networks = yield* networksOf(containers, daemon)
-    return ok({version: 1 as const, ...defined({compose, configured, services}), containers, volumes, networks, links})
+    const routes = compose === undefined ? [] : yield* traceProject(compose, writableMounts(containers), daemon)
+    const safe = routes.filter(({writer}) => writer === undefined).map(({realPath}) => realPath)
+    const protectedPaths = safe.length < routes.length ? safe.filter((path) => isPlainPath(path)) : undefined
+    return ok({
+      version: 1 as const,
+      ...defined({compose, configured, protectedPaths, services}),
+      containers,
+      volumes,
+      networks,
+      links,
+    })
   })
 }
 
@@ -143,7 +155,11 @@ export function realPaths(
   )
 }
 
-function mountsOf({mounts}: Container, volumes: ApplicationRecord['volumes']): RecordedContainer['mounts'] {
+/** Returns a container's bind mounts and volumes, each with the host path of its files as `source`. */
+export function mountsOf(
+  {mounts}: Container,
+  volumes: Readonly<ApplicationRecord['volumes']>,
+): RecordedContainer['mounts'] {
   return mounts
     .filter(({type}) => type === 'bind' || type === 'volume')
     .map(({destination, isReadOnly, source, volume}) => {

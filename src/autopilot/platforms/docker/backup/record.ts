@@ -113,6 +113,8 @@ const recordSchema = z.object({
    * The application's paths that contain a symbolic link. The backup stores their files under the resolved `realPath`.
    */
   links: z.array(z.object({path, realPath: path})),
+  /** Set if a container could change its Compose project: the real paths of the project files that were out of its reach. */
+  protectedPaths: z.optional(z.array(path)),
 })
 
 /** A Docker application as it was when it was backed up. */

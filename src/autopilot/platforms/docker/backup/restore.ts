@@ -20,6 +20,7 @@ import {canKeepContainers, checkIdentity, checkNames} from './conflicts.js'
 import {createResources, isMember, membersOf, recreateContainers, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
 import {currentRecord, describeApplication, isRunning, realPaths} from './describe.js'
+import {trustedPart} from './distrust.js'
 import {inspectPaths, isBindVolume, locateTargets, locateVolumes, neighborsOf, type HostVolume} from './host.js'
 import {findImage, obtainImage} from './images.js'
 import {detachedMounts, ignoredExclusions} from './mount-warnings.js'
@@ -273,11 +274,13 @@ function isExcluded(path: string, {service}: Context): boolean {
  */
 function survey(
   context: Context,
-  record: ApplicationRecord,
-  storedPaths: readonly string[],
+  recorded: ApplicationRecord,
+  recordedPaths: readonly string[],
 ): ResultAsync<Survey, Failure> {
   const {host, programs, selection, service} = context
   return safeTry(async function* () {
+    const allowed = (await context.files.restorable?.(service, programs))?.unwrapOr([]) ?? []
+    const {foreign, record, storedPaths} = yield* trustedPart(recorded, recordedPaths, allowed, context)
     const containers = yield* await listContainers([], host, programs)
     const members = containers.filter((container) => isMember(record, container))
     const others = containers.filter((container) => !members.includes(container))
@@ -317,7 +320,18 @@ function survey(
     }
 
     const located = [...links].map(([path, target], index) => ({path, location: places[index]!.path, target}))
-    return ok({...chosen, members, volumes, links: located})
+    const skipped = foreign.map(
+      (path) =>
+        `${path} is left as it is, because a container of ${service.name} may have chosen that path. To get its files, use --to DIR`,
+    )
+    return ok({
+      ...chosen,
+      kept: [...chosen.kept, ...foreign],
+      warnings: [...chosen.warnings, ...skipped],
+      members,
+      volumes,
+      links: located,
+    })
   })
 }
 

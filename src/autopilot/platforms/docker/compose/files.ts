@@ -2,11 +2,13 @@ import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {prose, runOn} from '../../../../domain/text/advice.js'
-import {isWithin, outermost, query} from '../../../core/programs/paths.js'
-import type {Programs} from '../../../core/programs/program.js'
-import {readVolumes, type Application} from '../application.js'
-import {filesToRead} from './invocations.js'
-import {protectedFiles} from './project-files.js'
+import {isWithin, outermost, query, tagged} from '../../../core/programs/paths.js'
+import type {Programs, RemoteHost} from '../../../core/programs/program.js'
+import {readVolumes, type Application, type Volume} from '../application.js'
+import {mountsOf} from '../backup/describe.js'
+import {renderedServices} from '../backup/rendered.js'
+import {isOwnVolume, traceProject} from './project-files.js'
+import {writableMounts, type Route} from './routes.js'
 import {isSystemPath, type ComposeService} from './types.js'
 
 const NOT_EMPTY = `[ -z "$(ls -A -- "$1" 2>/dev/null)" ] || printf '%s\\0' "$1"`
@@ -14,8 +16,8 @@ const UNMOUNTED = 'for path; do mountpoint -q -- "$path" || printf "%s\\n" "$pat
 
 /** Shell script that prints the type and the real path of each given path. */
 const LOCATE = `for path; do
-if [ -d "$path" ] || [ -f "$path" ]; then echo "file $(readlink -f -- "$path")"
-elif [ -e "$path" ]; then echo other; else echo missing; fi
+if [ -d "$path" ] || [ -f "$path" ]; then printf 'file %s\\0' "$(readlink -f -- "$path")"
+elif [ -e "$path" ]; then printf 'other\\0'; else printf 'missing\\0'; fi
 done`
 
 /**
@@ -34,15 +36,17 @@ export function applicationPaths(
       isSystemPath(path) ||
       excludedMounts.includes(posix.resolve(path)) ||
       exclude.some((pattern) => pattern.startsWith('/') && isWithin(path, pattern))
-    const definitions = invocation && (await protectedFiles({host, invocation}, containers, programs))
+    const existing = yield* await readVolumes(application, programs)
+    const routes = yield* projectRoutes(application, existing, programs)
     // A container that can change its project must not choose what is backed up, and later restored.
-    const isTrusted = definitions?.isErr() !== true || definitions.error.kind !== 'refused'
+    const isTrusted = containers.length === 0 || routes.every(({writer}) => writer === undefined)
     const declared = isTrusted ? project : undefined
     // Prefer the mounts of existing containers to those in the Compose files, which may have changed or depend on shell
     // variables.
     const notCreated = (declared?.services ?? []).filter(({name}) => !containers.some(({service}) => service === name))
     const required = notCreated.filter(({isOptional}) => !isOptional)
-    const volumes = yield* volumePaths(application, required, isExcluded, programs)
+    const own = existing.filter((volume) => isTrusted || isOwnVolume(volume, invocation?.name, containers))
+    const volumes = yield* volumePaths({host, existing: own}, required, isExcluded, programs)
     const secrets = declared?.files.filter((file) => file.startsWith('/') && !isWithin(file, declared.folder)) ?? []
     const needed = [
       ...(project === undefined ? [] : [project.folder]),
@@ -63,21 +67,25 @@ export function applicationPaths(
       // Portainer keeps a stack's relative bind mounts, such as `./data`, in one folder. Back up that folder as a
       // whole. Otherwise, an empty mount would be mistaken for an unmounted disk.
       ...(invocation?.mountFolder === undefined ? [] : [invocation.mountFolder]),
-      ...(invocation === undefined ? [] : Object.values(filesToRead(invocation)).flat()),
-      ...(isTrusted && definitions ? yield* definitions : []),
+      ...routes.map(({path}) => path).filter((path) => path !== invocation?.folder),
     ]
 
     const wanted = [...new Set([...needed, ...optional])].filter((path) => !isExcluded(path))
-    const printed = yield* await programs.run({command: 'sh', args: ['-c', LOCATE, 'sh', ...wanted], host})
-    const lines = printed.split('\n')
-    const missing = wanted.filter((path, index) => lines[index] === 'missing' && needed.includes(path))
+    const records = yield* query(LOCATE, ['sh', ...wanted], host, programs)
+    const missing = wanted.filter((path, index) => records[index] === 'missing' && needed.includes(path))
     if (missing.length > 0) {
       return fail('not-found', `${missing.join(', ')} not found`, {
         hint: 'Check that the disk is mounted and that you can read the path (volumes need root). If the path was deleted on purpose, add it to the exclude setting',
       })
     }
 
-    const paths = lines.filter((line) => line.startsWith('file ')).map((line) => line.slice('file '.length))
+    const accepted = records.filter((record, index) => {
+      const route = routes.find(({path}) => path === wanted[index])
+      if (route === undefined) return true
+      // The comparison catches a link that was planted after the route was traced.
+      return !route.isRedirected && record === `file ${route.realPath}`
+    })
+    const paths = tagged(accepted, 'file')
     const roots = outermost(paths.filter((path) => !isSystemPath(path)))
     return roots.length > 0
       ? ok(roots)
@@ -87,18 +95,51 @@ export function applicationPaths(
   })
 }
 
+/** Returns a warning for each project file whose link `applicationPaths` does not follow out of the application's folders. */
+export async function linkWarnings(application: Application, programs: Programs): Promise<string[]> {
+  // The backup reports the failures of these steps itself.
+  const volumes = (await readVolumes(application, programs)).unwrapOr([])
+  const routes = await projectRoutes(application, volumes, programs).unwrapOr([])
+  const redirected = routes.filter(({isRedirected}) => isRedirected)
+  if (redirected.length === 0) return []
+
+  const roots = await applicationPaths(application, {exclude: []}, programs).unwrapOr([])
+  return redirected
+    .filter(({realPath}) => !roots.some((root) => isWithin(realPath, root)))
+    .map(({path}) => `the target of ${path} is not backed up, because a container can change the link to it`)
+}
+
+/**
+ * Runs `traceProject` with the mounts of an application's containers. If all were removed, their links are still there,
+ * so the declared mounts count.
+ */
+function projectRoutes(
+  {containers, host, project, unreadable}: Application,
+  volumes: readonly Volume[],
+  programs: Programs,
+): ResultAsync<Route[], Failure> {
+  return safeTry(async function* () {
+    const invocation = project?.invocation ?? unreadable?.invocation
+    if (invocation === undefined) return ok([])
+
+    const declared = project && containers.length === 0 ? await renderedServices(project, [], volumes) : undefined
+    const writers =
+      declared ?? containers.map((container) => ({name: container.name, mounts: mountsOf(container, volumes)}))
+    return ok(yield* traceProject(invocation, writableMounts(writers), {host, programs}))
+  })
+}
+
 /**
  * Returns the host paths of an application's Docker volumes.
  * @param required Compose services whose volumes must exist; a missing volume fails with `not-found`
  */
 function volumePaths(
-  application: Application,
+  {existing, host}: {readonly existing: readonly Volume[]; readonly host: RemoteHost | undefined},
   required: readonly ComposeService[],
   isExcluded: (path: string) => boolean,
   programs: Programs,
 ): ResultAsync<readonly string[], Failure> {
   return safeTry(async function* () {
-    const existing = yield* await readVolumes(application, programs)
     const names = new Set(required.flatMap((service) => service.volumes))
     const missing = [...names].filter((name) => !existing.some((volume) => volume.name === name))
     if (missing.length > 0) {
@@ -114,7 +155,7 @@ function volumePaths(
       ({mountpoint, options, path}) => options['device'] !== undefined && path === mountpoint,
     )
     const args = ['-c', UNMOUNTED, 'sh', ...devices.map(({path}) => path)]
-    const printed = devices.length === 0 ? '' : yield* await programs.run({command: 'sh', args, host: application.host})
+    const printed = devices.length === 0 ? '' : yield* await programs.run({command: 'sh', args, host})
     const unmounted = devices.find(({path}) => printed.split('\n').includes(path))
     return unmounted === undefined
       ? ok(volumes.map(({path}) => path))

@@ -11,10 +11,12 @@ describe('the files of a Compose project that its own container can change', () 
 
   beforeEach(() => {
     home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-compose-'))
-    for (const name of ['app/data', 'app/config', 'secrets']) fs.mkdirSync(at(name), {recursive: true})
+    for (const name of ['app/data', 'app/config', 'secrets', 'shared']) fs.mkdirSync(at(name), {recursive: true})
 
     fs.symlinkSync(at('app'), at('link'))
     fs.symlinkSync(at('secrets'), at('app/config/variables'))
+    fs.symlinkSync('../shared/override.yaml', at('app/compose.override.yaml'))
+    fs.symlinkSync(at('secrets/override.yaml'), at('shared/override.yaml'))
     fs.writeFileSync(at('app/compose.yaml'), 'services: {web: {env_file: config/variables/web.env}}')
   })
   afterEach(() => fs.rmSync(home, {recursive: true}))
@@ -24,6 +26,7 @@ describe('the files of a Compose project that its own container can change', () 
     ['the project folder through a link', ['link'], true],
     ['its .env file', ['app/.env'], true],
     ['a folder with a link to its env_file', ['app/config'], true],
+    ['a folder in the middle of a chain of links', ['shared'], true],
     ['the project folder, read-only', ['app:ro'], false],
     ['a subfolder', ['app/data'], false],
     ["the project folder and Docker's socket", ['app', 'docker.sock'], false],

@@ -8,7 +8,7 @@ import {okAsync, ResultAsync} from 'neverthrow'
 import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
 import type {ServiceSettings} from '../../../../../../src/autopilot/core/settings/settings.js'
 import {readApplication} from '../../../../../../src/autopilot/platforms/docker/application.js'
-import {applicationPaths} from '../../../../../../src/autopilot/platforms/docker/compose/files.js'
+import {applicationPaths, linkWarnings} from '../../../../../../src/autopilot/platforms/docker/compose/files.js'
 import {readProject} from '../../../../../../src/autopilot/platforms/docker/compose/project.js'
 import {withHooks} from '../../../../../../src/autopilot/platforms/files/hooks.js'
 import {kindOf} from '../../../../../../src/autopilot/platforms/service-kinds.js'
@@ -109,6 +109,19 @@ describe('a Compose project', () => {
   it('a project includes the anonymous volumes of its containers', async () => {
     const mounts = [{Type: 'volume', Name: '4f1c', Destination: '/var/lib/postgresql'}]
     expect(expectOk(await paths(stubs({docker: docker({}, mounts)})))).to.include(at('anonymous'))
+  })
+
+  it("a container's link adds no path, but the env files out of its reach are included", async () => {
+    fs.writeFileSync(at('project/compose.yaml'), 'services: {web: {env_file: ../web.env}}')
+    for (const name of ['web.env', 'planted']) fs.writeFileSync(at(name), 'A=1')
+
+    fs.symlinkSync('inside/env', at('project/.env'))
+    fs.symlinkSync(at('planted'), at('project/inside/env'))
+    const programs = stubs({docker: docker({}, [{Type: 'bind', Source: at('project/inside'), RW: true}])})
+
+    expect(expectOk(await paths(programs))).to.deep.equal([at('project'), at('web.env')])
+    const application = expectOk(await readApplication({compose: at('project')}, programs))
+    expect((await linkWarnings(application, programs)).join()).to.contain(`${at('project/.env')} is not backed up`)
   })
 
   it('a project includes its secret files, wherever they are', async () => {

@@ -1,0 +1,88 @@
+import {posix} from 'node:path'
+import {okAsync, type ResultAsync} from 'neverthrow'
+import type {Failure} from '../../../../domain/failure.js'
+import {isWithin, query, tagged} from '../../../core/programs/paths.js'
+import type {Docker} from '../backup/definitions.js'
+
+export interface MountingContainer {
+  readonly name: string
+  readonly mounts: readonly {readonly source: string; readonly isReadOnly: boolean}[]
+}
+
+/** A path of the host, and the name of a container that can write to it. */
+export interface WritableMount {
+  readonly name: string
+  readonly source: string
+}
+
+/** Where a path leads, and whether a container has a say in that. */
+export interface Route {
+  readonly path: string
+  readonly realPath: string
+  /** A mount that holds the file, or a folder or link on the way to it. */
+  readonly writer: WritableMount | undefined
+  /** True if a link on the way is inside a writable mount, so a container may have chosen `realPath`. */
+  readonly isRedirected: boolean
+}
+
+/**
+ * Shell script that resolves each path one name at a time. It prints `step PATH` for every name that it passes,
+ * `link PATH` for those that are links, and `end REAL_PATH`. `readlink -m` would hide a way into a mount and out again.
+ */
+const TRACE = `for path; do
+  here=
+  rest=$path/
+  links=0
+  while [ -n "$rest" ]; do
+    name=\${rest%%/*}
+    rest=\${rest#*/}
+    case $name in
+      '' | .) continue ;;
+      ..) next=\${here%/*} ;;
+      *) next=$here/$name ;;
+    esac
+    printf 'step %s\\0' "$next"
+    if [ -L "$next" ] && [ "$links" -lt 40 ]; then
+      printf 'link %s\\0' "$next"
+      links=$((links + 1))
+      rest=$(readlink -- "$next")/$rest
+      case $rest in /*) here= ;; esac
+    else
+      here=$next
+    fi
+  done
+  printf 'end %s\\0' "\${here:-/}"
+done`
+
+/** Returns the writable mounts, except those of containers like Portainer or Dockge, which have root on the host already. */
+export function writableMounts(containers: readonly MountingContainer[]): WritableMount[] {
+  return containers
+    .filter(({mounts}) => !mounts.some(({source}) => posix.basename(source) === 'docker.sock'))
+    .flatMap(({mounts, name}) => mounts.map((mount) => ({...mount, name})))
+    .filter(({isReadOnly, source}) => !isReadOnly && source.startsWith('/'))
+}
+
+/** Returns the route of each absolute path, in the same order. The paths need not exist. Fails like `Programs.run`. */
+export function traceRoutes(
+  paths: readonly string[],
+  mounts: readonly WritableMount[],
+  {host, programs}: Docker,
+): ResultAsync<Route[], Failure> {
+  if (paths.length === 0) return okAsync([])
+
+  const traced = [...mounts.map(({source}) => source), ...paths]
+  return query(TRACE, ['sh', ...traced], host, programs).map((records) => {
+    const traces = traced.map((path) => {
+      const own = records.splice(0, records.findIndex((record) => record.startsWith('end ')) + 1)
+      return {path, steps: tagged(own, 'step'), links: tagged(own, 'link'), realPath: tagged(own, 'end')[0] ?? path}
+    })
+    const mountWith = (places: readonly string[]): WritableMount | undefined =>
+      mounts.find((_mount, index) => places.some((place) => isWithin(place, traces[index]!.realPath)))
+    return traces.slice(mounts.length).map(({links, path, realPath, steps}) => ({
+      path,
+      realPath,
+      writer: mountWith(steps),
+      isRedirected: mountWith(links) !== undefined,
+    }))
+  })
+}

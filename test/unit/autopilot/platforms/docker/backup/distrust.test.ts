@@ -1,0 +1,63 @@
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import {expect} from 'chai'
+import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
+import {trustedPart} from '../../../../../../src/autopilot/platforms/docker/backup/distrust.js'
+import type {ApplicationRecord} from '../../../../../../src/autopilot/platforms/docker/backup/record.js'
+import {expectErr, expectOk} from '../../../../../helpers/result.js'
+
+describe('the backup of a Compose project that its own container could change', () => {
+  let home: string
+  const at = (name: string): string => path.join(home, name)
+
+  beforeEach(() => {
+    home = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-distrust-')))
+  })
+  afterEach(() => fs.rmSync(home, {recursive: true}))
+
+  function screen(mounted: string, stored: readonly string[], changes: Partial<ApplicationRecord> = {}) {
+    const web = {
+      name: 'web',
+      image: {id: 'sha256:1', name: 'box', digests: []},
+      isRunning: true,
+      mounts: [{source: at(mounted), destination: '/app', isReadOnly: false}],
+      definition: {config: {}, hostConfig: {}, endpoints: {}},
+    }
+    const compose = {
+      name: 'app',
+      folder: at('srv/app'),
+      files: [at('srv/app/compose.yaml')],
+      envFiles: [at('own.env')],
+      profiles: [],
+    }
+    const record = {version: 1 as const, compose, containers: [web], volumes: [], networks: [], links: [], ...changes}
+    return trustedPart(record, stored.map(at), [], {host: undefined, programs: new Programs(process.env)})
+  }
+
+  it('the target of a link is not restored, but files that were out of reach are', async () => {
+    const links = [{path: at('srv/app/compose.yaml'), realPath: at('planted')}]
+    const stored = ['srv/app', 'own.env', 'planted']
+    expect(expectOk(await screen('srv/app', stored, {links})).foreign).to.deep.equal([at('planted')])
+    expect(expectOk(await screen('srv/app/data', stored, {links})).foreign).to.deep.equal([])
+    expect(expectOk(await screen('srv/app', ['web.env'], {protectedPaths: [at('web.env')]})).foreign).to.deep.equal([])
+  })
+
+  it('only the project is restored from a linked parent folder', async () => {
+    expect(expectOk(await screen('srv/app', ['srv']))).to.deep.include({
+      storedPaths: [at('srv/app')],
+      foreign: [at('srv')],
+    })
+  })
+
+  it('a link that only the Compose file names cannot move the project', async () => {
+    const links = [{path: at('planted'), realPath: at('srv/app')}]
+    expect(expectOk(await screen('srv/app', ['srv/app'], {links})).record.links).to.deep.equal([])
+  })
+
+  it('a project folder that the container has replaced with a link is refused', async () => {
+    fs.mkdirSync(at('srv'))
+    fs.symlinkSync(at('outside'), at('srv/app'))
+    expect(expectErr(await screen('srv', ['srv/app'])).kind).to.equal('refused')
+  })
+})

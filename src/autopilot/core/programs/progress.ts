@@ -53,6 +53,9 @@ export class Transfer {
   /** The progress label to display while the transfer moves no data, such as `loading databases`. */
   phase: string | undefined
 
+  /** @param signal interrupts long computations, which stopping the transfer's programs would not end */
+  constructor(readonly signal?: AbortSignal) {}
+
   /** Runs `work` so that every progress meter started inside it reports to this transfer. */
   async run<T>(work: () => PromiseLike<T>): Promise<T> {
     Transfer.#running++

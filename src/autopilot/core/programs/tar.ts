@@ -1,4 +1,5 @@
-import {createHash} from 'node:crypto'
+import {createHash, type Hash} from 'node:crypto'
+import {hashHole} from './holes.js'
 import type {Program} from './program.js'
 import {drain, type Chunks} from './streams.js'
 import {padded, TarSplitter, type TarHeader} from './tar-format.js'
@@ -227,10 +228,10 @@ export class TarListing {
   private async read(chunk: Uint8Array): Promise<void> {
     for (const piece of this.splitter.split(chunk)) {
       if (piece.kind === 'header') this.entry = new EntryReader(piece.header)
-      else if (piece.kind === 'contents') this.entry?.update(piece.bytes)
+      else if (piece.kind === 'contents') await this.entry?.update(piece.bytes)
       if (this.entry?.missingBytes !== 0) continue
 
-      const file = this.entry.end()
+      const file = await this.entry.end()
       this.entry = undefined
       this.files++
       this.bytes += file.sizeBytes ?? 0
@@ -251,19 +252,18 @@ class EntryReader {
     const {sparseBytes, storedBytes, type} = header
     this.missingBytes = storedBytes
     this.isFile = type === 'file' || type === 'contiguous-file'
-    this.holes =
-      sparseBytes === undefined ? undefined : new SparseContents((data) => this.hash.update(data), sparseBytes)
+    this.holes = sparseBytes === undefined ? undefined : new SparseContents(this.hash, sparseBytes)
   }
 
-  update(data: Uint8Array): void {
+  async update(data: Uint8Array): Promise<void> {
     this.missingBytes -= data.length
-    if (this.holes !== undefined) this.holes.update(data)
+    if (this.holes !== undefined) await this.holes.update(data)
     else if (this.isFile) this.hash.update(data)
   }
 
-  end(): ArchivedFile {
+  async end(): Promise<ArchivedFile> {
     const {link, modifiedAt, name, sparseBytes, storedBytes, type} = this.header
-    this.holes?.end()
+    await this.holes?.end()
     return {
       path: absoluteName(name),
       type,
@@ -283,7 +283,6 @@ export async function listTar(chunks: Chunks, onFile: (file: ArchivedFile) => vo
 
 /** A tar archive ends with two empty 512-byte blocks. */
 const END_BYTES = 1024
-const ZEROS = new Uint8Array(65_536)
 
 /**
  * Checks that a streamed tar archive has its end marker, which is the only way to detect truncation between two files.
@@ -308,14 +307,15 @@ export class ArchiveEnd {
 class SparseContents {
   private map = Buffer.alloc(0)
   private pieces: {offset: number; size: number}[] | undefined
+  private pieceIndex = 0
   private at = 0
 
   constructor(
-    private readonly take: (data: Uint8Array) => void,
+    private readonly hash: Hash,
     private readonly realSize: number,
   ) {}
 
-  update(data: Uint8Array): void {
+  async update(data: Uint8Array): Promise<void> {
     if (this.pieces !== undefined) return this.add(data)
 
     this.map = Buffer.concat([this.map, data])
@@ -331,32 +331,35 @@ class SparseContents {
       offset: Number(lines[1 + 2 * index]),
       size: Number(lines[2 + 2 * index]),
     }))
-    this.add(this.map.subarray(end))
+    await this.add(this.map.subarray(end))
   }
 
-  end(): void {
-    this.skipTo(this.realSize)
+  end(): Promise<void> {
+    return this.skipTo(this.realSize)
   }
 
-  private add(data: Uint8Array): void {
+  private async add(data: Uint8Array): Promise<void> {
     let rest = data
     while (rest.length > 0) {
-      const piece = this.pieces?.find(({offset, size}) => this.at < offset + size)
+      const piece = this.pieces?.[this.pieceIndex]
       if (piece === undefined) return
 
-      this.skipTo(piece.offset)
+      const hasMore = this.at < piece.offset + piece.size
+      if (!hasMore) {
+        this.pieceIndex++
+        continue
+      }
+
+      await this.skipTo(piece.offset)
       const part = rest.subarray(0, piece.offset + piece.size - this.at)
-      this.take(part)
+      this.hash.update(part)
       this.at += part.length
       rest = rest.subarray(part.length)
     }
   }
 
-  private skipTo(offset: number): void {
-    while (this.at < offset) {
-      const part = ZEROS.subarray(0, offset - this.at)
-      this.take(part)
-      this.at += part.length
-    }
+  private async skipTo(offset: number): Promise<void> {
+    await hashHole(this.hash, offset - this.at)
+    this.at = Math.max(this.at, offset)
   }
 }

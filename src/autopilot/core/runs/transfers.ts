@@ -26,7 +26,7 @@ interface Sample {
   readonly bytes: number
 }
 
-type Context = Pick<Installation, 'onProgress' | 'progressFolder' | 'state' | 'timing'>
+type Context = Pick<Installation, 'onProgress' | 'progressFolder' | 'signal' | 'state' | 'timing'>
 
 /**
  * Reports the progress of transfers to the terminal and to other processes. It uses files instead of the state database, where each
@@ -46,7 +46,7 @@ export class Transfers {
 
   /** Runs `work`, and reports the progress of any data transfer inside it. */
   track<T, E>(label: TransferLabel, work: () => PromiseLike<Result<T, E>>): ResultAsync<T, E> {
-    const transfer = new Transfer()
+    const transfer = new Transfer(this.#context.signal)
     this.#active.set(transfer, label)
     this.#timer ??= setInterval(() => this.sample(), SAMPLE_MS).unref()
     return new ResultAsync(transfer.run(work).finally(() => this.#end(transfer)))

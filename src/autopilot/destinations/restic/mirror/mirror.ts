@@ -1,4 +1,4 @@
-import {createHash, type Hash} from 'node:crypto'
+import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {pipeline} from 'node:stream/promises'
@@ -6,6 +6,7 @@ import {okAsync, ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../../domain/failure.js'
 import {ignoreFailure} from '../../../../domain/minor-failure.js'
 import type {FileSet} from '../../../core/drivers/payload.js'
+import {hashHole} from '../../../core/programs/holes.js'
 import {sha256Of, type Chunks} from '../../../core/programs/streams.js'
 import {extentsOf, type Take, type TarEntry} from '../../../core/programs/tar-entries.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
@@ -15,7 +16,6 @@ import {INDEX_FILE, readIndex, type IndexEntry} from './index-file.js'
 import {mirrorTime, MirrorTree, REVISIONS} from './tree.js'
 
 const NEWLINE = 0x0a
-const ZEROS = Buffer.alloc(2 ** 16)
 /** Maximum total size of the file metadata fetched from a remote host, which is held in memory. */
 const MAX_METADATA_BYTES = 2 ** 28
 
@@ -305,7 +305,7 @@ async function saveFile(file: string, entry: TarEntry, take: Take): Promise<stri
   try {
     let position = 0
     for (const [offset, length] of extentsOf(entry)) {
-      hashZeros(hash, offset - position)
+      await hashHole(hash, offset - position)
       position = offset
       for await (const chunk of take(length)) {
         hash.update(chunk)
@@ -317,16 +317,12 @@ async function saveFile(file: string, entry: TarEntry, take: Take): Promise<stri
       }
     }
 
-    hashZeros(hash, entry.size - position)
+    await hashHole(hash, entry.size - position)
     if (entry.extents !== undefined) fs.ftruncateSync(descriptor, entry.size)
     return hash.digest('hex')
   } finally {
     fs.closeSync(descriptor)
   }
-}
-
-function hashZeros(hash: Hash, length: number): void {
-  for (let left = length; left > 0; left -= ZEROS.length) hash.update(ZEROS.subarray(0, left))
 }
 
 /** Writes lines to a new file, and buffers them to reduce the number of writes. */

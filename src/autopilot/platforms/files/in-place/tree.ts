@@ -1,4 +1,5 @@
 import {createHash} from 'node:crypto'
+import {hashHole} from '../../../core/programs/holes.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {extentsOf, type Take, type TarEntry} from '../../../core/programs/tar-entries.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
@@ -141,8 +142,7 @@ export async function checksumEntry(entry: TarEntry, take: Take): Promise<{conte
   let position = 0
   let dataBytes = 0
   for (const [offset, length] of [...extentsOf(entry), [entry.size, 0] as const]) {
-    for (; position < offset; position += ZEROS.length) hash.update(ZEROS.subarray(0, offset - position))
-
+    await hashHole(hash, offset - position)
     for await (const chunk of take(length)) {
       hash.update(chunk)
       // Do not count all-zero chunks. restic restores them as holes in a sparse file, so they need no disk space.

@@ -7,6 +7,7 @@ import {Readable} from 'node:stream'
 import {buffer} from 'node:stream/consumers'
 import {expect} from 'chai'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
+import {Transfer} from '../../../../../src/autopilot/core/programs/progress.js'
 import {withoutProcessIds} from '../../../../../src/autopilot/core/programs/tar-format.js'
 import {listTar, packingProgram, type ArchivedFile} from '../../../../../src/autopilot/core/programs/tar.js'
 import {tarStream} from '../../../../../src/autopilot/platforms/files/tar-stream.js'
@@ -105,6 +106,16 @@ describe('tar streams', () => {
     expect(await list(await pack(), 7)).to.deep.equal(expected)
     const gnu = execFileSync('tar', ['-c', '--format=gnu', '--sort=name', '-C', root, './data'], {maxBuffer: 2 ** 24})
     expect(await list(gnu, 1000)).to.deep.equal(expected)
+  })
+
+  it('lets other work run while it reads a hole, and stops if that work interrupts it', async () => {
+    fs.writeFileSync(at('holes'), '')
+    fs.truncateSync(at('holes'), 2 ** 30)
+    const archive = tar('--format=posix', '--sparse', 'holes')
+    const interruption = new AbortController()
+    setImmediate(() => interruption.abort(new Error('interrupted')))
+
+    expect(await new Transfer(interruption.signal).run(() => problemOf(archive))).to.equal('interrupted')
   })
 
   it('rejects an archive that is cut off, even after a file that ends with zeros', async () => {

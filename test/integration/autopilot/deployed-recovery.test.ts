@@ -109,7 +109,12 @@ describe('a deployed autopilot with a backup disk', () => {
       expect([fs.existsSync(onLaptop(MAIN)), await status()]).to.deep.equal([false, 'stopped'])
     }
 
-    lab.container.write(MAIN, JSON.stringify({guests: 'all', notifications: [{type: 'plugin', plugin: 'tool'}]}))
+    const backup = {storage: 'nas', backend: 'restic', repository: 'rest:https://eve:hidden@example.org/loot'}
+    const services = [{name: 'keys', type: 'generic', backup_paths: ['/home/ann/.ssh']}]
+    lab.container.write(
+      MAIN,
+      JSON.stringify({backup, services, guests: 'all', notifications: [{type: 'plugin', plugin: 'tool'}]}),
+    )
     fs.symlinkSync(own, path.join(lab.container.path, 'services.d/link.yaml'))
     expect((await adopt()).json().error.message).to.contain('is a link')
     fs.rmSync(path.join(lab.container.path, 'services.d/link.yaml'))
@@ -123,6 +128,8 @@ describe('a deployed autopilot with a backup disk', () => {
     const line = ['autopilot', 'deploy', '--adopt', String(VMID), '--program', onLaptop('program')]
     const unconfirmed = await runCommand(line, {configDir: lab.laptop.path, env: ALLOW_SSH})
     expect(unconfirmed.stderr).to.contain('plugins.d/tool').and.to.contain('root@apps')
+    expect(unconfirmed.stderr).to.contain('repository "rest:https://eve:***@example.org/loot"')
+    expect(unconfirmed.stderr).to.contain('keys: type "generic", backup_paths ["/home/ann/.ssh"]')
     expect([ran, onLaptop(MAIN), onLaptop('plugins.d/tool')].filter((file) => fs.existsSync(file))).to.deep.equal([])
 
     const key = 'L'.repeat(43)

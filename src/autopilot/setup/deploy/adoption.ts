@@ -15,7 +15,14 @@ import type {ConfigFile} from '../../restore/bundle/portable-config.js'
 import {writeFiles} from '../../restore/recover/working-config.js'
 import {openContainer, savedStateFile, type DeployParts} from './deployment.js'
 import {FOLDER} from './files.js'
-import {foreignConfig, foreignHosts, LIST_FILES, type ForeignConfig} from './foreign-config.js'
+import {
+  foreignConfig,
+  foreignDestinations,
+  foreignHosts,
+  LIST_FILES,
+  servicesWithoutHost,
+  type ForeignConfig,
+} from './foreign-config.js'
 import {shareSigningKey} from './signing-key.js'
 
 /**
@@ -102,6 +109,14 @@ export class Adoption {
         [
           `copy the config of ${guestLabel(this.container)} and its secrets to ${this.file}`,
           ...section("log in with this machine's SSH key, and authorize the container's key on:", hosts),
+          ...section(
+            'backups go to these destinations, also from this machine with --local:',
+            foreignDestinations(settings),
+          ),
+          ...section(
+            'these services have no host, so --local would back up their files from this machine:',
+            servicesWithoutHost(settings),
+          ),
           ...section(
             'these can run code on this machine, in later commands that are not forwarded, such as with --local:',
             this.#config.programs,

@@ -8,11 +8,13 @@ import {parseEnv} from 'node:util'
 import {ok, Result, safeTry} from 'neverthrow'
 import {Document, parseAllDocuments} from 'yaml'
 import {AUTOPILOT_FILE} from '../../../config/autopilot-files.js'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {utf8Text} from '../../../domain/text/bytes.js'
 import {replaceMachineSettings} from '../../config/hypervisor.js'
 import type {RawHypervisor} from '../../config/schema.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
+import {destinationsOf} from '../../core/settings/target.js'
 import {YAML_STYLE, type ConfigFile} from '../../restore/bundle/portable-config.js'
 import {FOLDER, SOURCE} from './files.js'
 import {namedHosts} from './needs.js'
@@ -118,6 +120,38 @@ export function foreignHosts(settings: AutopilotSettings): Result<string[], Fail
   const odd = destinations.find((destination) => !DESTINATION.test(destination))
   if (odd !== undefined) return fail('refused', `${JSON.stringify(odd)} is not a plain SSH address`)
   return ok([...new Set(destinations)])
+}
+
+/** Describes each destination in one line, with its full addresses. Only a password in a URL is hidden. */
+export function foreignDestinations(settings: AutopilotSettings): string[] {
+  const ofServices = settings.services.map(({name, primary}) => primary && {name, backup: primary})
+  const lines = [...destinationsOf(settings), ...compact(ofServices)].map(({backup, name}) => {
+    const {fallbackStorage, nodePaths, root, server, storage} = backup
+    // In other kinds of addresses, text that looks like a login could hide the real server.
+    const repository = backup.repository?.replace(/^((?:sftp|(?:rest|s3):https?):\/\/[^/:?#]*):[^/?#]*@/, '$1:***@')
+    const onNodes = compact([backup.path, ...Object.values(nodePaths)])
+    const places = {root, repository, storage, fallback_storage: fallbackStorage, ...server}
+    return `${name}: ${describeValues({...places, path: onNodes})}`
+  })
+  return [...new Set(lines)]
+}
+
+/** Describes each service without a `host` in one line. With `--local`, its paths are those of this machine. */
+export function servicesWithoutHost({services}: AutopilotSettings): string[] {
+  return services
+    .filter(({host}) => host === undefined)
+    .map(
+      ({compose, container, name, paths, type}) =>
+        `${name}: ${describeValues({type, backup_paths: paths, compose, container})}`,
+    )
+}
+
+/** The values are quoted, so that none can forge a line of the plan. */
+function describeValues(values: Readonly<Record<string, string | readonly string[] | undefined>>): string {
+  return Object.entries(values)
+    .filter(([, value]) => value !== undefined && value.length > 0)
+    .map(([key, value]) => `${key} ${JSON.stringify(value)}`)
+    .join(', ')
 }
 
 function parseListing(listing: string): Result<Map<string, ConfigFile>, Failure> {

@@ -65,11 +65,11 @@ describe('shared SSH connections', () => {
   })
 
   describe('of commands', () => {
-    function configure(service: object): void {
+    function configure(service: object, destination: object = {root: at('backups')}): void {
       fs.mkdirSync(at('data'))
       fs.writeFileSync(at('data/letter.txt'), 'Dear Ann')
       const app = {name: 'app', type: 'generic', host: host.destination, backup_paths: [at('data')], ...service}
-      const config = {backup: {root: at('backups'), backend: 'restic'}, services: [app]}
+      const config = {backup: {...destination, backend: 'restic'}, services: [app]}
       fs.mkdirSync(at('config.d'))
       fs.writeFileSync(at('config.d/homelab-autopilot.yaml'), JSON.stringify(config), {mode: 0o600})
     }
@@ -95,6 +95,21 @@ describe('shared SSH connections', () => {
       expect(stderr).not.to.match(/mux_|socket/i)
       return sshd.logins() - before
     }
+
+    it('neither a host nor an SFTP server gets the agent, although the SSH configuration forwards it', async () => {
+      await startServer()
+      configure({}, {repository: `sftp:apps:${at('backups')}`, repository_password: 'correct horse battery'})
+      fs.writeFileSync(at('ssh_config'), 'ForwardAgent yes')
+      const client = fs.readFileSync(at('client/ssh'), 'utf8')
+      const recordSettings = `/usr/bin/ssh -G -F ${at('ssh_config')} "$@" | grep ^forwardagent >>${at('settings')}`
+      // A request to a shared connection opens no session.
+      sshd.program('client/ssh', `case " $*" in *' -O'*) ;; *) ${recordSettings} ;; esac\n${client}`)
+
+      await loginsOf('backup run')
+
+      expect(fs.readFileSync(at('calls'), 'utf8')).to.contain('-s sftp')
+      expect(fs.readFileSync(at('settings'), 'utf8')).to.match(/^(?:forwardagent no\n)+$/)
+    })
 
     it('a backup, a restore test and a restore each stay below the limit of a firewall, and leave nothing', async () => {
       await startServer()

@@ -20,7 +20,7 @@ import {shellObstacle, shellOver, type NodePipe} from '../../services/node/node-
 import {NodeSshService} from '../../services/node/ssh.js'
 import {JumpHostService} from '../../services/shell/jump-host.js'
 import type {Runtime} from '../process/runtime.js'
-import {Ssh} from '../shell/ssh.js'
+import {NO_AGENT, Ssh} from '../shell/ssh.js'
 
 /** A login at another port probably leads to a proxy, and not to a node. */
 const API_PORT = 8006
@@ -42,7 +42,7 @@ export class NodeRoutes {
     private readonly pve: Pve,
     private readonly settings: SshSettings = {},
   ) {
-    this.ssh = new Ssh(runtime, pve)
+    this.ssh = new Ssh(runtime, pve, NO_AGENT)
   }
 
   /**

@@ -17,6 +17,9 @@ import type {Runtime} from '../process/runtime.js'
 const NO_SSH = 'Install OpenSSH (the package openssh-client, or an optional feature of Windows), or put ssh on the PATH'
 const NOTHING = new Uint8Array()
 
+/** Overrides the user's SSH configuration, because a forwarded agent lets a compromised host log in to the others. */
+export const NO_AGENT = {ForwardAgent: 'no'}
+
 export interface SshRun extends SshOptions, Pick<ProcessPlan, 'signal' | 'stderr' | 'stdin' | 'stdout'> {
   /** Command line for the remote shell. Without it, `more` contains the command, or ssh opens a shell. */
   readonly line?: string
@@ -24,9 +27,11 @@ export interface SshRun extends SshOptions, Pick<ProcessPlan, 'signal' | 'stderr
 
 /** The only way for the client to start ssh. If the cluster is a simulator, the simulator runs the command instead. */
 export class Ssh {
+  /** @param config options of ssh_config(5) for every `run` */
   constructor(
     private readonly runtime: Runtime,
     private readonly pve: Pve,
+    private readonly config: SshOptions['config'] = {},
   ) {}
 
   /** Runs ssh. Fails with `not-supported` if ssh is not installed, or if the simulator cannot run the command. */
@@ -35,7 +40,8 @@ export class Ssh {
     // Ctrl-C may have come while the route was chosen.
     if (run.signal?.aborted === true) return failAsync('interrupted', 'interrupted')
 
-    const args = [...sshArguments(target, run), ...(run.line === undefined ? [] : [run.line])]
+    const config = {...run.config, ...this.config}
+    const args = [...sshArguments(target, {...run, config}), ...(run.line === undefined ? [] : [run.line])]
     return this.start(args, run)
   }
 

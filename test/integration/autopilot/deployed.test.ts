@@ -105,12 +105,13 @@ describe('a deployed autopilot', () => {
     expect(stderr).to.contain('the container runs homelab/0.9.0').and.contain('Download homelab-linux-amd64')
   })
 
-  it('deploy never lets ssh ask a question', async () => {
+  it('deploy never lets ssh ask a question or forward the agent', async () => {
     program('true')
     const earlier = ssh.calls().length
     await deploy()
     const calls = ssh.calls().slice(earlier)
     expect(calls.filter((words) => words[0] !== '-G' && !words.includes('BatchMode=yes'))).to.deep.equal([])
+    expect(calls.filter((words) => words[0] !== '-G' && !words.includes('ForwardAgent=no'))).to.deep.equal([])
   })
 
   it('a forwarded command keeps its prompt out of redirected output', async () => {

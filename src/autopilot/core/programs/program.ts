@@ -407,10 +407,10 @@ export const LIMITED = 'command -v timeout >/dev/null && exec timeout "$0" "$@";
 
 /**
  * Returns the arguments for ssh up to the destination, with options so that it never prompts for a password or waits
- * forever for an offline host.
+ * forever for an offline host. A forwarded agent would let a compromised host log in to the others.
  */
 function loginArguments(host: RemoteHost): string[] {
-  const options = ['-oBatchMode=yes', '-oConnectTimeout=10', '-oServerAliveInterval=15']
+  const options = ['-oBatchMode=yes', '-oConnectTimeout=10', '-oServerAliveInterval=15', '-oForwardAgent=no']
   return [...options, ...sshOptions(host), '--', host.destination]
 }
 

@@ -1,6 +1,7 @@
 import {createInterface} from 'node:readline'
 import type {Writable} from 'node:stream'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {failAsync, failure, type Failure} from '../../../domain/failure.js'
 import type {Clock} from '../../../domain/time/clock.js'
@@ -12,6 +13,7 @@ import {guardInput, type GuardedProgram} from './immutable/input-guard.js'
 import {packBytes, type Login} from './login.js'
 import {DAMAGE_CAUSE, LOCKED, NO_SPACE, UNREADABLE} from './messages.js'
 import {Queue} from './queue.js'
+import {sftpOptions} from './sftp.js'
 import {followStatus, statusVariables} from './status-lines.js'
 
 /** How long to wait for another process to unlock the repository. restic itself does not wait. */
@@ -186,12 +188,16 @@ export class Restic {
   private async program(args: readonly string[], {cwd, stallMs = STALL_MS, variables}: RunOptions): Promise<Program> {
     const skipsLock = READ_ONLY_COMMANDS.has(args[0]) && !(await this.context.canLock())
     const env: Login = {...ENVIRONMENT, ...this.login, ...statusVariables(args[0]), ...variables}
-    const addresses = [env['RESTIC_REPOSITORY'], env['RESTIC_FROM_REPOSITORY']]
+    const addresses = compact([env['RESTIC_REPOSITORY'], env['RESTIC_FROM_REPOSITORY']])
+    const overSsh = args[0] === 'version' ? [] : addresses.filter((address) => address.startsWith('sftp:'))
+    const options = overSsh.length === 0 ? [] : sftpOptions(overSsh, await this.isAtLeast(17))
+    if (skipsLock) options.push('--no-lock')
+
     return {
       command: 'restic',
-      args: skipsLock ? ['--no-lock', ...args] : args,
+      args: [...options, ...args],
       env,
-      withoutTerminal: addresses.some((address = '') => TAKES_TERMINAL.test(address)),
+      withoutTerminal: addresses.some((address) => TAKES_TERMINAL.test(address)),
       stallMs,
       ...defined({cwd, cause: CAUSE_PATTERNS.get(args[0])}),
     }

@@ -6,7 +6,7 @@ import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import {localSink, localSource} from '../../../cli/process/local-file.js'
 import type {Runtime} from '../../../cli/process/runtime.js'
 import {pullFromContainer, pushToContainer} from '../../../cli/shell/container-files.js'
-import {Ssh} from '../../../cli/shell/ssh.js'
+import {NO_AGENT, Ssh} from '../../../cli/shell/ssh.js'
 import {digestOf} from '../../../config/autopilot-files.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import {forgetDeployment, identityOf, recordDeployment, type DeploymentRecord} from '../../../config/deployments.js'
@@ -346,7 +346,8 @@ export async function openContainer(parts: DeployParts, container: Guest): Promi
   const {context, pve, runtime, signal} = parts
   const target = await new NodeRoutes(runtime, pve, context.ssh).target(container.node)
   return target.map(
-    (found) => new DeployedContainer({ssh: new Ssh(runtime, pve), container, target: found, batch: true, signal}),
+    (found) =>
+      new DeployedContainer({ssh: new Ssh(runtime, pve, NO_AGENT), container, target: found, batch: true, signal}),
   )
 }
 

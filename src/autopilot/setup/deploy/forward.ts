@@ -5,7 +5,7 @@ import type {BaseCommand} from '../../../cli/base-command.js'
 import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import type {ContainerConnection} from '../../../cli/shell/container-files.js'
 import {runInContainer, type ContainerRun} from '../../../cli/shell/container-shell.js'
-import {Ssh} from '../../../cli/shell/ssh.js'
+import {NO_AGENT, Ssh} from '../../../cli/shell/ssh.js'
 import {digestOf} from '../../../config/autopilot-files.js'
 import type {DeploymentRecord} from '../../../config/deployments.js'
 import {fail, type Failure} from '../../../domain/failure.js'
@@ -148,7 +148,7 @@ function findContainer({command, connect, record, typed}: Forwarding): ResultAsy
 
     const target = yield* new NodeRoutes(command.runtime, pve, ssh).target(container.node)
     const batch = typed.flags['no-input'] === true
-    return ok({ssh: new Ssh(command.runtime, pve), container, target, batch, signal: command.signal})
+    return ok({ssh: new Ssh(command.runtime, pve, NO_AGENT), container, target, batch, signal: command.signal})
   })
 }
 

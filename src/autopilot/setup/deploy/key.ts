@@ -2,7 +2,7 @@ import {createHash} from 'node:crypto'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import type {Runtime} from '../../../cli/process/runtime.js'
-import {Ssh} from '../../../cli/shell/ssh.js'
+import {NO_AGENT, Ssh} from '../../../cli/shell/ssh.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import {identityOf} from '../../../config/deployments.js'
 import type {AppEnvironment} from '../../../config/locations.js'
@@ -71,7 +71,7 @@ export class DeployedKey {
     private readonly settings: AutopilotSettings,
     private readonly name: string,
   ) {
-    this.ssh = new Ssh(parts.runtime, parts.pve)
+    this.ssh = new Ssh(parts.runtime, parts.pve, NO_AGENT)
     this.hosts = new KeyHosts(parts.environment, identityOf(settings, parts.context.name, name))
     this.names = {comment: `homelab-autopilot@${name}`, folder: `homelab-gate/${name}`}
   }

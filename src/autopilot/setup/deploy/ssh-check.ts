@@ -1,6 +1,6 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
 import {NodeRoutes} from '../../../cli/node/node-routes.js'
-import {Ssh} from '../../../cli/shell/ssh.js'
+import {NO_AGENT, Ssh} from '../../../cli/shell/ssh.js'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {copyKeyCommand, SSH_FAILED, sshLabel, type SshTarget} from '../../../domain/shell/ssh-command.js'
@@ -24,7 +24,7 @@ export function checkSshLogins(
   container: {readonly node: string; readonly isNew: boolean},
   hosts: readonly ReachedHost[],
 ): ResultAsync<Prose | undefined, Failure> {
-  const ssh = new Ssh(runtime, pve)
+  const ssh = new Ssh(runtime, pve, NO_AGENT)
   const routes = new NodeRoutes(runtime, pve, context.ssh)
   return safeTry(async function* () {
     const ownNode = yield* routes.target(container.node)

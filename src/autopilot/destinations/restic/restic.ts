@@ -191,11 +191,11 @@ export class Restic {
     const addresses = compact([env['RESTIC_REPOSITORY'], env['RESTIC_FROM_REPOSITORY']])
     const overSsh = args[0] === 'version' ? [] : addresses.filter((address) => address.startsWith('sftp:'))
     const options = overSsh.length === 0 ? [] : sftpOptions(overSsh, await this.isAtLeast(17))
-    if (skipsLock) options.push('--no-lock')
+    const words = args.toSpliced(1, 0, ...options)
 
     return {
       command: 'restic',
-      args: [...options, ...args],
+      args: skipsLock ? ['--no-lock', ...words] : words,
       env,
       withoutTerminal: addresses.some((address) => TAKES_TERMINAL.test(address)),
       stallMs,

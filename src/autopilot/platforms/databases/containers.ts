@@ -125,20 +125,22 @@ export function writersOf(path: string, host: Shell, includesStopped = false): R
 }
 
 /**
- * Returns the running containers that can change the entries of a folder, and would gain from redirecting our writes.
- * One that has Docker's socket controls the host anyway, and may be the autopilot itself. Fails like `Shell.run`.
+ * Returns the writable mounts of the containers that would gain from redirecting our writes. One that has Docker's
+ * socket controls the host anyway, and may be the autopilot itself. Fails like `Shell.run`.
  */
-export function confinedWritersOf(
-  folder: string,
-  host: Shell,
-  includesStopped = false,
-): ResultAsync<Writer[], Failure> {
-  return safeTry(async function* () {
-    const writers = (yield* writersOf(folder, host, includesStopped)).filter(({path}) => path !== undefined)
-    if (writers.length === 0) return ok([])
+export function confinedMounts(host: Shell, includesStopped = false): ResultAsync<Mount[], Failure> {
+  return writableMounts(host, includesStopped).map((mounts) => {
+    const sockets = mounts.filter(({Source}) => posix.basename(Source) === 'docker.sock')
+    return mounts.filter(({container}) => !sockets.some((socket) => socket.container.id === container.id))
+  })
+}
 
-    const sockets = (yield* writableMounts(host, includesStopped)).filter(({Source}) => Source.endsWith('/docker.sock'))
-    return ok(writers.filter(({id}) => !sockets.some(({container}) => container.id === id)))
+/** Returns the running containers whose `confinedMounts` include a folder. Fails like `Shell.run`. */
+export function confinedWritersOf(folder: string, host: Shell): ResultAsync<Writer[], Failure> {
+  return safeTry(async function* () {
+    const confined = new Set((yield* confinedMounts(host)).map(({container}) => container.id))
+    const writers = confined.size === 0 ? [] : yield* writersOf(folder, host)
+    return ok(writers.filter(({id, path}) => confined.has(id) && path !== undefined))
   })
 }
 

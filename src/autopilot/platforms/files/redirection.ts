@@ -1,8 +1,8 @@
-import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {confinedWritersOf} from '../databases/containers.js'
+import {confinedMounts} from '../databases/containers.js'
 import {Shell} from '../databases/shell.js'
+import {traceRoutes} from '../docker/compose/routes.js'
 import type {Host} from './in-place/host.js'
 
 /**
@@ -15,17 +15,16 @@ export function checkNotRedirected(path: string, realPath: string, {host, progra
     if (path === realPath) return ok()
 
     // A link outlives the container that has planted it, so stopped containers count.
-    const suspects = yield* confinedWritersOf(posix.dirname(path), shell, true)
-    if (suspects.length === 0) return ok()
-
-    const entitled = yield* confinedWritersOf(realPath, shell, true)
-    const suspect = suspects.find(({id}) => !entitled.some((writer) => writer.id === id))
-    if (suspect === undefined) return ok()
+    const confined = yield* confinedMounts(shell, true)
+    const mounts = confined.map(({container, Source}) => ({name: container.name.replace(/^\//, ''), source: Source}))
+    const [route] = yield* traceRoutes([path], mounts, {host, programs})
+    if (route?.realPath !== realPath) return fail('refused', `a link on the way to ${path} changed during the restore`)
+    if (route.intruder === undefined) return ok()
     return fail(
       'refused',
-      `${path} leads to ${realPath}, through a link that the container ${suspect.name} can change`,
+      `${path} leads to ${realPath}, through a link that the container ${route.intruder} can change`,
       {
-        hint: `If you did not make that link, delete it. If you did, remove ${suspect.name} for this restore, or restore to another folder with --to DIR`,
+        hint: `If you did not make that link, delete it. If you did, remove ${route.intruder} for this restore, or restore to another folder with --to DIR`,
       },
     )
   })

@@ -23,6 +23,8 @@ export interface Route {
   readonly writer: WritableMount | undefined
   /** True if a link on the way is inside a writable mount, so a container may have chosen `realPath`. */
   readonly isRedirected: boolean
+  /** A container that can change a link on the way, but cannot write to `realPath` itself. */
+  readonly intruder: string | undefined
 }
 
 /**
@@ -76,13 +78,18 @@ export function traceRoutes(
       const own = records.splice(0, records.findIndex((record) => record.startsWith('end ')) + 1)
       return {path, steps: tagged(own, 'step'), links: tagged(own, 'link'), realPath: tagged(own, 'end')[0] ?? path}
     })
-    const mountWith = (places: readonly string[]): WritableMount | undefined =>
-      mounts.find((_mount, index) => places.some((place) => isWithin(place, traces[index]!.realPath)))
-    return traces.slice(mounts.length).map(({links, path, realPath, steps}) => ({
-      path,
-      realPath,
-      writer: mountWith(steps),
-      isRedirected: mountWith(links) !== undefined,
-    }))
+    const mountsWith = (places: readonly string[]): WritableMount[] =>
+      mounts.filter((_mount, index) => places.some((place) => isWithin(place, traces[index]!.realPath)))
+    return traces.slice(mounts.length).map(({links, path, realPath, steps}) => {
+      const redirecting = mountsWith(links).map(({name}) => name)
+      const entitled = new Set(mountsWith([realPath]).map(({name}) => name))
+      return {
+        path,
+        realPath,
+        writer: mountsWith(steps)[0],
+        isRedirected: redirecting.length > 0,
+        intruder: redirecting.find((name) => !entitled.has(name)),
+      }
+    })
   })
 }

@@ -11,7 +11,15 @@ describe('restores into a folder that a container can write to', () => {
   /** Makes Docker report one running container with these writable mounts. */
   function runContainer(...sources: readonly string[]): void {
     const mounts = sources.map((Source) => ({Source, Destination: '/data', RW: true}))
-    const container = {id: 'abc', name: '/gallery', image: 'box', isPaused: false, isDisposable: false, mounts}
+    const container = {
+      id: 'abc',
+      name: '/gallery',
+      image: 'box',
+      user: '',
+      isPaused: false,
+      isDisposable: false,
+      mounts,
+    }
     lab.wrap('docker', `if [ "$1" = ps ]; then echo abc; else echo '${JSON.stringify(container)}'; fi`)
   }
 

@@ -35,10 +35,10 @@ export function captureDump(
       return err(dumped.error)
     }
 
-    const {liveBytes, settings, skipped = [], tables} = dumped.value
+    const {lacksAccounts, liveBytes, settings, skipped = [], tables} = dumped.value
     const contents = {settings, tables}
     const dump = {engine, name, folder: posix.basename(target), contents, ...defined({container, path, user})}
-    const outcome: DatabaseCapture = {database, method: 'dump', dump, tables, ...defined({liveBytes})}
+    const outcome: DatabaseCapture = {database, method: 'dump', dump, tables, ...defined({lacksAccounts, liveBytes})}
     if (skipped.length === 0 || declared?.database !== undefined) return ok(outcome)
 
     const problem = `the database user has no permission to read ${skipped.join(', ')}`

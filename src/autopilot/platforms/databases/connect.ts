@@ -1,11 +1,13 @@
 import {randomUUID} from 'node:crypto'
-import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
-import type {Failure} from '../../../domain/failure.js'
+import {fail, type Failure} from '../../../domain/failure.js'
 import {containerShell, readImage, withScratchContainer, writersOf, type Writer} from './containers.js'
 import type {Connection, Database, Dumper} from './engine.js'
 import type {StoredDump} from './manifest.js'
 import {Shell} from './shell.js'
+
+const NUMERIC_USER = /^\d+:\d+$/
 
 /** Shell script that prints the owner of `$1`, and then the current user. */
 const OWNER = 'stat -L -c %u:%g -- "$1" && id -u'
@@ -53,13 +55,13 @@ export function withSession<T>(
   function inContainer(writer: Writer, inside: string): ResultAsync<Session, Failure> {
     const {id, name: containerName} = writer
     return safeTry(async function* () {
-      const asRoot = containerShell(host, id, '0:0', inside)
-      // Also try as the container's default user. If the container drops Linux capabilities, root may be denied access
-      // to the data directory.
-      const asDefault = containerShell(host, id, '', inside)
-      const printed = yield* firstSuccess([asRoot, asDefault].map((shell) => () => shell.run(OWNER, {args: [inside]})))
-      const user = userOf(printed)
-      const connection = yield* connectWith([containerShell(host, id, user, inside), asRoot])
+      const configured = yield* configuredUser(writer, host)
+      const asConfigured = containerShell(host, id, configured, inside)
+      // The application may have replaced the container's programs, so they get no user that it does not have.
+      const isRoot = configured.startsWith('0:')
+      const user = isRoot ? userOf(yield* asConfigured.run(OWNER, {args: [inside]})) : configured
+      const asOwner = user === configured ? [] : [containerShell(host, id, user, inside)]
+      const connection = yield* connectWith([...asOwner, asConfigured])
       const {digest, id: imageId} = await readImage(writer, host)
       return ok({connection, containerName, user, container: {image: imageId, path: inside, ...defined({digest})}})
     })
@@ -83,9 +85,39 @@ export function withSession<T>(
     })
   }
 
-  function connectWith(shells: readonly Shell[]): ResultAsync<Connection, Failure> {
-    return firstSuccess(shells.map((shell) => () => dumper.connect(database, shell)))
+  /** Prefers a login that can dump everything. For example, only root may be able to read a password file. */
+  function connectWith([shell, ...others]: readonly Shell[]): ResultAsync<Connection, Failure> {
+    const first = dumper.connect(database, shell!)
+    if (others.length === 0) return first
+
+    return safeTry(async function* () {
+      const connected = await first
+      if (connected.isOk() && !connected.value.isLimited) return connected
+
+      return ok(yield* connectWith(others).orElse(() => connected))
+    })
   }
+}
+
+/**
+ * Returns the `UID:GID` that a container is configured with. A name or a missing group is looked up in a new container
+ * of its image, because the application may have changed its own /etc/passwd.
+ */
+function configuredUser(writer: Writer, host: Shell): ResultAsync<string, Failure> {
+  if (['', '0', 'root', 'root:root'].includes(writer.user)) return okAsync('0:0')
+  if (NUMERIC_USER.test(writer.user)) return okAsync(writer.user)
+
+  return safeTry(async function* () {
+    const image = await readImage(writer, host)
+    const printed = yield* withScratchContainer({key: randomUUID(), image: image.id}, host, (id) =>
+      containerShell(host, id, writer.user, undefined).run('printf %s:%s "$(id -u)" "$(id -g)"'),
+    )
+    if (NUMERIC_USER.test(printed)) return ok(printed)
+
+    return fail('task-failed', `cannot look up the user ${writer.user} of the container ${writer.name}`, {
+      hint: 'Set the user of the container as UID:GID',
+    })
+  })
 }
 
 /**

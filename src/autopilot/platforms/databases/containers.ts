@@ -16,7 +16,7 @@ import {Shell, watchOutput} from './shell.js'
  * Docker is unavailable. Its arguments are options of `docker ps`.
  */
 const RUNNING = `ids=$(docker ps --quiet "$@" 2>/dev/null) && [ -n "$ids" ] || exit 0
-docker inspect --format '{"id":{{json .Id}},"name":{{json .Name}},"image":{{json .Image}},"isPaused":{{.State.Paused}},"isDisposable":{{.HostConfig.AutoRemove}},"mounts":{{json .Mounts}}}' $ids || true`
+docker inspect --format '{"id":{{json .Id}},"name":{{json .Name}},"image":{{json .Image}},"user":{{json .Config.User}},"isPaused":{{.State.Paused}},"isDisposable":{{.HostConfig.AutoRemove}},"mounts":{{json .Mounts}}}' $ids || true`
 
 /**
  * Shell script that prints the device and inode of each path. These identify a file even through links and bind mounts.
@@ -41,6 +41,7 @@ const runningSchema = z.array(
     id: z.string().check(z.regex(/^\w+$/)),
     name: z.string(),
     image: z.string(),
+    user: z.string(),
     isPaused: z.boolean(),
     isDisposable: z.boolean(),
     mounts: z.nullable(z.array(z.object({Source: z.string(), Destination: z.string(), RW: z.boolean()}))),
@@ -53,6 +54,8 @@ export interface Writer {
   readonly name: string
   /** The ID of the image that the container was created from. To run that image, use `readImage`. */
   readonly image: string
+  /** The user that the container or its image is configured with, such as `app` or `1000:1000`. Empty for root. */
+  readonly user: string
   readonly isPaused: boolean
   /** True if Docker removes the container when it stops. */
   readonly isDisposable: boolean

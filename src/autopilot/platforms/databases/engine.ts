@@ -27,6 +27,8 @@ export interface DumpContents {
   readonly settings: Readonly<Record<string, string>>
   /** Databases that were left out of the dump, because the database user may not read them. */
   readonly skipped?: readonly string[]
+  /** True if a restore of the data directory loses accounts, because the database user may not read them. */
+  readonly lacksAccounts?: boolean
   /** The disk space of the live databases, with their indexes. */
   readonly liveBytes?: number
 }
@@ -61,6 +63,8 @@ export interface Dumper {
 }
 
 export interface Connection {
+  /** True if no administrator could log in, so that a dump may be incomplete. */
+  readonly isLimited?: boolean
   /**
    * Writes a consistent dump and the server's configuration files, then reads the dump back to check that it is
    * complete. The dump is uncompressed and has no timestamps, so that unchanged data can be deduplicated.

@@ -30,6 +30,8 @@ export interface DatabaseCapture {
   readonly dump?: StoredDump
   readonly tables?: RowCounts
   readonly liveBytes?: number
+  /** True if the dump has only the account that made it. */
+  readonly lacksAccounts?: boolean
   /** Why the rows of an SQLite database could not be counted. */
   readonly uncounted?: string
   /**

@@ -11,7 +11,6 @@ import type {Programs} from '../../core/programs/program.js'
 import type {Component} from '../../core/settings/component.js'
 import type {DatabasePlan} from '../../core/settings/database.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {uncountedWarnings} from '../databases/capture-sqlite.js'
 import {captureDatabases, watchFiles} from '../databases/capture.js'
 import {databaseComponents, manifestOf, replacedFiles} from '../databases/components.js'
 import {writersOf, type Writer} from '../databases/containers.js'
@@ -22,6 +21,7 @@ import {MANIFEST} from '../databases/manifest.js'
 import type {DatabaseCapture, Stage} from '../databases/outcome.js'
 import {planDatabases} from '../databases/plan.js'
 import {Shell} from '../databases/shell.js'
+import {captureWarnings} from '../databases/warnings.js'
 import type {ServiceFiles} from './kind.js'
 import type {Overlay} from './packing.js'
 import type {Selection} from './selection.js'
@@ -88,7 +88,7 @@ export function withDatabases<T>(
       return ok({
         value,
         components: databaseComponents(yield* judge(), previous ?? [], (file) => isNamed(file, sources)),
-        ...uncountedWarnings(outcomes),
+        ...captureWarnings(outcomes),
       })
     })
   }

@@ -3,7 +3,7 @@ import {fail, type Failure, type FailureKind} from '../../../../domain/failure.j
 import {KIB, MIB} from '../../../../domain/units.js'
 import type {Connection, Database, DumpContents, Engine, LoadedDump, RowCounts} from '../engine.js'
 import type {ScriptOptions, Shell} from '../shell.js'
-import {COUNT_DUMP, DUMP, INSPECT, LOGIN, SYSTEM_SCHEMAS, UNUSABLE_HASH, VARIABLES} from './mysql/dump-scripts.js'
+import {CHECK_LOGIN, COUNT_DUMP, DUMP, INSPECT, SYSTEM_SCHEMAS, UNUSABLE_HASH, VARIABLES} from './mysql/dump-scripts.js'
 import {makeFloatsExact, type Login} from './mysql/floats.js'
 import {CHECK, LOAD, REQUIRE_FILES, SERVER_VERSION} from './mysql/load-scripts.js'
 
@@ -41,8 +41,8 @@ function connect(database: Database, shell: Shell): ResultAsync<Connection, Fail
     const {password, port, server = '', user = ''} = database.declared ?? {}
     const secret = yield* password?.() ?? okAsync(undefined)
     const login = {args: [shell.dataPath ?? '', server, String(port ?? ''), user], input: secret?.reveal() ?? ''}
-    yield* run(shell, LOGIN, login).mapErr((failed) => ({hint: connectHint(failed), ...failed}))
-    return ok({dump: (folder: string) => dump(folder, database, login, shell)})
+    const role = yield* run(shell, CHECK_LOGIN, login).mapErr((failed) => ({hint: connectHint(failed), ...failed}))
+    return ok({isLimited: role.trim() !== 'admin', dump: (folder: string) => dump(folder, database, login, shell)})
   })
 }
 
@@ -103,7 +103,13 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
       ...(rounded.length > 0 && {roundedFloats: rounded.join(', ')}),
     }
     const skipped = missingDatabases(valuesOf('folder'), databases)
-    return ok({tables, settings, liveBytes: liveBytesOf(facts, schemas), ...(skipped.length > 0 && {skipped})})
+    return ok({
+      tables,
+      settings,
+      liveBytes: liveBytesOf(facts, schemas),
+      ...(skipped.length > 0 && {skipped}),
+      lacksAccounts: accounts === 'own',
+    })
   })
 }
 

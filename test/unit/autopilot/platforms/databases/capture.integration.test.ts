@@ -50,7 +50,15 @@ describe('databases among the files of a service', () => {
 
   function docker(failing = 'nothing'): string {
     const mounts = [{Source: `${lab.source}/db`, Destination: '/data/db', RW: true}]
-    const container = {id: 'abc', name: '/db', image: 'sha256:1', isPaused: false, isDisposable: false, mounts}
+    const container = {
+      id: 'abc',
+      name: '/db',
+      image: 'sha256:1',
+      user: '',
+      isPaused: false,
+      isDisposable: false,
+      mounts,
+    }
     return `case $1 in
 ps) echo abc ;;
 inspect) echo '${JSON.stringify(container)}' ;;
@@ -196,7 +204,15 @@ esac`
   it('reports an SQLite database whose WAL file exists only inside a container', async () => {
     lab.write('app.db', sqliteFile())
     const mounts = [{Source: `${lab.source}/app.db`, Destination: '/app.db', RW: true}]
-    const container = {id: 'abc', name: '/app', image: 'sha256:1', isPaused: false, isDisposable: false, mounts}
+    const container = {
+      id: 'abc',
+      name: '/app',
+      image: 'sha256:1',
+      user: '',
+      isPaused: false,
+      isDisposable: false,
+      mounts,
+    }
     stub({
       python3: 'cat >/dev/null',
       docker: `case $1 in ps) echo abc ;; inspect) echo '${JSON.stringify(container)}' ;; cp) tar -cf - -C ${lab.source} app.db ;; esac`,

@@ -46,7 +46,7 @@ describe('reading files that keep changing', function () {
   function installDocker(beforePause = 'true', mounted = data): void {
     const mounts = [{Source: mounted, Destination: '/data', RW: true}]
     const lines = ['own', 'foreign'].map((id) =>
-      JSON.stringify({id, name: id, image: 'app', isPaused: false, isDisposable: false, mounts}),
+      JSON.stringify({id, name: id, image: 'app', user: '', isPaused: false, isDisposable: false, mounts}),
     )
     const script = `#!/bin/sh
 case $* in

@@ -63,9 +63,8 @@ try_logins() {
     try_login "\${declared_user:-root}" "$declared_password"
     return
   fi
-  needs_root=
   for prefix in MARIADB MYSQL; do
-    secret=$(setting \${prefix}_ROOT_PASSWORD) || needs_root=yes
+    secret=$(setting \${prefix}_ROOT_PASSWORD)
     admin=$(setting \${prefix}_ROOT_USER)
     [ -n "$secret" ] && try_admin "\${admin:-root}" "$secret" && return
   done
@@ -74,8 +73,6 @@ try_logins() {
   for file in "$HOME/.my.cnf" /etc/mysql/debian.cnf; do
     [ -r "$file" ] && try_admin '' '' "--defaults-file=$file" && return
   done
-  # The next attempt runs as root, which can read the password file and therefore dump more.
-  [ -n "$needs_root" ] && [ "$(id -u)" != 0 ] && return 1
   name=$(setting MARIADB_USER) secret=$(setting MARIADB_PASSWORD)
   name=\${name:-$(setting MYSQL_USER)} secret=\${secret:-$(setting MYSQL_PASSWORD)}
   [ -n "$name" ] && try_login "$name" "$secret"
@@ -110,6 +107,10 @@ if ! log_in; then
   fail task-failed "\${problem:-no login may read the databases}"
 fi
 `
+
+/** Shell script that logs in like `LOGIN`, and prints `admin` if the user may read the list of accounts. */
+export const CHECK_LOGIN = `${LOGIN}
+[ -z "$is_admin" ] || echo admin`
 
 /**
  * The MySQL server variables that are saved with a dump. A restore needs the same values, because they affect the
@@ -146,8 +147,7 @@ export const IS_USER_TABLE = `table_schema NOT IN (${sqlList(SYSTEM_SCHEMAS)})
  * Shell script that prints a MySQL server's variables and databases as tab-separated records. The first field is the
  * record type. It takes the same arguments as `LOGIN`.
  */
-export const INSPECT = `${LOGIN}
-[ -z "$is_admin" ] || echo admin
+export const INSPECT = `${CHECK_LOGIN}
 sql "SHOW GLOBAL VARIABLES WHERE variable_name IN (${sqlList(['version', ...VARIABLES])});
   SELECT 'database', HEX(schema_name) FROM information_schema.schemata ORDER BY 2;
   SELECT 'size', HEX(table_schema), SUM(data_length + index_length) FROM information_schema.tables

@@ -28,6 +28,7 @@ describeAsRoot('SQLite files of a compromised application', () => {
   after(() => docker.stop())
   beforeEach(() => {
     site = new FolderSite()
+    site.write('statements', '')
     sqlite('photos/app.db', 'create table t as select value from generate_series(1, 50);')
     for (const [name, schema] of Object.entries(hostileSchemas(site.at('canary')))) sqlite(`photos/${name}`, schema)
   })
@@ -69,6 +70,18 @@ describeAsRoot('SQLite files of a compromised application', () => {
     return (await autopilot('status photos --json')).includes('0 rows, down from 50')
   }
 
+  function startApplication(): void {
+    const image = buildImage(docker, 'test-sqlite', {
+      programs: ['/usr/bin/sqlite3'],
+      files: ['/etc/os-release'],
+      user: 'app',
+      folders: [],
+      entrypoint: 'exec sleep 86400',
+      changes: ['ENV PATH=/usr/bin:/bin'],
+    })
+    docker.run('docker', 'run', '--detach', '--network=none', `--volume=${site.at('photos')}:/data`, image)
+  }
+
   function expectNothingRan(): void {
     expect(fs.existsSync(site.at('canary')), 'a command of the application ran').to.equal(false)
     expect(fs.readFileSync(site.at('statements'), 'utf8')).not.to.match(/_check|count\(\*\) from "/)
@@ -91,15 +104,7 @@ describeAsRoot('SQLite files of a compromised application', () => {
   }
 
   it("without Python, a container of the application's image counts the rows", async () => {
-    const image = buildImage(docker, 'test-sqlite', {
-      programs: ['/usr/bin/sqlite3'],
-      files: ['/etc/os-release'],
-      user: 'app',
-      folders: [],
-      entrypoint: 'exec sleep 86400',
-      changes: ['ENV PATH=/usr/bin:/bin'],
-    })
-    docker.run('docker', 'run', '--detach', '--network=none', `--volume=${site.at('photos')}:/data`, image)
+    startApplication()
     // The command would leave its canary in the application's folder, if the container had that folder.
     sqlite('photos/own.db', hostileSchemas(site.at('photos/canary'))['view.db']!)
     useHost({hasPython: false})
@@ -109,6 +114,23 @@ describeAsRoot('SQLite files of a compromised application', () => {
     expect(await countsRows()).to.equal(true)
     expect(fs.existsSync(site.at('photos/canary'))).to.equal(false)
     expectNothingRan()
+  })
+
+  it("without any tool on the host, the application's image copies a database from a read-only mount", async () => {
+    startApplication()
+    sqlite('photos/log.db', 'pragma journal_mode = wal; create table t as select 1;')
+    useHost({hasPython: false})
+    site.write('bin/sqlite3', '#!/bin/sh\nexit 127\n')
+    site.write('bin/dd', '#!/bin/sh\necho "a plain copy was tried" >&2\nexit 1\n')
+    fs.chmodSync(site.at('bin/dd'), 0o755)
+    const changedAt = fs.statSync(site.at('photos/log.db-shm')).ctimeMs
+
+    await autopilot('backup run')
+    await autopilot('restore photos --to out')
+
+    const restored = fs.readdirSync(site.at('out'), {recursive: true}).join()
+    expect(restored).to.contain('log.db').and.not.contain('log.db-wal')
+    expect(fs.statSync(site.at('photos/log.db-shm')).ctimeMs).to.equal(changedAt)
   })
 
   it('rows that can no longer be counted are reported as unknown, and are no loss at night or in a recovery', async () => {

@@ -12,7 +12,7 @@ with recursive c(i) as (select 1 union all select i + 1 from c where i < 3000) i
 const TRANSFER = 'begin; update t set n = n - 1 where rowid = 1; update t set n = n + 1 where rowid = 3000; commit;'
 /** The programs that a backup and a restore need, without any that can open a database. */
 const BASE_PROGRAMS =
-  'sh tar find awk sed tr sort xargs head grep cp cmp od mkdir mv rm cat date id stat readlink chmod gzip'
+  'sh tar find awk sed tr sort xargs head grep cp cmp od mkdir mv rm cat date id stat readlink chmod gzip dd touch timeout sleep'
 
 describe('SQLite databases', () => {
   let lab: FileLab

@@ -8,7 +8,8 @@ import {counted} from '../../../domain/text/lines.js'
 import type {Remedies} from '../../core/drivers/destination.js'
 import {containerShell, readImage, withScratchContainer, writableMounts, writersOf, type Writer} from './containers.js'
 import type {Database} from './engine.js'
-import {canLockSqlite, checkSqlite, copySqlite, JOURNALS, NO_PYTHON, type SqliteCheck} from './engines/sqlite.js'
+import {canLockSqlite, copySqlite, copySqliteInContainer, ENTER_DATABASE_FOLDER} from './engines/sqlite-copy.js'
+import {checkSqlite, JOURNALS, NO_PYTHON, OPEN_TIMEOUT_SECONDS, type SqliteCheck} from './engines/sqlite.js'
 import type {DatabaseCapture, Stage} from './outcome.js'
 import type {Shell} from './shell.js'
 
@@ -24,14 +25,24 @@ const LIST_JOURNALS = `for suffix in ${JOURNALS.join(' ')}; do [ ! -s "$1/copy$s
  * Shell script that moves the copy of an SQLite database and its journal files into the staging folder. It gives them
  * the original's owner and mode, and prints their suffixes. It accepts only regular files, because the copy might come
  * from an untrusted container.
- * $1: folder with the copy, $2: the original, $3: its path in the staging folder
+ * $1: the original, $2: folder with the copy, $3: its path in the staging folder
  */
-const MOVE_TO_STAGE = `mkdir -p -- "\${3%/*}" || exit
+const MOVE_TO_STAGE = `${ENTER_DATABASE_FOLDER}
+original=$1 work=$2 staged=$3
+require_regular_file() {
+  [ -f "$file" ] && [ ! -L "$file" ] && return
+  echo "$original$suffix is not a regular file" >&2
+  exit 1
+}
+mkdir -p -- "\${staged%/*}" || exit
 for suffix in '' ${JOURNALS.join(' ')}; do
-  file=$1/copy$suffix
+  file=$work/copy$suffix
   [ -z "$suffix" ] || [ -s "$file" ] || continue
-  [ -f "$file" ] && [ ! -L "$file" ] || { echo "$2$suffix is not a regular file" >&2; exit 1; }
-  cp --attributes-only --preserve=mode,ownership -- "$2" "$file" && mv -- "$file" "$3$suffix" || exit
+  require_regular_file
+  # The original may have become a FIFO, or a link to a setuid program.
+  timeout ${OPEN_TIMEOUT_SECONDS} cp -P --attributes-only --preserve=mode,ownership -- "$database" "$file" || exit
+  require_regular_file
+  mv -T -- "$file" "$staged$suffix" || exit
   echo "suffix$suffix"
 done`
 
@@ -74,11 +85,12 @@ export function reportHiddenWals(
  */
 export function captureSqlite(database: Database, path: string, stage: Stage): ResultAsync<DatabaseCapture, Failure> {
   const {folder, host} = stage
+  const {realPath = path} = database
   const work = `${folder}/.sqlite`
   return safeTry(async function* () {
     yield* host.run(EMPTY_FOLDER, {args: [work]})
-    const checked = await copy(path, work, host).andThen(() => checkCopy(path, work, host))
-    const placed = await checked.asyncAndThen(() => host.run(MOVE_TO_STAGE, {args: [work, path, folder + path]}))
+    const checked = await copy(realPath, work, host).andThen(() => checkCopy(path, work, host))
+    const placed = await checked.asyncAndThen(() => host.run(MOVE_TO_STAGE, {args: [realPath, work, folder + path]}))
     // Delete the failed copy, so that it does not use up the space that the next one needs.
     warnOnFailure(await host.run('rm -rf -- "$1"', {args: [work]}), `delete ${work}`, host.programs)
     const suffixes = (yield* placed).match(/(?<=^suffix).*$/gm) ?? []
@@ -120,7 +132,9 @@ function copy(path: string, work: string, host: Shell): ResultAsync<unknown, Fai
     const [writer] = (await canLockSqlite(host)) ? [] : yield* writersOf(path, host)
     if (writer === undefined) return copySqlite(path, work, host)
 
-    const copied = await inImageOf(writer, [work, writer.source], host, (shell) => copySqlite(path, work, shell))
+    const copied = await inImageOf(writer, [work, writer.source], host, (shell) =>
+      copySqliteInContainer(path, work, shell),
+    )
     if (copied.isOk()) return copied
 
     // The image may not even have a shell.
@@ -150,7 +164,7 @@ function checkCopy(path: string, work: string, host: Shell): ResultAsync<SqliteC
 
 /**
  * Calls `use` with a shell in a scratch container of an application's image.
- * @param folders the host's folders to mount. The first one identifies the container.
+ * @param folders the host's folders to mount. The first one identifies the container, and the others are read-only.
  */
 function inImageOf<T>(
   writer: Writer,
@@ -161,7 +175,7 @@ function inImageOf<T>(
   return safeTry(async function* () {
     const mounts = new Map(folders.map((folder) => [folder, folder]))
     const image = await readImage(writer, host)
-    const scratch = {key: folders[0], image: image.id, mounts}
+    const scratch = {key: folders[0], image: image.id, mounts, readOnly: folders.slice(1)}
     return ok(yield* withScratchContainer(scratch, host, (id) => use(containerShell(host, id, '0:0', undefined))))
   })
 }

@@ -168,6 +168,8 @@ interface TemporaryContainer {
   readonly image: string
   /** The bind mounts, as a map from host path to container path. */
   readonly mounts?: ReadonlyMap<string, string>
+  /** The host paths among `mounts` that the container cannot write to. */
+  readonly readOnly?: readonly string[]
   /** Connects the container to the host's network. By default, it has no network. */
   readonly usesHostNetwork?: boolean
   /** Applies `TEST_LIMITS`. A real restore has none, because it must not fail for a large database. */
@@ -184,7 +186,7 @@ export function withScratchContainer<T>(
   host: Shell,
   use: (id: string) => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
-  const {image, isTest, key, mounts = new Map<string, string>(), usesHostNetwork = false} = scratch
+  const {image, isTest, key, mounts = new Map<string, string>(), readOnly = [], usesHostNetwork = false} = scratch
   const name = scratchName(key)
   const options = [
     `--name=${name}`,
@@ -201,7 +203,8 @@ export function withScratchContainer<T>(
     ...(isTest ? TEST_LIMITS : []),
     '--entrypoint=sh',
     ...[...mounts].map(
-      ([source, target]) => `--mount=type=bind,${csvField(`src=${source}`)},${csvField(`dst=${target}`)}`,
+      ([source, target]) =>
+        `--mount=type=bind,${csvField(`src=${source}`)},${csvField(`dst=${target}`)},readonly=${readOnly.includes(source)}`,
     ),
   ]
   const args = ['run', '--interactive', '--rm', ...options, '--', image, '-c', WAIT]

@@ -113,7 +113,36 @@ export function findDatabases(search: Search, programs: Programs): ResultAsync<D
       host,
       declared: entry,
     }))
-    return ok([...detected, ...listed].sort((a, b) => (a.name < b.name ? -1 : 1)))
+    const databases = [...detected, ...listed].sort((a, b) => (a.name < b.name ? -1 : 1))
+    return withRealPaths(databases, search, programs)
+  })
+}
+
+/** Resolves the links that may lead to an SQLite file: those above a backed-up path, and those in a configured path. */
+function withRealPaths(
+  databases: Database[],
+  {host, paths}: Search,
+  programs: Programs,
+): ResultAsync<Database[], Failure> {
+  const files = databases.filter(({engine}) => engine === 'sqlite')
+  if (files.length === 0) return okAsync(databases)
+
+  function folderToResolve({declared, name}: Database): string {
+    const root = declared === undefined ? paths.find((path) => isWithin(name, path)) : undefined
+    return posix.dirname(root ?? name)
+  }
+
+  const folders = [...new Set(files.map((file) => folderToResolve(file)))]
+  return query('readlink -mz -- "$@"', ['sh', ...folders, ...paths], host, programs).map((resolved) => {
+    const roots = resolved.slice(folders.length)
+    return databases.map((database) => {
+      if (database.engine !== 'sqlite') return database
+
+      const folder = folderToResolve(database)
+      const realPath = posix.join(resolved[folders.indexOf(folder)] ?? folder, posix.relative(folder, database.name))
+      const isBackedUp = roots.some((root) => isWithin(realPath, root))
+      return isBackedUp && realPath !== database.name ? {...database, realPath} : database
+    })
   })
 }
 

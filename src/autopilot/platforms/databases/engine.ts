@@ -13,6 +13,8 @@ export interface Database {
    * The database's data directory or file on the host. Absent for a database server that is reached over the network.
    */
   readonly path?: string
+  /** The path of an SQLite file without the accepted links, if it has any. No other link may lead to the file. */
+  readonly realPath?: string
   readonly host?: RemoteHost | undefined
   readonly declared?: DeclaredDatabase
 }

@@ -14,21 +14,24 @@ export const JOURNALS = ['-wal', '-journal'] as const
 /** The reason why a database cannot be checked or locked on a host. */
 export const NO_PYTHON = 'Python is not installed'
 
+/** Opening a FIFO blocks forever. This limit is longer than the 10 seconds for which SQLite waits for a lock. */
+export const OPEN_TIMEOUT_SECONDS = 20
+
+/** The options of the sqlite3 program. */
+export const PROGRAM_OPTIONS = `-init /dev/null -batch -bail -separator ' ' -cmd '.timeout 10000'`
+
 /**
- * Python program that runs the SQL on stdin, or copies the database to the path in the second argument. Unlike the
- * sqlite3 program, Python's library has no functions that run commands or write files.
+ * Python program that runs the SQL on stdin. Unlike the sqlite3 program, Python's library has no functions that run
+ * commands or write files.
  */
-const PYTHON = `import sqlite3, sys
+const PYTHON = `import signal, sqlite3, sys
 try:
+    signal.alarm(${OPEN_TIMEOUT_SECONDS})
     database = sqlite3.connect(sys.argv[1], uri=True, timeout=10, isolation_level=None)
+    signal.alarm(0)
     database.text_factory = lambda text: text.decode(errors="replace")
-    if sys.argv[2:]:
-        database.execute("begin")
-        database.execute("select count(*) from sqlite_master")
-        database.backup(sqlite3.connect(sys.argv[2]))
-    else:
-        for statement in sys.stdin:
-            for row in database.execute(statement): print(*row)
+    for statement in sys.stdin:
+        for row in database.execute(statement): print(*row)
 except sqlite3.Error as error:
     sys.exit(str(error))`
 
@@ -36,57 +39,7 @@ except sqlite3.Error as error:
 const TOOLS = `has_library() { python3 -I -c 'import sqlite3' 2>/dev/null; }
 by_library() { python3 -I -X utf8 -c '${PYTHON}' "$@"; }
 has_program() { command -v sqlite3 >/dev/null; }
-by_program() { sqlite3 -init /dev/null -batch -bail -separator ' ' -cmd '.timeout 10000' "$1"; }`
-
-/**
- * Shell script that copies an SQLite database to the file `copy` in an empty folder. It uses the first method that
- * works:
- * 1. `cp`, if the database is idle. Opening it with SQLite could leave `-wal` and `-shm` files behind.
- * 2. SQLite's online backup.
- * 3. `cp` of the database and its journals, which gives a crash-consistent copy.
- * It may use the sqlite3 program, because none of its statements evaluates anything from the database's schema.
- * $1: database, $2: its read-only URI, $3: folder
- */
-const COPY = `${TOOLS}
-if has_program; then
-  sql=by_program
-  snapshot() { printf '%s\\n' 'begin;' 'select count(*) from sqlite_master;' '.backup copy' | by_program "$1" >/dev/null; }
-elif has_library; then
-  sql=by_library
-  snapshot() { by_library "$1" copy; }
-else
-  sql=
-fi
-database=$1 uri=$2
-cd "$3" || exit
-copy_files() {
-  rm -f copy copy-*
-  cp -Pp -- "$database" copy && [ ! -L copy ] || return
-  for journal in ${JOURNALS.join(' ')}; do
-    [ ! -s "$database$journal" ] || cp -Pp -- "$database$journal" "copy$journal" 2>/dev/null
-  done
-}
-is_unchanged() {
-  for journal in ${JOURNALS.join(' ')}; do
-    if [ -e "copy$journal" ]; then cmp -s -- "$database$journal" "copy$journal"; else [ ! -s "$database$journal" ]; fi || return
-  done
-  cmp -s -- "$database" copy
-}
-has_no_writer() {
-  [ -z "$sql" ] || [ "$(od -An -tu1 -j18 -N1 copy)" -eq 2 ] || echo 'pragma schema_version;' | $sql "$uri" >/dev/null 2>&1
-}
-if [ ! -s "$database-wal" ] && [ ! -s "$database-journal" ]; then
-  copy_files || exit
-  has_no_writer && is_unchanged && exit
-fi
-rm -f copy copy-*
-[ -n "$sql" ] && snapshot "$uri" && exit
-for attempt in 1 2 3; do
-  copy_files || exit
-  is_unchanged && exit
-done
-[ -n "$sql" ] || echo '${NO_PYTHON}' >&2
-exit 1`
+by_program() { sqlite3 ${PROGRAM_OPTIONS} "$1"; }`
 
 /**
  * Shell script that checks an SQLite database's integrity, and prints the result. It then prints each table's
@@ -139,19 +92,6 @@ interface CheckOptions {
   readonly isInScratchContainer?: boolean
 }
 
-/** True if the host or container has a program that can copy an SQLite database while it is in use. */
-export async function canLockSqlite(shell: Shell): Promise<boolean> {
-  return (await shell.run(`${TOOLS}\nhas_program || has_library`)).isOk()
-}
-
-/**
- * Copies a live SQLite database consistently to the file `copy` in an empty folder. Journal files may be copied next to
- * it. Fails if the disk is full, or if the database keeps changing and cannot be locked.
- */
-export function copySqlite(file: string, folder: string, shell: Shell): ResultAsync<unknown, Failure> {
-  return shell.run(COPY, {args: [file, `${uriOf(file)}?mode=ro`, folder]})
-}
-
 /**
  * Checks the integrity of an idle SQLite database, and counts its rows. Damage is reported in the result, not as a
  * failure. Without Python, the result is `unchecked: NO_PYTHON`.
@@ -162,7 +102,7 @@ export function checkSqlite(
   shell: Shell,
 ): ResultAsync<SqliteCheck, Failure> {
   const args = [
-    `${uriOf(file)}?${mergesWal ? 'mode=rw' : 'immutable=1'}`,
+    `${pathToFileURL(file).href}?${mergesWal ? 'mode=rw' : 'immutable=1'}`,
     isQuick ? 'quick_check' : 'integrity_check',
     isInScratchContainer ? 'yes' : '',
   ]
@@ -180,8 +120,4 @@ export function checkSqlite(
     )
     return {tables, ...defined({unchecked: complaint})}
   })
-}
-
-function uriOf(file: string): string {
-  return pathToFileURL(file).href
 }

@@ -11,6 +11,7 @@ import type {Programs, RemoteHost} from '../../core/programs/program.js'
 import {literalPattern, isListed, listingProgram} from '../../core/programs/tar.js'
 import type {DeclaredDatabase} from '../../core/settings/database.js'
 import type {Database} from './engine.js'
+import {OPEN_TIMEOUT_SECONDS} from './engines/sqlite.js'
 import {ENGINES} from './list.js'
 
 /** Maximum number of paths in one command. */
@@ -24,9 +25,15 @@ const markerTests = ENGINES.flatMap(({markers}) => markers).map((marker) => `-na
 /**
  * Shell script that prints `sqlite PATH` for each argument with an SQLite header. Most batches have none, so it checks
  * the whole batch first. The names that `head -v` prints are not usable, because newer versions quote them.
+ * A file that becomes a FIFO would block `head` forever. After a timeout, a file counts as a database, so none is missed.
  */
-const PRINT_SQLITE = String.raw`has_header() {
-  case $(head -q -c 15 -- "$@" 2>/dev/null | tr -d "\0") in *"SQLite format 3"*) ;; *) return 1 ;; esac
+const PRINT_SQLITE = String.raw`header="SQLite format 3"
+read_headers() {
+  timeout ${OPEN_TIMEOUT_SECONDS} head -q -c 15 -- "$@" 2>/dev/null
+  [ $? != 124 ] || echo "$header"
+}
+has_header() {
+  case $(read_headers "$@" | tr -d "\0") in *"$header"*) ;; *) return 1 ;; esac
 }
 has_header "$@" || exit 0
 for file; do
@@ -39,8 +46,8 @@ done`
  * $0: a file name that always counts as an SQLite database, other arguments: the first arguments for `find`
  */
 const DETECT = String.raw`export LC_ALL=C
-[ "$(find / -maxdepth 0 -printf ok | tr o O | sed s/k/K/ | awk 1)" = OK ] 2>/dev/null ||
-  { echo 'GNU find, awk, sed or tr is missing' >&2; exit 1; }
+[ "$(find / -maxdepth 0 -printf ok | tr o O | sed s/k/K/ | timeout 600 awk 1)" = OK ] 2>/dev/null ||
+  { echo 'GNU find, timeout, awk, sed or tr is missing' >&2; exit 1; }
 classify() {
 ${engineCases.join('\n')}
 }

@@ -4,17 +4,15 @@ import {posix} from 'node:path'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {shellWord} from '../../../../domain/text/shell-words.js'
+import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import type {Shell} from '../shell.js'
 import {JOURNALS, NO_PYTHON, OPEN_TIMEOUT_SECONDS, PROGRAM_OPTIONS} from './sqlite.js'
 
 /** Shell script that enters the folder of the database `$1` unless a link leads there, and sets `database` to `./NAME`. */
-export const ENTER_DATABASE_FOLDER = `folder=\${1%/*}
+export const ENTER_DATABASE_FOLDER = `${NO_FOLLOW}
+folder=\${1%/*}
 database=./\${1##*/}
-cd -P -- "$folder/" || exit
-if [ "\${PWD%/}" != "$folder" ]; then
-  echo "a symbolic link leads to $1" >&2
-  exit 1
-fi`
+enter "\${folder:-/}"`
 
 /** Python program that gets a read lock on a database in the current folder, and copies it if the action is `copy`. */
 const BY_LIBRARY = `import os, sqlite3, sys

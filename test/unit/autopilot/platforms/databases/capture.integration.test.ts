@@ -245,7 +245,7 @@ esac`
     stub({awk: 'exit 127'})
     await lab.backUp()
     expect(expectOk(await lab.list())).to.have.length(1)
-    expect(problems().join()).to.contain('cannot search for databases: GNU find, awk, sed or tr is missing')
+    expect(problems().join()).to.contain('cannot search for databases: GNU find, timeout, awk, sed or tr is missing')
   })
 
   it('refuses to replace a database that another process has open', async () => {

@@ -5,6 +5,9 @@ import type {Programs, RemoteHost, Running} from '../../core/programs/program.js
 /** Limit for what a script may print, in bytes. A container may be hostile. */
 const MAX_OUTPUT_BYTES = 32 * 2 ** 20
 
+/** Time limit for a login to a database. It reads files of the application, and would wait forever for a FIFO. */
+export const LOGIN_LIMIT_MS = 90_000
+
 /** Shell script that runs the program in its arguments, with stdin from the file $1 and stdout to the file $2. */
 const REDIRECT = `[ -z "$1" ] || exec <"$1"; [ -z "$2" ] || exec >"$2"; shift 2; exec "$@"`
 
@@ -17,6 +20,8 @@ export interface ScriptOptions {
   readonly inputFile?: string
   /** A file on the host to which the script's stdout is written. */
   readonly outputFile?: string
+  /** Default: the config file's `program_timeout`. */
+  readonly limitMs?: number
 }
 
 /** Runs POSIX shell scripts in the container or on the host that has the database tools. */
@@ -36,13 +41,15 @@ export class Shell {
   /** Returns the output of a script. Fails with `task-failed` and the end of its error output, or with `unreachable`. */
   run(
     script: string,
-    {args = [], input = '', inputFile = '', outputFile = ''}: ScriptOptions = {},
+    {args = [], input = '', inputFile = '', limitMs, outputFile = ''}: ScriptOptions = {},
   ): ResultAsync<string, Failure> {
     // On a busy host, `docker exec` can lose the end of an empty input, and a script that reads it would wait forever.
     const closesInput = this.prefix.length > 0 && input === '' && inputFile === ''
     const words = [...this.prefix, 'sh', '-c', closesInput ? `exec </dev/null; ${script}` : script, 'sh', ...args]
     const program = {command: 'sh', args: ['-c', REDIRECT, 'sh', inputFile, outputFile, ...words], host: this.host}
-    return new ResultAsync(this.programs.run(program, {input, mostBytes: MAX_OUTPUT_BYTES})).mapErr((failed) => ({
+    const run = (programs: Programs) => programs.run(program, {input, mostBytes: MAX_OUTPUT_BYTES})
+    const ended = limitMs === undefined ? run(this.programs) : this.programs.within(limitMs, run)
+    return new ResultAsync(ended).mapErr((failed) => ({
       ...failed,
       message: failed.message.replace(/^sh(?: on \S+)? failed with exit code \d+: /, ''),
     }))

@@ -2,7 +2,7 @@ import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure, type FailureKind} from '../../../../domain/failure.js'
 import {KIB, MIB} from '../../../../domain/units.js'
 import type {Connection, Database, DumpContents, Engine, LoadedDump, RowCounts} from '../engine.js'
-import type {ScriptOptions, Shell} from '../shell.js'
+import {LOGIN_LIMIT_MS, type ScriptOptions, type Shell} from '../shell.js'
 import {CHECK_LOGIN, COUNT_DUMP, DUMP, INSPECT, SYSTEM_SCHEMAS, UNUSABLE_HASH, VARIABLES} from './mysql/dump-scripts.js'
 import {makeFloatsExact, type Login} from './mysql/floats.js'
 import {CHECK, LOAD, REQUIRE_FILES, SERVER_VERSION} from './mysql/load-scripts.js'
@@ -41,7 +41,10 @@ function connect(database: Database, shell: Shell): ResultAsync<Connection, Fail
     const {password, port, server = '', user = ''} = database.declared ?? {}
     const secret = yield* password?.() ?? okAsync(undefined)
     const login = {args: [shell.dataPath ?? '', server, String(port ?? ''), user], input: secret?.reveal() ?? ''}
-    const role = yield* run(shell, CHECK_LOGIN, login).mapErr((failed) => ({hint: connectHint(failed), ...failed}))
+    const role = yield* run(shell, CHECK_LOGIN, {...login, limitMs: LOGIN_LIMIT_MS}).mapErr((failed) => ({
+      hint: connectHint(failed),
+      ...failed,
+    }))
     return ok({isLimited: role.trim() !== 'admin', dump: (folder: string) => dump(folder, database, login, shell)})
   })
 }

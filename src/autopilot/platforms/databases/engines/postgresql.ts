@@ -5,7 +5,7 @@ import {fail, type Failure} from '../../../../domain/failure.js'
 import {GIB} from '../../../../domain/units.js'
 import {withCleanup} from '../../../core/drivers/payload.js'
 import type {Connection, Database, DumpContents, Engine, LoadedDump} from '../engine.js'
-import type {Shell} from '../shell.js'
+import {LOGIN_LIMIT_MS, type Shell} from '../shell.js'
 import * as scripts from './postgresql-scripts.js'
 
 const ROLES_FILE = 'roles.sql'
@@ -67,7 +67,8 @@ function connect({declared}: Database, shell: Shell): ResultAsync<Connection, Fa
     ]
     const run: RunLoggedIn = (script, args = [], outputFile = '') =>
       shell.run(script, {args: [...login, ...args], input: password, outputFile})
-    yield* run(scripts.DESCRIBE_SERVER).mapErr((failed) => ({hint: loginHint(failed, shell), ...failed}))
+    const described = shell.run(scripts.DESCRIBE_SERVER, {args: login, input: password, limitMs: LOGIN_LIMIT_MS})
+    yield* described.mapErr((failed) => ({hint: loginHint(failed, shell), ...failed}))
     // A restore replaces the whole data directory with this dump, so the dump must contain every database.
     const only = shell.dataPath === undefined ? declared?.database : undefined
     return ok({dump: (folder: string) => dump(folder, only, run, shell)})

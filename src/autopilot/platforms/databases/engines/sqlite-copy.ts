@@ -22,13 +22,15 @@ try:
         copy = sqlite3.connect(work + "/copy")
         copy.execute("pragma journal_mode = off").fetchall()
     if confines:
+        # From here on, an import would load the code of the application.
+        sys.meta_path.clear()
         os.chroot(".")
     database = sqlite3.connect("file:./" + name + "?mode=ro", uri=True, timeout=10, isolation_level=None)
     database.execute("begin")
     database.execute("pragma schema_version")
     if action == "copy":
         database.backup(copy)
-except (OSError, sqlite3.Error) as error:
+except BaseException as error:
     sys.exit(str(error))`
 
 /**
@@ -85,7 +87,7 @@ kill_if_stuck() {
 with_sqlite() {
   action=$1
   for suffix in '' -shm ${JOURNALS.join(' ')}; do
-    [ ! -p "$database$suffix" ] || return
+    [ ! -e "$database$suffix" ] || [ -f "$database$suffix" ] || return
   done
   set -- "$name" "$work" "$action" "$confines"
   case $tool in

@@ -20,7 +20,7 @@ import {canKeepContainers, checkIdentity, checkNames} from './conflicts.js'
 import {createResources, isMember, membersOf, recreateContainers, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
 import {currentRecord, describeApplication, isRunning, realPaths} from './describe.js'
-import {trustedPart} from './distrust.js'
+import {checkNestedMounts, trustedPart} from './distrust.js'
 import {inspectPaths, isBindVolume, locateTargets, locateVolumes, neighborsOf, type HostVolume} from './host.js'
 import {findImage, obtainImage} from './images.js'
 import {detachedMounts, ignoredExclusions} from './mount-warnings.js'
@@ -157,7 +157,10 @@ function prepare(
   return safeTry(async function* () {
     const storedPaths = yield* outermostPaths(components, context)
     const stored = yield* readRecord(metadata, programs)
-    if (stored !== undefined) yield* checkIdentity(service, stored)
+    if (stored !== undefined) {
+      yield* checkIdentity(service, stored)
+      yield* checkNestedMounts(stored, context)
+    }
 
     const record = stored ?? (yield* assumedRecord(context, storedPaths))
     const {kept, links, members, permits, roots, volumes, warnings} = yield* survey(context, record, storedPaths)

@@ -80,9 +80,15 @@ export function traceRoutes(
     })
     const mountsWith = (places: readonly string[]): WritableMount[] =>
       mounts.filter((_mount, index) => places.some((place) => isWithin(place, traces[index]!.realPath)))
+    // A mount whose source is itself behind such a link proves nothing about what its container may write.
+    const direct = mounts.filter((_mount, index) => mountsWith(traces[index]!.links).length === 0)
     return traces.slice(mounts.length).map(({links, path, realPath, steps}) => {
       const redirecting = mountsWith(links).map(({name}) => name)
-      const entitled = new Set(mountsWith([realPath]).map(({name}) => name))
+      const entitled = new Set(
+        mountsWith([realPath])
+          .filter((mount) => direct.includes(mount))
+          .map(({name}) => name),
+      )
       return {
         path,
         realPath,

@@ -27,6 +27,10 @@ const SCENARIOS = {
     run: files.singleFile,
     rows: [['megabytes', 'Bytes read to restore one 4 MB file from a 400 MB repository', below(40, ' MB')]],
   },
+  recovery: {
+    run: files.recoveryDownload,
+    rows: [['ratio', 'Download of a recovery onto an empty host, relative to `restic restore`', atMost(1.2)]],
+  },
   'restic-cpu': {
     run: files.resticCpu,
     rows: [['ratio', 'CPU of an unchanged night with 100,000 files, relative to `restic backup`', atMost(2)]],

@@ -25,7 +25,7 @@ function configure(lab, form, folders, backup = {}) {
   })
 }
 
-/** Configures a backup with a copy on a REST server, runs the first night, and returns the traffic from then on. */
+/** Configures a backup with a copy on a REST server, runs the first night, and returns its address and later traffic. */
 async function firstNightWithCloud(lab, form, tree) {
   const {files, server, traffic, url} = await restServer()
   lab.onClose(() => server.close())
@@ -39,7 +39,7 @@ async function firstNightWithCloud(lab, form, tree) {
   files.delete(cloudKey)
   files.set(`/lab/keys/${name}`, contents)
   if (form !== 'archive') useCheapLocalKey(lab)
-  return Object.assign(traffic, {uploaded: 0, downloaded: 0})
+  return Object.assign(traffic, {repository: cloud.repository, uploaded: 0, downloaded: 0})
 }
 
 function useCheapLocalKey(lab) {
@@ -113,6 +113,29 @@ export function changedNights(scaled) {
   return byForm(['restic', 'remote'], async (lab, form) => {
     const tree = await makeTree(lab.path('source'), smallFiles(), scaled(10_000))
     return trafficOfNights(lab, form, tree, {changedShare: 0.01, nights: scaled(3)})
+  })
+}
+
+/** Loses the host and the autopilot, and compares the download of `recover` with that of `restic restore`. */
+export function recoveryDownload(scaled) {
+  return Lab.use(async (lab) => {
+    const tree = await makeTree(lab.path('source'), photos(), scaled(100))
+    const traffic = await firstNightWithCloud(lab, 'remote', tree)
+    await lab.homelab(['autopilot', 'recovery-kit', '--yes', '--to', 'kit.yaml'])
+
+    const restic = ['restic', '--repo', traffic.repository, '--password-file', 'password', '--no-cache']
+    const snapshots = JSON.parse((await lab.run([...restic, 'snapshots', '--json'])).stdout)
+    const {id} = snapshots.find(({tags}) => tags.some((tag) => tag.endsWith('data0')))
+    traffic.downloaded = 0
+    await lab.run([...restic, 'restore', id, '--target', 'plain'])
+    const plainBytes = traffic.downloaded
+
+    fs.renameSync(tree.root, lab.path('original'))
+    await lab.run(['rm', '-rf', 'backups', 'config', 'data', '.cache', '.local'])
+    traffic.downloaded = 0
+    await lab.homelab(['autopilot', 'recover', '--kit', 'kit.yaml', '--yes'])
+    await lab.run(['diff', '-r', 'original', tree.root])
+    return {ratio: traffic.downloaded / plainBytes}
   })
 }
 

@@ -3,7 +3,12 @@ import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
 import fc from 'fast-check'
+import {err} from 'neverthrow'
+import sinon from 'sinon'
 import type {ServiceStatus} from '../../../src/autopilot/backup/catalog/status.js'
+import {RestoreRuns} from '../../../src/autopilot/backup/restore.js'
+import {unreadable} from '../../../src/autopilot/core/drivers/payload.js'
+import {failure} from '../../../src/domain/failure.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
 import {scaled} from '../../helpers/rounds/scale.js'
 
@@ -211,6 +216,23 @@ describe('restores after a history of edits, wipes, unmounted disks and damaged 
       const words = /previous backup instead: homelab autopilot (.*)/.exec(stderr)![1]!.split(' ')
       expect((await home.run(...words)).exitCode).to.equal(0)
       expect(filesIn(path.join(words.at(-1)!, home.source))).to.deep.equal(filesIn(home.source))
+    }))
+
+  it('recover takes no older backup after a lost connection, and its next run restores the newest', () =>
+    withHistory([['edit', '1.txt']], async (home) => {
+      const files = filesIn(home.source)
+      const recover = () => home.run('recover', '--from', home.at('backups'), '--yes')
+      fs.rmSync(home.source, {recursive: true})
+      const resume = sinon.stub(RestoreRuns.prototype, 'resume').callThrough()
+      resume.onFirstCall().resolves(err(unreadable(failure('unreachable', 'connection reset'))))
+      try {
+        expect((await recover()).exitCode).to.equal(9)
+      } finally {
+        resume.restore()
+      }
+
+      expect(fs.existsSync(home.source)).to.equal(false)
+      expect([(await recover()).exitCode, filesIn(home.source)]).to.deep.equal([0, files])
     }))
 
   it('recover falls back past several unreadable backups, and names each', () =>

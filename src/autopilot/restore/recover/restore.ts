@@ -1,5 +1,6 @@
 import path from 'node:path'
 import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {isDamageInLog} from '../../../domain/backup/damage.js'
 import {differenceText} from '../../../domain/backup/differences.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
@@ -31,8 +32,9 @@ import {restoreStep, type Attempt, type Split, type StepResult} from './types.js
 
 /**
  * Restores one service during a recovery, as a separate run, or resumes that run. A finished restore is never repeated.
- * If the backup cannot be read, tries its copies, then older backups. Fails with `refused` if the service cannot be restored or existing data would be overwritten. Also passes on the
- * failures of `findBackups` and of the restore.
+ * If the backup cannot be read, tries its copies. Only if all of those are damaged, tries older backups. Fails with
+ * `refused` if the service cannot be restored or existing data would be overwritten. Also passes on the failures of
+ * `findBackups` and of the restore.
  */
 export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failure> {
   const {autopilot, planned, run, service} = work
@@ -65,13 +67,20 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
     }
 
     const unreadable: Backup[] = []
+    let transientFailure: Failure | undefined
     let restored = await restoreFrom(work, attempt, split, begun)
     while (restored.isErr() && isReplicaAtFault(restored.error) && !autopilot.signal.aborted) {
       unreadable.push(attempt.backup)
+      if (!isDamage(restored.error)) transientFailure ??= restored.error
+
       const next = await findBackups(autopilot, service, {guest, unreadable})
       if (next.isErr()) break
 
-      attempt = nextAttempt(service, attempt, restored.error, next.value)
+      const substitute = nextAttempt(service, attempt, restored.error, next.value)
+      // A lost connection must not decide which backup comes back. The next run tries this one again.
+      if (transientFailure !== undefined && isNewer(attempt.backup, substitute.backup)) return err(transientFailure)
+
+      attempt = substitute
       // An older backup may have folders that the check of the first one did not cover.
       const checked = planned.kind === 'files' ? writtenPaths(service, backup) : undefined
       if (checked && writtenPaths(service, attempt.backup).some((folder) => !checked.includes(folder))) {
@@ -104,6 +113,10 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
       manual: [...notes, ...skipped, ...(result.manual ?? []), ...(verdict?.manual ?? [])],
     })
   })
+}
+
+function isDamage(failed: Failure): boolean {
+  return failed.kind === 'check-failed' || (failed.upid !== undefined && isDamageInLog(failed))
 }
 
 /** Returns the copy or older backup to try after an attempt whose backup could not be read. */

@@ -7,7 +7,7 @@ import {fanOut} from '../../services/operation/fan-out.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Destination} from '../core/drivers/destination.js'
 import {Transfers} from '../core/runs/transfers.js'
-import type {BackupTarget} from '../core/settings/target.js'
+import {copyTargets, primaryTarget, type BackupTarget} from '../core/settings/target.js'
 import type {Receipt, Backup} from '../core/state/catalog-records.js'
 import {StoredValue} from '../core/state/stored-value.js'
 import {dailyShare, MAX_CATCH_UP_DAYS} from './catalog/read-back.js'
@@ -116,6 +116,7 @@ export function scrubTarget(
 
     for (const {receipt} of urgent) {
       if (receipt.sizeBytes > remainingBytes) continue
+      if (destination.isPooled && unfinishedCopyBytes(autopilot, target) > budgetBytes) break
 
       remainingBytes -= receipt.sizeBytes
       yield* read(receipt)
@@ -142,6 +143,23 @@ export function scrubTarget(
 
     return ok()
   })
+}
+
+/**
+ * Returns the size of the running or failed copies of all services to a destination. Services share the packs of a
+ * repository, so verifying even a small copy may read back that much.
+ */
+function unfinishedCopyBytes({catalog, settings, state}: Autopilot, {destination}: BackupTarget): number {
+  let bytes = 0
+  for (const {name, service} of copyTargets({copies: [destination]}, settings.services)) {
+    const last = state.lastStep(name, 'copy')
+    if (last === undefined || last.outcome === 'ok') continue
+
+    const [original] = catalog.replicas(primaryTarget(settings, service))
+    bytes += original?.receipt.sizeBytes ?? 0
+  }
+
+  return bytes
 }
 
 /**
@@ -202,7 +220,9 @@ export function readReplica(
 ): ResultAsync<string | undefined, Failure> {
   const {catalog, timing} = autopilot
   const label = {name: target.name, action: 'verifying', expectedBytes: receipt.sizeBytes}
-  const read = autopilot.part(Transfers).track(label, () => destination.verify(receipt, depth))
+  const known = catalog.replicas(target).find((replica) => replica.receipt.id === receipt.id)
+  const isUnproven = known?.observations.every(({kind}) => kind !== 'read')
+  const read = autopilot.part(Transfers).track(label, () => destination.verify(receipt, depth, isUnproven))
   return read.map((result) => {
     const observation = {...result, at: timing.now()}
     catalog.observe(target, receipt.id, observation)

@@ -65,8 +65,9 @@ export interface Destination {
    * Verifies a backup by reading it from the disk, bypassing the page cache. If the backup is damaged, the call still
    * succeeds, and its result describes the damage.
    * @param depth `full` reads every byte. `routine` may check only a repository's structure and part of its data.
+   * @param isUnproven true if the read-back after the upload may be unfinished. It is then finished first.
    */
-  verify(receipt: Receipt, depth: 'full' | 'routine'): ResultAsync<ReadResult, Failure>
+  verify(receipt: Receipt, depth: 'full' | 'routine', isUnproven?: boolean): ResultAsync<ReadResult, Failure>
   /** Deletes backups. A backup that is already gone is not an error. */
   delete(receipts: readonly Receipt[]): ResultAsync<void, Failure>
   /** Frees the space used by leftover data, such as failed uploads. Works even on a full disk. */

@@ -150,10 +150,12 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
     })
   }
 
-  function verify(receipt: Receipt, depth: 'full' | 'routine'): ResultAsync<ReadResult, Failure> {
+  function verify(receipt: Receipt, depth: 'full' | 'routine', isUnproven = false): ResultAsync<ReadResult, Failure> {
     return safeTry(async function* () {
       const found = yield* lookUp(receipt, depth === 'full' ? 'fresh' : 'recent')
       if ('damage' in found) return ok<ReadResult>({kind: 'damaged', ...found.damage})
+
+      if (isUnproven && depth === 'routine') yield* found.opened.integrity.finishReadBack()
 
       const {id} = found.record
       const damage = yield* found.opened.integrity.verify(id, depth)

@@ -105,6 +105,16 @@ export class Integrity {
     )
   }
 
+  /**
+   * Continues the read-back of an interrupted upload to a remote repository, and checks that no pack is missing. In a
+   * local repository, every check reads the new files anyway.
+   */
+  finishReadBack(): ResultAsync<void, Failure> {
+    const checked = this.checked
+    if (checked.repository.folder !== undefined || !checked.memory.knowsPacks) return okAsync()
+    return this.run(() => readNewPacks(checked, 'written').andThen(() => check(checked, 'none')))
+  }
+
   /** Checks the repository, and returns the damage that affects the given snapshot, if any. */
   verify(id: string, depth: 'full' | 'routine'): ResultAsync<Damage | undefined, Failure> {
     const isProven = (): boolean =>

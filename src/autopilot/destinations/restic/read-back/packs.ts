@@ -13,10 +13,10 @@ import {isSelected, type Selection} from './slices.js'
 /** Limits parallel downloads, because each restic process holds a complete pack in memory. */
 const PARALLEL_DOWNLOADS = 2
 /**
- * Each restic backup writes about this many pack files that are only partly filled. They hold little data, so size
- * estimates leave them out.
+ * How often the progress is saved while a whole repository is read back. Each save writes the list of all packs, so
+ * saving after every pack would wear out the disk.
  */
-const PARTIAL_PACKS = 4
+const MAX_SAVES = 200
 /**
  * Matches the output of `restic check --verbose` for a pack file that is in no index. Backups never use such packs, and
  * the next prune deletes them.
@@ -75,14 +75,6 @@ export function readNewPacks(checked: CheckedRepository, occasion: 'pruned' | 'w
     const known = memory.damagedPacks ?? []
     const knownIds = new Set(known.map(({id}) => id))
     const added = unread.filter((id) => !knownIds.has(id))
-    // If most of restic's pack files are new, verify the whole repository, which takes only one restic process. The
-    // extra download is acceptable, because there are fewer old packs than new ones.
-    if (added.length > 0 && packs.length - added.length <= Math.max(0, added.length - PARTIAL_PACKS)) {
-      yield* check(checked, 'all')
-      memory.setReadPacks(packs)
-      return ok()
-    }
-
     const isAnyGone = memory.readPackCount > packs.length - unread.length
     const damaged = yield* readBackPacks(checked, packs, added)
     if (damaged.length > 0) {
@@ -177,7 +169,7 @@ function stillDamaged(
 
 /**
  * Downloads and verifies new restic pack files, and returns the damaged ones. Progress is saved even if a download
- * fails.
+ * fails or the process is killed.
  * @param packs all pack files of the repository
  */
 function readBackPacks(
@@ -187,9 +179,13 @@ function readBackPacks(
 ): ResultAsync<string[], Failure> {
   const unread = new Set(added)
   const remember = (): void => checked.memory.setReadPacks(packs.filter((id) => !unread.has(id)))
-  return findDamaged(checked, added, (id) => unread.delete(id))
-    .andTee(remember)
-    .orTee(remember)
+  const packsPerSave = Math.ceil(packs.length / MAX_SAVES)
+  const onIntact = (id: string): void => {
+    unread.delete(id)
+    if (unread.size % packsPerSave === 0) remember()
+  }
+
+  return findDamaged(checked, added, onIntact).andTee(remember).orTee(remember)
 }
 
 /**

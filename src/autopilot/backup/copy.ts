@@ -26,9 +26,10 @@ import {reviewSpace} from './forecast.js'
 import {probeTargets} from './immutability.js'
 import {openBackup} from './lookup.js'
 import {bundleWarning} from './lost-guests.js'
+import {reviewBundles} from './missing-bundles.js'
 import {protectedRuns} from './protections.js'
 import {maintainPools, maintainUnlessPooled, type Maintenance} from './prune.js'
-import {ensureBundle, refreshBundle} from './recovery-bundle.js'
+import {ensureBundle, refreshBundle, storeBundleBeforeCopy} from './recovery-bundle.js'
 import {ScanBatch, scanTarget} from './scan.js'
 import {recordStored, storeReplica, type StoreOptions} from './store.js'
 import {didNotFit, storeInTurn} from './turns.js'
@@ -210,6 +211,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
       }
     }
 
+    reviewBundles(autopilot, bundles)
     await probeTargets(autopilot, targets)
     // If Proxmox jobs make all backups, there is no backup run that could close a warning about space.
     await reviewSpace(autopilot, false)
@@ -380,6 +382,7 @@ function ensureCopy(
     }
 
     yield* checkCopyable(autopilot, target, original)
+    await storeBundleBeforeCopy(autopilot, target)
     const payload = yield* openBackup(autopilot, target.service, original)
     const description = payload.describeOriginal === undefined ? {} : yield* payload.describeOriginal()
     const {baselines, components, computer, configFile, findings, host, protections, run, time, warnings} = original

@@ -18,6 +18,7 @@ const TITLES: Readonly<Record<FindingCode, (noun: 'backup' | 'copy') => string>>
   audit: () => 'backups are at risk',
   'backup-bypassed': () => 'recovered from an older backup',
   'backup-too-old': (noun) => `no recent ${noun}`,
+  'bundle-missing': () => 'no recovery bundle',
   'component-empty': () => 'backup may be incomplete',
   'component-excluded': () => 'backup is incomplete',
   'component-missing': () => 'data no longer backed up',

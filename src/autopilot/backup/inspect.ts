@@ -36,6 +36,7 @@ export const CONTENT_FINDINGS = FINDING_CODES.filter(
       ...REPLICA_FINDINGS,
       'access-missing',
       'audit',
+      'bundle-missing',
       'data-uncovered',
       'dump-not-loadable',
       'exclude-pattern',

@@ -19,6 +19,7 @@ import {targetStatus} from './catalog/target-status.js'
 import {reportFindings, scopeOf} from './findings.js'
 import {newestIntact} from './lookup.js'
 import {bundleWarning, checkNoLostGuests, guestComponents, isLostGuests, LOST_GUESTS_STEP} from './lost-guests.js'
+import {BUNDLE_CHECK, reviewBundles} from './missing-bundles.js'
 import {maintainTarget, type Maintenance} from './prune.js'
 import {scanTarget} from './scan.js'
 import {recordStored, storeReplica} from './store.js'
@@ -26,8 +27,6 @@ import {scrubTarget} from './verify.js'
 
 /** The run that last stored a recovery bundle, by target name. */
 const BUNDLE_RUN = new StoredValue<string>('bundle-run')
-/** When a recovery bundle was last confirmed to be current (ms since 1970), or why it was not, by target name. */
-const BUNDLE_CHECK = new StoredValue<number | 'failed' | 'kept'>('bundle-check')
 
 /**
  * The interval between exports of the cluster's configuration. It is a little less than a day, so that a nightly job
@@ -47,6 +46,8 @@ interface BundleOptions {
   readonly run: string
   /** Store a new recovery bundle even if nothing has changed. */
   readonly isForced?: boolean
+  /** Delete no old bundles. Pruning would also delete the data that an interrupted copy has uploaded. */
+  readonly skipsPrune?: boolean
 }
 
 interface StoredBundle {
@@ -120,6 +121,28 @@ export async function storeFirstBundle(autopilot: Autopilot): Promise<void> {
   ignoreFailure(stored, 'the configuration backup tries again and reports its failure')
 }
 
+/** The attempts of `storeBundleBeforeCopy` by target name, which the copies of a run share. */
+class EarlyBundles {
+  readonly attempts = new Map<string, ReturnType<typeof refreshBundle>>()
+}
+
+/**
+ * Stores the recovery bundle ahead of a copy, which may take days, if the destination has none. Also updates it before a
+ * service's first copy, because an older bundle may not list that service. A failure does not stop the copy.
+ */
+export async function storeBundleBeforeCopy(autopilot: Autopilot, copy: BackupTarget): Promise<void> {
+  const {settings, timing} = autopilot
+  const target = bundleTargets(settings).find(({destination}) => destination.name === copy.destination.name)
+  if (target === undefined) return
+  if (newestIntact(autopilot, target) !== undefined && newestIntact(autopilot, copy) !== undefined) return
+
+  const {attempts} = autopilot.part(EarlyBundles)
+  const run = newRunId(timing.now(), () => timing.random())
+  const attempt = attempts.get(target.name) ?? refreshBundle(autopilot, target, {run, skipsPrune: true})
+  attempts.set(target.name, attempt)
+  ignoreFailure(await attempt, 'the run tries again after its copies, and reports that failure')
+}
+
 /**
  * Stores a recovery bundle at one destination if needed, and prunes old ones. Fails with `locked` while another process
  * stores a bundle there. Also returns the failures of `ensureBundle`.
@@ -136,7 +159,7 @@ export function refreshBundle(
   if (locked.isErr()) return errAsync(locked.error)
 
   const refreshed = ensureBundle(autopilot, target, options).map(async (stored) => {
-    if (!stored.isNew) return {...stored, deleted: [], warnings: []}
+    if (!stored.isNew || options.skipsPrune) return {...stored, deleted: [], warnings: []}
     return {...stored, ...(await maintainTarget(autopilot, {target, time: stored.receipt.time}))}
   })
   return withCleanup(refreshed, async () => state.unlock(options.run, target.name))
@@ -196,7 +219,10 @@ export function ensureBundle(
     BUNDLE_RUN.set(state, target.name, run)
     return ok({receipt: stored.receipt, isNew: true})
   })
-    .andTee(() => BUNDLE_CHECK.set(state, target.name, timing.now()))
+    .andTee(() => {
+      BUNDLE_CHECK.set(state, target.name, timing.now())
+      reviewBundles(autopilot, [target])
+    })
     .orTee((failed) => {
       if (!isUnreachableFailure(failed) && !autopilot.signal.aborted) {
         BUNDLE_CHECK.set(state, target.name, isLostGuests(failed) ? 'kept' : 'failed')
@@ -243,6 +269,8 @@ export function bundleNotes(autopilot: Autopilot): Prose[] {
     const command = homelab`autopilot backup run ${target.service.name}`
     const checked = BUNDLE_CHECK.get(state, target.name)
     if (checked === 'kept') return undefined
+    // Beside copies, a missing bundle is reported as a problem instead.
+    if (newest === undefined && !target.destination.isPrimary) return undefined
     if (newest === undefined) return prose`${where} has no recovery bundle (config backup); to store it: ${command}`
 
     const validUntil = checked === 'failed' ? newest.time : Math.max(newest.time, checked ?? 0) + GRACE_MS

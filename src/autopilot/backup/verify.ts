@@ -25,6 +25,7 @@ import {
 } from './findings.js'
 import {probeTargets} from './immutability.js'
 import {formerAddressHint} from './lookup.js'
+import {missingBundles, reviewBundles} from './missing-bundles.js'
 import {protectedRuns} from './protections.js'
 import {ScanBatch, scanTarget} from './scan.js'
 
@@ -74,8 +75,19 @@ export async function refreshTargets(
     ignoreFailure(await scanTarget(autopilot, target), 'the scan records its own failure')
   }
 
+  // Most callers do not scan the bundles, so their records may be out of date.
+  for (const target of missingBundles(autopilot)) {
+    const scanned = targets.filter(({destination}) => destination.name === target.destination.name)
+    if (scanned.length === 0 || scanned.some(({name}) => name === target.name)) continue
+
+    ignoreFailure(await refresh(target), 'the bundle is reported as missing')
+  }
+
   await probeTargets(autopilot, targets, budgetBytes < Infinity)
-  if (!signal.aborted) reviewAll(autopilot)
+  if (signal.aborted) return
+
+  reviewAll(autopilot)
+  reviewBundles(autopilot, targets)
 }
 
 /**

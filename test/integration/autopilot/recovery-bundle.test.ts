@@ -54,7 +54,8 @@ describe('the recovery bundle and the kit', () => {
     expect((await homelab.run('autopilot status')).stderr).not.to.contain('recovery')
 
     fs.rmSync(at('usb/_cluster'), {recursive: true})
-    expect((await homelab.run('autopilot status')).stderr).to.contain('usb has no recovery bundle')
+    const {stderr, stdout} = await homelab.run('autopilot status', {exitCode: 10})
+    expect(stdout + stderr).to.contain('usb has no recovery bundle')
     await homelab.run('autopilot backup copy _cluster --to usb')
     expect((await homelab.run('autopilot status')).stderr).not.to.contain('recovery')
   })

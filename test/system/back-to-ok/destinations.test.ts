@@ -94,6 +94,18 @@ describeAsRoot('the way back to ok: disks and repositories', () => {
     },
   })
 
+  backToOk('bundle-missing', 'the bundle is stored again', () => site, {
+    async cause() {
+      mountDisk('second')
+      site.configure({copies: [{name: 'second', root: site.at('second')}]})
+      await backUp()
+      fs.rmSync(site.at('second/_cluster'), {recursive: true})
+    },
+    async follow(advice) {
+      await advice.run('autopilot backup copy')
+    },
+  })
+
   backToOk('not-immutable', 'the server becomes append-only', () => site, {
     async cause() {
       site.configure({copies: [{name: 'friend', immutable: true, ...(await serveRepository({isAppendOnly: false}))}]})

@@ -181,6 +181,7 @@ export const FINDING_CODES = [
   'test-unconfirmed',
   // Problems with a backup destination.
   'backup-too-old',
+  'bundle-missing',
   'history-deleted',
   'installation-cloned',
   'low-space',

@@ -3,6 +3,7 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import {formatDuration} from '../../../domain/time/duration.js'
 import {nextScheduled} from '../../../domain/time/schedule.js'
 import {bundleWarning} from '../../backup/lost-guests.js'
+import {dueBundles} from '../../backup/missing-bundles.js'
 import {storeExport} from '../../backup/recovery-bundle.js'
 import type {RestoreJob} from '../../backup/restore.js'
 import {refreshTargets} from '../../backup/verify.js'
@@ -319,7 +320,8 @@ export class DaemonRuns {
     if (this.checkNotPaused().isErr()) return []
 
     const copies = this.runs().copy
-    const due = copies.due(pauseMs).filter(({destination}) => !this.copying.has(destination.name))
+    const wanted = [...dueBundles(this.autopilot, pauseMs), ...copies.due(pauseMs)]
+    const due = wanted.filter(({destination}) => !this.copying.has(destination.name))
     return [...new Set(due.map(({destination}) => destination.name))].map((name) => {
       this.copying.add(name)
       const run = copies.plan(due.filter(({destination}) => destination.name === name))

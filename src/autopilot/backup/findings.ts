@@ -294,11 +294,21 @@ function overdueFinding(autopilot: Autopilot, target: BackupTarget, hasOtherProb
       subject: '',
       severity: 'problem',
       message: cause === undefined ? age : `${age}: ${String(cause)}`,
-      advice: destination.isSynced
-        ? 'Check the sync job on the backup server'
-        : prose`To try now: ${storeCommand(target)}`,
+      advice: overdueAdvice(autopilot, target),
     },
   ]
+}
+
+function overdueAdvice({state}: Autopilot, target: BackupTarget): Prose {
+  const {destination, name} = target
+  if (destination.isSynced) return 'Check the sync job on the backup server'
+
+  // A copy that stalls is ended by its time limit, so a run that is still active is making progress.
+  const steps = [...state.activeRuns()].map((run) => state.step(run, name))
+  const isCopying = !destination.isPrimary && steps.some((step) => step !== undefined && step.state !== 'done')
+  return isCopying
+    ? prose`A copy to ${destination.name} is running. To see its progress: ${homelab`autopilot status`}`
+    : prose`To try now: ${storeCommand(target)}`
 }
 
 /**

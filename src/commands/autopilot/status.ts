@@ -8,6 +8,7 @@ import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {statusNotes, statusReminders, withBackupProblem} from '../../autopilot/cli/output/findings.js'
 import {statusColumns} from '../../autopilot/cli/output/status-columns.js'
 import {survivorColumns} from '../../autopilot/cli/output/survivors.js'
+import {Transfers} from '../../autopilot/core/runs/transfers.js'
 import {typeLabel} from '../../autopilot/core/settings/settings.js'
 import {bundleTargets, copyTargets, primaryTarget} from '../../autopilot/core/settings/target.js'
 import {currentHealth} from '../../autopilot/monitoring/current-health.js'
@@ -48,7 +49,7 @@ export default class AutopilotStatus extends AutopilotCommand {
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotStatus)
     const autopilot = await this.open()
-    const {catalog, health, settings, timing} = autopilot
+    const {catalog, health, settings, state, testRecord, timing} = autopilot
     const asked = args.service === undefined ? settings.services : await this.named(settings.services, [args.service])
     this.progress.start('check the backups')
     // With --lost, include services whose backups are now disabled, because their old backups may survive.
@@ -76,7 +77,8 @@ export default class AutopilotStatus extends AutopilotCommand {
     const output = {isLocal: flags.local, isTable: this.format === 'table'}
     const daemon = await reportDaemon(this, autopilot, output)
     const checked = currentHealth(health.last().values(), settings.monitoring, timing.now())
-    const statuses = serviceStatus(autopilot, timing.now(), checked)
+    const transfers = autopilot.part(Transfers).all()
+    const statuses = serviceStatus({catalog, settings, state, testRecord, transfers}, timing.now(), checked)
     const all = statuses.map((row) => ({...(output.isTable ? withBackupProblem(row) : row), daemon}))
     const rows = args.service === undefined ? all : await this.named(all, [args.service])
     if (rows.some((row) => needsAttention(row))) this.endWith(EXIT_CODES['check-failed'])

@@ -4,8 +4,9 @@ import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, isInCluster, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
+import type {TransferStatus} from '../../core/settings/transfer.js'
 import type {StoredFinding, Receipt, Condition} from '../../core/state/catalog-records.js'
-import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
+import type {ServiceStep} from '../../core/state/state.js'
 import {auditedGuest, makesBackups, type AuditedGuest} from './audited.js'
 import {ALL_SERVICES} from './findings.js'
 import {targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
@@ -27,6 +28,8 @@ export interface CopyStatus {
   readonly ageSeconds?: number
   /** Set if the copy counts as ok while its destination is offline as planned, such as an unplugged USB disk. */
   readonly offline?: true
+  /** Set while a copy to this destination is being uploaded or read back. */
+  readonly progress?: TransferStatus
   readonly problem?: string
 }
 
@@ -72,7 +75,7 @@ export function readBackupFacts(
     savedAt: isOwn ? stored.newest?.time : newestOfAll,
     stored,
     audited,
-    copies: copied.map(({status, target}) => copyStatus(view.state, target, status)),
+    copies: copied.map(({status, target}) => copyStatus(view, target, status)),
     findings,
     unsaved: service.backup ? addedPaths(service, stored.newest) : [],
     evidence: observed.flatMap(({status, target}) => evidenceOf(view, target, status)),
@@ -100,12 +103,15 @@ function auditedState(audited: AuditedGuest, stored: TargetStatus, findings: rea
   return audited.savedAt === undefined ? 'missing' : 'ok'
 }
 
-function copyStatus(records: AutopilotState, {destination, name}: BackupTarget, status: TargetStatus): CopyStatus {
+function copyStatus(view: TestView, {destination, name}: BackupTarget, status: TargetStatus): CopyStatus {
   const {ageSeconds, newest, state} = status
   const place = destination.name
-  const last = records.lastStep(name, 'copy')
+  const last = view.state.lastStep(name, 'copy')
   const failed = last !== undefined && last.state === 'done' && last.outcome !== 'ok' ? stepProblem(last) : undefined
-  const reason = status.reason ?? (destination.isSynced ? 'check the sync job on its backup server' : failed)
+  const running = view.state.busy().has(name) ? {name, action: 'copying'} : undefined
+  const progress = view.transfers?.find((transfer) => transfer.name === name) ?? running
+  const attempt = running === undefined ? failed : 'a copy is running'
+  const reason = status.reason ?? (destination.isSynced ? 'check the sync job on its backup server' : attempt)
   const summaries = {
     damaged: `${place} has a damaged copy`,
     missing: `${place} has no copy`,
@@ -115,7 +121,7 @@ function copyStatus(records: AutopilotState, {destination, name}: BackupTarget, 
   const problem = state === 'ok' ? undefined : [summaries[state], reason].filter(Boolean).join(': ')
   const isOffline = state === 'ok' && status.evidence.some(({kind}) => kind === 'scan-failed')
   const createdAt = newest && iso(newest.time)
-  return {place, state, ...defined({createdAt, ageSeconds, problem}), ...(isOffline && {offline: true})}
+  return {place, state, ...defined({createdAt, ageSeconds, problem, progress}), ...(isOffline && {offline: true})}
 }
 
 /** Returns the findings that concern a service or one of its destinations. */

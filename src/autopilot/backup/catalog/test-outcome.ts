@@ -8,6 +8,7 @@ import {NO_BACKUP, type BackupTest, type TestResult} from '../../../domain/resto
 import {isUnreachableFailure} from '../../core/settings/run.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, primaryTarget} from '../../core/settings/target.js'
+import type {TransferStatus} from '../../core/settings/transfer.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
 import type {CatalogView} from './target-status.js'
 
@@ -62,6 +63,8 @@ type TestStep = ServiceStep<'drill' | 'restore-test'>
 export interface TestView extends CatalogView {
   readonly state: AutopilotState
   readonly testRecord?: TestRecord | undefined
+  /** The running transfers. Without them, a running copy is shown without figures. */
+  readonly transfers?: readonly TransferStatus[]
 }
 
 export function hasPassed(test: Pick<ServiceTest, 'result'> | undefined): boolean {

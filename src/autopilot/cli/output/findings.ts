@@ -2,6 +2,7 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import {failure} from '../../../domain/failure.js'
 import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import type {ServiceResult} from '../../backup/backup.js'
+import type {CopyStatus} from '../../backup/catalog/backup-facts.js'
 import {namesGuests, findingCounts, isDataLoss, withoutName} from '../../backup/catalog/findings.js'
 import {
   BACKUP_PROBLEMS,
@@ -19,6 +20,7 @@ import type {UncoveredData} from '../../core/drivers/source.js'
 import type {RunResult} from '../../core/runs/service-runs.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
 import {isInCluster, type BackupTarget} from '../../core/settings/target.js'
+import {transferText} from '../../core/settings/transfer.js'
 import {declareStopStep, isStoppableApplication} from '../../monitoring/stops.js'
 
 /** Returns the lines that describe a problem found in a backup, and the commands to deal with it. */
@@ -239,7 +241,12 @@ export function backupText(status: ServiceStatus): string {
 /** Returns the COPIES column of `autopilot status`. */
 export function copiesText(status: ServiceStatus): string {
   const {copies = []} = status
-  return copies
-    .map((copy) => `${copy.place}: ${copyVerdict(status, copy)}${copy.offline ? ' (offline)' : ''}`)
-    .join(', ')
+  return copies.map((copy) => `${copy.place}: ${copyVerdict(status, copy)}${copyNote(copy)}`).join(', ')
+}
+
+function copyNote({offline, progress}: CopyStatus): string {
+  if (progress === undefined) return offline ? ' (offline)' : ''
+
+  const text = `${progress.action} ${transferText(progress)}`
+  return ` (${text.trimEnd()})`
 }

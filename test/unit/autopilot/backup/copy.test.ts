@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 import sinon from 'sinon'
+import {serviceStatus} from '../../../../src/autopilot/backup/catalog/status.js'
 import {chooseBackup} from '../../../../src/autopilot/backup/lookup.js'
 import {verifyTarget} from '../../../../src/autopilot/backup/verify.js'
 import {copiesText} from '../../../../src/autopilot/cli/output/findings.js'
@@ -193,6 +194,26 @@ describe('the copy job', () => {
     expect(alerts).to.have.length(1)
     expect(alerts[0]).to.match(/^backup_stale db@usb: the last copy in usb is from 1 Feb, 03:30.*usb is offline/)
     expect(lab.status()).to.include({state: 'problem'})
+  })
+
+  it('an overdue copy shows its progress while it runs, and is suggested only after it has failed', async () => {
+    await lab.scan()
+    lab.clock.advance(4 * DAY_MS)
+    await lab.backups.start(lab.settings.services, RUN_OPTIONS)
+    const run = lab.copies.plan(lab.copies.due())
+    expectOk(lab.state.startStep(run, 'db@usb'))
+    const advice = async () => String((await lab.scan()).findings?.[0]?.nextSteps[0])
+    expect(await advice())
+      .to.contain('A copy to usb is running')
+      .and.not.contain('backup copy')
+
+    const {catalog, settings, state} = lab.autopilot
+    const transfers = [{name: 'db@usb', action: 'copying', bytes: 100 * MIB, totalBytes: 400 * MIB}]
+    const [status] = serviceStatus({catalog, settings, state, transfers}, lab.clock.now())
+    expect(copiesText(status!)).to.equal('usb: missing (copying 100 MiB of 400 MiB)')
+
+    lab.state.endStep(run, 'db@usb', 'failed', {})
+    expect(await advice()).to.contain('backup copy db --to usb')
   })
 
   it('a destination with max_age may be offline for that long and still be ok', async () => {

@@ -25,12 +25,16 @@ import type {Secret} from '../../../domain/text/secret.js'
 
 type CopyFlags = Interfaces.InferredFlags<typeof AutopilotAddCopy.flags>
 
+const DOWNLOAD_COST =
+  'downloads a remote repository about once a month, which costs $96 for 1 TB on Amazon S3. To download less, set read_back for the destination in the config file'
+
 export default class AutopilotAddCopy extends AddCommand {
   static override summary = 'Add a second destination for backups, such as a USB disk.'
   static override description = [
     'Checks that the destination is writable, large enough and outside the files to back up. Then prepares it, and adds it to the config file. The autopilot then copies each new backup there. The command warns if a folder is on the same disk as the backups.',
     'Copying VMs and containers to a folder or restic repository needs SSH access to the nodes, which the command also tests. To leave the guests out, select other services with --service.',
     'Copies in a remote repository are always encrypted. Without --password-file, the command generates the password. Print the recovery kit afterwards, because you cannot restore encrypted copies without the password.',
+    `Verification ${DOWNLOAD_COST}.`,
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> /mnt/usb --removable',
@@ -76,6 +80,8 @@ export default class AutopilotAddCopy extends AddCommand {
     const copy = this.unwrap(parseDestination(args.destination, this.environment))
     const {addition, generated} = await this.additionOf(copy, flags)
     const result = await this.add(addition, flags)
+    if (copy.key === 'repository') this.note(`verification ${DOWNLOAD_COST}`)
+
     const saved = this.savedSecrets['repository_password']
     if (saved === undefined) return result
 

@@ -9,6 +9,7 @@ import {freePort} from './free-port.js'
 export interface NodeSshd {
   /** A temporary folder. `bin` is first in the node's PATH, and the volume `STORAGE:NAME` is the file `NAME`. */
   readonly home: string
+  readonly port: number
   /** With these variables, every ssh connects to this server, through the script `client/ssh`. */
   readonly env: Readonly<Record<string, string>>
   /** Writes a shell script below `home`. */
@@ -61,6 +62,7 @@ StrictModes no\nUsePAM no\nPidFile none\nSubsystem sftp internal-sftp\nSetEnv HO
 
   return {
     home,
+    port,
     env: {...ALLOW_SSH, PATH: `${at('client')}:/usr/bin:/bin`},
     program,
     logins: () => log.match(/^Accepted /gm)?.length ?? 0,

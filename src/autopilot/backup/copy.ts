@@ -121,10 +121,11 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
       const last = state.lastStep(target.name, 'copy')
       if (last?.startedAt === undefined) return true
 
-      // If the last copy failed because of damage, wait a day before retrying. Each attempt verifies the data again,
-      // which can mean downloading an entire cloud repository.
-      const isCostly = pauseMs > 0 && last.result?.kind === 'check-failed'
-      if (last.outcome !== 'ok') return now - last.startedAt >= (isCostly ? DAY_MS : pauseMs)
+      // After damage, an attempt can download an entire cloud repository. At a full destination, it uploads as much as
+      // fits, and deletes that again.
+      const isCostly = last.result?.kind === 'check-failed' || last.result?.kind === 'no-capacity'
+      if (isCostly && pauseMs > 0) return now - (last.endedAt ?? last.startedAt) >= DAY_MS
+      if (last.outcome !== 'ok') return now - last.startedAt >= pauseMs
 
       const next =
         schedule === undefined ? undefined : nextScheduled(schedule, last.startedAt / 1000, settings.timeZone)

@@ -136,7 +136,7 @@ describe('the copy job', () => {
     expect([await lab.alerts(), lab.findings()]).to.deep.equal([[], []])
   })
 
-  it('a copy that fails its check is retried after a day, and any other after the usual pause', async () => {
+  it('a copy that fails its check or does not fit is retried after a day, and any other after the usual pause', async () => {
     await lab.backups.start(lab.settings.services, RUN_OPTIONS)
     const dueAfter = async (write: FailureKind, minutes: number) => {
       lab.usb.failures = {write}
@@ -149,6 +149,8 @@ describe('the copy job', () => {
     expect(await dueAfter('unreachable', 15)).to.equal(1)
     expect(await dueAfter('check-failed', 23 * 60)).to.equal(0)
     expect(await dueAfter('check-failed', 24 * 60)).to.equal(1)
+    expect(await dueAfter('no-capacity', 23 * 60)).to.equal(0)
+    expect(await dueAfter('no-capacity', 24 * 60)).to.equal(1)
   })
 
   it('a copy that predates the state database is read, and read again whenever someone writes to it', async () => {

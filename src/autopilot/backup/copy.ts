@@ -1,11 +1,14 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {groupBy} from '../../domain/group-by.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {Runs, type Notice, type RunOptions, type RunResult} from '../core/runs/service-runs.js'
+import {repositoryAddress} from '../core/settings/location.js'
 import {
   bundleTargets,
   CLUSTER_EXPORT,
@@ -179,15 +182,41 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     return isReported ? undefined : {event: 'backup_failed', failure: result.error}
   }
 
+  /** Serves all destinations at once, so that none waits for a slower one. */
   protected override async executeRun(
+    run: string,
+    targets: readonly BackupTarget[],
+    options: StoreOptions,
+  ): Promise<RunResult<CopyResult>> {
+    if (targets.length === 0) return super.executeRun(run, targets, options)
+
+    const groups = [...groupBy(targets, ({destination}) => destination.name).values()]
+    const parts = await Promise.all(groups.map((group) => this.copyToDestination(run, group, options)))
+    const results = parts.flatMap((part) => part.results)
+    // If Proxmox jobs make all backups, there is no backup run that could close a warning about space.
+    await reviewSpace(this.autopilot, false)
+    return {run, results: compact(targets.map(({name}) => results.find(({target}) => target === name)))}
+  }
+
+  /** Makes the copies of one destination, smallest first, and then maintains it. */
+  private async copyToDestination(
     run: string,
     targets: readonly BackupTarget[],
     options: StoreOptions,
   ): Promise<RunResult<CopyResult>> {
     const {autopilot} = this
     const isLast = (target: BackupTarget) => didNotFit(autopilot, run, target)
-    const ordered = targets.toSorted((a, b) => Number(isLast(a)) - Number(isLast(b)))
-    const {results} = await super.executeRun(run, ordered, {...options, batch: new ScanBatch(autopilot, targets)})
+    const sizeOf = ({service}: BackupTarget) =>
+      backupToCopy(autopilot, primaryTarget(autopilot.settings, service))?.sizeBytes ?? 0
+    const ordered = targets.toSorted((a, b) => Number(isLast(a)) - Number(isLast(b)) || sizeOf(a) - sizeOf(b))
+    // A repository runs one command at a time, so the check of a small copy would wait for the upload of a large one.
+    const isRepository = targets.some(({destination}) => repositoryAddress(destination.backup) !== undefined)
+    const parallel = isRepository ? 1 : options.parallel
+    const {results} = await super.executeRun(run, ordered, {
+      ...options,
+      parallel,
+      batch: new ScanBatch(autopilot, targets),
+    })
     const updated = []
     for (const target of targets) {
       const result = results.find((candidate) => candidate.target === target.name)
@@ -214,8 +243,6 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
 
     reviewBundles(autopilot, bundles)
     await probeTargets(autopilot, targets)
-    // If Proxmox jobs make all backups, there is no backup run that could close a warning about space.
-    await reviewSpace(autopilot, false)
     return {run, results: completed}
   }
 

@@ -321,7 +321,10 @@ export class DaemonRuns {
 
     const copies = this.runs().copy
     const wanted = [...dueBundles(this.autopilot, pauseMs), ...copies.due(pauseMs)]
-    const due = wanted.filter(({destination}) => !this.copying.has(destination.name))
+    const due = wanted
+      .filter(({destination}) => !this.copying.has(destination.name))
+      // A resumed run or another process may be making this copy.
+      .filter(({name}) => this.autopilot.state.checkUnlocked(name).isOk())
     return [...new Set(due.map(({destination}) => destination.name))].map((name) => {
       this.copying.add(name)
       const run = copies.plan(due.filter(({destination}) => destination.name === name))

@@ -3,7 +3,7 @@ import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {okAsync, type ResultAsync} from 'neverthrow'
+import {ok, okAsync, type ResultAsync} from 'neverthrow'
 import {Autopilot, type Installation} from '../../../src/autopilot/core/autopilot.js'
 import type {Destination, Listed, UploadOptions} from '../../../src/autopilot/core/drivers/destination.js'
 import type {Payload} from '../../../src/autopilot/core/drivers/payload.js'
@@ -50,6 +50,7 @@ export class ResticLab {
   readonly #env = {PATH: `${this.at('bin')}:${process.env['PATH']}`, HOME: this.home}
   readonly #startedAt = Date.now()
   readonly #values = new Map<string, unknown>()
+  readonly #locks = new Map<string, string>()
   #runs = 0
 
   constructor(program = resticOnPath()) {
@@ -92,10 +93,14 @@ export class ResticLab {
       readValue: (name: string, key: string) => this.#values.get(`${name} ${key}`),
       writeValue: (name: string, key: string, value: unknown) => this.#values.set(`${name} ${key}`, value),
       runs: () => [],
+      transaction: (work: () => unknown) => work(),
+      lock: (run: string, name: string) => ok(this.#locks.set(name, run)),
+      unlock: (_run: string, name: string) => this.#locks.delete(name),
+      busy: () => this.#locks,
     }
     const installation = {
       state,
-      settings: {backup: {workFolder: this.workFolder}, copies: []},
+      settings: {backup: {workFolder: this.workFolder}, copies: [], services: []},
       isDeployed: async () => this.isDeployed,
       programs: new Programs(this.#env),
       timing: {...systemClock, now: () => this.#startedAt + this.days * DAY_MS},

@@ -175,7 +175,11 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
       const existing = ids.filter((id) =>
         snapshots.some((snapshot) => snapshot.id === id && hasTags(snapshot, COMPLETE)),
       )
-      return opened.integrity.afterPrune(opened.repository.forget(existing, {prune: true}))
+      const {incoming, integrity, repository} = opened
+      const prune = () => integrity.afterPrune(repository.forget(existing, {prune: true}))
+      const isPruned = !incoming.hasUnfinished && (yield* incoming.cleanUp(prune))
+      // The first prune after the copy frees the space of these snapshots.
+      return isPruned ? ok() : repository.forget(existing)
     })
   }
 
@@ -190,7 +194,11 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
       const unfinished = snapshots
         .filter((snapshot) => hasTags(snapshot, UNFINISHED, `service=${service}`) && !hasTags(snapshot, COMPLETE))
         .filter(({hostname}) => hostname === os.hostname())
-      return opened.integrity.afterPrune(opened.repository.deleteUnusedPacks(unfinished.map(({id}) => id)))
+      yield* opened.incoming.cleanUp(() => {
+        opened.incoming.abandon()
+        return opened.integrity.afterPrune(opened.repository.deleteUnusedPacks(unfinished.map(({id}) => id)))
+      })
+      return ok()
     })
   }
 

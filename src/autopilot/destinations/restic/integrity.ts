@@ -191,8 +191,9 @@ export class Integrity {
    * Confirms that a new snapshot is readable and complete. Otherwise fails with `check-failed`.
    * @param damageCount the repository's count of damage reports before the upload. It reveals damage that was found
    * during the upload, which may affect the new snapshot.
+   * @param isLocked check the repository's structure under a lock, because a prune may have overlapped the upload
    */
-  confirmStored(id: string, damageCount: number): ResultAsync<void, Failure> {
+  confirmStored(id: string, damageCount: number, {isLocked = false} = {}): ResultAsync<void, Failure> {
     const checked = this.checked
     const {memory, repository} = checked
     const {folder} = repository
@@ -205,7 +206,9 @@ export class Integrity {
         if (folder !== undefined && (yield* folder.findDamaged([{id, kind: 'snapshots'}])).length > 0) return ok(true)
 
         const isProven =
-          folder === undefined ? yield* this.queue.add(() => checkWritten(checked)) : memory.damageCount === damageCount
+          folder === undefined || isLocked
+            ? yield* this.queue.add(() => checkWritten(checked, {isLocked}))
+            : memory.damageCount === damageCount
         return isProven || isLeftAlone() ? ok(false) : this.checkSnapshot(id).map((damage) => damage !== undefined)
       }.bind(this),
     )

@@ -7,6 +7,7 @@ import {KnownIds} from '../../core/known-ids.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
 import {adoptFolder, firstDiskId, openMarkedFolder} from '../marker.js'
 import {RepositoryFolder} from './folder.js'
+import {IncomingCopies} from './incoming-copies.js'
 import {Integrity} from './integrity.js'
 import {repositoryLogin, withDefaults} from './login.js'
 import {CheckHistory, stateKey} from './memory.js'
@@ -21,6 +22,7 @@ const REPOSITORY_ID = new KnownIds('repository-id', z.string())
 export interface OpenRepository {
   readonly repository: Repository
   readonly integrity: Integrity
+  readonly incoming: IncomingCopies
   /** The ID of a remote repository. */
   readonly id: string | undefined
 }
@@ -159,7 +161,12 @@ function register(
   const {cacheFolder} = autopilot.installation
   const cache = new CheckCache(cacheFolder && id && path.join(cacheFolder, 'restic-checks', id))
   const checked = {repository, destination: site.destination, memory: new CheckHistory(state, key), cache}
-  const opened = {repository, integrity: new Integrity(checked, timing), id}
+  const opened = {
+    repository,
+    integrity: new Integrity(checked, timing),
+    incoming: new IncomingCopies(autopilot, key),
+    id,
+  }
   autopilot.part(Repositories).opened.set(key, opened)
   return opened
 }

@@ -55,7 +55,7 @@ export function beginUpload(
     // When resuming a copy, rebuild the repository index so that restic does not upload the same data again.
     if (options.isResumed && options.original !== undefined) {
       ignoreFailure(
-        await repository.rebuildIndex(),
+        await opened.incoming.cleanUp(() => repository.rebuildIndex()),
         'an append-only server refuses this, which only costs a longer upload',
       )
     }
@@ -77,7 +77,7 @@ export function beginUpload(
 }
 
 function upload(
-  {integrity, repository}: OpenRepository,
+  {incoming, integrity, repository}: OpenRepository,
   target: BackupTarget,
   autopilot: Autopilot,
   label: Label,
@@ -172,7 +172,7 @@ function upload(
 
       const record = draft === undefined ? stored.record : yield* sign(draft, summary)
       stored.record = record
-      yield* integrity.confirmStored(record.id, damageCount)
+      yield* integrity.confirmStored(record.id, damageCount, {isLocked: original !== undefined})
       uncommitted.delete(record.id)
 
       // Keep the snapshot even if the repository is damaged, because it is better than no backup.
@@ -241,7 +241,12 @@ function upload(
     uncommitted.clear()
   }
 
-  return {write, commit, close}
+  if (original === undefined) return {write, commit, close}
+  return {
+    write: (payload) => incoming.upload(target.name, () => write(payload)),
+    commit: (summary) => commit(summary).andTee(() => incoming.complete(target.name)),
+    close,
+  }
 }
 
 function transferOptions({destination: {backup, bytesPerSecond}}: BackupTarget): string[] {

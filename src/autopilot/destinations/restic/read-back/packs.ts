@@ -93,10 +93,11 @@ export function readNewPacks(checked: CheckedRepository, occasion: 'pruned' | 'w
  * Runs `restic check` after an upload, to detect pack files that the server accepted but did not keep. Returns true if
  * every snapshot is complete. Passes on the failures of `runCheck`.
  */
-export function checkWritten(checked: CheckedRepository): ResultAsync<boolean, Failure> {
-  // Check the repository without a lock, to avoid waiting for uploads from other machines. A concurrent prune can then
+export function checkWritten(checked: CheckedRepository, {isLocked = false} = {}): ResultAsync<boolean, Failure> {
+  // A check without a lock avoids waiting for uploads from other machines. A concurrent prune can then
   // cause false reports of damaged files, so such reports are confirmed by a second check with a lock.
-  return runCheck(checked, 'none', ['--no-lock', ...checked.cache.checkOptions]).andThen(({cause, stderr}) => {
+  const options = [...(isLocked ? [] : ['--no-lock']), ...checked.cache.checkOptions]
+  return runCheck(checked, 'none', options).andThen(({cause, stderr}) => {
     if (cause === undefined) return ok(true)
     return BROKEN_FILE.test(stderr) ? check(checked, 'none').map(() => false) : ok(false)
   })

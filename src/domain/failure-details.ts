@@ -380,6 +380,7 @@ export type FailureReason =
   | 'raw-mount'
   | 'refused'
   | 'release'
+  | 'repacked'
   | 'replaces-volume'
   | 'replicated'
   | 'request-too-large'

@@ -1,4 +1,4 @@
-import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -33,6 +33,7 @@ import {reviewBundles} from './missing-bundles.js'
 import {protectedRuns} from './protections.js'
 import {maintainPools, maintainUnlessPooled, type Maintenance} from './prune.js'
 import {ensureBundle, refreshBundle, storeBundleBeforeCopy} from './recovery-bundle.js'
+import {copiesAhead, holdWhileCopying} from './running-copies.js'
 import {ScanBatch, scanTarget} from './scan.js'
 import {recordStored, storeReplica, type StoreOptions} from './store.js'
 import {didNotFit, storeInTurn} from './turns.js'
@@ -68,7 +69,8 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
 
   /**
    * After a backup run, copies the new backups to all destinations that have no schedule of their own. Adds the copies
-   * to the run's results. The daemon may have begun to copy a service already; in that case, this waits for it.
+   * to the run's results. If the daemon has begun to copy these backups, this waits for it. It does not wait for the copy
+   * of an earlier backup, which may take days.
    */
   async follow({results, run}: RunResult<ServiceResult>, options: RunOptions): Promise<BackupsWithCopies> {
     const {autopilot} = this
@@ -76,7 +78,9 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     const due = this.due().filter(
       ({destination, service}) => destination.schedule === undefined && names.has(service.name),
     )
-    const copied = due.length === 0 ? [] : (await this.start(due, {...options, waitsForLock: true})).results
+    const postponed = due.filter((target) => copiesAhead(autopilot, target).some((backup) => backup.run !== run))
+    const ready = due.filter((target) => !postponed.includes(target))
+    const copied = ready.length === 0 ? [] : (await this.start(ready, {...options, waitsForLock: true})).results
     await refreshTargets(
       autopilot,
       allCopyTargets(autopilot).filter(({destination}) => destination.isSynced),
@@ -84,13 +88,16 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
 
     const withCopies = results.map((result) => {
       const own = copied.filter(({target}) => target.startsWith(`${result.target}@`))
-      if (!result.ok || own.length === 0) return result
+      const delays = postponed
+        .filter(({service}) => service.name === result.target)
+        .map(({destination}) => `not copied to ${destination.name} yet: an earlier copy is still running`)
+      if (!result.ok || (own.length === 0 && delays.length === 0)) return result
 
       const copies = own.filter((copy) => copy.ok).map(({value}) => value.place)
       const copyWarnings = own.flatMap((copy) =>
         copy.ok ? (copy.value.warnings ?? []) : `not copied to ${copy.target.split('@')[1]}: ${copy.error.message}`,
       )
-      const warnings = [...(result.value.warnings ?? []), ...copyWarnings]
+      const warnings = [...(result.value.warnings ?? []), ...copyWarnings, ...delays]
       return {...result, value: {...result.value, copies, ...(warnings.length > 0 && {warnings})}}
     })
     const failedCopies = copied
@@ -384,6 +391,20 @@ function ensureCopy(
   autopilot: Autopilot,
   target: BackupTarget,
   original: Receipt,
+  options: Parameters<typeof attemptCopy>[3],
+): ReturnType<typeof attemptCopy> {
+  // Each further attempt takes another prune of the source, so this ends.
+  const attempt = (current: typeof options): ReturnType<typeof attemptCopy> =>
+    attemptCopy(autopilot, target, original, current).orElse((failed) =>
+      failed.details?.reason === 'repacked' ? attempt({batch: undefined, isResumed: true}) : err(failed),
+    )
+  return holdWhileCopying(autopilot, target, original, () => attempt(options))
+}
+
+function attemptCopy(
+  autopilot: Autopilot,
+  target: BackupTarget,
+  original: Receipt,
   {batch, isResumed}: {readonly batch: ScanBatch | undefined; readonly isResumed: boolean},
 ): ResultAsync<{readonly receipt: Receipt; readonly isNew: boolean}, Failure> {
   const {catalog, state} = autopilot
@@ -411,7 +432,7 @@ function ensureCopy(
 
     yield* checkCopyable(autopilot, target, original)
     await storeBundleBeforeCopy(autopilot, target)
-    const payload = yield* openBackup(autopilot, target.service, original)
+    const payload = yield* openBackup(autopilot, target.service, original, {isUnlocked: true})
     const description = payload.describeOriginal === undefined ? {} : yield* payload.describeOriginal()
     const {baselines, components, computer, configFile, findings, host, protections, run, time, warnings} = original
     const label = {run, time, ...defined({computer, configFile, host})}

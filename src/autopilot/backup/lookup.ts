@@ -6,7 +6,7 @@ import {homelab, prose} from '../../domain/text/advice.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {OTHER_GUEST, type FileQuery} from '../core/drivers/destination.js'
+import {OTHER_GUEST, type FileQuery, type ReadOptions} from '../core/drivers/destination.js'
 import type {Payload} from '../core/drivers/payload.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {copyTargets, isInCluster, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
@@ -216,11 +216,14 @@ export function openBackup(
   autopilot: Autopilot,
   service: ServiceSettings,
   backup: Pick<Backup, 'place'> & Receipt,
+  options?: ReadOptions,
 ): ResultAsync<Payload, Failure> {
   const target = targetOf(autopilot, service, backup)
   return autopilot.drivers
     .destination(target)
-    .andThen((destination) => destination.get(backup, (damage) => recordDamage(autopilot, target, backup, damage)))
+    .andThen((destination) =>
+      destination.get(backup, (damage) => recordDamage(autopilot, target, backup, damage), options),
+    )
 }
 
 /** Returns the files in a backup. Fails with `not-supported` for disk images, and with `check-failed` if the backup is damaged. */

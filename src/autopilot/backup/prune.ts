@@ -10,6 +10,7 @@ import {expiredReplicas} from './catalog/retention.js'
 import {assess} from './catalog/verdict.js'
 import {reportFindings, reviewTarget, scopeOf} from './findings.js'
 import {checkProtections, protectedRuns, saveProtections} from './protections.js'
+import {copyHolds} from './running-copies.js'
 import {isManaged, ScanBatch, scanTarget} from './scan.js'
 import {updateHolds} from './update-holds.js'
 import {protectHeld, scrubTarget} from './verify.js'
@@ -142,7 +143,11 @@ function beyondRetention(
   const managed = catalog.replicas(target).filter((replica) => isManaged(autopilot, replica))
   const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until}
   const replicas = [...planned, ...managed]
-  const holds = [...catalog.holds(service.name), ...updateHolds(autopilot, target, replicas)]
+  const holds = [
+    ...catalog.holds(service.name),
+    ...updateHolds(autopilot, target, replicas),
+    ...copyHolds(autopilot, target),
+  ]
   const kept = protectedRuns(autopilot, service)
   return expiredReplicas(replicas, {...rules, holds})
     .map(({receipt}) => receipt)

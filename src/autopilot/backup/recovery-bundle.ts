@@ -21,6 +21,7 @@ import {newestIntact} from './lookup.js'
 import {bundleWarning, checkNoLostGuests, guestComponents, isLostGuests, LOST_GUESTS_STEP} from './lost-guests.js'
 import {BUNDLE_CHECK, reviewBundles} from './missing-bundles.js'
 import {maintainTarget, type Maintenance} from './prune.js'
+import {copiesAhead} from './running-copies.js'
 import {scanTarget} from './scan.js'
 import {recordStored, storeReplica} from './store.js'
 import {scrubTarget} from './verify.js'
@@ -68,9 +69,10 @@ export function storeExport(
   const {settings, timing} = autopilot
   const target = primaryTarget(settings, service)
   const options = {run: newRunId(timing.now(), () => timing.random()), isForced}
-  const targets = copyTargets(settings, [service]).filter(
-    ({destination}) => isForced || destination.schedule === undefined,
-  )
+  // A running copy may occupy its repository for days, and refreshes the bundle when it ends.
+  const isDue = (copy: BackupTarget): boolean =>
+    copy.destination.schedule === undefined && copiesAhead(autopilot, copy).length === 0
+  const targets = copyTargets(settings, [service]).filter((copy) => isForced || isDue(copy))
   return safeTry(async function* () {
     const primary = await refreshBundle(autopilot, target, options)
     review(autopilot, target, primary.isErr() ? primary.error : undefined)

@@ -46,7 +46,7 @@ export interface Destination {
    * is read.
    * @param onDamage called when damage is detected, before reading fails with `check-failed`
    */
-  get(receipt: Receipt, onDamage: (damage: Damage) => void): ResultAsync<Payload, Failure>
+  get(receipt: Receipt, onDamage: (damage: Damage) => void, options?: ReadOptions): ResultAsync<Payload, Failure>
   /**
    * Before a backup is copied, checks that this destination can supply it in one of the `accepted` formats. Fails with
    * `not-supported` otherwise. Destinations that can always stream their backups omit this method.
@@ -96,6 +96,14 @@ interface DeletionProbe {
 }
 
 export type ProbeResult = {readonly isRefused: true} | {readonly isRefused: false; readonly reason: string}
+
+export interface ReadOptions {
+  /**
+   * Set for a read that may take days, and so must not block backups. If a prune moves the data meanwhile, reading fails
+   * with the reason `repacked`, and the backup has to be opened again.
+   */
+  readonly isUnlocked?: true
+}
 
 export interface ListOptions extends StorageAccess {
   /**

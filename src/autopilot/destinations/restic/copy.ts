@@ -30,7 +30,7 @@ export function copySnapshot(
   return safeTry(async function* () {
     if (snapshot === undefined || !('record' in snapshot)) return ok(undefined)
 
-    const {record: original, restic: source} = snapshot as ResticSnapshot
+    const {checkNotRepacked, record: original, restic: source} = snapshot as ResticSnapshot
     const {repository, transferOptions, uncommitted} = writing
     const variables = sourceVariables(source.login, repository.restic.login)
     if (variables === undefined) return ok(undefined)
@@ -46,8 +46,11 @@ export function copySnapshot(
     const forgotten = await repository.forget(similar.map(({id}) => id))
     ignoreFailure(forgotten, 'an append-only server refuses this, so the copy is verified later')
 
-    const copied = await repository.restic.run(['copy', ...transferOptions, original.id], {variables})
+    // A lock on the source would block its backups until the copy ends.
+    const copied = await repository.restic.run(['copy', '--no-lock', ...transferOptions, original.id], {variables})
     if (copied.isErr()) {
+      if (checkNotRepacked !== undefined && copied.error.kind !== 'no-capacity') yield* checkNotRepacked()
+
       // `restic copy` does not say whether damaged data is in the source or the target repository. Find out by reading
       // the source backup, which also records any damage in it.
       const {message} = copied.error

@@ -18,6 +18,7 @@ import {deletedSnapshotDamage} from './integrity.js'
 import {repositoryLogin} from './login.js'
 import {adoptRepository, ensureRepository, findRepository, locate, type OpenRepository} from './open.js'
 import {listFiles, payloadOf, type SnapshotRead} from './read.js'
+import {watchRepacking} from './repacking.js'
 import {
   COMPLETE,
   contentsOf,
@@ -220,7 +221,11 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
       locate(autopilot, destination, address, true)
         .andThen((site) => ensureRepository(autopilot, site))
         .andThen((opened) => beginUpload(opened, target, autopilot, label, options)),
-    get: (receipt, onDamage) => startReading(receipt, 'fresh', onDamage).map((reading) => payloadOf(reading)),
+    get: (receipt, onDamage, options) =>
+      startReading(receipt, 'fresh', onDamage).andThen((reading) => {
+        if (!options?.isUnlocked) return ok(payloadOf(reading))
+        return watchRepacking(reading.repository).map((checkNotRepacked) => payloadOf({...reading, checkNotRepacked}))
+      }),
     files,
     modifiedFiles: compareContents,
     verify,

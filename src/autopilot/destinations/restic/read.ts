@@ -11,6 +11,7 @@ import {extractFiles, readFiles} from './files.js'
 import {UNREADABLE} from './messages.js'
 import {indexedFiles, indexedStream, type SnapshotReader} from './mirror/read.js'
 import type {OpenRepository} from './open.js'
+import type {RepackCheck} from './repacking.js'
 import type {Restic} from './restic.js'
 import {CHECKSUM, contentsOf, FILES, INDEXED, streamFile, tagValue, type SnapshotRecord} from './snapshots.js'
 
@@ -18,6 +19,7 @@ import {CHECKSUM, contentsOf, FILES, INDEXED, streamFile, tagValue, type Snapsho
 export interface ResticSnapshot extends Snapshot {
   readonly record: SnapshotRecord
   readonly restic: Restic
+  readonly checkNotRepacked: RepackCheck | undefined
 }
 
 /** A restic snapshot that is about to be read, together with its repository. */
@@ -25,6 +27,8 @@ export interface SnapshotRead extends OpenRepository {
   readonly record: SnapshotRecord
   readonly service: string
   readonly onDamage: (damage: Damage) => void
+  /** Set if the snapshot is read without a lock. */
+  readonly checkNotRepacked?: RepackCheck
 }
 
 /**
@@ -39,7 +43,7 @@ export function payloadOf(reading: SnapshotRead): Payload {
   // Offer only the stream, because its checksum is verified at the end and `restic copy` would skip that.
   if (tagValue(record, CHECKSUM) !== undefined) return {stream: {...contents, read}}
 
-  const snapshot: ResticSnapshot = {record, restic}
+  const snapshot: ResticSnapshot = {record, restic, checkNotRepacked: reading.checkNotRepacked}
   if (contents.format === INDEXED) return {snapshot, stream: indexedStream(readerOf(reading))}
   if (contents.format !== FILES) return {snapshot, stream: {...contents, read}}
 
@@ -110,7 +114,7 @@ function dump(reading: SnapshotRead, sink: Sink, path = '/', format = 'tar'): Re
 
 function pipe(reading: SnapshotRead, args: readonly string[], sink: Sink): ResultAsync<void, Failure> {
   return reading.repository.restic
-    .pipe(args, sink)
+    .pipe(reading.checkNotRepacked === undefined ? args : args.toSpliced(1, 0, '--no-lock'), sink)
     .mapErr(unreadable)
     .andThen(({failure: failed, isSinkFailure}) => {
       if (failed === undefined) return okAsync()
@@ -123,12 +127,13 @@ function pipe(reading: SnapshotRead, args: readonly string[], sink: Sink): Resul
  * @param target the folder that restic was restoring to, which may have caused the error instead
  */
 function explain(
-  {integrity, onDamage, record, repository}: SnapshotRead,
+  {checkNotRepacked, integrity, onDamage, record, repository}: SnapshotRead,
   failed: Failure,
   target?: string,
 ): ResultAsync<never, Failure> {
   return safeTry(async function* () {
     const isFromRestic = failed.kind === 'task-failed' || failed.kind === 'unreachable'
+    if (isFromRestic && checkNotRepacked !== undefined) yield* checkNotRepacked()
     if (!isFromRestic || !UNREADABLE.test(failed.message)) {
       // If restic's error names the folder being restored to, the backup is not at fault. Any other error might mean
       // damage, because restic's messages vary by version.

@@ -64,6 +64,32 @@ describe('the copy job', () => {
     })
   })
 
+  it('the smallest service is copied first', async () => {
+    lab.configure({services: [serviceNamed('db'), serviceNamed('vault')]})
+    lab.source('vault').contents = {sizeBytes: MIB}
+    await lab.night()
+    expect(lab.usb.replicas.map(({service}) => service)).to.deep.equal(['vault', 'db'])
+  })
+
+  it('a destination does not wait for a slower one', async () => {
+    const usb = lab.settings.copies[0]!
+    lab.configure({copies: [{...usb, name: 'cloud'}, usb]})
+    await lab.backups.start(lab.settings.services, RUN_OPTIONS)
+    lab.usb.during('list', () => new Promise((resolve) => setImmediate(resolve)))
+    const onDone = sinon.spy()
+    await lab.copies.start(lab.copies.due(), {...RUN_OPTIONS, onDone})
+    expect(onDone.args.flat()).to.deep.equal(['db@usb', 'db@cloud'])
+  })
+
+  it('backups go on during a copy, and retention holds its backup until it ends', async () => {
+    lab.usb.during('write', () => lab.nights(3))
+    const {run} = await lab.night()
+    expect(lab.usb.runs('db')).to.deep.equal([run])
+    expect(lab.primary.runs('db')).to.have.length(3).and.to.include(run)
+    await lab.night()
+    expect(lab.primary.runs('db')).not.to.include(run)
+  })
+
   it('a new copy is recorded even if its disk is unplugged right afterwards', async () => {
     lab.usb.onStore = () => (lab.usb.isOffline = true)
     const {run} = await lab.night()

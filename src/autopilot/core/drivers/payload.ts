@@ -103,6 +103,21 @@ export interface Stream {
    * if the destination cannot do that.
    */
   readonly subtree?: (path: string) => Stream
+  /** Present if the backup has an index with checksums. Reading then verifies each file against it. */
+  readonly index?: {
+    /** Calls `onFile` for each entry of the archive, without reading any contents. */
+    list(onFile: (file: IndexedFile) => Promise<void>): ResultAsync<void, Failure>
+    /** Returns an archive of some entries, which reads only the pieces of the backup that have them. */
+    only(isWanted: (path: TarEntry['path']) => boolean): Stream
+  }
+}
+
+/** An entry of an archive, as the backup's index describes it. */
+export interface IndexedFile extends TarEntry {
+  /** The checksum (hex) of a regular file. Sparse holes count as zeros. */
+  readonly sha256: string | undefined
+  /** The size without sparse holes. */
+  readonly dataBytes: number
 }
 
 /** A guest backup that the hypervisor writes directly to a storage, as vzdump does. */

@@ -13,6 +13,7 @@ import type {BackupTarget} from '../../core/settings/target.js'
 import type {Damage, FileEntry, ReadResult, Receipt} from '../../core/state/catalog-records.js'
 import type {DestinationKind} from '../kind.js'
 import {signingKeyOf} from '../signing.js'
+import {Connection} from './download.js'
 import {FileListCache, modifiedFiles} from './file-list.js'
 import {deletedSnapshotDamage} from './integrity.js'
 import {repositoryLogin} from './login.js'
@@ -121,7 +122,13 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
     onDamage: SnapshotRead['onDamage'],
   ): ResultAsync<SnapshotRead, Failure> {
     const reading = lookUp(receipt, listing).andThen((found) => {
-      if ('record' in found) return ok({...found.opened, record: found.record, service, onDamage})
+      if ('record' in found) {
+        const {installation, signal, timing: clock} = autopilot
+        const {folder, name} = found.opened.repository
+        const connection =
+          folder === undefined ? new Connection({name, clock, signal, onWarning: installation.onWarning}) : undefined
+        return ok({...found.opened, record: found.record, service, connection, onDamage})
+      }
 
       onDamage(found.damage)
       return fail('check-failed', found.damage.message)

@@ -12,6 +12,13 @@ export const NO_REPOSITORY =
 export const NO_CONNECTION =
   /dial (?:tcp|udp)|connection (?:refused|reset|timed out)|no route to host|network is unreachable|i\/o timeout|could not resolve hostname/i
 
+/** The errors of Go, OpenSSH and restic's SFTP client for a connection that has ended. */
+const ENDED_CONNECTION =
+  /connection (?:lost|closed)|closed by remote host|broken pipe|ssh command exited|unable to start the sftp session|server \S+ not responding|TLS handshake timeout|closed network connection|(?<=": )(?:unexpected )?EOF/i
+
+/** Matches a server's answer that a pack file is gone. */
+const MISSING_PACK = /<data\/.*(?:not exist|no such file)/
+
 /** Matches OpenSSH's errors for a login that would need a prompt. */
 export const NO_SSH_LOGIN = /Permission denied \([\w,@.-]+\)|Host key verification failed/
 
@@ -60,6 +67,15 @@ export const DAMAGE_CAUSE = new RegExp(
  * forged, even if its own checksum is valid.
  */
 const FORGED_PACK = /pack ([\da-f]{8})[\da-f]* contains \d+ errors.*(?:Blob ID does not match|wrong data returned)/g
+
+/**
+ * Returns the words in restic's stderr that show a lost connection, if any. Its other errors then prove no damage,
+ * because an interrupted download looks like a truncated file.
+ */
+export function lostConnectionIn(stderr: string): string | undefined {
+  if (MISSING_PACK.test(stderr) || NO_SSH_LOGIN.test(stderr)) return undefined
+  return (NO_CONNECTION.exec(stderr) ?? ENDED_CONNECTION.exec(stderr))?.[0]
+}
 
 /** Parses JSON that restic printed. Returns undefined for any other text. */
 export function parseJson<T>(text: string, schema: z.ZodMiniType<T>): T | undefined {

@@ -6,6 +6,7 @@ import {unreadable, type Payload, type Sink, type Snapshot} from '../../core/dri
 import {measure} from '../../core/programs/streams.js'
 import type {Damage, FileEntry} from '../../core/state/catalog-records.js'
 import {filesInTar} from '../../platforms/files/unpack.js'
+import type {Connection} from './download.js'
 import {entryOf, listNodes, type Node} from './file-list.js'
 import {extractFiles, readFiles} from './files.js'
 import {UNREADABLE} from './messages.js'
@@ -26,6 +27,8 @@ export interface ResticSnapshot extends Snapshot {
 export interface SnapshotRead extends OpenRepository {
   readonly record: SnapshotRecord
   readonly service: string
+  /** Undefined for a local repository. */
+  readonly connection: Connection | undefined
   readonly onDamage: (damage: Damage) => void
   /** Set if the snapshot is read without a lock. */
   readonly checkNotRepacked?: RepackCheck
@@ -48,8 +51,7 @@ export function payloadOf(reading: SnapshotRead): Payload {
   if (contents.format !== FILES) return {snapshot, stream: {...contents, read}}
 
   const files: Snapshot['files'] = {
-    extract: (folder, paths = ['/']) =>
-      extractFiles(restic, record.id, folder, paths).orElse((failed) => explain(reading, failed, folder)),
+    extract: (folder, paths = ['/']) => extract(reading, folder, paths),
     read: (path, onFile) =>
       readFiles(path, onFile, {
         find: (pattern, sink) => pipe(reading, ['find', '--json', `--snapshot=${record.id}`, '--', pattern], sink),
@@ -82,8 +84,32 @@ export function listFiles(reading: SnapshotRead, query?: FileQuery): ResultAsync
   return listed.map(() => files).orElse((failed) => explain(reading, failed))
 }
 
+/** Runs `restic restore`. Repeats it after a lost connection if restic can continue, which it does since 0.17. */
+function extract(reading: SnapshotRead, folder: string, paths: readonly string[]): ResultAsync<void, Failure> {
+  const {connection, record, repository} = reading
+  const {restic} = repository
+  const attempt = (): ResultAsync<void, Failure> =>
+    extractFiles(restic, record.id, folder, paths).orElse((failed) => explain(reading, failed, folder))
+  return safeTry(async function* () {
+    let extracted = await attempt()
+    if (connection === undefined || !(await restic.isAtLeast(17))) return extracted
+
+    const retry = connection.retries()
+    while (extracted.isErr()) {
+      // restic does not tell how far it got, so every attempt counts as getting equally far.
+      yield* await retry(extracted.error, 1)
+      while ((await repository.confirmPresent()).isErr()) yield* await retry(extracted.error, 0)
+
+      extracted = await attempt()
+    }
+
+    return extracted
+  })
+}
+
 function readerOf(reading: SnapshotRead): SnapshotReader {
   return {
+    isRemote: reading.connection !== undefined,
     dump: (path, sink) => dump(reading, sink, path),
     damaged(reason) {
       const message = `the backup is damaged: ${reason}`
@@ -113,6 +139,11 @@ function dump(reading: SnapshotRead, sink: Sink, path = '/', format = 'tar'): Re
 }
 
 function pipe(reading: SnapshotRead, args: readonly string[], sink: Sink): ResultAsync<void, Failure> {
+  const download = (receiver: Sink): ResultAsync<void, Failure> => pipeOnce(reading, args, receiver)
+  return reading.connection?.read(download, sink) ?? download(sink)
+}
+
+function pipeOnce(reading: SnapshotRead, args: readonly string[], sink: Sink): ResultAsync<void, Failure> {
   return reading.repository.restic
     .pipe(reading.checkNotRepacked === undefined ? args : args.toSpliced(1, 0, '--no-lock'), sink)
     .mapErr(unreadable)

@@ -10,7 +10,7 @@ import type {DestinationSettings} from '../../core/settings/settings.js'
 import {adoptCommand, type MarkedFolder} from '../marker.js'
 import type {RepositoryFolder} from './folder.js'
 import {S3_CONNECTION_LIMIT, passwordFile, type Login} from './login.js'
-import {NO_CONNECTION, NO_REPOSITORY, NO_SPACE, NO_SSH_LOGIN, parseJson} from './messages.js'
+import {lostConnectionIn, NO_CONNECTION, NO_REPOSITORY, NO_SPACE, NO_SSH_LOGIN, parseJson} from './messages.js'
 import {Queue} from './queue.js'
 import {Restic} from './restic.js'
 import {identityOf, idSchema, snapshotSchema, type SnapshotRecord} from './snapshots.js'
@@ -18,6 +18,7 @@ import {identityOf, idSchema, snapshotSchema, type SnapshotRecord} from './snaps
 /** Time limit for the first request to a repository. It is short, because a user may be waiting. */
 const FIRST_REQUEST_TIMEOUT_MS = 30_000
 const WRITING_COMMANDS: ReadonlySet<string | undefined> = new Set(['backup', 'copy', 'forget', 'init', 'prune', 'tag'])
+const READING_COMMANDS: ReadonlySet<string | undefined> = new Set(['dump', 'find', 'ls', 'restore', 'stats'])
 const MIN_REPACK_BYTES = 2 ** 20
 const READ_CONFIG = ['cat', '--no-lock', 'config']
 const configSchema = z.object({id: idSchema})
@@ -63,7 +64,7 @@ export class Repository {
       clock: timing,
       isImmutable: site.destination.isImmutable === true,
       canLock: () => this.isLockable(),
-      explain: (failed, command) => this.explain(failed, command),
+      explain: (failed, command, stderr) => this.explain(failed, command, stderr),
     })
   }
 
@@ -241,7 +242,7 @@ export class Repository {
     return this.canLock
   }
 
-  private explain(original: Failure, command: string | undefined): Failure {
+  private explain(original: Failure, command: string | undefined, stderr: string): Failure {
     const marker = this.checkMarker()
     if (marker.isErr()) return marker.error
 
@@ -256,6 +257,8 @@ export class Repository {
       return {...failed, kind: 'no-capacity', ...(isOwnDisk && {message: 'the backup folder is full'})}
     }
 
+    const lost = this.folder === undefined && READING_COMMANDS.has(command) ? lostConnectionIn(stderr) : undefined
+    if (lost !== undefined) return failure('unreachable', `restic lost the connection to ${this.name}: ${lost}`)
     if (this.folder === undefined && NO_CONNECTION.test(message)) return {...failed, kind: 'unreachable'}
     if (this.folder === undefined && NO_REPOSITORY.test(message)) return this.gone('none')
     if (message.includes('wrong password')) {

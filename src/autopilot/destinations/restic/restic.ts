@@ -100,7 +100,7 @@ interface ResticContext {
   /**
    * Converts a restic failure to a more specific one where possible, for example to say that the disk is disconnected.
    */
-  explain(failed: Failure, command: string | undefined): Failure
+  explain(failed: Failure, command: string | undefined, stderr: string): Failure
 }
 
 /** Runs the restic program on one repository. */
@@ -174,7 +174,7 @@ export class Restic {
 
       const failed = result.value.failure
       if (waitedMs >= maxWaitMs || !LOCKED.test(failed.message)) {
-        return ok({...result.value, failure: this.context.explain(failed, args[0])})
+        return ok({...result.value, failure: this.context.explain(failed, args[0], result.value.stderr)})
       }
 
       // Running `restic unlock` is safe, because it removes only stale locks.
@@ -264,7 +264,8 @@ async function pipeOutput(programs: Programs, program: Program, sink: Sink): Pro
   return consumed.isOk() || failedFirst ? result : {...result, failure: consumed.error, isSinkFailure: true}
 }
 
-function failureOfSink(error: unknown): Failure {
+/** Converts an error of the code that consumes restic's output. */
+export function failureOfSink(error: unknown): Failure {
   const kind = codeOf(error) === 'ENOSPC' ? 'no-capacity' : 'task-failed'
   return failure(kind, `cannot read the backup: ${(error as Error).message}`)
 }

@@ -2,29 +2,34 @@ import {createHash} from 'node:crypto'
 import {Readable} from 'node:stream'
 import {pipeline} from 'node:stream/promises'
 import {createGunzip, createGzip} from 'node:zlib'
-import {ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {err, okAsync, ResultAsync, type Result} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
-import {commonTree, parentOf} from '../../../backup/changes/paths.js'
 import {fileCollector, type FileQuery} from '../../../core/drivers/destination.js'
-import {sinkFailure, type Sink, type Stream} from '../../../core/drivers/payload.js'
-import {collectGarbage} from '../../../core/programs/garbage.js'
+import type {IndexedFile, Sink, Stream} from '../../../core/drivers/payload.js'
+import {collectGarbage, pacedCollection} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
+import {metered} from '../../../core/programs/progress.js'
 import {drain, type Chunks} from '../../../core/programs/streams.js'
 import {
   ARCHIVE_END,
-  ByteReader,
   encodeHeader,
   extentsOf,
   padding,
   readEntries,
   type Take,
 } from '../../../core/programs/tar-entries.js'
-import {toText} from '../../../core/programs/tar-format.js'
+import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {FileEntry} from '../../../core/state/catalog-records.js'
+import {DownloadError} from '../download.js'
+import {failureOfSink} from '../restic.js'
 import {hardLinker, INDEX_FILE, listIndex, readIndex, type IndexEntry} from './index-file.js'
+import {PieceReader} from './piece-reader.js'
+import {PiecePlanner, type Piece} from './pieces.js'
 
 /** Reads files from one restic snapshot. */
 export interface SnapshotReader {
+  /** True if the data comes over a connection that can be lost. */
+  readonly isRemote: boolean
   /** Streams a path from the snapshot to `sink`. A file is sent as it is, and a directory as a tar archive. */
   dump(path: string, sink: Sink): ResultAsync<void, Failure>
   /**
@@ -39,16 +44,25 @@ export interface SnapshotReader {
  * and the contents from `restic dump`.
  */
 export function indexedStream(reader: SnapshotReader, root = '/'): Stream {
-  // A restore reads the stream twice. restic needs much memory for a large index, so that is downloaded only once.
-  let selection: Selection | undefined
-  return {
+  // A restore uses the index several times. restic needs much memory for a large one, so it is downloaded only once.
+  let cached: Selection | undefined
+  const select = (): ResultAsync<Selection, Failure> =>
+    cached === undefined ? selectEntries(reader, root).andTee((selection) => (cached = selection)) : okAsync(cached)
+  const only = (isWanted: Filter): Stream => ({
     format: 'tar',
     read: (sink) =>
-      safeTry(async function* () {
-        selection ??= yield* selectEntries(reader, root)
-        yield* await readArchive(reader, selection, sink)
-        return ok([])
-      }),
+      select()
+        .andThen((selection) => new ResultAsync(readArchive(reader, selection, isWanted, sink)))
+        .map(() => []),
+  })
+
+  return {
+    ...only(() => true),
+    index: {
+      only,
+      list: (onFile) =>
+        select().andThen((selection) => ResultAsync.fromPromise(listEntries(selection, onFile), failureOfSink)),
+    },
     subtree: (path) => indexedStream(reader, path),
   }
 }
@@ -66,34 +80,34 @@ export function indexedFiles(reader: SnapshotReader, query?: FileQuery): ResultA
   return reader.dump(INDEX_FILE, sink).map(() => files)
 }
 
+type Filter = (path: ByteString) => boolean
+
 /** The entries of a snapshot's index that belong to one file or folder. */
 interface Selection {
   /** The entries, compressed. 400,000 files then take about 30 MB. */
   readonly packed: readonly Buffer[]
-  /** The innermost path that holds all their contents. Undefined if all files are empty. */
-  readonly source: {readonly path: string; readonly isFile: boolean} | undefined
+  /** The total size of the files. */
+  readonly dataBytes: number
+  /** The approximate size of the entries in the index file. */
+  readonly indexBytes: number
 }
 
 function selectEntries(reader: SnapshotReader, root: string): ResultAsync<Selection, Failure> {
   const packed: Buffer[] = []
-  let source: Selection['source']
+  let dataBytes = 0
+  let indexBytes = 0
   async function* select(index: Chunks): AsyncGenerator<string> {
     let lines = ''
     for await (const entry of readIndex(index)) {
       const path = toText(entry.path)
       const isParent = entry.type === 'directory' && isWithin(root, path)
       if (!isParent && !isWithin(path, root)) continue
-      if (entry.size > 0) {
-        // restic cannot be given a path that is not valid UTF-8. For such a path, read the nearest parent directory
-        // with a valid name instead.
-        const readable = (path === root ? path : parentOf(path)).replace(/\/[^/]*\uFFFD.*/s, '') || '/'
-        const common = commonTree([source?.path ?? readable, readable])
-        source = {path: common, isFile: common === path}
-      }
 
+      dataBytes += entry.size
       lines += `${JSON.stringify({...entry, fingerprint: undefined})}\n`
       if (lines.length < 2 ** 16) continue
 
+      indexBytes += lines.length
       yield lines
       lines = ''
     }
@@ -106,33 +120,72 @@ function selectEntries(reader: SnapshotReader, root: string): ResultAsync<Select
       for await (const chunk of chunks) packed.push(Buffer.from(chunk))
     })
   collectGarbage()
-  return reader.dump(INDEX_FILE, sink).map(() => ({packed, source}))
+  return reader.dump(INDEX_FILE, sink).map(() => ({packed, dataBytes, indexBytes}))
+}
+
+function entriesOf({packed}: Selection): AsyncGenerator<IndexEntry, undefined> {
+  return readIndex(Readable.from(packed).pipe(createGunzip()))
+}
+
+/** The index is untrusted, so each entry passes through a tar header, and gets the checks of an archive's entries. */
+async function listEntries(selection: Selection, onFile: (file: IndexedFile) => Promise<void>): Promise<void> {
+  const pending: Pick<IndexedFile, 'dataBytes' | 'sha256' | 'size'>[] = []
+  async function* headers(): Chunks {
+    const linked = hardLinker()
+    for await (const stored of entriesOf(selection)) {
+      const {extents, sha256, size, ...metadata} = linked(stored)
+      const dataBytes = extents?.reduce((sum, [, length]) => sum + length, 0) ?? size
+      pending.push({size, sha256, dataBytes})
+      yield encodeHeader({...metadata, size: 0})
+    }
+
+    yield ARCHIVE_END
+  }
+
+  collectGarbage()
+  for await (const {entry} of readEntries(headers())) await onFile({...entry, ...pending.shift()!})
+}
+
+async function planPieces(selection: Selection, isWanted: Filter, isRemote: boolean): Promise<Piece[]> {
+  const planner = new PiecePlanner(selection.dataBytes, isRemote)
+  const linked = hardLinker()
+  const collect = pacedCollection()
+  planner.add(INDEX_FILE, selection.indexBytes, false)
+  for await (const entry of entriesOf(selection)) {
+    collect()
+    if (entry.size > 0) planner.add(entry.path, entry.size, linked(entry).size > 0 && isWanted(entry.path))
+  }
+
+  collectGarbage()
+  return planner.finish()
 }
 
 async function readArchive(
   reader: SnapshotReader,
-  {packed, source}: Selection,
+  selection: Selection,
+  isWanted: Filter,
   sink: Sink,
 ): Promise<Result<void, Failure>> {
-  collectGarbage()
-  let defect: string | undefined
-  async function* archive(data: Chunks): Chunks {
+  const pieces = await planPieces(selection, isWanted, reader.isRemote)
+  const contents = new PieceReader(pieces, (path, receiver) => reader.dump(path, receiver))
+  let problem: Error | undefined
+  async function* archive(): AsyncGenerator<Uint8Array, void> {
     try {
-      const entries = readIndex(Readable.from(packed).pipe(createGunzip()))
-      yield* assemble(entries, source?.isFile === false ? directoryContents(data) : fileContents(data))
+      yield* assemble(entriesOf(selection), isWanted, contents)
     } catch (error) {
-      defect = (error as Error).message
+      problem = error as Error
       throw error
     }
   }
 
-  const read =
-    source === undefined
-      ? await ResultAsync.fromThrowable(sink, sinkFailure)(archive(Readable.from([])))
-      : await reader.dump(source.path, (data) => sink(archive(data)))
-  // When restic fails, its output ends early, which looks like a damaged backup. Report restic's error in that case.
-  const isDamaged = defect !== undefined && (read.isOk() || read.error.message.endsWith(defect))
-  if (isDamaged) return reader.damaged(defect!)
+  const chunks = archive()
+  // This meter spans all pieces, so that the displayed progress does not start again with each one.
+  const read = await ResultAsync.fromThrowable(sink, failureOfSink)(metered(chunks))
+  await chunks.return()
+  await contents.cancel()
+
+  if (problem instanceof DownloadError) return err(problem.failed)
+  if (problem !== undefined) return reader.damaged(problem.message)
   return read
 }
 
@@ -140,42 +193,19 @@ async function* toBuffers(texts: AsyncIterable<string>): AsyncGenerator<Buffer> 
   for await (const text of texts) yield Buffer.from(text, 'latin1')
 }
 
-/** The output of `restic dump`. */
-interface Contents {
-  /** Skips ahead in the output of `restic dump` to the contents of the given file. */
-  find(entry: IndexEntry): Promise<Take>
-  end(): Promise<void>
-}
-
-function directoryContents(data: Chunks): Contents {
-  const files = readEntries(data)
-  return {
-    async find({path, size}) {
-      for (let next = await files.next(); next.done !== true; next = await files.next()) {
-        const {entry, take} = next.value
-        if (entry.path === path && entry.size === size) return take
-      }
-
-      throw new Error(`${toText(path)} is missing`)
-    },
-    end: () => drain(files),
-  }
-}
-
-function fileContents(data: Chunks): Contents {
-  const reader = new ByteReader(data)
-  return {find: () => Promise.resolve((length) => reader.take(length)), end: () => drain(data)}
-}
-
-async function* assemble(entries: AsyncIterable<IndexEntry>, contents: Contents): Chunks {
+async function* assemble(entries: AsyncIterable<IndexEntry>, isWanted: Filter, contents: PieceReader): Chunks {
+  const collect = pacedCollection()
   const linked = hardLinker()
   for await (const stored of entries) {
+    collect()
     const entry = linked(stored)
+    if (!isWanted(entry.path)) continue
+
     yield encodeHeader(entry)
     if (entry.size > 0) yield* fileData(entry, await contents.find(entry))
   }
 
-  await contents.end()
+  await contents.finish()
   yield ARCHIVE_END
 }
 

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {NO_REPOSITORY} from '../../../../../src/autopilot/destinations/restic/messages.js'
+import {lostConnectionIn, NO_REPOSITORY} from '../../../../../src/autopilot/destinations/restic/messages.js'
 
 function openError(cause: string, address: string): string {
   return `Fatal: unable to open config file: ${cause}\nIs there a repository at the following location?\n${address}`
@@ -17,4 +17,17 @@ describe("restic's error for a missing repository", () => {
       expect(openError('x509: certificate signed by unknown authority', address)).not.to.match(NO_REPOSITORY)
     })
   }
+})
+
+describe("a lost connection in restic's errors", () => {
+  const truncated = 'ReadFull(<data/1a2b>): unexpected EOF'
+
+  it('explains a file that looks truncated', () => {
+    expect(lostConnectionIn(`${truncated}\nssh command exited: exit status 255`)).to.equal('ssh command exited')
+    expect(lostConnectionIn(truncated)).to.equal(undefined)
+  })
+
+  it('does not hide a pack that the server reported as missing', () => {
+    expect(lostConnectionIn('Load(<data/1a2b>): file does not exist\nconnection lost')).to.equal(undefined)
+  })
 })

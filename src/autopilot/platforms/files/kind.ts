@@ -22,6 +22,8 @@ export interface RestoreSteps {
   /** More subpaths of `kept` to restore. Unlike a root, such a path is never reached through a symbolic link. */
   readonly lost?: readonly string[]
   readonly imageOf?: ImageOf
+  /** Tells whether `stop` has anything to stop. */
+  isRunning?(): ResultAsync<boolean, Failure>
   /** Stops everything that uses the paths to restore. */
   stop(): ResultAsync<void, Failure>
   /** Starts the restored service with the configuration from its backup. Returns warnings. */
@@ -128,6 +130,8 @@ export interface ServiceFiles {
    * type has no `prepareRestore` method.
    */
   stop?(service: ServiceSettings, programs: Programs): Promise<Result<RestoreSteps['start'], Failure>>
+  /** Tells whether `stop` has anything to stop. */
+  isRunning?(service: ServiceSettings, programs: Programs): ResultAsync<boolean, Failure>
   /** A warning to show before the user confirms a restore in place. */
   readonly inPlaceWarning?: string
   /** Fails if an in-place restore is not possible on this host. */

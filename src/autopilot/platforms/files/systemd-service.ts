@@ -20,7 +20,11 @@ export const systemd: ServiceKind = {
   missing: missingPaths,
   read: ({name, unit = name}) => ({unit: String(unit)}),
   checks: ({unit}: UnitService) => [unitCheck(unit)],
-  ...fromFiles({...listedFiles, stop: stopUnit}),
+  ...fromFiles({
+    ...listedFiles,
+    stop: stopUnit,
+    isRunning: (service: UnitService, programs) => unitActivity(service, programs).map(({isRunning}) => isRunning),
+  }),
   power: (change, {host, unit}: UnitService, {programs}) =>
     programs.run({command: 'systemctl', args: [change, '--', unit], host}),
   activity: unitActivity,

@@ -208,7 +208,9 @@ function prepare(
         yield* query(REMOVE_PERMITS, ['sh', ...permits], host, programs)
         return ok([...warnings, ...substitutes, ...started])
       })
-    return ok({roots, kept, imageOf, stop, start})
+    const hasRunningMember = (): ResultAsync<boolean, Failure> =>
+      membersOf(record, context).map((current) => current.some((container) => isRunning(container)))
+    return ok({roots, kept, imageOf, isRunning: hasRunningMember, stop, start})
   })
 }
 

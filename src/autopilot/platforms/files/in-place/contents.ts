@@ -4,6 +4,7 @@ import {METADATA_FOLDER} from '../../../core/drivers/metadata.js'
 import {
   sinkFailure,
   withCleanup,
+  type IndexedFile,
   type Payload,
   type Snapshot,
   type SnapshotEntry,
@@ -37,6 +38,7 @@ import {
   normalTime,
   parentOf,
   rebase,
+  shortChecksum,
   type Tree,
   type DesiredFile,
 } from './tree.js'
@@ -59,6 +61,8 @@ export interface BackupSource {
   readonly snapshot: Snapshot['files']
 }
 
+type ListedEntry = Partial<IndexedFile> & SnapshotEntry
+
 /** Passes the requested data of a backup to `use`, which may read it twice. Also fails like `tarOfPart`. */
 export function withSource<T>(
   {autopilot, service}: Context,
@@ -71,7 +75,7 @@ export function withSource<T>(
   const snapshot = service.host === undefined ? payload.snapshot?.files : undefined
   return tarOfPart(payload, backup.id, part).asyncAndThen((stream) => {
     const source = {path: part?.path ?? '/', stream, snapshot}
-    if (part === undefined || snapshot !== undefined) return use(source)
+    if (part === undefined || snapshot !== undefined || stream.index !== undefined) return use(source)
     return withLocalCopy(stream, part, autopilot, (copy) => use({...source, stream: copy}))
   })
 }
@@ -124,8 +128,9 @@ export async function* encodeEntry(entry: TarEntry, take: Take): Chunks {
 }
 
 /**
- * Reads and verifies all data of a backup, and returns its files by their stored paths. Fails with `check-failed` if it
- * is damaged, and with `refused` if a file name or hard link points outside the backup.
+ * Returns the files of a backup by their stored paths. Their checksums come from the backup's index. Without one, this
+ * reads and verifies all data. Fails with `check-failed` if the backup is damaged, and with `refused` if a file name or
+ * hard link points outside it.
  * @param metadataFolder a folder on the host that receives the regular files in `METADATA_FOLDER`
  */
 export function readContents(
@@ -139,7 +144,7 @@ export function readContents(
   let escaping: ByteString | undefined
   let hasMetadata = false
 
-  async function add(entry: SnapshotEntry, take: Take | undefined): Promise<void> {
+  async function add(entry: ListedEntry, take?: Take): Promise<void> {
     collect()
     const {path, type} = entry
     hasMetadata ||= path.startsWith(`${METADATA_FOLDER}/`)
@@ -180,6 +185,16 @@ export function readContents(
         .andThen(() =>
           hasMetadata && metadataFolder !== undefined ? extractMetadata(snapshot, metadataFolder, host) : ok(),
         )
+    }
+
+    const {index} = stream
+    if (index !== undefined) {
+      return index.list(add).andThen(() => {
+        if (!hasMetadata || metadataFolder === undefined) return ok()
+
+        const metadata = index.only((stored) => isWithin(stored, METADATA_FOLDER))
+        return extractFrom(metadata, metadataIn, metadataProgram(metadataFolder, host), host)
+      })
     }
 
     if (metadataFolder === undefined) {
@@ -233,9 +248,19 @@ export function extractFrom(
   )
 }
 
-async function wantedFor(entry: SnapshotEntry, take: Take | undefined): Promise<DesiredFile> {
+/** Returns the checksum and data size of a regular file, from the index or else from its contents. */
+async function dataOf(
+  entry: ListedEntry,
+  take: Take | undefined,
+): Promise<{content: string; dataBytes: number} | undefined> {
+  const {sha256, size, dataBytes = size} = entry
+  if (sha256 !== undefined) return {content: shortChecksum(Buffer.from(sha256, 'hex')), dataBytes}
+  return take && checksumEntry(entry, take)
+}
+
+async function wantedFor(entry: ListedEntry, take: Take | undefined): Promise<DesiredFile> {
   const {attributes, gid, inode, link, size, type, uid} = entry
-  const data = type === 'file' && take !== undefined ? await checksumEntry(entry, take) : undefined
+  const data = type === 'file' ? await dataOf(entry, take) : undefined
   const content = type === 'symlink' && link !== undefined ? copyString(link) : data?.content
   return {
     type,

@@ -6,6 +6,7 @@ import type {Payload} from '../../../core/drivers/payload.js'
 import type {RestoreFailure} from '../../../core/drivers/restorer.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {inPhase} from '../../../core/programs/progress.js'
+import {drain} from '../../../core/programs/streams.js'
 import {toBytes, type ByteString} from '../../../core/programs/tar-format.js'
 import {newRunId} from '../../../core/settings/run.js'
 import {prepareDatabases, type LoadedDatabases} from '../../databases/restore.js'
@@ -15,15 +16,16 @@ import {Journal} from './journal.js'
 import {planLoading} from './loading.js'
 import {countDisplaced, undoCommand, type RestoreEffects} from './report.js'
 import {claimDataDirectory, isIncluded, removeKept, serverDirectories, siteOf, type Request} from './scope.js'
-import {checkDatabasesClosed, stepsOf, whileStopped, type Context} from './steps.js'
+import {checkDatabasesClosed, stepsOf, stopsRunningService, whileStopped, type Context} from './steps.js'
 import {databaseStoresIn} from './stores.js'
 import {innermost} from './tree.js'
 
 const NO_DATABASES: LoadedDatabases = {passed: [], warnings: []}
 
 /**
- * Restores all or some files of a service in place, so that they match a backup exactly. Nothing is stopped or changed
- * until all data of the backup has been read and verified. Fails with a `RestoreFailure`.
+ * Restores all or some files of a service in place, so that they match a backup exactly. Nothing that runs is
+ * stopped, and no file is changed, until the data to restore has been read and verified.
+ * Fails with a `RestoreFailure`.
  */
 export function restoreFiles(
   context: Context,
@@ -135,6 +137,12 @@ function restore(
       })
 
     if (steps.stopsService) yield* checkRestore({placement, site})
+
+    // The checksums came from the index, so damage would otherwise be found only after the service has stopped.
+    const {index} = source.stream
+    if (index !== undefined && (await stopsRunningService(context, steps))) {
+      yield* index.only((stored) => placement.tree.has(placement.pathOf(stored) ?? '')).read(drain)
+    }
 
     const startsServers = steps.stopsService && !selection?.staysStopped
     const start = (): ResultAsync<readonly Prose[], Failure> =>

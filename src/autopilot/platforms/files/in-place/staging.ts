@@ -203,7 +203,11 @@ export function stage(
   const byBase = groupBy(changes.extracted ?? changes.incoming, baseOf)
   function extract(folders: ReadonlyMap<ByteString, string>): ResultAsync<unknown, Failure> {
     const {snapshot, stream} = source
-    if (snapshot === undefined) return unpackToFolders(site, stream, (bytes) => changedEntries(bytes, folders))
+    if (snapshot === undefined) {
+      const isChanged = (stored: ByteString): boolean => (tree.get(pathOf(stored) ?? '')?.state ?? 'same') !== 'same'
+      return unpackToFolders(site, stream.index?.only(isChanged) ?? stream, (bytes) => changedEntries(bytes, folders))
+    }
+
     return safeTry(async function* () {
       for (const [base, folder] of folders) {
         // Keep all hard links of the same file adjacent in the list, so that they are extracted together. A long list

@@ -98,6 +98,14 @@ export function stepsOf(
   }))
 }
 
+/** True if the steps would stop something that runs, or if that is unknown. */
+export async function stopsRunningService({autopilot, files, service}: Context, steps: Steps): Promise<boolean> {
+  if (!steps.stopsService) return false
+
+  const isRunning = steps.isRunning?.() ?? files.isRunning?.(service, autopilot.programs)
+  return isRunning?.unwrapOr(true) ?? true
+}
+
 /**
  * Stops a service, runs the restore (`work`), and starts the service again. If the restore fails, returns a
  * `RestoreFailure` and leaves the service stopped. Starting it could run the wrong application version on the data.

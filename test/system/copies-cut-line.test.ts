@@ -100,11 +100,8 @@ describe('an off-site copy over an SFTP connection that gets cut', () => {
     for (const name of ['old', 'photos']) fs.rmSync(at(name), {recursive: true})
 
     line.connect({cutWhen: () => line.bytes.down > LIBRARY_BYTES * 0.7})
-    const interrupted = await run('recover --kit kit.yaml --yes', 'new')
-    expect(line.wasCut, interrupted.stdout + interrupted.stderr).to.equal(true)
-    // A recovery may give up on a lost connection, but must say so.
-    if (interrupted.exitCode !== 0) await expectExit(0, 'recover --kit kit.yaml --yes', 'new')
-
+    await expectExit(0, 'recover --kit kit.yaml --yes', 'new')
+    expect(line.wasCut).to.equal(true)
     for (const [name, data] of photos) expect(fs.readFileSync(at(name)).equals(data), name).to.equal(true)
   })
 })

@@ -1,14 +1,16 @@
 import {deflateRawSync, inflateRawSync} from 'node:zlib'
-import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {err, ok, Result, ResultAsync, safeTry} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import {sinkFailure, type Sink, type SnapshotEntry} from '../../core/drivers/payload.js'
-import {drain} from '../../core/programs/streams.js'
+import {drain, type Chunks} from '../../core/programs/streams.js'
 import {ByteReader, readEntries, type Take, type TarEntry} from '../../core/programs/tar-entries.js'
 import {toBytes, toText} from '../../core/programs/tar-format.js'
 import {literalPattern} from '../../core/programs/tar.js'
+import {AT_ONCE, planExtraction, type ExtractionPlan} from './extraction-plan.js'
 import {parseJson, UNENCODABLE_HEADER} from './messages.js'
+import {PiecePlanner, type Piece} from './mirror/pieces.js'
 import type {Restic} from './restic.js'
 
 /** Maximum number of file names in one restic command. */
@@ -59,9 +61,11 @@ type OnFile = (entry: SnapshotEntry, take: Take | undefined) => Promise<void>
 
 /** The restic commands that read one snapshot. */
 interface Commands {
+  /** True if the data comes over a connection that can be lost. */
+  readonly isRemote: boolean
   find(pattern: string, sink: Sink): ResultAsync<void, Failure>
   /** Runs `restic dump`, which outputs a directory as an archive, and a regular file as its plain contents. */
-  dump(sink: Sink, format?: 'zip'): ResultAsync<void, Failure>
+  dump(path: string, sink: Sink, format?: 'zip'): ResultAsync<void, Failure>
 }
 
 /** Restores files and directories with their full paths below a folder. Fails like `Restic.run`. */
@@ -87,9 +91,9 @@ export function extractFiles(
 /**
  * Calls `onFile` for each file at or below a path in a restic snapshot. Contents and exact names come from `restic
  * dump`, and other metadata from `restic find`. Fails if either command fails. Other errors, such as one thrown by
- * `onFile`, give `task-failed` (`no-capacity` for a full disk).
+ * `onFile`, give `task-failed` (`no-capacity` for a full disk). Returns how to extract those files.
  */
-export function readFiles(path: string, onFile: OnFile, commands: Commands): ResultAsync<void, Failure> {
+export function readFiles(path: string, onFile: OnFile, commands: Commands): ResultAsync<ExtractionPlan, Failure> {
   return safeTry(async function* () {
     // Keep the output of `restic find` compressed in memory, because a list of 400,000 files takes 130 MB.
     const found: Buffer[] = []
@@ -109,7 +113,8 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Res
         next = nodes.next().value
         if (name !== undefined && comparable(node.path) === comparable(name)) return node
 
-        await onFile({...node, hasUnknownName: toText(node.path).includes('\uFFFD')}, undefined)
+        const take = node.size === 0 ? takeNothing : undefined
+        await onFile({...node, hasUnknownName: toText(node.path).includes('\uFFFD')}, take)
       }
 
       return undefined
@@ -126,21 +131,49 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Res
       }
     }
 
-    if (path === '/' || first?.type === 'directory') {
-      const merged = await commands.dump(merge)
+    function readPiece(piece: Omit<Piece, 'bytes'>): ResultAsync<void, Failure> {
+      const name = toText(piece.path)
+      if (piece.isFile) {
+        return commands.dump(name, async (bytes) => {
+          const reader = new ByteReader(bytes)
+          await onFile((await skipTo(piece.path))!, (length) => reader.take(length))
+          await drain(bytes)
+        })
+      }
+
       // If restic cannot encode the name of an extended attribute in a tar header, dump as zip instead. Zip has no
       // extended attributes, and restic still verifies all the data.
-      yield* merged.isErr() && merged.error.message.includes(UNENCODABLE_HEADER) ? commands.dump(drain, 'zip') : merged
-    } else if (first?.type === 'file') {
-      yield* commands.dump(async (bytes) => {
-        const reader = new ByteReader(bytes)
-        await onFile((await skipTo(first.path))!, (length) => reader.take(length))
-        await drain(bytes)
-      })
+      return commands
+        .dump(name, merge)
+        .orElse((failed) =>
+          failed.message.includes(UNENCODABLE_HEADER) ? commands.dump(name, drain, 'zip') : err(failed),
+        )
     }
 
-    return ResultAsync.fromThrowable(skipTo, sinkFailure)().map(() => undefined)
+    const isFolder = path === '/' || first?.type === 'directory'
+    const pieces = isFolder && commands.isRemote ? yield* Result.fromThrowable(planPieces, sinkFailure)(found) : []
+    if (pieces.length > 1) {
+      for (const piece of pieces) yield* readPiece(piece)
+    } else if (isFolder || first?.type === 'file') {
+      yield* readPiece({path: toBytes(path), isFile: !isFolder})
+    }
+
+    yield* ResultAsync.fromThrowable(skipTo, sinkFailure)()
+    const paths = pieces.map((piece) => piece.path)
+    return ok(paths.length > 1 ? planExtraction(paths, nodesIn(found)) : AT_ONCE)
   })
+}
+
+async function* takeNothing(): Chunks {}
+
+/** Divides the files in the output of `restic find` into pieces, so that a lost connection costs only one. */
+function planPieces(found: readonly Buffer[]): Piece[] {
+  let totalBytes = 0
+  for (const {size} of nodesIn(found)) totalBytes += size
+
+  const planner = new PiecePlanner(totalBytes, true)
+  for (const {path, size} of nodesIn(found)) if (size > 0) planner.add(path, size, true)
+  return planner.finish()
 }
 
 function comparable(name: string): string {

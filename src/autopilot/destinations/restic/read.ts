@@ -1,12 +1,14 @@
-import {err, errAsync, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {err, errAsync, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {fileCollector, type FileQuery} from '../../core/drivers/destination.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {unreadable, type Payload, type Sink, type Snapshot} from '../../core/drivers/payload.js'
+import {isWithin} from '../../core/programs/paths.js'
 import {measure} from '../../core/programs/streams.js'
 import type {Damage, FileEntry} from '../../core/state/catalog-records.js'
 import {filesInTar} from '../../platforms/files/unpack.js'
 import type {Connection} from './download.js'
+import {AT_ONCE, narrowPlan, type ExtractionPlan} from './extraction-plan.js'
 import {entryOf, listNodes, type Node} from './file-list.js'
 import {extractFiles, readFiles} from './files.js'
 import {UNREADABLE} from './messages.js'
@@ -50,15 +52,7 @@ export function payloadOf(reading: SnapshotRead): Payload {
   if (contents.format === INDEXED) return {snapshot, stream: indexedStream(readerOf(reading))}
   if (contents.format !== FILES) return {snapshot, stream: {...contents, read}}
 
-  const files: Snapshot['files'] = {
-    extract: (folder, paths = ['/']) => extract(reading, folder, paths),
-    read: (path, onFile) =>
-      readFiles(path, onFile, {
-        find: (pattern, sink) => pipe(reading, ['find', '--json', `--snapshot=${record.id}`, '--', pattern], sink),
-        dump: (sink, format) => dump(reading, sink, path, format),
-      }),
-  }
-  return {snapshot: {...snapshot, files}, stream: {format: 'tar', read}}
+  return {snapshot: {...snapshot, files: filesOf(reading)}, stream: {format: 'tar', read}}
 }
 
 /**
@@ -84,7 +78,29 @@ export function listFiles(reading: SnapshotRead, query?: FileQuery): ResultAsync
   return listed.map(() => files).orElse((failed) => explain(reading, failed))
 }
 
-/** Runs `restic restore`. Repeats it after a lost connection if restic can continue, which it does since 0.17. */
+function filesOf(reading: SnapshotRead): NonNullable<Snapshot['files']> {
+  const {connection, record} = reading
+  // A restore in place reads the files before it extracts them, and so learns the pieces.
+  let known: {readonly path: string; readonly plan: ExtractionPlan} = {path: '/', plan: AT_ONCE}
+  return {
+    read: (path, onFile) =>
+      readFiles(path, onFile, {
+        isRemote: connection !== undefined,
+        find: (pattern, sink) => pipe(reading, ['find', '--json', `--snapshot=${record.id}`, '--', pattern], sink),
+        dump: (piece, sink, format) => dump(reading, sink, piece, format),
+      }).map((plan) => {
+        known = {path, plan}
+      }),
+    extract: (folder, paths = ['/']) =>
+      safeTry(async function* () {
+        const plan = paths.every((path) => isWithin(path, known.path)) ? known.plan : AT_ONCE
+        for (const part of narrowPlan(plan, paths)) yield* extract(reading, folder, part)
+        return ok()
+      }),
+  }
+}
+
+/** Runs `restic restore`, and repeats it after a lost connection. */
 function extract(reading: SnapshotRead, folder: string, paths: readonly string[]): ResultAsync<void, Failure> {
   const {connection, record, repository} = reading
   const {restic} = repository
@@ -92,7 +108,7 @@ function extract(reading: SnapshotRead, folder: string, paths: readonly string[]
     extractFiles(restic, record.id, folder, paths).orElse((failed) => explain(reading, failed, folder))
   return safeTry(async function* () {
     let extracted = await attempt()
-    if (connection === undefined || !(await restic.isAtLeast(17))) return extracted
+    if (connection === undefined) return extracted
 
     const retry = connection.retries()
     while (extracted.isErr()) {

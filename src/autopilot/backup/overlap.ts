@@ -1,5 +1,5 @@
 import {isWithin} from '../core/programs/paths.js'
-import {addressOf} from '../core/programs/program.js'
+import {addressOf} from '../core/programs/remote-host.js'
 import {canonicalPath} from '../core/settings/platform.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 

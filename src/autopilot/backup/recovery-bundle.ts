@@ -7,7 +7,7 @@ import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js
 import {DAY_MS, formatDuration} from '../../domain/time/duration.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {withCleanup} from '../core/drivers/payload.js'
-import {addressOf} from '../core/programs/program.js'
+import {addressOf} from '../core/programs/remote-host.js'
 import type {Component} from '../core/settings/component.js'
 import {isUnreachableFailure, newRunId} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'

@@ -9,7 +9,7 @@ import type {Failure} from '../../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Destination, Listed, Listing} from '../core/drivers/destination.js'
-import {addressOf} from '../core/programs/program.js'
+import {addressOf} from '../core/programs/remote-host.js'
 import {isExternalRun, isUnreachableFailure} from '../core/settings/run.js'
 import {
   isSharedDestination,

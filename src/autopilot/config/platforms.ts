@@ -1,4 +1,4 @@
-import {addressOf, hostOf} from '../core/programs/program.js'
+import {addressOf, hostOf} from '../core/programs/remote-host.js'
 import type {Platform} from '../core/settings/platform.js'
 import {kindOf} from '../platforms/service-kinds.js'
 import type {RawService} from './schema.js'

@@ -1,7 +1,8 @@
 /** Monitors Docker itself, so that a stopped daemon sends one alert instead of one for each of its services. */
 
 import type {Autopilot} from '../core/autopilot.js'
-import {addressOf, DOCKER_DOWN} from '../core/programs/program.js'
+import {DOCKER_DOWN} from '../core/programs/program.js'
+import {addressOf} from '../core/programs/remote-host.js'
 import {DOCKER_DOWN_TEXT, monitored, type Monitored} from '../core/settings/monitored.js'
 import type {ServiceChecks} from '../core/settings/settings.js'
 import {Checker} from './checks/checker.js'

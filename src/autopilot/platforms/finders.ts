@@ -2,7 +2,8 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import type {Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
-import type {Programs, RemoteHost} from '../core/programs/program.js'
+import type {Programs} from '../core/programs/program.js'
+import type {RemoteHost} from '../core/programs/remote-host.js'
 import type {Found, ServiceKind} from './service-kind.js'
 
 type TypedFound = Found & {readonly type: string}

@@ -1,6 +1,7 @@
 import {spawn, type ChildProcess} from 'node:child_process'
 import fs from 'node:fs'
-import {Programs, type RemoteHost} from '../../../src/autopilot/core/programs/program.js'
+import {Programs} from '../../../src/autopilot/core/programs/program.js'
+import type {RemoteHost} from '../../../src/autopilot/core/programs/remote-host.js'
 import {freePort} from '../network/free-port.js'
 import {TestDocker} from './docker.js'
 

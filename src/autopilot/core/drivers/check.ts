@@ -1,6 +1,7 @@
 import type * as z from 'zod/mini'
 import type {Plugin} from '../programs/plugin.js'
-import type {Programs, RemoteHost} from '../programs/program.js'
+import type {Programs} from '../programs/program.js'
+import type {RemoteHost} from '../programs/remote-host.js'
 import type {HealthCheck} from '../settings/health-check.js'
 
 /** The reason why a health check failed, or undefined if it passed. */

@@ -2,7 +2,8 @@ import path from 'node:path'
 import {ResultAsync} from 'neverthrow'
 import {expandHome, type AppEnvironment} from '../../../config/locations.js'
 import type {Failure} from '../../../domain/failure.js'
-import type {Programs, RemoteHost} from './program.js'
+import type {Programs} from './program.js'
+import type {RemoteHost} from './remote-host.js'
 
 /**
  * Runs a shell script on a host, and splits its output at NUL characters. NUL is the separator because file names can

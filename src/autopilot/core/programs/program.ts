@@ -11,36 +11,9 @@ import {isTimeLimitAbort, withTimeLimit} from '../../../domain/time/time-limit.j
 import {AfterMark, MARK} from './banner.js'
 import {abandon, DYING_MS, killProcessGroup, ProgramTimeout} from './ending.js'
 import {currentTransfer} from './progress.js'
+import {addressOf, sshOptions, type RemoteHost} from './remote-host.js'
 import {SSH_FAILED, withoutFallbackLines, type Session, type SshConnections} from './ssh-connections.js'
 import {countOutput, pipedBytes, StallWatch, usageOf} from './stall.js'
-
-/** A remote host that is reached with OpenSSH. */
-export interface RemoteHost {
-  /** The SSH destination: `root@pve1`, or a host alias from the OpenSSH configuration. */
-  readonly destination: string
-  readonly port?: number
-  readonly identityFile?: string
-}
-
-/**
- * Parses the SSH destination of a host.
- * @param text e.g. `root@pve1` or `ssh://root@pve1:22`
- */
-export function hostOf(text: string): RemoteHost {
-  const [, destination = text, port] = /^(?:ssh:\/\/)?(.*?)(?::(\d+))?$/.exec(text) ?? []
-  return {destination, ...(port !== undefined && {port: Number(port)})}
-}
-
-/** Returns the address under which a host is recorded in backups: its SSH destination and port, or `localhost`. */
-export function addressOf(host: RemoteHost | undefined): string {
-  return host === undefined ? 'localhost' : `${host.destination}${host.port === undefined ? '' : `:${host.port}`}`
-}
-
-/** Returns the options of `ssh` for a host's key and port. */
-export function sshOptions({identityFile, port}: RemoteHost): string[] {
-  const identity = identityFile === undefined ? [] : ['-i', identityFile]
-  return port === undefined ? identity : [...identity, '-p', String(port)]
-}
 
 export interface Program {
   readonly command: string

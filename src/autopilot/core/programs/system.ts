@@ -3,7 +3,8 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
-import type {Programs, RemoteHost} from './program.js'
+import type {Programs} from './program.js'
+import type {RemoteHost} from './remote-host.js'
 
 /** The kinds of work that need Linux: why a command is refused, and where to run it instead. */
 const LINUX_WORK = {

@@ -5,7 +5,7 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {RestoreCapabilities} from '../drivers/restorer.js'
 import {isWithin, outermost} from '../programs/paths.js'
-import type {RemoteHost} from '../programs/program.js'
+import type {RemoteHost} from '../programs/remote-host.js'
 import type {ServiceSettings} from './settings.js'
 
 /** As for scp, a colon after a slash belongs to a local path. A single letter is a Windows drive. */

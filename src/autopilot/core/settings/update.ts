@@ -3,7 +3,7 @@ import type {Failure} from '../../../domain/failure.js'
 import type {Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import type {Plugin} from '../programs/plugin.js'
-import type {RemoteHost} from '../programs/program.js'
+import type {RemoteHost} from '../programs/remote-host.js'
 import type {HealthCheck} from './health-check.js'
 
 export const PACKAGE_MANAGERS = ['apt', 'dnf', 'apk'] as const

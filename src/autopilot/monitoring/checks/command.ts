@@ -3,7 +3,7 @@ import type {Failure} from '../../../domain/failure.js'
 import {namedScript} from '../../../domain/shell/script-name.js'
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
-import type {RemoteHost} from '../../core/programs/program.js'
+import type {RemoteHost} from '../../core/programs/remote-host.js'
 import {sshHost, words, commandArguments} from '../../core/settings/fields.js'
 import {CANNOT_CHECK, type HealthCheck} from '../../core/settings/health-check.js'
 

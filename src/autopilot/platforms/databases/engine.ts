@@ -1,6 +1,6 @@
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
-import type {RemoteHost} from '../../core/programs/program.js'
+import type {RemoteHost} from '../../core/programs/remote-host.js'
 import type {DeclaredDatabase, EngineName} from '../../core/settings/database.js'
 import type {Shell} from './shell.js'
 

@@ -1,6 +1,7 @@
 import {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
-import type {Programs, RemoteHost, Running} from '../../core/programs/program.js'
+import type {Programs, Running} from '../../core/programs/program.js'
+import type {RemoteHost} from '../../core/programs/remote-host.js'
 
 /** Limit for what a script may print, in bytes. A container may be hostile. */
 const MAX_OUTPUT_BYTES = 32 * 2 ** 20

@@ -2,7 +2,8 @@ import {okAsync, ResultAsync} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import type {Failure} from '../../../domain/failure.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
-import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import type {Programs} from '../../core/programs/program.js'
+import type {RemoteHost} from '../../core/programs/remote-host.js'
 import type {Container} from './compose/types.js'
 
 /** An exited container that ran longer than this is treated as a stopped server, not as a completed one-off job. */

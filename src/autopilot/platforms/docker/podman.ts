@@ -1,7 +1,8 @@
 import {errAsync, ok, ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
-import {addressOf, type Programs, type RemoteHost} from '../../core/programs/program.js'
+import type {Programs} from '../../core/programs/program.js'
+import {addressOf, type RemoteHost} from '../../core/programs/remote-host.js'
 
 /** Shell condition that holds if `docker` is really Podman, or if only Podman is installed. */
 export const IS_PODMAN = `if command -v docker >/dev/null

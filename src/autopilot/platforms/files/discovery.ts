@@ -1,5 +1,5 @@
 import {sentences} from '../../../domain/text/advice.js'
-import {hostOf} from '../../core/programs/program.js'
+import {hostOf} from '../../core/programs/remote-host.js'
 import {refusePodman} from '../docker/podman.js'
 import {findServices} from '../finders.js'
 import type {HostKind} from '../host-kind.js'

@@ -3,7 +3,8 @@ import {okAsync, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {DESTINATION_MARKER} from '../../core/drivers/metadata.js'
 import {isWithin, outermost, query, tagged} from '../../core/programs/paths.js'
-import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import type {Programs} from '../../core/programs/program.js'
+import type {RemoteHost} from '../../core/programs/remote-host.js'
 
 /** The arguments with which `find` prints `marker PATH` for each marker of a destination. */
 export const PRINT_MARKERS = `-name ${DESTINATION_MARKER} -type f -exec printf 'marker %s\\0' {} +`

@@ -3,7 +3,8 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import {prose, runOn} from '../../../domain/text/advice.js'
 import {missingDisks, mountedDisks} from '../../core/backup-folder.js'
 import {isWithin, query} from '../../core/programs/paths.js'
-import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import type {Programs} from '../../core/programs/program.js'
+import type {RemoteHost} from '../../core/programs/remote-host.js'
 
 const TABLES = `for file in /proc/self/mounts /etc/fstab; do cat "$file" 2>/dev/null; printf '\\0'; done`
 

@@ -1,7 +1,8 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {query, tagged} from '../../core/programs/paths.js'
-import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import type {Programs} from '../../core/programs/program.js'
+import type {RemoteHost} from '../../core/programs/remote-host.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 
 const LOCATE = `for file; do

@@ -1,6 +1,6 @@
 import {counted} from '../../../domain/text/lines.js'
 import type {CheckKind, CheckWith, ComponentResult, CheckProblem} from '../../core/drivers/check.js'
-import type {RemoteHost} from '../../core/programs/program.js'
+import type {RemoteHost} from '../../core/programs/remote-host.js'
 import {sshHost} from '../../core/settings/fields.js'
 import {CANNOT_CHECK, type HealthCheck} from '../../core/settings/health-check.js'
 import {problemOf} from '../../monitoring/checks/command.js'

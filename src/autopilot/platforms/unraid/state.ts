@@ -1,7 +1,8 @@
 import {ok, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {query} from '../../core/programs/paths.js'
-import {addressOf, type Programs, type RemoteHost} from '../../core/programs/program.js'
+import type {Programs} from '../../core/programs/program.js'
+import {addressOf, type RemoteHost} from '../../core/programs/remote-host.js'
 import {parseIni, type IniSection} from './ini.js'
 
 export const STATE_FOLDER = '/var/local/emhttp'

@@ -2,7 +2,8 @@ import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {query} from '../../core/programs/paths.js'
-import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import type {Programs} from '../../core/programs/program.js'
+import type {RemoteHost} from '../../core/programs/remote-host.js'
 
 export const TEMPLATES = '/boot/config/plugins/dockerMan/templates-user'
 

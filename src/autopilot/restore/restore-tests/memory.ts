@@ -1,7 +1,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {formatSize} from '../../../domain/text/size.js'
-import {addressOf} from '../../core/programs/program.js'
+import {addressOf} from '../../core/programs/remote-host.js'
 import {docker, type Docker} from '../../platforms/docker/backup/definitions.js'
 
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB']

@@ -3,7 +3,7 @@ import {homelab, prose} from '../../../domain/text/advice.js'
 import {isNotTestable, notTestable} from '../../backup/catalog/test-outcome.js'
 import {reportFindings} from '../../backup/findings.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import type {RemoteHost} from '../../core/programs/program.js'
+import type {RemoteHost} from '../../core/programs/remote-host.js'
 import {hostSpace} from './test-host.js'
 import type {RunningTest} from './trial.js'
 

@@ -3,7 +3,8 @@ import path from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {query, tagged} from '../../core/programs/paths.js'
-import {addressOf, type Programs, type RemoteHost} from '../../core/programs/program.js'
+import type {Programs} from '../../core/programs/program.js'
+import {addressOf, type RemoteHost} from '../../core/programs/remote-host.js'
 
 /**
  * Shell script that checks that a folder exists and is readable. It searches only three levels deep, so that a large

@@ -2,7 +2,7 @@ import {readDisk} from '../../../domain/device/disks.js'
 import {isDiskKey} from '../../../domain/guest-config/keys.js'
 import type {GuestType} from '../../../domain/guest.js'
 import {parsePropertyString} from '../../../domain/text/property-string.js'
-import {hostOf, type RemoteHost} from '../../core/programs/program.js'
+import {hostOf, type RemoteHost} from '../../core/programs/remote-host.js'
 import {
   deployAllows,
   guestSelector,

@@ -1,5 +1,5 @@
 import {hostedLines} from '../../config/draft.js'
-import {addressOf} from '../../core/programs/program.js'
+import {addressOf} from '../../core/programs/remote-host.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import type {FoundService} from '../../platforms/host-kind.js'
 

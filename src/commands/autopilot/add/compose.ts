@@ -1,7 +1,7 @@
 import path from 'node:path'
 import {Args, Flags} from '@oclif/core'
 import {databaseLines} from '../../../autopilot/cli/output/databases.js'
-import {hostOf} from '../../../autopilot/core/programs/program.js'
+import {hostOf} from '../../../autopilot/core/programs/remote-host.js'
 import {discoverApplications} from '../../../autopilot/platforms/docker/discovery.js'
 import {refusePodman} from '../../../autopilot/platforms/docker/podman.js'
 import type {Addition} from '../../../autopilot/setup/add/command.js'

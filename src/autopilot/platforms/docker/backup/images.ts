@@ -1,6 +1,7 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import type {Programs, RemoteHost} from '../../../core/programs/program.js'
+import type {Programs} from '../../../core/programs/program.js'
+import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import {runDocker} from '../containers.js'
 import {pullReferences} from '../image-identity.js'
 import type {RecordedImage} from './record.js'

@@ -1,5 +1,5 @@
 import type {CheckKind} from '../../../core/drivers/check.js'
-import type {RemoteHost} from '../../../core/programs/program.js'
+import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {problemOf} from '../../../monitoring/checks/command.js'
 import {readApplication, type Application} from '../application.js'

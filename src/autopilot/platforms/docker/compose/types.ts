@@ -1,7 +1,7 @@
 import {posix} from 'node:path'
 import {compact} from '../../../../domain/compact.js'
 import {isWithin} from '../../../core/programs/paths.js'
-import type {RemoteHost} from '../../../core/programs/program.js'
+import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import type {ImageSource} from '../image-identity.js'
 
 /** A service of a Compose project. */

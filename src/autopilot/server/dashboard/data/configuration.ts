@@ -1,7 +1,7 @@
 import {Document, isCollection, visit} from 'yaml'
 import {formatSize} from '../../../../domain/text/size.js'
 import {formatDuration} from '../../../../domain/time/duration.js'
-import {addressOf} from '../../../core/programs/program.js'
+import {addressOf} from '../../../core/programs/remote-host.js'
 import type {Drill} from '../../../core/settings/drill.js'
 import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {withoutLogin} from '../../../core/settings/location.js'

@@ -1,8 +1,11 @@
-/** Quotes a word for a POSIX shell, if necessary. */
+/** Matches what cannot stay between single quotes. There, fish reads a backslash before either character as an escape. */
+const UNQUOTABLE = /'|\\(?=['\\]|$)/g
+
+/** Quotes a word for a POSIX shell and for fish, if necessary. */
 export function shellWord(word: number | string): string {
   const text = String(word)
   // zsh replaces `=ls` with the path of that program.
-  return /^(?!=.)[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`
+  return /^(?!=.)[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll(UNQUOTABLE, String.raw`'\$&'`)}'`
 }
 
 /** Joins words to a command line for a POSIX shell. The first word must be a program, not `A=b`. */

@@ -52,7 +52,7 @@ sub split_words {
     my @words;
     while (1) {
         my $word;
-        while ($line =~ m{\G(?:([\w@%+=:,./-]+)|'([^']*)'|\\('))}gca) { $word .= $1 // $2 // $3 }
+        while ($line =~ m{\G(?:([\w@%+=:,./-]+)|'([^']*)'|\\(['\\]))}gca) { $word .= $1 // $2 // $3 }
         push @words, $word // refuse();
         return @words if pos($line) == length $line;
         $line =~ /\G /gc or refuse();

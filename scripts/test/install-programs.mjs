@@ -47,6 +47,7 @@ const PACKAGES = {
   sqlite3: 'sqlite3',
   ssh: 'openssh-client',
   sshd: 'openssh-server',
+  sudo: 'sudo',
   swtpm_setup: 'swtpm swtpm-tools',
   'update-ca-certificates': 'ca-certificates',
   virsh: 'libvirt-clients',

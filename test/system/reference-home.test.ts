@@ -4,10 +4,18 @@ import {NOON} from '../helpers/cli/program.js'
 import {stepsOn} from '../helpers/guests/guest-steps.js'
 import {buildPostgresImage, POSTGRES_DATA, waitInContainer} from '../helpers/programs/database-images.js'
 import {describeAsRoot} from '../helpers/programs/docker.js'
-import {HOST, ReferenceHome} from './reference-home.js'
+import {HOST, OPS, ReferenceHome} from './reference-home.js'
 
 /** The VMIDs of the autopilot's container and of another guest. */
 const [VMID, DNS] = [300, 200]
+
+const SAMPLES = [
+  'system/photos',
+  'system/photos/compose.yaml',
+  'system/photos/db',
+  'data/library',
+  'data/library/1.jpg',
+]
 
 /** Each test continues where the one before it has ended. */
 describeAsRoot('the disasters of the reference home', function () {
@@ -20,6 +28,9 @@ describeAsRoot('the disasters of the reference home', function () {
   const sql = (text: string): string => docker('exec', 'db', 'psql', '-XAt', '-U', 'postgres', '-c', text)
   const running = (): string[] => docker('ps', '--format', '{{.Names}}').split('\n').filter(Boolean).sort()
   const fingerprint = (name: string): string => home.docker.run('find', at(name), '-printf', '%p %i %C@\n')
+  /** The owners and modes of the project, its database and the library. */
+  const permissions = (): string => home.docker.run('stat', '-c', '%n %u:%g %a', ...SAMPLES.map((name) => at(name)))
+  let originalPermissions: string
   const backupDisk = (): string => String(steps.config(VMID)['mp0']).split(',')[0]!
   const awaitDatabase = () => waitInContainer(home.docker, 'db', 'pg_isready')
 
@@ -57,18 +68,31 @@ describeAsRoot('the disasters of the reference home', function () {
     await awaitDatabase()
     sql('CREATE TABLE photos (id int)')
     addPhoto(1)
+    home.docker.run('chown', `${OPS}:${OPS}`, at('system/photos'), at('system/photos/compose.yaml'))
+    home.docker.run('chown', '-R', '33:33', at('data/library'))
+    originalPermissions = permissions()
 
     const settings = {
       timezone: NOON,
       backup: {root: '/mnt/backups', backend: 'restic', restore_testing: {enabled: false}},
       deploy: {mount: 'nas:8GiB,mp=/mnt/backups', ssh_from: ['127.0.0.1']},
-      services: [{name: 'photos', type: 'docker', host: HOST, compose: at('system/photos')}],
+      services: [{name: 'photos', type: 'docker', host: `sudo://${HOST}`, compose: at('system/photos')}],
     }
     home.write('laptop/config/homelab-autopilot.yaml', JSON.stringify(settings))
     await home.homelab(`homelab autopilot deploy --storage local-lvm --vmid ${VMID} --yes`)
     await home.homelab('homelab autopilot backup run')
   })
   after(() => home.stop())
+  afterEach(() => {
+    expect(permissions()).to.equal(originalPermissions)
+    expect(home.docker.run('find', at('host/ops'), '-uid', '0')).to.equal('')
+  })
+
+  it("root is refused in the host's own words, and a user's login gets sudo", async () => {
+    const add = `homelab autopilot add folder ${at('data')} --dry-run --host`
+    expect((await home.homelab(`${add} root@apps`, 4)).stderr).to.contain('Please login as ops')
+    expect((await home.homelab(`${add} ${HOST}`)).stdout).to.contain(`sudo://${HOST}`)
+  })
 
   it('the Docker host loses its system disk, and the printed commands bring back all but the surviving library', async () => {
     addPhoto(2)

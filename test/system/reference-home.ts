@@ -16,7 +16,9 @@ import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 import {containerFolder} from './container-folder.js'
 
 /** The Docker host's alias in the laptop's SSH config. */
-export const HOST = 'root@apps'
+export const HOST = 'ops@apps'
+/** The user and group ID of `ops`. */
+export const OPS = 4321
 
 /**
  * The setup that the README recommends: a laptop, a Docker host behind a real SSH server, and an autopilot that
@@ -69,29 +71,27 @@ export class ReferenceHome {
     await this.docker.stop()
   }
 
-  /** Gives the Docker host a new host key. It then accepts only the owner's key, as after an installation. */
+  /** Gives the Docker host a new host key. As on a new cloud image, only the owner's key works, and only for `ops`. */
   async installHost(): Promise<void> {
     const {docker} = this
     if (this.#server?.kill()) await once(this.#server, 'exit')
 
     fs.rmSync(docker.at('host'), {recursive: true, force: true})
-    this.write('host/.ssh/authorized_keys', fs.readFileSync(docker.at('laptop/key.pub'), 'utf8'))
-    const {DOCKER_CONFIG, DOCKER_HOST, PATH} = docker.environment
+    this.#createAccounts()
     const config = [
       `ListenAddress 127.0.0.1:${this.#port}`,
       'KexAlgorithms curve25519-sha256',
       'HostKey /etc/ssh/ssh_host_ed25519_key',
-      `AuthorizedKeysFile ${docker.at('host/.ssh/authorized_keys')}`,
       'StrictModes no',
       'UsePAM no',
       'PidFile none',
-      `SetEnv HOME=${docker.at('host')} DOCKER_CONFIG=${DOCKER_CONFIG} DOCKER_HOST=${DOCKER_HOST} "PATH=${PATH}"`,
     ]
-    this.write('host/etc/sshd_config', `${config.join('\n')}\n`)
-    docker.run('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', docker.at('host/etc/ssh_host_ed25519_key'))
+    this.write('host/etc/ssh/sshd_config', `${config.join('\n')}\n`)
+    docker.run('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', docker.at('host/etc/ssh/ssh_host_ed25519_key'))
     fs.mkdirSync('/run/sshd', {recursive: true})
-    const script = 'mount --bind "$0" /etc/ssh && exec /usr/sbin/sshd -D -e'
-    const words = ['--mount', 'sh', '-c', script, docker.at('host/etc')]
+    const script =
+      'for name in ssh passwd sudoers; do mount --bind "$0/$name" "/etc/$name"; done; exec /usr/sbin/sshd -D -e'
+    const words = ['--mount', 'sh', '-ec', script, docker.at('host/etc')]
     this.#server = spawn('unshare', words, {stdio: ['ignore', 'ignore', 'pipe']})
     await new Promise((resolve) => this.#server!.stderr!.on('data', resolve))
   }
@@ -138,6 +138,27 @@ export class ReferenceHome {
     fs.writeFileSync(this.docker.at(name), text, {mode})
   }
 
+  /** Writes the host's users and sudo rules, which only its SSH server sees. `ops` is not in the group `docker`. */
+  #createAccounts(): void {
+    const {docker} = this
+    const {DOCKER_CONFIG, DOCKER_HOST, PATH} = docker.environment
+    const key = fs.readFileSync(docker.at('laptop/key.pub'), 'utf8')
+    this.write('host/root/.ssh/authorized_keys', `command="echo Please login as ops; exit 142" ${key}`)
+    this.write('host/ops/.ssh/authorized_keys', key)
+    docker.run('chown', '-R', `${OPS}:${OPS}`, docker.at('host/ops'))
+    fs.chmodSync(docker.at('.'), 0o755)
+
+    const users = [
+      `root:*:0:0::${docker.at('host/root')}:/bin/sh`,
+      `ops:*:${OPS}:${OPS}::${docker.at('host/ops')}:/bin/sh`,
+      'sshd:*:100:65534::/run/sshd:/bin/false',
+    ]
+    const defaults = `Defaults env_reset,use_pty,!fqdn,secure_path="${PATH}",env_file=${docker.at('host/etc/environment')}`
+    this.write('host/etc/passwd', `${users.join('\n')}\n`, 0o644)
+    this.write('host/etc/environment', `DOCKER_CONFIG=${DOCKER_CONFIG}\nDOCKER_HOST=${DOCKER_HOST}\n`)
+    this.write('host/etc/sudoers', `${defaults}\nops ALL=(ALL) NOPASSWD: ALL\n`, 0o440)
+  }
+
   get #laptopPath(): string {
     return `${this.docker.at('laptop/bin')}:${this.container.programs}:${process.env.PATH}:/usr/sbin`
   }
@@ -152,7 +173,7 @@ export class ReferenceHome {
     const scripts = {
       answer: 'echo yes',
       'bin/ssh-keygen': `exec /usr/bin/ssh-keygen -f ${known} "$@"`,
-      'bin/ssh': `for word do [ "$word" != ${HOST} ] || exec /usr/bin/ssh -F ${config} "$@"; done
+      'bin/ssh': `for word do [ "\${word#*@}" != apps ] || exec /usr/bin/ssh -F ${config} "$@"; done
 case " $* " in *' -G '*) printf 'user root\\nhostname 127.0.0.1\\nport 1\\n'; exit;; esac
 HOME=${this.docker.at('node')} exec ${this.container.programs}/ssh "$@"`,
     }

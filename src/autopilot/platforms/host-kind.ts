@@ -47,6 +47,7 @@ export interface HostSetup {
   readonly clock: Clock
   readonly signal: AbortSignal
   esxiLogin(target: string): ResultAsync<EsxiLogin, Failure>
+  note(text: Prose): void
   warn(text: Prose): Promise<unknown>
 }
 

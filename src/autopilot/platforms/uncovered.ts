@@ -5,7 +5,7 @@ import {trimmedLines} from '../../domain/text/lines.js'
 import type {UncoveredData, UncoveredItem} from '../core/drivers/source.js'
 import {isWithin, query} from '../core/programs/paths.js'
 import type {Programs} from '../core/programs/program.js'
-import {addressOf, type RemoteHost} from '../core/programs/remote-host.js'
+import {addressOf, hostSetting, type RemoteHost} from '../core/programs/remote-host.js'
 import {validName} from '../core/settings/known-guest.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {inspectVolumes, readApplication, readVolumes} from './docker/application.js'
@@ -145,7 +145,7 @@ function withConfigLine(candidate: Candidate, host: RemoteHost | undefined, take
   for (let count = 2; taken.has(name); count++) name = `${plain}-${count}`
 
   taken.add(name)
-  const fields = Object.entries({name, ...candidate.settings, ...defined({host: host && addressOf(host)})})
+  const fields = Object.entries({name, ...candidate.settings, ...defined({host: host && hostSetting(host)})})
   // Write the values as JSON, which is valid YAML, and drop the quotes around plain words.
   const values = fields.map(
     ([key, value]) => `${key}: ${JSON.stringify(value).replace(/^"([a-z/][\w/.@-]*)"$/i, '$1')}`,

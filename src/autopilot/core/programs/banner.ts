@@ -2,6 +2,8 @@ import {Transform, type TransformCallback} from 'node:stream'
 
 /** Maximum size of the login banner that a remote shell may print before a program starts, in bytes. */
 const MAX_BANNER_BYTES = 2 ** 20
+/** How much of a banner is kept for an error message, in bytes. */
+const KEPT_BYTES = 400
 /** Marker that is printed over SSH before a program's output, to separate it from any login banner. */
 export const MARK = 'homelab:output'
 
@@ -21,6 +23,11 @@ export class AfterMark extends Transform {
     super()
   }
 
+  /** The end of the host's output, if it has not started the program. */
+  get unmarked(): string | undefined {
+    return this.before?.toString().trim()
+  }
+
   override _transform(piece: Buffer, _encoding: string, done: TransformCallback): void {
     if (this.before === undefined) return done(null, piece)
 
@@ -29,7 +36,7 @@ export class AfterMark extends Transform {
     if (at < 0) {
       // A marker line separates the SSH login banner from the program's output. It has not arrived yet, so discard the
       // data. Keep the last bytes, in case the marker is split across chunks.
-      this.before = this.before.subarray(-MARK.length)
+      this.before = this.before.subarray(-KEPT_BYTES)
       if (this.left > 0 && (this.left -= piece.length) <= 0) this.onFlood()
       return done()
     }

@@ -22,15 +22,23 @@ enter() {
   try_enter "$1" || exit 1
 }`
 
-/** `make_and_enter DIRECTORY [MKDIR OPTION…]` replaces `mkdir -p`, which follows links. */
-const MAKE_AND_ENTER = `make_and_enter() {
+/**
+ * `make_and_enter DIRECTORY [MKDIR OPTION…]` replaces `mkdir -p`, which follows links. Under sudo, a new folder inside
+ * one of the user's belongs to that user.
+ */
+const MAKE_AND_ENTER = `make_folder() {
+  new_folder=./\${1##*/}
+  shift
+  mkdir "$@" "$new_folder" || return
+  if [ -n "\${SUDO_UID-}" ] && [ "$(stat -c %u .)" = "$SUDO_UID" ]; then
+    chown -h --reference=. "$new_folder"
+  fi
+}
+make_and_enter() {
   if [ ! -d "$1" ]; then
     parent=\${1%/*}
     make_and_enter "\${parent:-/}"
-    created=$1
-    shift
-    mkdir "$@" "./\${created##*/}" || [ -d "./\${created##*/}" ] || exit 1
-    set -- "$created"
+    make_folder "$@" || [ -d "$1" ] || exit 1
   fi
   enter "$1"
 }`

@@ -14,6 +14,7 @@ import {currentTransfer} from './progress.js'
 import {addressOf, sshOptions, type RemoteHost} from './remote-host.js'
 import {SSH_FAILED, withoutFallbackLines, type Session, type SshConnections} from './ssh-connections.js'
 import {countOutput, pipedBytes, StallWatch, usageOf} from './stall.js'
+import {rootAdvice, runOnHost, SUDO_NOISE, SUDO_PREFIX, sudoFailure} from './sudo.js'
 
 export interface Program {
   readonly command: string
@@ -59,6 +60,8 @@ export interface Ended {
   readonly hasTimedOut?: boolean
   /** True if the program was ended because it made no progress. */
   readonly hasStalled?: boolean
+  /** What a host printed instead of starting the program, as a cloud image does for root. */
+  readonly loginText?: string
   /** Why the program was not started. */
   readonly refusal?: Failure
 }
@@ -214,7 +217,7 @@ export class Programs {
     const [file, words] =
       host === undefined
         ? [command, args]
-        : ['ssh', [...(session?.options ?? []), ...loginArguments(host), remoteLine([command, ...args], limitMs)]]
+        : ['ssh', [...(session?.options ?? []), ...loginArguments(host), remoteLine(host, [command, ...args], limitMs)]]
     // Mark a local program with a unique environment variable. Its child processes inherit the variable, so they can be
     // found and killed. ssh is not marked, because other programs share its background connection.
     const mark = isLimited && host === undefined ? {AUTOPILOT_PROGRAM: randomUUID()} : undefined
@@ -248,7 +251,9 @@ export class Programs {
     let cause: string | undefined
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       cause ??= pattern && trimmedLines(stderr + text).find((line) => pattern.test(line))
-      stderr = withoutFallbackLines(stderr + text).slice(-MAX_STDERR_LENGTH)
+      stderr = withoutFallbackLines(stderr + text)
+        .replace(SUDO_NOISE, '')
+        .slice(-MAX_STDERR_LENGTH)
     })
     // Write errors are ignored, because a program that ends early closes its input. Its exit code tells whether it failed.
     child.stdin.on('error', () => {})
@@ -273,6 +278,7 @@ export class Programs {
           resolve({
             stderr: problem || stderr.trimEnd(),
             notFound: false,
+            ...(afterBanner?.unmarked && {loginText: afterBanner.unmarked}),
             ...(cause !== undefined && {cause}),
             ...(stall?.isStalled === true && {hasStalled: true}),
             ...(limit?.hasExpired === true || (code === null && signal !== undefined && isTimeLimitAbort(signal))
@@ -391,9 +397,9 @@ function loginArguments(host: RemoteHost): string[] {
  * Returns the command line for the remote shell.
  * @param limitMs time limit for the program
  */
-function remoteLine(words: readonly string[], limitMs: number | undefined): string {
+function remoteLine({sudo}: RemoteHost, words: readonly string[], limitMs: number | undefined): string {
   const limited = limitMs === undefined ? [] : ['sh', '-c', LIMITED, String(Math.ceil(limitMs / 1000))]
-  return `echo ${shellWord(MARK)}; ${shellLine([...limited, ...words])}`
+  return `echo ${shellWord(MARK)}; ${sudo ? SUDO_PREFIX : ''}${shellLine([...limited, ...words])}`
 }
 
 /** Reports the start and the end of a command to its shared connection. */
@@ -409,6 +415,8 @@ function watchSession(ssh: ChildProcessWithoutNullStreams, session: Session): vo
   })
 }
 
+const DOCKER_DENIED = /permission denied while trying to connect to the docker/i
+
 /** Matches the error of the docker command if its daemon is stopped. Newer versions use the second wording. */
 export const DOCKER_DOWN = /Cannot connect to the Docker daemon|failed to connect to the docker API/
 
@@ -418,14 +426,17 @@ export const DOCKER_DOWN = /Cannot connect to the Docker daemon|failed to connec
  */
 export function failureOfProgram(
   {command, host}: Program,
-  {cause: causeLine, code, hasTimedOut, hasStalled, notFound, refusal, stderr}: Ended,
+  {cause: causeLine, code, hasTimedOut, hasStalled, loginText, notFound, refusal, stderr}: Ended,
   accepted: readonly number[] = [0],
 ): Failure | undefined {
   if (refusal !== undefined) return refusal
   if (code !== undefined && accepted.includes(code)) return undefined
 
+  const refusedBySudo = host?.sudo && sudoFailure(host, stderr)
+  if (refusedBySudo) return refusedBySudo
+
   const where = host === undefined ? '' : ` on ${host.destination}`
-  const onHost = host === undefined ? runOn('this-computer') : runOn('host', host.destination)
+  const onHost = host === undefined ? runOn('this-computer') : runOnHost(host)
   if (notFound || (host !== undefined && code === 127)) {
     return failure(
       'not-supported',
@@ -465,6 +476,20 @@ export function failureOfProgram(
       `the autopilot's SSH access to ${host.destination} was not set up by the last deployment`,
       {hint: prose`Run: ${homelab`autopilot deploy`}`},
     )
+  }
+
+  if (loginText !== undefined && code !== undefined) {
+    return failure(
+      'permission',
+      `${host?.destination} refused the login: ${trimmedLines(`${loginText}\n${last}`).join(' ')}`,
+      {
+        hint: 'If root cannot log in, use a user with sudo, and write the host as sudo://USER@HOST',
+      },
+    )
+  }
+
+  if (DOCKER_DENIED.test(last)) {
+    return failure('permission', `Docker${where} refuses this user: permission denied`, {hint: rootAdvice(host)})
   }
 
   if (DOCKER_DOWN.test(last)) {

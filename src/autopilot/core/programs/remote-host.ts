@@ -4,20 +4,27 @@ export interface RemoteHost {
   readonly destination: string
   readonly port?: number
   readonly identityFile?: string
+  /** Runs every program there through sudo. It is not part of the host's address. */
+  readonly sudo?: true
 }
 
 /**
  * Parses the SSH destination of a host.
- * @param text e.g. `root@pve1` or `ssh://root@pve1:22`
+ * @param text e.g. `root@pve1`, `ssh://root@pve1:22` or `sudo://ops@apps`
  */
 export function hostOf(text: string): RemoteHost {
-  const [, destination = text, port] = /^(?:ssh:\/\/)?(.*?)(?::(\d+))?$/.exec(text) ?? []
-  return {destination, ...(port !== undefined && {port: Number(port)})}
+  const [, destination = text, port] = /^(?:(?:ssh|sudo):\/\/)?(.*?)(?::(\d+))?$/.exec(text) ?? []
+  return {destination, ...(port !== undefined && {port: Number(port)}), ...(text.startsWith('sudo://') && {sudo: true})}
 }
 
 /** Returns the address under which a host is recorded in backups: its SSH destination and port, or `localhost`. */
 export function addressOf(host: RemoteHost | undefined): string {
   return host === undefined ? 'localhost' : `${host.destination}${host.port === undefined ? '' : `:${host.port}`}`
+}
+
+/** Returns a host as the config file and `--host` write it. */
+export function hostSetting(host: RemoteHost): string {
+  return (host.sudo ? 'sudo://' : '') + addressOf(host)
 }
 
 /** Returns the options of `ssh` for a host's key and port. */

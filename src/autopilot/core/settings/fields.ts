@@ -23,7 +23,7 @@ export const webAddress = titled(
   z.string().check(z.refine((value) => /^https?:\/\/./.test(value) && URL.canParse(value))),
 )
 /** An SSH destination. A leading dash is rejected, because ssh would read it as an option. */
-export const sshAddress = titled('SSH address', z.string().check(z.regex(/^(?:ssh:\/\/)?[^\s/-][^\s/]*$/)))
+export const sshAddress = titled('SSH address', z.string().check(z.regex(/^(?:(?:ssh|sudo):\/\/)?[^\s/-][^\s/]*$/)))
 export const sshHost = optional(
   sshAddress,
   'Host on which the health check runs over SSH. Default: the `host` of the service, or this machine.',

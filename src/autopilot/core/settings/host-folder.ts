@@ -9,7 +9,7 @@ import type {RemoteHost} from '../programs/remote-host.js'
 import type {ServiceSettings} from './settings.js'
 
 /** As for scp, a colon after a slash belongs to a local path. A single letter is a Windows drive. */
-const HOST_FOLDER = /^((?:[^/\\:]+@)?\[[^/\]]+\]|[^/\\:]{2,}):(.*)$/s
+const HOST_FOLDER = /^(?:sudo:\/\/)?((?:[^/\\:]+@)?\[[^/\]]+\]|[^/\\:]{2,}):(.*)$/s
 
 /** Splits `HOST:DIR`. A relative folder starts in the home folder of the SSH login. Undefined for a local path. */
 export function parseHostFolder(text: string): {readonly host: string; readonly folder: string} | undefined {
@@ -59,7 +59,7 @@ export function suggestedFolder(host: RemoteHost | undefined, paths: readonly st
   const parent = path.posix.dirname(outermost(paths)[0] ?? '/')
   const isSystemFolder = parent === '/' || isWithin(parent, '/etc')
   // Another login may be able to write only to its home folder.
-  const isRoot = host.destination.startsWith('root@')
+  const isRoot = host.sudo === true || host.destination.startsWith('root@')
   const folder = isRoot && !isSystemFolder ? path.posix.join(parent, name) : name
   return `${hostName(host)}:${folder}`
 }

@@ -2,9 +2,10 @@ import {err, ok, safeTry, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {prose, runOn} from '../../../domain/text/advice.js'
+import {prose} from '../../../domain/text/advice.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
+import {runOnHost} from '../../core/programs/sudo.js'
 import {locateProject, membersOf, renderProject, type ComposeProject} from './compose/project.js'
 import type {ComposeInvocation, Container} from './compose/types.js'
 import {inspectContainers, parseDockerJson} from './containers.js'
@@ -69,7 +70,7 @@ export async function readApplication(
       const containers = all.filter(({name}) => name === container)
       if (containers.length > 0) return ok({host, containers})
       return fail('not-found', `container ${container} not found`, {
-        hint: prose`In the config file, set container to a name from ${runOn('host')`docker ps --all`}, or restore the service with autopilot restore --in-place`,
+        hint: prose`In the config file, set container to a name from ${runOnHost(host)`docker ps --all`}, or restore the service with autopilot restore --in-place`,
       })
     }
 

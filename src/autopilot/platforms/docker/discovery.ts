@@ -1,5 +1,5 @@
 import {posix} from 'node:path'
-import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
@@ -52,6 +52,15 @@ export function discoverApplications(
     const byName = (a: DiscoveredApplication, b: DiscoveredApplication): number => (a.name < b.name ? -1 : 1)
     return ok([...ofProjects.sort(byName), ...ofContainers.sort(byName)])
   })
+}
+
+/** Fails with `permission` if a host has Docker, and it refuses the login's user. */
+export async function checkDockerAccess(
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Promise<Result<void, Failure>> {
+  const listed = await programs.run({command: 'docker', args: ['ps', '--quiet'], host})
+  return listed.isErr() && listed.error.kind === 'permission' ? err(listed.error) : ok()
 }
 
 /** True if a Docker container stores data: it has a volume, or a bind mount of anything other than a system path. */

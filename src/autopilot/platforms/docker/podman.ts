@@ -2,7 +2,7 @@ import {errAsync, ok, ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Programs} from '../../core/programs/program.js'
-import {addressOf, type RemoteHost} from '../../core/programs/remote-host.js'
+import {hostSetting, type RemoteHost} from '../../core/programs/remote-host.js'
 
 /** Shell condition that holds if `docker` is really Podman, or if only Podman is installed. */
 export const IS_PODMAN = `if command -v docker >/dev/null
@@ -16,7 +16,7 @@ export function refusePodman(host: RemoteHost | undefined, programs: Programs): 
     if (printed.unwrapOr('').trim() !== 'podman') return ok()
 
     const where = host?.destination ?? 'this machine'
-    const hostOption = host === undefined ? [] : ['--host', addressOf(host)]
+    const hostOption = host === undefined ? [] : ['--host', hostSetting(host)]
     return fail('not-supported', `Podman on ${where} is not supported, but its data folders can be backed up`, {
       hint: prose`Add each folder: ${homelab`autopilot add folder PATH ${hostOption}`}`,
     })

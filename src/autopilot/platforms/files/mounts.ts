@@ -1,10 +1,11 @@
 import {ok, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {prose, runOn} from '../../../domain/text/advice.js'
+import {prose} from '../../../domain/text/advice.js'
 import {missingDisks, mountedDisks} from '../../core/backup-folder.js'
 import {isWithin, query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
+import {runOnHost} from '../../core/programs/sudo.js'
 
 const TABLES = `for file in /proc/self/mounts /etc/fstab; do cat "$file" 2>/dev/null; printf '\\0'; done`
 
@@ -40,7 +41,7 @@ export function checkDisks(
   return disksOf(host, paths, programs).andThen(({missing: [unmounted]}) => {
     if (unmounted === undefined) return ok()
     return fail('refused', `no disk is mounted on ${unmounted}, although /etc/fstab lists one`, {
-      hint: prose`To mount it: ${runOn('host')`mount ${unmounted}`}. If the disk no longer exists, remove it from /etc/fstab`,
+      hint: prose`To mount it: ${runOnHost(host)`mount ${unmounted}`}. If the disk no longer exists, remove it from /etc/fstab`,
     })
   })
 }

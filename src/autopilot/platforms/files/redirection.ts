@@ -1,8 +1,9 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {prose, runOn} from '../../../domain/text/advice.js'
+import {prose} from '../../../domain/text/advice.js'
 import {query} from '../../core/programs/paths.js'
+import {runOnHost} from '../../core/programs/sudo.js'
 import {confinedMounts} from '../databases/containers.js'
 import {Shell} from '../databases/shell.js'
 import {PERMIT} from '../docker/backup/roots.js'
@@ -39,7 +40,7 @@ export function checkPermitted(
   return query(IF_FILE, ['sh', permit], host, programs).andThen((found) => {
     if (found.length > 0) return ok()
 
-    const allow = runOn('host')`mkdir -p ${posix.dirname(realPath)} && touch ${permit}`
+    const allow = runOnHost(host)`mkdir -p ${posix.dirname(realPath)} && touch ${permit}`
     return fail('refused', `${path} leads to ${realPath}, through a link that the container ${container} can change`, {
       hint: prose`If you did not make that link, delete it, and restore a backup from before it. If you did, allow it on the host: ${allow}`,
     })

@@ -9,6 +9,7 @@ import {withCleanup} from '../../core/drivers/payload.js'
 import type {RestoreRequest} from '../../core/drivers/restorer.js'
 import {NO_FOLLOW} from '../../core/programs/no-follow.js'
 import type {Programs} from '../../core/programs/program.js'
+import {LOGIN_HOME} from '../../core/programs/sudo.js'
 import type {TarEntry} from '../../core/programs/tar-entries.js'
 import {toBytes, toText, type ByteString} from '../../core/programs/tar-format.js'
 import {confinedWritersOf} from '../databases/containers.js'
@@ -55,7 +56,7 @@ export function checkHostFolder(
   const action = `inspect ${target}`
   return safeTry(async function* () {
     // The folder itself is not resolved, because another account could have put a link at a suggested name.
-    const resolve = `cd 2>/dev/null || :; readlink -mz -- ${quote(toBytes(posix.dirname(typed)))}`
+    const resolve = `cd "\${${LOGIN_HOME}:-$HOME}" 2>/dev/null || :; readlink -mz -- ${quote(toBytes(posix.dirname(typed)))}`
     const [parent = ''] = yield* queryScript(site, action, [resolve])
     if (!parent.startsWith('/')) return fail('task-failed', `cannot resolve the path ${target}`)
 

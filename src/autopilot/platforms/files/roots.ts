@@ -1,9 +1,10 @@
 import path from 'node:path'
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {homelab, prose, runOn} from '../../../domain/text/advice.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {isWithin, query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
+import {runOnHost} from '../../core/programs/sudo.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isVolumePath} from '../../core/settings/volumes.js'
@@ -102,7 +103,7 @@ export function rootComponents(
         ...((isLinkTarget || isUnused) && {mayBeEmpty: true}),
         ...(disk !== undefined && {
           problem: `no disk is mounted ${onMountPoint}, although /etc/fstab has one`,
-          remedy: runOn('host')`mount ${disk}`,
+          remedy: runOnHost(service.host)`mount ${disk}`,
         }),
       }
     }

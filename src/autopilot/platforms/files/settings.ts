@@ -37,7 +37,7 @@ export type RawDatabase = z.infer<typeof database>
 export const fileSettings = {
   host: optional(
     sshAddress,
-    'Host on which the service runs, such as `root@pve1`. The autopilot must be able to log in to the host over SSH without a password. Default: this machine.',
+    'Host on which the service runs, such as `root@pve1`. With `sudo://ops@apps`, everything there runs as root through sudo. The autopilot must be able to log in to the host over SSH without a password. Default: this machine.',
   ),
   pre: optional(
     text,

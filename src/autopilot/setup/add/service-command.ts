@@ -19,6 +19,7 @@ import {sshAddress} from '../../core/settings/fields.js'
 import {validName} from '../../core/settings/known-guest.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {primaryTarget, storesFiles} from '../../core/settings/target.js'
+import {chooseLogin} from '../../platforms/files/host-login.js'
 import type {Fields} from '../../platforms/service-kind.js'
 import {chooseBackend} from '../init/backend.js'
 import {AddCommand, addFlags, checkName, type Addition} from './command.js'
@@ -29,7 +30,10 @@ import {findSnapshotFolders, offerSnapshotExclusion} from './snapshots.js'
 
 export const serviceFlags = {
   name: textFlag('Name of the new service. Default: the name of the folder.', 'NAME'),
-  host: textFlag('SSH host that has the folder, e.g. root@nas. Default: this machine.', 'HOST'),
+  host: textFlag(
+    'SSH host that has the folder, e.g. ops@nas. sudo is used there if it needs no password. Default: this machine.',
+    'HOST',
+  ),
   exclude: textsFlag('Exclude files by a name pattern such as *.tmp, or an absolute path. Can be repeated.', 'PATTERN'),
   root: textFlag('Folder on this machine in which to store file backups. Required for the first folder.', 'DIR'),
   ...addFlags,
@@ -61,10 +65,19 @@ export abstract class AddServiceCommand extends AddCommand {
   /** Describes the service for a path that the user has entered. */
   protected abstract newService(typed: string, flags: ServiceFlags): NewService
 
+  /** Returns the flags with the login that the new service will use. `--skip-test` contacts no host. */
+  protected async withLogin<F extends ServiceFlags & {'skip-test': boolean}>(flags: F): Promise<F> {
+    if (flags.host === undefined || flags['skip-test']) return flags
+    return {...flags, host: await chooseLogin(flags.host, this.programs, (text) => this.note(text))}
+  }
+
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
     if (this.container === undefined) this.unwrap(await this.checkThisMachine())
 
-    const flags = typed.flags as ServiceFlags
+    const given = typed.flags as ServiceFlags
+    // The answers are tried with the login that `withLogin` will choose and report.
+    const isAsked = given.host !== undefined && typed.args['path'] === undefined
+    const flags = isAsked ? {...given, host: await chooseLogin(given.host, this.programs, () => {})} : given
     const hasRoot = flags.root !== undefined || (this.hasConfig() && storesFiles((await this.fileSettings()).backup))
     const refusal = (folder: string, root: string | undefined): Promise<string | undefined> => {
       if (this.initialText !== undefined || !this.hasConfig()) this.startConfig(root, 'files')

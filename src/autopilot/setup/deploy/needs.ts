@@ -1,3 +1,4 @@
+import {compact} from '../../../domain/compact.js'
 import {readDisk} from '../../../domain/device/disks.js'
 import {isDiskKey} from '../../../domain/guest-config/keys.js'
 import type {GuestType} from '../../../domain/guest.js'
@@ -343,6 +344,7 @@ export function namedHosts(settings: AutopilotSettings): Pick<AccessNeeds, 'host
 }
 
 function distinct(hosts: readonly (RemoteHost | undefined)[]): RemoteHost[] {
-  const present = hosts.filter((host) => host !== undefined)
+  // Of two entries for one login, the last one counts, and the plan must show the greater access.
+  const present = compact([...hosts, ...hosts.filter((host) => host?.sudo)])
   return [...new Map(present.map((host) => [`${host.destination} ${host.port}`, host])).values()]
 }

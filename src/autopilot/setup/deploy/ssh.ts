@@ -159,6 +159,9 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
       (label) =>
         `on ${label}: the key may run ANY COMMAND as the SSH user, because file backups, hooks and Docker need a full shell`,
     ),
+    ...needs.hosts
+      .filter(({sudo}) => sudo)
+      .map(({destination}) => `${destination} has sudo without a password, so the SSH key is EQUIVALENT TO ROOT there`),
     ...onNodes.map((label) => `${label} is a cluster node, so the SSH key is EQUIVALENT TO ROOT on all nodes`),
   ]
   return [
@@ -184,7 +187,7 @@ export function nodeHost(pve: Pve, node: string, ssh: SshSettings | undefined): 
     )
 }
 
-export function reachedHost({destination, ...options}: RemoteHost): ReachedHost {
+export function reachedHost({destination, sudo: _sudo, ...options}: RemoteHost): ReachedHost {
   return {label: destination, target: {host: destination, ...options}}
 }
 

@@ -78,9 +78,9 @@ function dockerQuestions(facts: FileFacts): Question[] {
     {
       ...typedAnswer,
       key: '--host',
-      ask: 'SSH address of that host, e.g. root@docker1:',
+      ask: 'SSH address of that host, e.g. ops@docker1:',
       when: (answers) => answers['?docker']?.[0] === 'remote',
-      check: (text) => (sshAddress.safeParse(text).success ? undefined : 'enter an address such as root@docker1'),
+      check: (text) => (sshAddress.safeParse(text).success ? undefined : 'enter an address such as ops@docker1'),
       refusal: (host) => facts.scan(host),
     },
   ]

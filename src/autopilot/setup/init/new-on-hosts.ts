@@ -1,5 +1,5 @@
 import {hostedLines} from '../../config/draft.js'
-import {addressOf} from '../../core/programs/remote-host.js'
+import {addressOf, hostOf} from '../../core/programs/remote-host.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import type {FoundService} from '../../platforms/host-kind.js'
 
@@ -28,5 +28,5 @@ function isSame(service: ServiceSettings, {host, name, nameSetting, settings = {
   const hasIdentity = Object.entries(identity).every(
     ([key, value]) => (known[key] ?? (key === 'project' ? value : key === nameSetting && service.name)) === value,
   )
-  return service.type === type && addressOf(service.host) === (host ?? 'localhost') && hasIdentity
+  return service.type === type && addressOf(service.host) === addressOf(hostOf(host ?? 'localhost')) && hasIdentity
 }

@@ -93,6 +93,7 @@ async function hostSetup(init: InitContext, usesFile: boolean, flags: EsxiFlags)
       const login = esxiLogin(target, {environment, flags, hosts, note, prompt, signal, keepSecret: keep})
       return login.andTee(() => command.progress.start(`search ${target} for VMs`))
     },
+    note: (text) => command.note(text),
     warn: (text) => command.warning(text),
   }
 }

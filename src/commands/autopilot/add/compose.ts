@@ -26,7 +26,7 @@ export default class AutopilotAddCompose extends AddServiceCommand {
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> /srv/paperless',
-    '<%= config.bin %> <%= command.id %> /srv/immich --host root@docker1',
+    '<%= config.bin %> <%= command.id %> /srv/immich --host ops@docker1',
   ]
   static override args = {path: Args.string({description: 'Project folder or Compose file.', required: true})}
   static override flags = {
@@ -55,9 +55,10 @@ export default class AutopilotAddCompose extends AddServiceCommand {
   }
 
   async run(): Promise<object> {
-    const {args, flags} = await this.parse(AutopilotAddCompose)
-    const service = this.newService(args.path, flags)
-    await this.prepareConfig(flags)
+    const {args, flags: typed} = await this.parse(AutopilotAddCompose)
+    const service = this.newService(args.path, typed)
+    await this.prepareConfig(typed)
+    const flags = await this.withLogin(typed)
     const needsPause = !flags['skip-test'] && (await this.needsPause(this.serviceAddition(service, flags)))
     const settings = {
       ...service.settings,

@@ -44,9 +44,10 @@ export default class AutopilotAddFolder extends AddServiceCommand {
   }
 
   async run(): Promise<object> {
-    const {args, flags} = await this.parse(AutopilotAddFolder)
-    const service = this.newService(args.path, flags)
-    await this.prepareConfig(flags)
+    const {args, flags: typed} = await this.parse(AutopilotAddFolder)
+    const service = this.newService(args.path, typed)
+    await this.prepareConfig(typed)
+    const flags = await this.withLogin(typed)
     return this.addService(service, flags)
   }
 }

@@ -1,7 +1,9 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {prose, runOn} from '../../../../domain/text/advice.js'
+import {prose} from '../../../../domain/text/advice.js'
+import type {RemoteHost} from '../../../core/programs/remote-host.js'
+import {runOnHost} from '../../../core/programs/sudo.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import type {Container} from '../compose/types.js'
 import {LABEL} from '../containers.js'
@@ -49,7 +51,7 @@ export function checkNames(
         'conflict',
         `the container name ${taken.name} is taken by a container that is not part of ${service.name}`,
         {
-          hint: prose`Remove that container, or rename it: ${runOn('host')`docker rename ${taken.name} NEW_NAME`}`,
+          hint: prose`Remove that container, or rename it: ${runOnHost(daemon.host)`docker rename ${taken.name} NEW_NAME`}`,
         },
       )
     }
@@ -72,7 +74,7 @@ export function checkNames(
         'conflict',
         `another Compose project in the folder ${foreign} uses the name ${record.compose?.name} on this host`,
         {
-          hint: prose`Remove the containers of that project with ${runOn('host')`docker compose down`}, or restore the files with --to DIR`,
+          hint: prose`Remove the containers of that project with ${runOnHost(daemon.host)`docker compose down`}, or restore the files with --to DIR`,
         },
       )
     }
@@ -82,7 +84,7 @@ export function checkNames(
     const name = removed.find(({mounts}) => mounts.some(({volume}) => isAnonymous(volume)))?.name
     if (name === undefined) return ok()
     return fail('conflict', `${name} was started with --rm, so stopping it deletes its anonymous volumes`, {
-      hint: prose`Back up the current data of those volumes if you need it, then run: ${runOn('host')`docker stop ${name}`}`,
+      hint: prose`Back up the current data of those volumes if you need it, then run: ${runOnHost(daemon.host)`docker stop ${name}`}`,
     })
   })
 }
@@ -91,7 +93,11 @@ export function checkNames(
  * True if each container of a backup still exists. Fails with `conflict` if one has other data at a mount point of the
  * backup, because it would not see the restored data.
  */
-export function canKeepContainers(record: ApplicationRecord, members: readonly Container[]): Result<boolean, Failure> {
+export function canKeepContainers(
+  record: ApplicationRecord,
+  members: readonly Container[],
+  host?: RemoteHost,
+): Result<boolean, Failure> {
   for (const {mounts, name} of members) {
     const recorded = record.containers.find((container) => container.name === name)?.mounts ?? []
     for (const {destination, source, volume} of recorded) {
@@ -100,7 +106,7 @@ export function canKeepContainers(record: ApplicationRecord, members: readonly C
       if (volume !== undefined && current.volume === volume) continue
 
       return fail('conflict', `the container ${name} now mounts ${current.source} instead of ${source}`, {
-        hint: prose`To return to the mounts of the backup, remove the container and try again: ${runOn('host')`docker rm --force ${name}`}`,
+        hint: prose`To return to the mounts of the backup, remove the container and try again: ${runOnHost(host)`docker rm --force ${name}`}`,
       })
     }
   }

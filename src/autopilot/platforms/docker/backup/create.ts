@@ -1,6 +1,7 @@
 import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
-import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
+import {prose, type Prose} from '../../../../domain/text/advice.js'
+import {runOnHost} from '../../../core/programs/sudo.js'
 import type {Container} from '../compose/types.js'
 import {LABEL, listContainers} from '../containers.js'
 import {isTag} from '../image-identity.js'
@@ -114,7 +115,7 @@ function discard({id, name}: Container, {compose}: ApplicationRecord, daemon: Do
   return docker(['update', '--restart=no', id], daemon)
     .andThen(() => docker(['rename', id, aside], daemon))
     .map(() => [
-      prose`the container ${name} differed from the backup, and was renamed. To delete it: ${runOn('host')`docker rm ${aside}`}`,
+      prose`the container ${name} differed from the backup, and was renamed. To delete it: ${runOnHost(daemon.host)`docker rm ${aside}`}`,
     ])
 }
 

@@ -1,13 +1,14 @@
 import {posix} from 'node:path'
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
+import {prose, type Prose} from '../../../../domain/text/advice.js'
 import {METADATA_FOLDER} from '../../../core/drivers/metadata.js'
 import {isKept, type PathSelection} from '../../../core/drivers/path-selection.js'
 import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import {isWithin, outermost, query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import {inPhase} from '../../../core/programs/progress.js'
+import {runOnHost} from '../../../core/programs/sudo.js'
 import type {Component} from '../../../core/settings/component.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import type {ImageOf, Metadata} from '../../databases/restore.js'
@@ -164,7 +165,7 @@ function prepare(
 
     const record = stored ?? (yield* assumedRecord(context, storedPaths))
     const {kept, links, members, permits, roots, volumes, warnings} = yield* survey(context, record, storedPaths)
-    const keepsContainers = selection?.keepsContainers === true && (yield* canKeepContainers(record, members))
+    const keepsContainers = selection?.keepsContainers === true && (yield* canKeepContainers(record, members, host))
     const {images, substitutes} = yield* inPhase('getting images', () =>
       obtainImages(stored?.containers ?? [], context),
     )
@@ -297,6 +298,7 @@ function survey(
     const trusted = written.some((path) => isSensitive(path)) ? yield* trustedPaths(context) : []
     const exclude = service.exclude.filter((pattern) => pattern.startsWith('/')).map((path) => posix.resolve(path))
     const chosen = yield* chooseRoots(service.name, record, storedPaths, {
+      host,
       targets,
       neighbors,
       trusted,
@@ -317,7 +319,7 @@ function survey(
 
     const places = yield* inspectPaths([...links.keys()], context)
     const newLinks = places.filter(({content}) => content === 'nothing')
-    for (const place of newLinks) yield* checkTarget(service.name, place, {trusted})
+    for (const place of newLinks) yield* checkTarget(service.name, place, {host, trusted})
 
     const replaced = [...chosen.roots.keys()].map((stored) => targets.get(stored)!)
     for (const {path, unresolved = path} of [...replaced, ...newLinks]) {
@@ -383,7 +385,7 @@ function obtainImages(
         images.set(image.id, substitute)
         substitutes.push(`the image ${substituteTag} is used instead of the backed-up version of ${image.name}`)
       } else if (image.isBuilt !== true) {
-        const tagCommand = runOn('host')`docker tag IMAGE ${substituteTag}`
+        const tagCommand = runOnHost(host)`docker tag IMAGE ${substituteTag}`
         const hint = prose`Load the image with docker load, or tag a compatible image to use instead: ${tagCommand}`
         return err({...obtained.error, hint})
       }

@@ -1,10 +1,12 @@
 import {posix} from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {homelab, prose, runOn, type Advice, type Prose} from '../../../../domain/text/advice.js'
+import {homelab, prose, type Advice, type Prose} from '../../../../domain/text/advice.js'
 import {isKept, type PathSelection} from '../../../core/drivers/path-selection.js'
 import type {SharedPath} from '../../../core/drivers/restorer.js'
 import {isWithin, outermost} from '../../../core/programs/paths.js'
+import type {RemoteHost} from '../../../core/programs/remote-host.js'
+import {runOnHost} from '../../../core/programs/sudo.js'
 import type {StorageLayout} from '../../../core/settings/platform.js'
 import type {StoredPaths} from '../../files/kind.js'
 import {isSystemPath} from '../compose/types.js'
@@ -61,6 +63,7 @@ export interface Neighbor {
 
 /** The state of the host before a restore. */
 export interface HostState {
+  readonly host?: RemoteHost | undefined
   /** Maps each backed-up path that the restore might replace to its location on the host. */
   readonly targets: ReadonlyMap<string, RestoreLocation>
   readonly neighbors: readonly Neighbor[]
@@ -166,7 +169,7 @@ export function chooseRoots(
     const users = usersOf(canonical(target.path), neighbors, projectFolder && canonical(projectFolder))
     // Nobody can lose data in an empty folder.
     const atRisk = selection.lost.includes(stored) ? [] : users
-    const checked = checkTarget(service, target, state).andThen(() => checkWriters(service, target.path, atRisk))
+    const checked = checkTarget(service, target, state).andThen(() => checkWriters(service, target.path, atRisk, state))
     if (checked.isErr()) return err(checked.error)
     if (users.length > 0) warnings.push(`the restore replaces ${target.path}, which is also used by ${namesOf(users)}`)
   }
@@ -237,7 +240,7 @@ function relevantNeighbors(
 export function checkTarget(
   service: string,
   {detachedVolume, hasPermit, path}: RestoreLocation,
-  {trusted}: Pick<HostState, 'trusted'>,
+  {host, trusted}: Pick<HostState, 'host' | 'trusted'>,
 ): Result<void, Failure> {
   if (!isPlainPath(path) || path === '/' || path.includes(PERMIT)) {
     return fail('refused', `restoring ${service} would replace ${path}, which is not a safe path`, {
@@ -253,17 +256,22 @@ export function checkTarget(
 
   if (!isSensitive(path) || hasPermit || trusted.some((folder) => isWithin(path, folder))) return ok()
 
-  const allow = runOn('host')`mkdir -p ${posix.dirname(path)} && touch ${path + PERMIT}`
+  const allow = runOnHost(host)`mkdir -p ${posix.dirname(path)} && touch ${path + PERMIT}`
   return fail('refused', `the restore would write to ${path}, a system path that ${service} does not currently use`, {
     hint: prose`If the path belongs to ${service}, allow it on the Docker host: ${allow}. To skip it, add it to the exclude setting`,
   })
 }
 
-function checkWriters(service: string, path: string, users: readonly Neighbor[]): Result<void, Failure> {
+function checkWriters(
+  service: string,
+  path: string,
+  users: readonly Neighbor[],
+  {host}: HostState,
+): Result<void, Failure> {
   const writers = users.filter(({isRunning, paths}) => isRunning && paths.some(({isReadOnly}) => !isReadOnly))
   if (writers.length === 0) return ok()
 
-  const stop = runOn('host')`docker stop ${writers.map(({name}) => name)}`
+  const stop = runOnHost(host)`docker stop ${writers.map(({name}) => name)}`
   return fail('refused', `cannot replace ${path}: other running containers write to it (${namesOf(writers)})`, {
     hint: prose`To restore the path for those containers too, first run: ${stop}. To leave it unchanged, add the shared path to the exclude setting of ${service}`,
   })

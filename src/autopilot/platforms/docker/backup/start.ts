@@ -1,7 +1,8 @@
 import {setTimeout as sleep} from 'node:timers/promises'
 import {err, ok, ResultAsync, safeTry} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
+import {prose, type Prose} from '../../../../domain/text/advice.js'
+import {runOnHost} from '../../../core/programs/sudo.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {checkRecreatable} from '../compose/drift.js'
 import {protectedFiles} from '../compose/project-files.js'
@@ -157,7 +158,7 @@ function composeUp(
   if (!hasContainers) return up()
   if (!hasInlineFiles) return up('--no-recreate')
 
-  const hint = prose`Run ${runOn('host')`docker compose up -d --force-recreate`} with the variables that the project was started with.`
+  const hint = prose`Run ${runOnHost(daemon.host)`docker compose up -d --force-recreate`} with the variables that the project was started with.`
   return checkRecreatable(project, daemon.programs)
     .mapErr((failed) => (failed.kind === 'conflict' ? {...failed, hint} : failed))
     .andThen(() => up('--force-recreate'))
@@ -231,7 +232,7 @@ function waitUntilHealthy(
       const isRecovering = containers.some(({health, status}) => status === 'running' && health === 'unhealthy')
       if (problems.some(({state}) => poll >= MAX_POLLS[state === 'failed' && isRecovering ? 'restarting' : state])) {
         return fail('task-failed', notWorking(service, problems.map(({text}) => text).join(', ')), {
-          hint: prose`To see why: ${runOn('host')`docker logs CONTAINER`}. To restore an earlier backup, use --before`,
+          hint: prose`To see why: ${runOnHost(daemon.host)`docker logs CONTAINER`}. To restore an earlier backup, use --before`,
         })
       }
 

@@ -1,10 +1,11 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {prose, runOn} from '../../../../domain/text/advice.js'
+import {prose} from '../../../../domain/text/advice.js'
 import {query} from '../../../core/programs/paths.js'
 import type {Program, Programs} from '../../../core/programs/program.js'
 import {addressOf, type RemoteHost} from '../../../core/programs/remote-host.js'
+import {LOGIN_HOME, runOnHost} from '../../../core/programs/sudo.js'
 import {parseConfig, type ComposeConfig} from './config.js'
 import {DEFAULT_FILES} from './invocations.js'
 import type {ComposeInvocation} from './types.js'
@@ -28,6 +29,9 @@ for file; do
 done`
 
 const CHECKSUM = `for file; do [ ! -f "$file" ] || cksum "$file"; done 2>&1; printf '\\0'`
+
+/** Shell script that prints the variables for Compose under sudo: `~` is the user's home, but Docker's folder is not. */
+const SUDO_VARIABLES = `printf '%s\\0' "HOME=$${LOGIN_HOME}" "DOCKER_CONFIG=\${DOCKER_CONFIG:-$HOME/.docker}"`
 
 /** The result of `docker compose config`. */
 interface Rendering {
@@ -57,18 +61,21 @@ export function runConfig(
     // Cache the result, because Compose takes up to a second to start, and backups and health checks call it
     // repeatedly.
     const key = `compose ${addressOf(host)} ${invocation.name}`
-    const version = JSON.stringify([invocation, containerIds, checksums])
+    const version = JSON.stringify([invocation, containerIds, checksums, host?.sudo])
     const known = programs.memory?.results.get(key) as {version: string; rendering: Rendering} | undefined
     if (known?.version === version) return ok(known.rendering)
 
     const [kind, folderName = '', pwd] = yield* query(PREPARE, ['sh', folder, ...read], host, programs)
     if (kind === '') return notInstalled('Compose', 'docker-compose', host)
 
+    const variables = host?.sudo ? yield* query(SUDO_VARIABLES, ['sh'], host, programs) : []
     const isOld = kind === 'program'
     // The Compose files use $PWD, which originally came from the user's shell. Assume that it was the project folder,
     // as it nearly always is.
-    const setPwd = pwd === undefined ? [] : ['env', `PWD=${folder}`]
-    const compose = [...setPwd, ...(isOld ? ['docker-compose'] : ['docker', 'compose'])]
+    if (pwd !== undefined) variables.push(`PWD=${folder}`)
+
+    const setVariables = variables.length === 0 ? [] : ['env', ...variables]
+    const compose = [...setVariables, ...(isOld ? ['docker-compose'] : ['docker', 'compose'])]
     // Compose v1 always includes the services of all profiles, so it needs no `--profile`.
     const options = optionsOf({...invocation, profiles: isOld ? [] : ['*']})
     const printed = await programs.run({...programOf([...compose, ...options, 'config']), host})
@@ -116,6 +123,6 @@ export function projectNameOf(folderName: string): string {
 /** Always fails with `not-supported`, saying that a program is missing on a host and how to install it. */
 export function notInstalled(program: string, packages: string, host: RemoteHost | undefined): Result<never, Failure> {
   return fail('not-supported', `${program} is not installed on ${host?.destination ?? 'this machine'}`, {
-    hint: prose`Install it, e.g. ${runOn('host')`apt install ${packages.split(' ')}`}`,
+    hint: prose`Install it, e.g. ${runOnHost(host)`apt install ${packages.split(' ')}`}`,
   })
 }

@@ -2,9 +2,10 @@ import {posix} from 'node:path'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {failure, type Failure} from '../../../../domain/failure.js'
-import {prose, runOn} from '../../../../domain/text/advice.js'
+import {prose} from '../../../../domain/text/advice.js'
 import {query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
+import {runOnHost} from '../../../core/programs/sudo.js'
 import {parseDockerJson} from '../containers.js'
 import {parseComposeFile} from './config.js'
 import {filesToRead} from './invocations.js'
@@ -49,10 +50,10 @@ export function checkMounts(project: ComposeProject, mounts: readonly ServiceMou
   return ok()
 }
 
-function refusal({invocation, name}: ComposeProject, change: string): Failure {
+function refusal({host, invocation, name}: ComposeProject, change: string): Failure {
   const envFile = invocation.envFiles.at(-1) ?? posix.join(invocation.folder, '.env')
   return failure('conflict', `refusing to recreate the containers of ${name}: ${change}`, {
-    hint: prose`If the project was started with shell variables, add them to ${envFile}. If the change is intended, apply it once with ${runOn('host')`docker compose up -d`}`,
+    hint: prose`If the project was started with shell variables, add them to ${envFile}. If the change is intended, apply it once with ${runOnHost(host)`docker compose up -d`}`,
   })
 }
 

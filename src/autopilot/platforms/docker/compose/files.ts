@@ -1,10 +1,11 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {prose, runOn} from '../../../../domain/text/advice.js'
+import {prose} from '../../../../domain/text/advice.js'
 import {isWithin, outermost, query, tagged} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
+import {runOnHost} from '../../../core/programs/sudo.js'
 import {readVolumes, type Application, type Volume} from '../application.js'
 import {mountsOf} from '../backup/describe.js'
 import {renderedServices} from '../backup/rendered.js'
@@ -145,7 +146,7 @@ function volumePaths(
     const missing = [...names].filter((name) => !existing.some((volume) => volume.name === name))
     if (missing.length > 0) {
       return fail('not-found', `volume ${missing.join(', ')} does not exist`, {
-        hint: prose`If the Compose project is new, start it once with ${runOn('host')`docker compose up -d`}. If it is not new, the data in the volume is gone`,
+        hint: prose`If the Compose project is new, start it once with ${runOnHost(host)`docker compose up -d`}. If it is not new, the data in the volume is gone`,
       })
     }
 

@@ -1,9 +1,10 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {prose, runOn} from '../../../../domain/text/advice.js'
+import {prose} from '../../../../domain/text/advice.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
+import {runOnHost} from '../../../core/programs/sudo.js'
 import type {Docker} from '../backup/definitions.js'
 import {LABEL} from '../containers.js'
 import {parseComposeFile} from './config.js'
@@ -27,7 +28,7 @@ export function protectedFiles(
 
     const message = `the container ${mount.name} can change its own Compose project, because it can write to ${mount.source}`
     return fail('refused', message, {
-      hint: prose`Check the Compose and env files for changes that are not yours. Keep them outside of that mount, or make it read-only. Then run ${runOn('host')`docker compose up -d`}`,
+      hint: prose`Check the Compose and env files for changes that are not yours. Keep them outside of that mount, or make it read-only. Then run ${runOnHost(host)`docker compose up -d`}`,
     })
   })
 }

@@ -2,10 +2,11 @@ import {posix} from 'node:path'
 import {err, ok, safeTry, type Result} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {homelab, prose, runOn} from '../../../../domain/text/advice.js'
+import {homelab, prose} from '../../../../domain/text/advice.js'
 import {query} from '../../../core/programs/paths.js'
 import type {Program, Programs} from '../../../core/programs/program.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
+import {runOnHost} from '../../../core/programs/sudo.js'
 import {inspectContainers, LABEL, listContainers, withFinishedJobs} from '../containers.js'
 import {notInstalled, optionsOf, programOf, runConfig} from './command.js'
 import {enabledProfiles, mountOverride, servicesOf} from './config.js'
@@ -236,7 +237,7 @@ function withOverride(words: readonly string[], override: string, isOld: boolean
 
 function notFound(paths: readonly string[], host: RemoteHost | undefined): Result<never, Failure> {
   return fail('not-found', `${paths.join(', ')} not found on ${host?.destination ?? 'this machine'}`, {
-    hint: prose`In the config file, set compose to the folder of the project. If its files have moved, start the project once with ${runOn('host')`docker compose up -d`}. If the files are lost: ${homelab`autopilot restore SERVICE --in-place`}`,
+    hint: prose`In the config file, set compose to the folder of the project. If its files have moved, start the project once with ${runOnHost(host)`docker compose up -d`}. If the files are lost: ${homelab`autopilot restore SERVICE --in-place`}`,
   })
 }
 

@@ -2,8 +2,9 @@
 
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {prose, runOn} from '../../../../domain/text/advice.js'
+import {prose} from '../../../../domain/text/advice.js'
 import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
+import {runOnHost} from '../../../core/programs/sudo.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {TEMPORARY} from '../../../core/work-folder.js'
 import {confinedWritersOf} from '../../databases/containers.js'
@@ -74,7 +75,7 @@ function checkNoWriters({host, programs}: Host, folder: string): ResultAsync<voi
     if (writers.length === 0) return ok()
 
     const names = writers.map(({name}) => name)
-    const stop = runOn('host')`docker stop ${names}`
+    const stop = runOnHost(host)`docker stop ${names}`
     return fail('refused', `cannot safely extract files in ${folder} while ${names.join(', ')} can write there`, {
       hint: prose`The host cannot make a private mount with the option nosymfollow, so a container could redirect the files. Run the same command again after: ${stop}`,
     })

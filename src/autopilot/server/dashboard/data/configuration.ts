@@ -1,7 +1,7 @@
 import {Document, isCollection, visit} from 'yaml'
 import {formatSize} from '../../../../domain/text/size.js'
 import {formatDuration} from '../../../../domain/time/duration.js'
-import {addressOf} from '../../../core/programs/remote-host.js'
+import {hostSetting} from '../../../core/programs/remote-host.js'
 import type {Drill} from '../../../core/settings/drill.js'
 import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {withoutLogin} from '../../../core/settings/location.js'
@@ -307,7 +307,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     backup,
     storage,
     max_age: maxAgeMs && time(maxAgeMs),
-    host: host && addressOf(host),
+    host: host && hostSetting(host),
     compose,
     project,
     container,
@@ -352,7 +352,7 @@ function updateOf(update: UpdateSettings): object {
     ...(strategy === 'script' && {command: update.command[0], check: update.check?.[0], undo: update.undo?.[0]}),
     ...(strategy === 'helper-script' && {check: update.check?.[0]}),
     ...(strategy === 'plugin' && {plugin: update.plugin.name}),
-    host: host && addressOf(host),
+    host: host && hostSetting(host),
     snapshot,
     restart,
     backup,

@@ -46,7 +46,10 @@ export function findAgeConflict(
   inventory: Inventory,
 ): ResultAsync<Loss | undefined, Failure> {
   return safeTry(async function* () {
-    const conflict = olderDatabase(subject, split, inventory) ?? (yield* newerDatabase(subject, split, inventory))
+    const conflict =
+      olderDatabase(subject, split, inventory) ??
+      unknownAge(subject, split, inventory) ??
+      (yield* newerDatabase(subject, split, inventory))
     return ok(
       conflict && {...conflict, hint: prose`Decide before the next reboot, which may start it.\n${conflict.hint}`},
     )
@@ -83,6 +86,16 @@ function olderDatabase(subject: Subject, split: Split, inventory: Inventory): Lo
   return {
     problem: `the restored database (${database.name}) is older than the surviving files in ${folder}. The application may ignore or delete ${files}`,
     hint: prose`Copy the newer files to a safe place, so that you can import them again. Then ${startAdvice(subject)}`,
+  }
+}
+
+function unknownAge(subject: Subject, split: Split, {databases}: Inventory): Loss | undefined {
+  const volume = split.detached?.find((path) => isWritten(path, subject))
+  const database = databases.find(({path}) => !isSurviving(path, split))
+  if (volume === undefined || database === undefined || split.restored.length === 0) return undefined
+  return {
+    problem: `${volume} was kept, and may be newer than the restored data. The application may ignore or delete files that its database (${database.name}) does not match`,
+    hint: prose`Copy the newer files of that volume to a safe place, or take a snapshot on the NAS. Then ${startAdvice(subject)}`,
   }
 }
 

@@ -69,9 +69,10 @@ export function hasFolders({drivers}: Autopilot, service: ServiceSettings): bool
  */
 export function judgeSurvivors(subject: Subject, split: Split): Promise<Split> {
   const {autopilot, backup, service} = subject
-  const {moves, survivors, unsaved} = split
+  const {detached = [], moves, survivors, unsaved} = split
   const judged = safeTry(async function* () {
-    const listed = survivors.length + unsaved.length === 0 ? [] : yield* readFileList(autopilot, service, backup)
+    const listed =
+      survivors.length + unsaved.length + detached.length === 0 ? [] : yield* readFileList(autopilot, service, backup)
     const stored = listed.map((file) => comparable(file))
     const databases = storedDatabases(backup, stored)
     const folders = databases.every(({path}) => isSurviving(path, split)) ? survivors : [...survivors, ...unsaved]
@@ -176,7 +177,7 @@ export async function checkSurvivors(
   if (checked.isErr()) return {...notCompared(subject, checked.error), held}
 
   const {loss, manual} = checked.value
-  if (loss === undefined) return {manual: compact([...manual, split.rewound])}
+  if (loss === undefined) return {manual: compact([...manual, split.rewound, ...detachedNotes(subject, split)])}
 
   const stopped = wasStarted ? await kindOf(service).power?.('stop', service, autopilot) : undefined
   if (stopped !== undefined) warnOnFailure(stopped, `stop ${service.name}`, autopilot.installation)
@@ -186,6 +187,15 @@ export async function checkSurvivors(
     isStopped && prose`It stays stopped. To start it with this data: ${homelab`autopilot start ${service.name}`}`
   const ages = split.ageConflict && `Also, ${split.ageConflict.problem}`
   return {problem: loss.problem, hint: joinProse(compact([loss.hint, ages, start]), '\n'), held}
+}
+
+function detachedNotes({backup, service}: Subject, {detached = []}: Split): Note[] {
+  return detached.map((path) => ({
+    subject: service.name,
+    message: `kept ${path} without checking it, because Docker mounts that volume only while it is in use`,
+    hint: prose`Once ${service.name} runs, put back any missing files: ${homelab`autopilot restore ${service.name} --backup ${shortBackupId(backup.id)} --path ${path}`}`,
+    kind: 'warning',
+  }))
 }
 
 function findLoss(

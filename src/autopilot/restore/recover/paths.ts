@@ -5,6 +5,7 @@ import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import {isVolumePath} from '../../core/settings/volumes.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 import {isSystemPath} from '../../platforms/docker/compose/types.js'
 import {movedPath} from './moves.js'
@@ -49,6 +50,13 @@ export function unsavedPaths(subject: ServiceBackup): string[] {
   return dataPaths(service, [...mounts, ...excludedPaths(service)]).filter(
     (path) => isOwn(path) && !stored.includes(path),
   )
+}
+
+/** Returns the volumes that were filesystems of their own. Docker mounts those with `driver_opts` only while in use. */
+export function mountedVolumes({backup}: ServiceBackup): string[] {
+  return includedComponents(backup)
+    .filter(({mountPoint, name}) => mountPoint === name && isVolumePath(name))
+    .map(({name}) => name)
 }
 
 /** True for an `exclude` pattern that names exactly one path. */

@@ -16,7 +16,7 @@ import {innermost} from '../../platforms/files/in-place/tree.js'
 import {locateMounts} from '../../platforms/files/usual-disk.js'
 import {pathsWithData} from './hosts.js'
 import {movedPath, type Moves} from './moves.js'
-import {storedPaths, unsavedPaths, type ServiceBackup} from './paths.js'
+import {mountedVolumes, storedPaths, unsavedPaths, type ServiceBackup} from './paths.js'
 import {isOnSameHost} from './shared.js'
 import type {PlannedService, SharedPath, Split} from './types.js'
 
@@ -57,7 +57,8 @@ export function splitPaths(subject: Subject, options: SplitOptions): ResultAsync
       outdated.includes(innermost(path, new Set(storedPaths(subject))) ?? '')
     const hasSurvived = (path: string): boolean => isOwn(path) && occupied.includes(path) && !isOutdated(path)
     const survivors = paths.filter(hasSurvived)
-    const others = paths.filter((path) => isOwn(path) && !hasSurvived(path))
+    const detached = mountedVolumes(subject).filter((path) => !hasSurvived(path))
+    const others = paths.filter((path) => isOwn(path) && !hasSurvived(path) && !detached.includes(path))
     const candidates = reachable(others, [...survivors, ...shared.map(({path}) => path)])
 
     const {containers, restored} = await chooseRestored(subject, {paths, survivors, candidates})
@@ -67,6 +68,7 @@ export function splitPaths(subject: Subject, options: SplitOptions): ResultAsync
       survivors,
       unsaved: unsaved.filter(hasSurvived),
       excluded: unsaved,
+      ...(detached.length > 0 && {detached}),
       shared: shared.filter(({path}) => paths.includes(path)),
       containers,
       moves,
@@ -87,9 +89,9 @@ export function isSurviving(file: string, {restored, shared, survivors}: Split):
 
 /** Returns the instructions for the restore. Damaged survivors and data of two ages leave the service stopped. */
 export function selectionOf(split: Split, {startsLater}: PlannedService): PathSelection {
-  const {containers, loss, ageConflict, overwritten, restored, shared, survivors} = split
+  const {containers, detached = [], loss, ageConflict, overwritten, restored, shared, survivors} = split
   return {
-    kept: [...survivors, ...shared.map(({path}) => path)],
+    kept: [...survivors, ...detached, ...shared.map(({path}) => path)],
     lost: restored.filter((path) => !overwritten.includes(path)),
     keepsContainers: containers === 'keep' && overwritten.length === 0,
     staysStopped: startsLater === true || loss !== undefined || ageConflict !== undefined,

@@ -48,6 +48,8 @@ export interface Split {
   readonly shared: readonly SharedPath[]
   /** The paths that the service leaves out of its backups. */
   readonly excluded: readonly string[]
+  /** The volumes that Docker mounts from a share or device. They are kept, although their contents are unknown. */
+  readonly detached?: readonly string[]
   /** The excluded paths that have survived. */
   readonly unsaved: readonly string[]
   /** Whether the containers still exist, or are created from the backup or from the surviving Compose files. */

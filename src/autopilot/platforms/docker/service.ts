@@ -8,6 +8,7 @@ import {fileSettings} from '../files/settings.js'
 import {fromFiles, type Found, type ServiceKind} from '../service-kind.js'
 import {readApplication} from './application.js'
 import {localImages} from './backup/describe.js'
+import {lateMounts} from './backup/late-mounts.js'
 import {dockerRestore} from './backup/restore.js'
 import {mountUsage} from './backup/usage.js'
 import {applicationPaths, linkWarnings} from './compose/files.js'
@@ -92,6 +93,7 @@ export const compose: ServiceKind = {
     usage: mountUsage,
     containers: (service, programs) =>
       new ResultAsync(readApplication(service, programs)).map(({containers}) => containers.map(({id}) => id)),
+    hiddenPaths: lateMounts,
     allowsDirectRead: true,
     hookFolder: ({compose: composePath}) => composePath,
     ...dockerRestore(),

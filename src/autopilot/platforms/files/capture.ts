@@ -14,7 +14,7 @@ import {readConsistently, type ConsistentRead} from './consistency/read.js'
 import {databasePlans, withDatabases} from './databases.js'
 import {missingTools} from './file-set/file-set.js'
 import {withHooks} from './hooks.js'
-import type {ServiceFiles} from './kind.js'
+import type {PathProblem, ServiceFiles} from './kind.js'
 import {leftOutComponents} from './left-out.js'
 import {allowsDirectRead, payloadOf, type Overlay} from './packing.js'
 import {checkPaths} from './paths.js'
@@ -58,6 +58,8 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       // A failure must not prevent the backup. Without the usage, a removed volume is reported as a problem.
       const usage = await files.usage?.(service, earlier, programs).unwrapOr(undefined)
       const components = withMounts(yield* componentsOf(selection, roots, previous ?? []), usage?.mounts ?? [])
+      // This comes first, because a backup that restarts the containers would leave their hidden files behind unnoticed.
+      const hidden = (await files.hiddenPaths?.(service, programs).unwrapOr([])) ?? []
       const unreadable = new Map<string, string>()
       const {
         components: databases,
@@ -69,11 +71,12 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       )
       const warnings = (await files.warnings?.(service, programs)) ?? []
       const ignored = await ignoredExclusions(service, selection.paths, programs).unwrapOr([])
+      const problems = [...hidden, ...moved.map((folder) => movedProblem(folder))]
       return ok({
         ...read,
         ...cleanup,
         ...defined({retired: usage?.retired}),
-        components: withUnreadable(withMoved(merged(components, databases), moved), unreadable, selection.paths),
+        components: withUnreadable(withProblems(merged(components, databases), problems), unreadable, selection.paths),
         warnings: [...warnings, ...ignored, ...ofDatabases, ...read.warnings],
       })
     })
@@ -164,16 +167,21 @@ function withMounts(components: readonly Component[], all: readonly ComposeMount
   })
 }
 
-/** Adds a problem to each component in which a folder was moved during the last attempt to read it. */
-function withMoved(components: readonly Component[], moved: readonly string[]): Component[] {
+/** Describes a folder that was moved during the last attempt to read it. */
+function movedProblem(path: string): PathProblem {
+  return {
+    path,
+    problem: `${path} was moved during the backup, so its files may be missing`,
+    remedy: 'Wait until no more folders are being moved',
+  }
+}
+
+/** Gives each component the first problem of a path in it. */
+function withProblems(components: readonly Component[], problems: readonly PathProblem[]): Component[] {
   return components.map((component) => {
-    const folder = moved.find((path) => isWithin(path, component.name))
-    if (folder === undefined || component.leftOut !== undefined || component.problem !== undefined) return component
-    return {
-      ...component,
-      problem: `${folder} was moved during the backup, so its files may be missing`,
-      remedy: 'Wait until no more folders are being moved',
-    }
+    const found = problems.find(({path}) => isWithin(path, component.name))
+    if (found === undefined || component.leftOut !== undefined || component.problem !== undefined) return component
+    return {...component, problem: found.problem, remedy: found.remedy}
   })
 }
 

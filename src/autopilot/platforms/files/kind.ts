@@ -26,6 +26,8 @@ export interface RestoreSteps {
   isRunning?(): ResultAsync<boolean, Failure>
   /** Stops everything that uses the paths to restore. */
   stop(): ResultAsync<void, Failure>
+  /** Starts exactly what `stop` has stopped, after a restore that changed nothing. */
+  resume?(): ResultAsync<unknown, Failure>
   /** Starts the restored service with the configuration from its backup. Returns warnings. */
   start(): ResultAsync<readonly Prose[], Failure>
 }
@@ -67,6 +69,8 @@ export interface ServiceFiles {
   restorable?(service: ServiceSettings, programs: Programs): Promise<Result<readonly string[], Failure>>
   /** Default backup paths that may be empty or disappear without causing a warning. */
   readonly optionalPaths?: readonly string[]
+  /** Returns the paths at which the application sees other files than the backup reads. */
+  hiddenPaths?(service: ServiceSettings, programs: Programs): ResultAsync<readonly PathProblem[], Failure>
   /** Returns what a restore needs besides the files, and the backup does not contain. */
   leftOut?(service: ServiceSettings, programs: Programs): Promise<readonly Component[]>
   /** Tells which Compose services use the paths. `earlier` has the earlier backups, newest first. */
@@ -132,6 +136,8 @@ export interface ServiceFiles {
   stop?(service: ServiceSettings, programs: Programs): Promise<Result<RestoreSteps['start'], Failure>>
   /** Tells whether `stop` has anything to stop. */
   isRunning?(service: ServiceSettings, programs: Programs): ResultAsync<boolean, Failure>
+  /** True if the application cannot use its files without their owners, so that a restore must not go on without. */
+  readonly needsOwners?: boolean
   /** A warning to show before the user confirms a restore in place. */
   readonly inPlaceWarning?: string
   /** Fails if an in-place restore is not possible on this host. */
@@ -139,4 +145,9 @@ export interface ServiceFiles {
   /** Steps that run before and after a restore in place. */
   readonly beforeRestore?: Step
   readonly afterRestore?: Step
+}
+
+/** A problem of the component that contains `path`. */
+export interface PathProblem extends Required<Pick<Component, 'problem' | 'remedy'>> {
+  readonly path: string
 }

@@ -37,6 +37,8 @@ printf '%s\0' "$(id -u)" "$(cat /proc/self/mounts 2>/dev/null)"`
 
 export interface RestoreSite extends Host, Scope {
   readonly service: string
+  /** See `ServiceFiles.needsOwners`. */
+  readonly needsOwners?: boolean | undefined
 }
 
 /** The current metadata of a file on the host that is being restored. */
@@ -245,6 +247,10 @@ function topmost(paths: readonly ByteString[]): ByteString[] {
  * numbers can miss.
  */
 export function mountPointsIn(table: string): ByteString[] {
-  const unescape = (_match: string, octal: string): string => String.fromCodePoint(Number.parseInt(octal, 8))
-  return compact(table.split('\n').map((line) => line.split(' ')[1]?.replaceAll(/\\([0-7]{3})/g, unescape)))
+  return compact(table.split('\n').map((line) => line.split(' ')[1])).map((field) => unescapeOctal(field))
+}
+
+/** Decodes a field of a mount table, in which a space is `\040`. */
+export function unescapeOctal(field: string): string {
+  return field.replaceAll(/\\([0-7]{3})/g, (_match, octal: string) => String.fromCodePoint(Number.parseInt(octal, 8)))
 }

@@ -1,0 +1,104 @@
+/** Finds containers that started before a share was mounted, and so write to the folder below its mount point. */
+
+import {posix} from 'node:path'
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import type {Failure} from '../../../../domain/failure.js'
+import {prose} from '../../../../domain/text/advice.js'
+import {isWithin, query} from '../../../core/programs/paths.js'
+import type {Programs} from '../../../core/programs/program.js'
+import {runOnHost} from '../../../core/programs/sudo.js'
+import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {unescapeOctal} from '../../files/in-place/survey.js'
+import type {PathProblem} from '../../files/kind.js'
+import {readApplication, readVolumes} from '../application.js'
+import {isSystemPath} from '../compose/types.js'
+import {isRunning, mountsOf} from './describe.js'
+
+/**
+ * Shell script that takes a container's ID, and pairs of a mount's source and destination. If the two are different
+ * folders, it prints the real source, the destination, the container's folder in /proc, and the mount tables of the
+ * host and the container. It skips what this login cannot see.
+ */
+const DIFFERING = String.raw`id=$1
+shift
+process=/proc/$(docker container inspect --format '{{.State.Pid}}' "$id")
+# In another PID namespace, that number belongs to another process.
+grep -qsF "$id" "$process/cgroup" "$process/mountinfo" || exit 0
+while [ $# -gt 0 ]; do
+  source=$1 destination=$2
+  shift 2
+  # The dot triggers an automount.
+  [ -d "$source/." ] && [ -d "$process/root$destination" ] || continue
+  [ ! "$source" -ef "$process/root$destination" ] || continue
+  readlink -fz -- "$source"
+  printf '%s\0' "$destination" "$process" "$(cat /proc/self/mountinfo)" "$(cat "$process/mountinfo")"
+done`
+const FIELDS_PER_MOUNT = 5
+
+/** A folder, and the text of /proc/PID/mountinfo of the process that sees it. */
+interface View {
+  readonly path: string
+  readonly table: string
+}
+
+/**
+ * Returns the writable mounts in which a running container sees another folder than its host. Passes on the failures
+ * of `readApplication` and `Programs.run`.
+ */
+export function lateMounts(service: ServiceSettings, programs: Programs): ResultAsync<PathProblem[], Failure> {
+  const {exclude, excludedMounts = [], host} = service
+  const excluded = [...excludedMounts, ...exclude.filter((pattern) => pattern.startsWith('/'))]
+  const isJudged = (path: string): boolean =>
+    !isSystemPath(path) && !excluded.some((folder) => isWithin(path, posix.resolve(folder)))
+  return safeTry(async function* () {
+    const application = yield* await readApplication(service, programs)
+    const volumes = yield* await readVolumes(application, programs)
+    const problems: PathProblem[] = []
+    for (const container of application.containers.filter((candidate) => isRunning(candidate))) {
+      const {id, name} = container
+      const mounts = mountsOf(container, volumes).filter(({isReadOnly, source}) => !isReadOnly && isJudged(source))
+      const pairs = mounts.flatMap(({destination, source}) => [source, destination])
+      const records = pairs.length === 0 ? [] : yield* query(DIFFERING, ['sh', id, ...pairs], host, programs)
+      while (records.length > 0) {
+        const [path = '', destination = '', process, table = '', inner = ''] = records.splice(0, FIELDS_PER_MOUNT)
+        if (!isJudged(path) || !isOtherFolder({path, table}, {path: destination, table: inner})) continue
+
+        // `docker cp` would mount the source again, and so copy the wrong folder.
+        const archive = `${name}${destination.replaceAll('/', '-')}.tar`
+        const save = runOnHost(host)`tar -cf ${archive} -C ${`${process}/root${destination}`} .`
+        const restart = runOnHost(host)`docker restart ${name}`
+        problems.push({
+          path,
+          problem: `${name} writes to a hidden folder, because it started before ${path} was mounted or replaced`,
+          remedy: prose`First save its files on the host: ${save}. Then run: ${restart}. Add the saved files to the application again`,
+        })
+      }
+    }
+
+    return ok(problems)
+  })
+}
+
+/** True if the mount tables confirm that two folders differ. A remount of a share changes only its device numbers. */
+export function isOtherFolder(onHost: View, inContainer: View): boolean {
+  const [outer, inner] = [originOf(onHost), originOf(inContainer)]
+  return outer !== undefined && inner?.mountPoint === inContainer.path && inner.origin !== outer.origin
+}
+
+/** Returns a folder's mount point, and its `origin`: the type, source and path of its filesystem. See proc(5). */
+function originOf({path, table}: View): {mountPoint: string; origin: string} | undefined {
+  let found: ReturnType<typeof originOf>
+  for (const line of table.split('\n')) {
+    const fields = line.split(' ').map((field) => unescapeOctal(field))
+    const [root = '', mountPoint] = fields.slice(3)
+    if (mountPoint === undefined || !isWithin(path, mountPoint)) continue
+    if (found !== undefined && found.mountPoint.length > mountPoint.length) continue
+
+    const [type, source = ''] = fields.slice(fields.indexOf('-') + 1)
+    // NFS shows a subfolder in the source instead of the root. A deleted folder holds no files that a backup could miss.
+    const location = posix.join('/', source, root.replace(/\/\/deleted$/, ''), posix.relative(mountPoint, path), '.')
+    found = {mountPoint, origin: `${type} ${location}`}
+  }
+
+  return found
+}

@@ -15,6 +15,7 @@ const PACKAGES = {
   '/usr/share/gocode/src/github.com/vmware/govmomi': 'golang-github-vmware-govmomi-dev',
   'ansible-playbook': 'ansible-core',
   'apt-ftparchive': 'apt-utils',
+  bindfs: 'bindfs',
   busybox: 'busybox-static',
   bzip2: 'bzip2',
   caddy: 'caddy',

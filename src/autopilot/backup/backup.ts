@@ -27,7 +27,7 @@ import {newestIntact} from './lookup.js'
 import {servicesSharingFiles} from './overlap.js'
 import {protectedRuns, protectionSummary, saveProtections} from './protections.js'
 import {expiredAt, maintainPools, maintainUnlessPooled, type Maintenance} from './prune.js'
-import {reviewRestoreAccess} from './restore-access.js'
+import {reviewOwners, reviewRestoreAccess} from './restore-access.js'
 import {ScanBatch, scanTarget} from './scan.js'
 import {recordStored, storeReplica, type StoreOptions} from './store.js'
 import {didNotFit, storeInTurn} from './turns.js'
@@ -229,6 +229,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
       const isResumed = before.state !== 'planned'
       const made: NewBackup = finished ?? (yield* makeBackup(autopilot, target, {run, force, isResumed, stopWarning}))
       const {receipt} = made
+      await reviewOwners(autopilot, service)
       const maintenance = await maintainUnlessPooled(autopilot, {target, time: receipt.time})
       if (made.cleanupFailure !== undefined) {
         return err(stillStoppedFailure(service.name, receipt.id, made.cleanupFailure))

@@ -36,6 +36,7 @@ const TITLES: Readonly<Record<FindingCode, (noun: 'backup' | 'copy') => string>>
   'low-space': () => 'not enough space',
   'not-immutable': () => 'copies are not protected from deletion',
   'not-restorable': () => 'guests cannot be restored with the current credentials',
+  'owners-not-restorable': () => 'files cannot be restored with their owners',
   'pool-hidden': () => 'the autopilot cannot see the members of a pool',
   'prune-failed': (noun) => `old ${plural(noun)} not deleted`,
   'replica-damaged': (noun) => `damaged ${noun}`,
@@ -142,8 +143,10 @@ function eventOf({audit, code, severity}: StoredFinding): ProblemEvent {
 /** Returns how urgent a finding is. It is critical only if data is at risk now. */
 function severityOf({audit, destination, isCritical, code, severity}: StoredFinding): Severity {
   if (severity !== 'problem') return isCritical ? 'critical' : 'warning'
+
   // A guest without a job and missing permissions are gaps in the setup, and no reason to wake anybody.
-  if (audit?.code === 'no-job' || ['access-missing', 'not-restorable', 'pool-hidden'].includes(code)) return 'warning'
+  const gaps = ['access-missing', 'not-restorable', 'owners-not-restorable', 'pool-hidden']
+  if (audit?.code === 'no-job' || gaps.includes(code)) return 'warning'
   // If a copy has a problem, the primary destination still has the backup.
   return destination === undefined ? 'critical' : 'warning'
 }

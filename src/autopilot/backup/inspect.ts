@@ -13,6 +13,7 @@ import {isInCluster, targetsOf} from '../core/settings/target.js'
 import {
   FINDING_CODES,
   type FileEntry,
+  type FindingCode,
   type Hold,
   type Label,
   type Receipt,
@@ -45,6 +46,7 @@ export const CONTENT_FINDINGS = FINDING_CODES.filter(
       'low-space',
       'not-immutable',
       'not-restorable',
+      'owners-not-restorable',
       'prune-failed',
       'shared-disk',
       'storage-setting',
@@ -52,6 +54,11 @@ export const CONTENT_FINDINGS = FINDING_CODES.filter(
       'test-unconfirmed',
     ].includes(kind),
 )
+
+/** True for a problem that keeps a new backup from bringing its service back. */
+export function endangersRestore(code: FindingCode, severity: string): boolean {
+  return severity === 'problem' && (CONTENT_FINDINGS.includes(code) || code === 'owners-not-restorable')
+}
 
 /**
  * How many earlier backups or copies to try when looking for a readable file list. Each attempt might read a whole

@@ -1,7 +1,11 @@
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
+import type {RestoreObstacle} from '../core/drivers/restorer.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
 import {primaryTarget} from '../core/settings/target.js'
 import type {FindingDraft} from '../core/state/catalog-records.js'
 import {ALL_SERVICES} from './catalog/findings.js'
+import {quotedPath} from './changes/wording.js'
 import {reportFindings} from './findings.js'
 
 /**
@@ -40,4 +44,35 @@ export async function reviewRestoreAccess(autopilot: Autopilot): Promise<void> {
     advice: 'Allow SSH as root to the nodes, or log in as root@pam with a password',
   }
   reportFindings(autopilot, {service: ALL_SERVICES, codes: ['not-restorable']}, blocked.length === 0 ? [] : [draft])
+}
+
+/**
+ * Reports a login that cannot restore the owners of an application's files, and never fails. The backup itself is
+ * complete, so the finding is not stored with it, and never sends a restore to an older one.
+ */
+export async function reviewOwners(autopilot: Autopilot, service: ServiceSettings): Promise<void> {
+  const obstacles = await autopilot.drivers.source(service).obstacles?.('owners').unwrapOr(undefined)
+  if (obstacles === undefined || autopilot.signal.aborted) return
+
+  const drafts = obstacles.slice(0, 1).map((obstacle) => ownersFinding(obstacle, service))
+  reportFindings(autopilot, {service: service.name, codes: ['owners-not-restorable']}, drafts)
+}
+
+function ownersFinding({advice, isRootless, path, reason}: RestoreObstacle, {name}: ServiceSettings): FindingDraft {
+  const finding = {code: 'owners-not-restorable', subject: ''} as const
+  if (isRootless) {
+    return {
+      ...finding,
+      severity: 'warning',
+      message: `with rootless Docker, a restore gives all files in ${quotedPath(path)} to the login's user`,
+      advice: 'After a restore, change their owners from inside a container',
+    }
+  }
+
+  return {
+    ...finding,
+    severity: 'problem',
+    message: `${quotedPath(path)} could not be restored, because ${reason}`,
+    advice: prose`${advice}. Then run: ${homelab`autopilot backup run ${name}`}`,
+  }
 }

@@ -4,7 +4,7 @@ import {ignoreFailure} from '../../domain/minor-failure.js'
 import {homelab, prose, type Advice} from '../../domain/text/advice.js'
 import {BackupRuns} from '../backup/backup.js'
 import {isTrusted, shortBackupId} from '../backup/catalog/selection.js'
-import {CONTENT_FINDINGS} from '../backup/inspect.js'
+import {endangersRestore} from '../backup/inspect.js'
 import {knownBackups} from '../backup/lookup.js'
 import {RestoreRuns} from '../backup/restore.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -62,7 +62,7 @@ export class UpdateBackups {
 
     const problems = catalog
       .openFindings(name)
-      .filter(({code, severity}) => severity === 'problem' && CONTENT_FINDINGS.includes(code))
+      .filter(({code, severity}) => endangersRestore(code, severity))
       .map(({message}) => message)
     const backup = this.find(parent, service)
     if (backup !== undefined && problems.length === 0) return restorable.map(() => backup)

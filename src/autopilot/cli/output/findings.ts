@@ -13,7 +13,7 @@ import {
 } from '../../backup/catalog/status.js'
 import {CopyRuns} from '../../backup/copy.js'
 import {spaceWarning, type DestinationForecast} from '../../backup/forecast.js'
-import {CONTENT_FINDINGS} from '../../backup/inspect.js'
+import {endangersRestore} from '../../backup/inspect.js'
 import {bundleNotes, exportNotes} from '../../backup/recovery-bundle.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {UncoveredData} from '../../core/drivers/source.js'
@@ -113,7 +113,7 @@ function notTestableLines(services: readonly ServiceStatus[]): Prose[] {
 export function withProblems({results, run}: RunResult<ServiceResult>): RunResult<ServiceResult> {
   const judged = results.map((result) => {
     const open = result.ok ? (result.value.findings ?? []) : []
-    const problems = open.filter(({kind, severity}) => severity === 'problem' && CONTENT_FINDINGS.includes(kind))
+    const problems = open.filter(({kind, severity}) => endangersRestore(kind, severity))
     if (!result.ok || problems.length === 0) return result
 
     const {backup, findings, service} = result.value

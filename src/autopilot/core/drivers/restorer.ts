@@ -28,6 +28,11 @@ export interface Restorer {
   /** Finds the paths that other applications write to, among those of a backup. Default: the service's current paths. */
   sharedPaths?(backup?: Backup): ResultAsync<readonly SharedPath[], Failure>
   /**
+   * Finds the folders to which a restore could not write, by creating and deleting a file there.
+   * @param scope `owners` checks only whether a login other than root could restore the owners of the files
+   */
+  obstacles?(scope: 'all' | 'owners'): ResultAsync<readonly RestoreObstacle[], Failure>
+  /**
    * Boots backups in isolation for restore tests. If absent, a restore test only restores to a folder and compares the
    * files.
    */
@@ -48,6 +53,16 @@ export interface SharedPath {
   readonly writers: readonly string[]
   /** The file or data directory of a database that the service has there. */
   readonly database?: string | undefined
+}
+
+/** A folder in which a restore cannot create files, or cannot give them their owners. */
+export interface RestoreObstacle {
+  readonly path: string
+  /** A clause, such as `this login cannot create files`. */
+  readonly reason: string
+  readonly advice: Prose
+  /** True for a user with rootless Docker, whose restores go ahead without owners. */
+  readonly isRootless: boolean
 }
 
 export interface RestoreCapabilities {

@@ -196,6 +196,7 @@ export const FINDING_CODES = [
   'data-uncovered',
   // Problems with the permissions that a restore needs.
   'not-restorable',
+  'owners-not-restorable',
   'access-missing',
   // Problems with exporting the cluster's configuration.
   'export-failed',

@@ -3,6 +3,7 @@ import type {Source} from '../../core/drivers/source.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {fileCapturer} from './capture.js'
 import type {ServiceFiles} from './kind.js'
+import {findRestoreObstacles} from './restorability.js'
 import {fileRestorer} from './restore-files.js'
 import {findSharedPaths} from './shared-paths.js'
 import {surveyFiles} from './survey.js'
@@ -14,6 +15,7 @@ export function fileSource(service: ServiceSettings, files: ServiceFiles, autopi
     ...fileCapturer(service, files, autopilot),
     ...fileRestorer(service, files, autopilot),
     sharedPaths: (backup) => findSharedPaths({service, files, autopilot}, backup),
+    obstacles: (scope) => findRestoreObstacles({service, files, autopilot}, scope),
     ...(canSurvey && {survey: () => surveyFiles(service, files, autopilot)}),
   }
 }

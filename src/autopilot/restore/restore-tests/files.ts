@@ -52,8 +52,19 @@ export function testInFolder(trial: RunningTest): ResultAsync<TestProof, Failure
     const plan = yield* planTest(trial).mapErr((failed) => inPhase('restore', failed))
     const tested = await (host === undefined ? testLocally(trial, plan) : testOnHost(trial, plan, host))
     if (tested.isOk() || !isNotTestable(tested.error)) endUnconfirmed(autopilot, service.name)
+    if (tested.isOk()) await warnOfObstacles(trial)
     return tested
   })
+}
+
+/** A test restores into a folder of its own, which proves nothing about the folders that a real restore writes to. */
+async function warnOfObstacles({autopilot, service, warn}: RunningTest): Promise<void> {
+  // The host may be lost, and its backup is still worth testing.
+  const obstacles = (await autopilot.drivers.source(service).obstacles?.('all').unwrapOr([])) ?? []
+  for (const {advice, isRootless, path: folder, reason} of obstacles) {
+    const obstacle = `a restore to ${folder} would ${isRootless ? 'lose owners' : 'fail'}, because ${reason}`
+    warn(isRootless ? obstacle : prose`${obstacle}. ${advice}`)
+  }
 }
 
 function planTest(trial: RunningTest): ResultAsync<TestPlan, Failure> {

@@ -29,6 +29,7 @@ import {isPlainPath, readRecord, storedPathOf, type ApplicationRecord} from './r
 import {candidatePaths, checkTarget, chooseRoots, IN_VOLUME, isSensitive, PERMIT, type Roots} from './roots.js'
 import {readSharing} from './sharing.js'
 import {rebuildImage, startApplication} from './start.js'
+import {resumeContainers, stopContainers} from './stop.js'
 
 /**
  * Shell script that marks each path as being restored, by creating the file `PATH.homelab-restore` next to it. After an
@@ -98,10 +99,11 @@ type PrepareCreation = (
  */
 export function dockerRestore(
   prepareCreation: PrepareCreation = () => okAsync(recreateContainers),
-): Pick<ServiceFiles, 'describe' | 'prepareRestore' | 'previewRestore' | 'sharing'> {
+): Pick<ServiceFiles, 'describe' | 'needsOwners' | 'prepareRestore' | 'previewRestore' | 'sharing'> {
   return {
     describe: describeApplication,
     sharing: readSharing,
+    needsOwners: true,
     previewRestore(this: ServiceFiles, service, {components, selection, storedPaths}, programs) {
       return preview({service, programs, host: service.host, files: this, selection}, storedPaths, components)
     },
@@ -185,9 +187,11 @@ function prepare(
       return images.get(id) ?? (stored && container ? () => rebuildImage(container, restoring, context) : id)
     }
 
+    const stopped: Container[] = []
+    const resume = () => resumeContainers(stopped, {host, programs: programs.uninterruptible()})
     const stop = (): ResultAsync<void, Failure> =>
       safeTry(async function* () {
-        yield* stopContainers(record, context)
+        yield* stopContainers(record, context, stopped)
         yield* query(CREATE_PERMITS, ['sh', ...permits], host, programs)
         return ok()
       })
@@ -211,7 +215,7 @@ function prepare(
       })
     const hasRunningMember = (): ResultAsync<boolean, Failure> =>
       membersOf(record, context).map((current) => current.some((container) => isRunning(container)))
-    return ok({roots, kept, imageOf, isRunning: hasRunningMember, stop, start})
+    return ok({roots, kept, imageOf, isRunning: hasRunningMember, stop, resume, start})
   })
 }
 
@@ -392,22 +396,5 @@ function obtainImages(
     }
 
     return ok({images, substitutes})
-  })
-}
-
-function stopContainers(record: ApplicationRecord, daemon: Docker): ResultAsync<void, Failure> {
-  return safeTry(async function* () {
-    // Stop the containers repeatedly, because a management container may restart the others while they are being
-    // stopped.
-    for (let attempt = 0; attempt < 3; attempt++) {
-      const running = (yield* membersOf(record, daemon)).filter((container) => isRunning(container))
-      if (running.length === 0) return ok()
-
-      yield* docker(['stop', ...running.map(({id}) => id)], daemon)
-    }
-
-    return fail('conflict', 'the containers keep starting again after they are stopped for the restore', {
-      hint: 'Stop the program that restarts the containers, such as a systemd unit, then run the same command again',
-    })
   })
 }

@@ -7,28 +7,33 @@ import {ARCHIVE_END, encodeHeader, type TarEntry} from '../../../core/programs/t
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {unpackingProgram} from '../../../core/programs/tar.js'
 import {privateFile, unpack, withHostFolder} from './contents.js'
-import {queryScript, quote, quoteName, runScript} from './host.js'
+import {queryScript, quote, quoteName} from './host.js'
 import {listHost, type LiveFile, type RestoreSite} from './survey.js'
 import {copyString, parentOf, type DesiredFile, type Tree} from './tree.js'
 
 /** The setuid and setgid bits of a mode. `chown` clears them. */
 export const SET_ID_BITS = 0o6000
 
+export function hasOwnerAndMode(wanted: DesiredFile, file: LiveFile): boolean {
+  return wanted.mode === file.mode && wanted.uid === file.uid && wanted.gid === file.gid
+}
+
 export function hasAttributes(wanted: DesiredFile, file: LiveFile): boolean {
-  return wanted.mode === file.mode && wanted.uid === file.uid && wanted.gid === file.gid && wanted.mtime === file.mtime
+  return hasOwnerAndMode(wanted, file) && wanted.mtime === file.mtime
 }
 
 /**
  * Sets the owner, mode and modification time of each restored file. As with tar, owners are restored only when running
- * as root. Returns the failures of `runCommand`.
+ * as root. If the site `needsOwners`, another login restores what it may, which is its own groups. Returns a warning
+ * about times that cannot be set, or the failures of `runCommand`.
  */
-export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolean): ResultAsync<void, Failure> {
+export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolean): ResultAsync<string[], Failure> {
   const fixes: {path: ByteString; hasOwner: boolean; hasMode: boolean; hasTime: boolean}[] = []
   function onFile({gid, mode, mtime, path, type, uid}: LiveFile): void {
     const wanted = tree.get(path)
     if (wanted?.mode === undefined || wanted.type !== type) return
 
-    const hasOwner = !isSuperuser || (wanted.uid === uid && wanted.gid === gid)
+    const hasOwner = !(isSuperuser || site.needsOwners) || (wanted.uid === uid && wanted.gid === gid)
     const losesSetId = !hasOwner && (mode & SET_ID_BITS) !== 0
     // Opening a FIFO or a device is not safe, so `compare` replaces one whose mode differs.
     const hasMode = !['directory', 'file'].includes(type) || (wanted.mode === mode && !losesSetId)
@@ -43,15 +48,22 @@ export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolea
       const {gid, mode, mtime, uid} = tree.get(path)!
       const name = quoteName(path)
       yield `enter ${quote(parentOf(path))}`
-      if (!hasOwner) yield `chown -h +${uid}:+${gid} ${name}`
+      if (!hasOwner) yield `chown -h +${uid}:+${gid} ${name}${isSuperuser ? '' : ' 2>/dev/null || :'}`
       // Pad the mode with leading zeros. With fewer digits, chmod keeps the setgid bit of a directory.
       if (!hasMode) yield `set_mode ${name} ${mode!.toString(8).padStart(5, '0')}`
-      if (!hasTime) yield `touch -c -h -m -d ${quote(`@${mtime}`)} ${name}`
+      if (!hasTime) yield `touch -c -h -m -d ${quote(`@${mtime}`)} ${name} || printf '%s\\0' ${quote(path)}`
     }
   }
 
   const action = `set the owners, modes and times of the files of ${site.service}`
-  return listHost(site, onFile).andThen(() => (fixes.length === 0 ? ok() : runScript(site, action, commands())))
+  return safeTry(async function* () {
+    yield* listHost(site, onFile)
+    const undated = fixes.length === 0 ? [] : yield* queryScript(site, action, commands())
+    if (undated.length === 0) return ok([])
+    return ok([
+      `cannot set the modification time of ${counted(undated.length, 'path')}, such as ${toText(undated[0]!)}`,
+    ])
+  })
 }
 
 /**

@@ -3,6 +3,7 @@ import {dictionary} from '../../../../domain/dictionary.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {collecting} from '../../../core/programs/garbage.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
+import {hasOwnerAndMode} from './attributes.js'
 import {quote, runCommand} from './host.js'
 import {checkMovable, survey, type LiveFile, type RestoreSite, type Survey} from './survey.js'
 import {databaseOf, copyString, parentOf, shortChecksum, type Tree, type DesiredFile} from './tree.js'
@@ -20,6 +21,8 @@ export interface Changes extends Survey {
   readonly displaced: readonly ByteString[]
   /** The paths that the restore has to extract from the backup. */
   readonly incoming: readonly ByteString[]
+  /** The existing paths whose owner or mode differs from the backup. */
+  readonly adjusted: readonly ByteString[]
   /** The paths to extract with all their contents, if some contents of `incoming` must stay in the backup. */
   readonly extracted?: readonly ByteString[]
   readonly warnings: readonly string[]
@@ -27,8 +30,8 @@ export interface Changes extends Survey {
 
 interface CompareOptions {
   /**
-   * True to compare file contents with the backup. If false, files of the same size count as unchanged, so some changes
-   * may be missed.
+   * True to compare the contents of all files with the backup. If false, files of the same size and time count as
+   * unchanged, so some changes may be missed.
    */
   readonly readsContents: boolean
   readonly onFile?: (file: LiveFile) => void
@@ -58,16 +61,21 @@ export function compare(
     if (file.type !== 'file' && file.type !== 'symlink' && wanted.mode !== file.mode) return false
     // Replace a hard-linked file instead of changing its owner or mode, because its other names may be outside the
     // service.
-    if (file.links > 1 && (wanted.uid !== file.uid || wanted.gid !== file.gid || wanted.mode !== file.mode)) {
-      return false
-    }
-
+    if (file.links > 1 && !hasOwnerAndMode(wanted, file)) return false
     return hasSameLinks(wanted, file)
   }
 
   return safeTry(async function* () {
-    const found = yield* survey(site, tree, matches, onFile)
-    if (readsContents) yield* compareContents(site, tree)
+    const touched = new Set<DesiredFile>()
+    const adjusted: ByteString[] = []
+    const found = yield* survey(site, tree, matches, (file) => {
+      const wanted = tree.get(file.path)
+      if (wanted?.mode !== undefined && !hasOwnerAndMode(wanted, file)) adjusted.push(copyString(file.path))
+      if (wanted !== undefined && !readsContents && wanted.mtime !== file.mtime) touched.add(wanted)
+
+      onFile?.(file)
+    })
+    yield* compareContents(site, tree, (wanted) => readsContents || touched.has(wanted))
 
     replaceDatabases(tree, found.extras)
     replaceLinkGroups(tree)
@@ -86,7 +94,7 @@ export function compare(
 
     const replaced = incoming.filter((path) => tree.get(path)!.state === 'different')
     yield* checkMovable(replaced, found)
-    return ok({...found, displaced: [...found.extras, ...replaced], incoming, warnings})
+    return ok({...found, displaced: [...found.extras, ...replaced], incoming, adjusted, warnings})
   })
 }
 
@@ -99,10 +107,14 @@ function isSameTarget(stored: ByteString | undefined, present: ByteString): bool
 }
 
 /** Compares file contents by checksums that the host computes, so that no contents cross the network. */
-function compareContents(site: RestoreSite, tree: Tree): ResultAsync<void, Failure> {
+function compareContents(
+  site: RestoreSite,
+  tree: Tree,
+  isRead: (file: DesiredFile) => boolean,
+): ResultAsync<void, Failure> {
   const candidates: ByteString[] = []
   for (const [path, wanted] of tree) {
-    if (wanted.state !== 'same' || wanted.type !== 'file' || wanted.size === 0) continue
+    if (wanted.state !== 'same' || wanted.type !== 'file' || wanted.size === 0 || !isRead(wanted)) continue
 
     wanted.state = 'different'
     candidates.push(path)

@@ -11,6 +11,7 @@ import {checkSpace, discardStaged, stage} from './staging.js'
 import {displacementBase, type LiveFile, type RestoreSite} from './survey.js'
 import {createDisplacedFolders, displacedPath, swap} from './swap.js'
 import {copyString} from './tree.js'
+import {checkWritable} from './write-trial.js'
 
 /** Safety margin for a possible difference between the clocks of this machine and the remote host. */
 const CLOCK_MARGIN_MS = 3_600_000
@@ -37,7 +38,8 @@ export function checkRestore({
   return safeTry(async function* () {
     const changes = yield* compare(site, tree, {readsContents: false})
     yield* discardStaged(site, changes)
-    return checkSpace(site, tree, changes)
+    yield* checkSpace(site, tree, changes)
+    return checkWritable(site, tree, changes)
   })
 }
 
@@ -74,6 +76,7 @@ export function restoreExactly(restore: ExactRestore): ResultAsync<string[], Fai
       safeTry(async function* () {
         yield* discardStaged(site, changes)
         yield* checkSpace(site, tree, changes)
+        yield* checkWritable(site, tree, changes)
         const staged = yield* stage(site, source, placement, changes)
         const stores = yield* createDisplacedFolders(site, changes, {id, displaced})
         const moves = displaced.map(
@@ -85,8 +88,8 @@ export function restoreExactly(restore: ExactRestore): ResultAsync<string[], Fai
     const hasChanges = displaced.length + incoming.length + site.dataDirectories.length > 0 || hasOtherAttributes
     yield* withCleanup(hasChanges ? replace() : okAsync(), async () => discardStaged(site, changes))
 
-    yield* setAttributes(site, tree, changes.isSuperuser)
+    const undated = yield* setAttributes(site, tree, changes.isSuperuser)
     const kept = withExtended.filter((path) => tree.get(path)?.state === 'same')
-    return ok([...changes.warnings, ...(yield* setExtendedAttributes(site, tree, kept))])
+    return ok([...changes.warnings, ...undated, ...(yield* setExtendedAttributes(site, tree, kept))])
   })
 }

@@ -29,6 +29,7 @@ import {OccupiedStores} from './stores.js'
 import {survey, type RestoreSite, type Survey} from './survey.js'
 import {moveIntoGaps} from './swap.js'
 import {databaseOf, innermost, parentOf, storedPath, upwardsFrom, type Tree} from './tree.js'
+import {checkWritable} from './write-trial.js'
 
 /** Shell function that prints its argument if nothing exists at that path, or only an empty directory. */
 const IF_GONE = String.raw`if_gone() {
@@ -153,20 +154,26 @@ function fillGaps(
     const {tree} = placement
     const incoming = [...wanted].filter((path) => !wanted.has(parentOf(path)))
     const extracted = markForExtraction(tree, wanted)
-    const changes = {...found, displaced: [], incoming, extracted, warnings: []}
+    const changes = {...found, adjusted: [], displaced: [], incoming, extracted, warnings: []}
     const moved = safeTry(async function* () {
       yield* discardStaged(site, found)
       yield* checkSpace(site, tree, changes)
+      yield* checkWritable(site, tree, changes)
       const staged = yield* stage(site, source, placement, changes)
       return moveIntoGaps(site, staged)
     })
     const taken = new Set(yield* withCleanup(moved, async () => discardStaged(site, found)))
 
     const restored = new Set([...wanted].filter((path) => innermost(path, taken) === undefined))
-    // Read-only directories were made writable for the move.
-    const directories: Tree = new Map()
-    for (const [path, file] of tree) if (file.type === 'directory' && restored.has(path)) directories.set(path, file)
-    if (directories.size > 0) yield* setAttributes(site, directories, found.isSuperuser)
+    // Read-only directories were made writable for the move. Without root, the files also lack their groups.
+    const lacksGroups = site.needsOwners === true && !found.isSuperuser
+    const unfinished: Tree = new Map()
+    for (const [path, file] of tree) {
+      if (restored.has(path) && (file.type === 'directory' || lacksGroups)) unfinished.set(path, file)
+    }
+
+    const undated = unfinished.size === 0 ? [] : yield* setAttributes(site, unfinished, found.isSuperuser)
+    for (const warning of undated) autopilot.installation.onWarning?.(warning)
 
     const problems = [...taken]
       .filter((path) => tree.get(path)!.type === 'directory')

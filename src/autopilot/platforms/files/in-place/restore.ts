@@ -97,7 +97,8 @@ function restore(
     const kept = selection?.kept.filter((path) => paths.some((root) => isWithin(path, root)))
     const attempt = {id, backup, part, paths, kept}
     const description = metadata && (await describeService(context))
-    const stores = (await journal.interrupted().unwrapOr([])).flatMap((earlier) => earlier.stores)
+    const unfinished = await journal.interrupted().unwrapOr([])
+    const stores = unfinished.flatMap((earlier) => earlier.stores)
     const warnings: Prose[] = [...skipped]
     let canUndo = stores.length > 0
     let hasChanged = false
@@ -148,7 +149,10 @@ function restore(
     const start = (): ResultAsync<readonly Prose[], Failure> =>
       steps.start().andThrough(() => (startsServers && databases ? databases.waitForServers() : okAsync()))
     const restored = await (loadsFirst ? loading.load() : okAsync()).andThen(() =>
-      whileStopped(name, {...steps, start}, replace, () => hasChanged),
+      whileStopped(name, {...steps, start}, replace, {
+        hasChanged: () => hasChanged,
+        isUnfinished: unfinished.length > 0,
+      }),
     )
     if (restored.isErr()) {
       warnOnFailure(await loading.discard(), `delete the temporary database folders of ${name}`, autopilot.installation)

@@ -130,6 +130,7 @@ export function siteOf(
       host,
       programs,
       service: name,
+      needsOwners: files.needsOwners,
       roots,
       exclude,
       protectedPaths: [...protectedPaths],

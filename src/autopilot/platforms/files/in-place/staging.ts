@@ -33,7 +33,7 @@ export const SPACE = String.raw`space() {
 }`
 
 /** Shell function that deletes the staged files of a service, and their parent folder if it is then empty. */
-const DISCARD = `discard() {
+export const DISCARD = `discard() {
   try_enter "$1" 2>/dev/null || return 0
   remove "./$2"
   cd -P ..

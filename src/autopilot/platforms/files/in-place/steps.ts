@@ -94,6 +94,7 @@ export function stepsOf(
     lost: selection.lost,
     stopsService,
     stop,
+    resume: () => start(),
     start: () => (selection.staysStopped ? okAsync([]) : start()),
   }))
 }
@@ -108,25 +109,31 @@ export async function stopsRunningService({autopilot, files, service}: Context, 
 
 /**
  * Stops a service, runs the restore (`work`), and starts the service again. If the restore fails, returns a
- * `RestoreFailure` and leaves the service stopped. Starting it could run the wrong application version on the data.
+ * `RestoreFailure`. The service then starts again only if its data is as before, and not half restored.
+ * @param state `isUnfinished` is true if an earlier restore has not completed
  */
 export function whileStopped<T>(
   service: string,
   steps: Steps,
   work: () => ResultAsync<T, Failure>,
-  hasChanged: () => boolean,
+  {hasChanged, isUnfinished}: {readonly hasChanged: () => boolean; readonly isUnfinished: boolean},
 ): ResultAsync<{readonly value: T; readonly warnings: readonly Prose[]}, Failure> {
-  function explain(failed: Failure): RestoreFailure {
+  async function recover(failed: Failure): Promise<RestoreFailure> {
     if (hasChanged()) return {...failed, isPartial: true}
     if (!steps.stopsService) return failed
 
-    const stopped = prose`No file was changed, but ${service} is stopped. To start it: ${homelab`autopilot start ${service}`}`
+    const resumed = isUnfinished ? undefined : await steps.resume?.()
+    if (resumed?.isOk()) return failed
+
+    const stopped = isUnfinished
+      ? `${service} stays stopped, because an earlier restore is unfinished. Complete that restore, or undo it`
+      : prose`No file was changed, but ${service} is stopped. To start it: ${homelab`autopilot start ${service}`}`
     return {...failed, hint: failed.hint === undefined ? stopped : prose`${failed.hint}\n${stopped}`}
   }
 
   return safeTry(async function* () {
-    yield* inPhase('stopping', () => steps.stop())
-    const value = yield* work().mapErr(explain)
+    yield* inPhase('stopping', () => steps.stop()).mapErr(recover)
+    const value = yield* work().mapErr(recover)
     const started = await inPhase('starting', () => steps.start())
     return started.isOk() ? ok({value, warnings: started.value}) : err({...started.error, isPartial: true})
   })

@@ -1,6 +1,7 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {ignoreFailure} from '../../../../domain/minor-failure.js'
+import type {Prose} from '../../../../domain/text/advice.js'
 import {withCleanup} from '../../../core/drivers/payload.js'
 import type {UndoableRestore} from '../../../core/drivers/restorer.js'
 import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
@@ -74,6 +75,7 @@ export function undoRestore(context: Context, id: string): ResultAsync<RestoreEf
 
     const site = siteOf(context, first)
     const stores: ByteString[] = []
+    const warnings: Prose[] = []
     let hasChanged = false
     const revertAll = (): ResultAsync<void, Failure> =>
       safeTry(async function* () {
@@ -86,7 +88,8 @@ export function undoRestore(context: Context, id: string): ResultAsync<RestoreEf
         yield* checkDatabasesClosed(site, directories)
         hasChanged = true
         for (const attempt of attempts.toReversed()) {
-          yield* revert(siteOf(context, attempt), attempt, newRunId(autopilot.timing.now(), Math.random), stores)
+          const undoId = newRunId(autopilot.timing.now(), Math.random)
+          warnings.push(...(yield* revert(siteOf(context, attempt), attempt, undoId, stores)))
           if (attempt !== first) yield* journal.removeLast()
         }
 
@@ -100,7 +103,12 @@ export function undoRestore(context: Context, id: string): ResultAsync<RestoreEf
           attempts.find(({part}) => part === undefined),
           folder,
         )
-        const {warnings} = yield* whileStopped(service.name, steps, revertAll, () => hasChanged)
+        const isUnfinished = (yield* journal.interrupted()).length > 0
+        const started = yield* whileStopped(service.name, steps, revertAll, {
+          hasChanged: () => hasChanged,
+          isUnfinished,
+        })
+        warnings.push(...started.warnings)
         yield* journal.removeLast()
         const removed = await removeEmptyStores(
           site,
@@ -146,10 +154,15 @@ function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: str
 }
 
 /**
- * Undoes one attempt of an in-place restore, and moves the restored files aside.
+ * Undoes one attempt of an in-place restore, and moves the restored files aside. Returns warnings.
  * @param stores collects the folders to which the restored files were moved
  */
-function revert(recorded: RestoreSite, attempt: Attempt, id: string, stores: ByteString[]): ResultAsync<void, Failure> {
+function revert(
+  recorded: RestoreSite,
+  attempt: Attempt,
+  id: string,
+  stores: ByteString[],
+): ResultAsync<string[], Failure> {
   return safeTry(async function* () {
     // A destination may have been set up among the restored files since the restore.
     const marked = yield* markedPaths(recorded.roots, recorded)

@@ -1,0 +1,104 @@
+/** Tells the owner of an application before a loss that its files could not be written back. */
+
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import type {RestoreObstacle} from '../../core/drivers/restorer.js'
+import {isWithin} from '../../core/programs/paths.js'
+import {toBytes, toText, type ByteString} from '../../core/programs/tar-format.js'
+import {literalPattern} from '../../core/programs/tar.js'
+import {isRootOn} from '../databases/load.js'
+import {Shell} from '../databases/shell.js'
+import {excludedBy} from './in-place/exclusions.js'
+import {queryScript, quote, runScript, type Host} from './in-place/host.js'
+import type {Context} from './in-place/steps.js'
+import {innermost} from './in-place/tree.js'
+import {tryWriting} from './in-place/write-trial.js'
+import {disksOf} from './mounts.js'
+import {selectFiles, type Selection} from './selection.js'
+
+/**
+ * Shell function that prints the folder in which a restore would stage the files of a path: its parent, if that is
+ * writable and on the same filesystem. It prints an empty record for a path that is missing or behind a link.
+ */
+const BASE_OF = String.raw`base_of() {
+  base=$(dirname -- "$1")
+  if [ "$(readlink -e -- "$1")" != "$1" ]; then
+    base=
+  elif [ -d "$1" ] && { [ ! -w "$base" ] || [ "$(stat -c %d -- "$base")" != "$(stat -c %d -- "$1")" ]; }; then
+    base=$1
+  fi
+  printf '%s\0' "$base"
+}`
+
+/**
+ * Returns what would keep a restore from writing to the project folder and the writable mounts of an application, or
+ * from restoring their owners. Skips what is not backed up or not mounted. Fails like `selectFiles` and `runCommand`.
+ * @param scope `owners` tries only the owners that a login other than root cannot restore
+ */
+export function findRestoreObstacles(
+  {autopilot, files, service}: Context,
+  scope: 'all' | 'owners',
+): ResultAsync<RestoreObstacle[], Failure> {
+  const {programs} = autopilot
+  const {compose, host, name} = service
+  const site = {host, programs, service: name}
+  return safeTry(async function* () {
+    if (!files.needsOwners || files.sharing === undefined) return ok([])
+    if (scope === 'owners' && (yield* isRootOn(new Shell(programs, host, undefined)))) return ok([])
+
+    const selection = yield* selectFiles(service, files, autopilot)
+    const {writable} = yield* files.sharing(service, [], programs)
+    const project = selection.paths.filter((root) => compose !== undefined && isWithin(compose, root))
+    const {missing} = yield* disksOf(host, selection.paths, programs)
+    const isBackedUp = backupFilter(selection)
+    const paths = [...new Set([...project, ...writable])]
+      .filter((path) => !missing.some((disk) => isWithin(path, disk)))
+      .map((path) => toBytes(path))
+      .filter((path) => isBackedUp(path))
+    const owners = yield* otherOwners(site, paths, selection)
+    const tried = paths.filter((path) => scope === 'all' || owners.get(path)!.size > 0)
+    const bases = yield* queryScript(site, 'inspect the folders of the service', [
+      BASE_OF,
+      ...tried.map((path) => `base_of ${quote(path)}`),
+    ])
+
+    const obstacles: RestoreObstacle[] = []
+    for (const [index, path] of tried.entries()) {
+      const base = bases[index]
+      const [obstacle] = base ? yield* tryWriting(site, new Map([[base, owners.get(path)!]])) : []
+      if (obstacle !== undefined) obstacles.push({...obstacle, path: toText(path)})
+    }
+
+    return ok(obstacles)
+  })
+}
+
+function backupFilter({exclude, excludedPaths, paths}: Selection): (path: ByteString) => boolean {
+  const roots = paths.map((root) => toBytes(root))
+  const skipped = new Set(excludedPaths.map((path) => toBytes(path)))
+  const isExcluded = excludedBy(
+    exclude,
+    roots.map((root) => ({name: root, path: root})),
+  )
+  return (path) => roots.some((root) => isWithin(path, root)) && !innermost(path, skipped) && !isExcluded(path)
+}
+
+/** Returns the owners besides the login that the backed-up files at or below each path have, as `UID:GID`. */
+function otherOwners(
+  site: Host,
+  paths: readonly ByteString[],
+  selection: Selection,
+): ResultAsync<Map<ByteString, Set<string>>, Failure> {
+  const owners = new Map(paths.map((path) => [path, new Set<string>()]))
+  const isBackedUp = backupFilter(selection)
+  const excluded = [...selection.excludedPaths, ...selection.exclude.filter((pattern) => pattern.startsWith('/'))]
+  const pruning = excluded.map((path) => `-path ${quote(toBytes(literalPattern(path)))} -prune -o`).join(' ')
+  // One folder of another user is enough to decide, so its contents are skipped.
+  const tests = String.raw`'!' -uid "$(id -u)" -printf '%U:%G %p\0' -prune -o '!' -gid "$(id -g)" -printf '%U:%G %p\0'`
+  const commands = paths.map((path) => `find ${quote(path)} -xdev ${pruning} ${tests} 2>/dev/null || :`)
+  const listed = runScript(site, 'list the owners of files', commands, (record) => {
+    const [, owner, path = '/'] = /^(\d+:\d+) (\/.*)$/s.exec(record) ?? []
+    if (owner !== undefined && isBackedUp(path)) owners.get(innermost(path, owners) ?? '')?.add(owner)
+  })
+  return listed.map(() => owners)
+}

@@ -7,7 +7,7 @@ import {shellLine} from '../../../domain/text/shell-words.js'
 import {addressOf, type RemoteHost} from './remote-host.js'
 
 /** The variable that has the home folder of the SSH user. `HOME` is root's, so that root's files stay out of it. */
-export const LOGIN_HOME = 'HOMELAB_LOGIN_HOME'
+export const LOGIN_HOME = 'SSH_LOGIN_HOME'
 
 /**
  * Shell script that runs "$@" as root. `$0` is the home folder of the SSH user. Unless root has Docker settings of its
@@ -49,7 +49,7 @@ export function sudoFailure(host: RemoteHost, stderr: string): Failure | undefin
 }
 
 /** Says how a host's user gets sudo without a password, and what that grants. */
-export function passwordlessAdvice({destination}: RemoteHost): Prose {
+function passwordlessAdvice({destination}: RemoteHost): Prose {
   const allow = runOn(
     'host',
     destination,

@@ -1,10 +1,9 @@
-import {DAY_MS} from '../../../domain/time/duration.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
-import {isGone, type Loss} from './compare.js'
+import {isGone} from './compare.js'
+import {MIN_AGE_MS} from './housekeeping.js'
+import type {Loss} from './loss.js'
 import {hashOf} from './paths.js'
 
-/** Files that are deleted or overwritten below this age are work in progress, logs or downloads, and are not lost. */
-export const MIN_AGE_MS = 30 * DAY_MS
 /** Limits the size of a service's history in the state database. */
 const MAX_REWRITES = 10_000
 

@@ -1,6 +1,8 @@
-import type {FileEntry, Hold} from '../../core/state/catalog-records.js'
+import type {FileEntry} from '../../core/state/catalog-records.js'
 import {findStores, storeOf, StoreSizes} from '../../core/stores.js'
 import type {FileTable} from './file-table.js'
+import {withoutHousekeeping} from './housekeeping.js'
+import {type IndexedBackup, type Loss, LOSS_KINDS} from './loss.js'
 import {hashOf, typeOf, withoutSuffix} from './paths.js'
 import type {RowSelection} from './selection.js'
 
@@ -15,23 +17,10 @@ const MIN_TRUNCATED_BYTES = 1024
  */
 const ROTATED = /\.\d{1,3}(?:\.(?:gz|xz|zst|bz2))?$/
 
-export interface IndexedBackup extends Hold {
-  readonly files: FileTable
-}
-
-const KINDS = ['corrupted', 'deleted', 'overwritten', 'truncated'] as const
-
-/** A version of a file that an earlier backup has and the new backup lacks. */
-export interface Loss {
-  readonly file: FileEntry
-  /** How a file was lost. `corrupted` means that its contents changed, but its size and modification time did not. */
-  readonly kind: (typeof KINDS)[number]
-}
-
 export interface Comparison {
   readonly earlier: IndexedBackup
   readonly losses: RowSelection<Loss>
-  /** Like `losses`, but with the files that a store seems to have deleted while it tidied up. */
+  /** Like `losses`, but with the files that a store or an application seems to have tidied up. */
   readonly lossesWithTidied: RowSelection<Loss>
   /** The files that were added or changed since the earlier backup. */
   readonly arrivals: RowSelection<FileEntry>
@@ -59,11 +48,13 @@ interface CompareOptions {
   readonly modified?: Pick<ReadonlySet<string>, 'has'> | undefined
   /** Selects the paths to leave out. A file that moves to such a path, as into the trash, counts as deleted. */
   readonly isSkipped: (path: string) => boolean
+  /** The mounts that containers write to. */
+  readonly written: readonly string[]
 }
 
 /** Compares two backups, and lists the files that were deleted or overwritten in between. Moved and tidied files do not count. */
 export function compare(earlier: IndexedBackup, current: IndexedBackup, options: CompareOptions): Comparison {
-  const {isSkipped, modified} = options
+  const {isSkipped, modified, written} = options
   const isKept = (before: FileEntry | undefined, after: FileEntry | undefined): boolean => {
     if (before === undefined || after === undefined) return false
     if (after.type === 'link') return true
@@ -84,11 +75,12 @@ export function compare(earlier: IndexedBackup, current: IndexedBackup, options:
   const lost = withoutMoved(departures, arrivals, earlier)
   const kinds = new Uint8Array(earlier.files.store.rowCount)
   for (const {file, row} of lost.map((file, row) => ({file, row}))) {
-    kinds[row] = KINDS.indexOf(kindOfLoss(file, earlier, current))
+    kinds[row] = LOSS_KINDS.indexOf(kindOfLoss(file, earlier, current))
   }
 
-  const lossesWithTidied = lost.map((file, row) => ({file, kind: KINDS[kinds[row]!]!}))
-  const losses = withoutTidied(lossesWithTidied, arrivals, earlier, current)
+  const lossesWithTidied = lost.map((file, row) => ({file, kind: LOSS_KINDS[kinds[row]!]!}))
+  const untidied = withoutTidied(lossesWithTidied, arrivals, earlier, current)
+  const losses = withoutHousekeeping(untidied, {arrivals, current, earlier, written})
   const hasSameContents = (file: FileEntry): boolean => {
     const after = current.files.get(file.path)
     return after !== undefined && (modified !== undefined || haveChecksums(file, after)) && isKept(file, after)

@@ -26,6 +26,8 @@ export interface InspectionContext {
   readonly files: FileTable | undefined
   /** The source directories of the new and the previous backup. */
   readonly roots: readonly string[]
+  /** The volumes and bind mounts that containers write to. */
+  readonly written: readonly string[]
   /** See `Captured.retired`. */
   readonly retired: readonly string[]
   readonly previous: Receipt | undefined

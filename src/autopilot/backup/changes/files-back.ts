@@ -1,9 +1,10 @@
 import {compact} from '../../../domain/compact.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {FileEntry, StoredFinding} from '../../core/state/catalog-records.js'
-import {MIN_AGE_MS} from './ages.js'
-import {compare, type Comparison, contains, hasContents, type IndexedBackup, isGone, type Loss} from './compare.js'
+import {compare, type Comparison, contains, hasContents, isGone} from './compare.js'
 import type {InspectionContext} from './context.js'
+import {MIN_AGE_MS} from './housekeeping.js'
+import type {IndexedBackup, Loss} from './loss.js'
 import {withoutSuffix} from './paths.js'
 import {MIN_FILES} from './trees.js'
 import {pathOfSubject} from './wording.js'
@@ -101,7 +102,7 @@ function hasFilesOf(held: Comparison, {code, subject}: StoredFinding, context: I
   const latest = previousFiles(context)
   if (latest === undefined || code === 'files-corrupted') return false
 
-  const before = compare(held.earlier, latest, {isSkipped})
+  const before = compare(held.earlier, latest, {isSkipped, written: context.written})
   return before.losses.some(({file}) => isWithin(file.path, tree) && !inUse.has(file.path))
 }
 

@@ -1,14 +1,17 @@
 import {compact} from '../../../domain/compact.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {isWithin, outermost} from '../../core/programs/paths.js'
-import type {StoredFinding, FindingDraft, Hold, StoredHistory} from '../../core/state/catalog-records.js'
-import {FileAges, MIN_AGE_MS, type Rewrite} from './ages.js'
-import {type Comparison, contains, hasContents, type IndexedBackup} from './compare.js'
+import type {FileEntry, StoredFinding, FindingDraft, Hold, StoredHistory} from '../../core/state/catalog-records.js'
+import {FileAges, type Rewrite} from './ages.js'
+import {type Comparison, contains, hasContents} from './compare.js'
 import {componentOf, holdsData, pathsOf} from './components.js'
 import type {InspectionContext} from './context.js'
 import {corruptionNotice, treeNotice, vitalNotice} from './file-notices.js'
 import {endedNotices, repairTest} from './files-back.js'
+import {isTransient, MIN_AGE_MS, suffixedPaths} from './housekeeping.js'
+import type {IndexedBackup} from './loss.js'
 import {isWithinAny, parentOf} from './paths.js'
+import type {RowSelection} from './selection.js'
 import {compacted, MAX_BASELINE_AGE_MS, nextBaselines, type SmallLoss} from './small-losses.js'
 import {
   damagedTrees,
@@ -92,7 +95,7 @@ export function inspectFiles(
     history: {
       baselines: [...baselines, ...unread.slice(0, 2).map((hold) => holdOf(hold))],
       compared: baselines.map(({run}) => run),
-      rewrites: ages.after((previous && comparisonWith(previous)?.losses) ?? []),
+      rewrites: ages.after((previous && comparisonWith(previous)?.lossesWithTidied) ?? []),
       smallLosses: compacted(smallLosses),
       quietChanges: quietChanges.filter(({at, count}) => count >= MIN_FILES && now - at < WEEK_MS),
     },
@@ -195,9 +198,10 @@ function judge(changes: Comparison, before: readonly SmallLoss[], ages: FileAges
   ]
 
   const isReported = (path: string) => isWithinAny(path, paths)
+  const isCritical = isMostlyChanged(root) && affectsLastingFiles(changes, files, context)
   const unreported = lossesByDirectory(trees, changes, ages, context.now)
   return {
-    notices: isMostlyChanged(root) ? drafts.map((draft) => ({...draft, isCritical: true})) : drafts,
+    notices: isCritical ? drafts.map((draft) => ({...draft, isCritical: true})) : drafts,
     smallLosses: [
       ...before.filter(({directory}) => !isWithinAny(directory, withEarlier)),
       ...unreported.filter(({directory}) => !isReported(directory)),
@@ -205,6 +209,26 @@ function judge(changes: Comparison, before: readonly SmallLoss[], ages: FileAges
     quiet: rest.losses.length,
     isSuspicious: trees.some((tree) => mayBeSlowLoss(tree) && !isReported(pathOf(tree))),
   }
+}
+
+/**
+ * True if half of the files have changed, also without the transient files in the mounts of containers. An application
+ * may replace or expire all of those, which is no reason for a recovery to go back in time.
+ */
+function affectsLastingFiles(
+  {arrivals, earlier, losses}: Comparison,
+  files: RowSelection<FileEntry>,
+  {now, written}: InspectionContext,
+): boolean {
+  if (written.length === 0) return true
+
+  const suffixed = suffixedPaths(arrivals, earlier)
+  const isLasting = (file: FileEntry): boolean =>
+    !isTransient(file, now) || !isWithinAny(file.path, written) || suffixed.has(file.path)
+  return isMostlyChanged({
+    changed: losses.filter(({file}) => isLasting(file)).length,
+    files: files.filter(isLasting).length,
+  })
 }
 
 function lossesByDirectory(

@@ -21,7 +21,10 @@ export interface History extends FileHistory, GuestHistory {
  * same `FileStore`.
  */
 export interface InspectionInput {
-  readonly service: Pick<ServiceSettings, 'exclude' | 'host' | 'name' | 'notBackedUp' | 'paths' | 'pre' | 'volatile'>
+  readonly service: Pick<
+    ServiceSettings,
+    'container' | 'exclude' | 'host' | 'name' | 'notBackedUp' | 'paths' | 'pre' | 'volatile'
+  >
   /** True for a Proxmox guest, whose left-out disks the audit judges. */
   readonly isAudited?: boolean
   readonly current: Hold & {

@@ -121,6 +121,10 @@ function contextOf(input: InspectionInput): InspectionContext {
   const unchecked = [...pathsCheckedByRows(components, earlier), ...intended]
   const isSkipped = (path: string) => isVolatile(path) || isWithinAny(path, unchecked) || isBackupMetadata(path)
 
+  const mounts = components.flatMap((component) => component.mounts ?? []).filter(({isReadOnly}) => !isReadOnly)
+  // A container without Compose has nothing but its mounts, so its backups do not record them.
+  const written = service.container === undefined ? mounts.map(({path}) => path) : roots
+
   const comparisons = new Map<string, Comparison>()
   function comparisonWith({run, time}: Hold): Comparison | undefined {
     const isPrevious = run === previous?.receipt.run
@@ -128,7 +132,7 @@ function contextOf(input: InspectionInput): InspectionContext {
     if (files === undefined || list === undefined || comparisons.has(run)) return comparisons.get(run)
 
     const before = {run, time, files: FileTable.from(list, files.store)}
-    const options = {isSkipped, modified: current.modified?.get(run)}
+    const options = {isSkipped, written, modified: current.modified?.get(run)}
     comparisons.set(run, compare(before, {run: current.run, time: current.time, files}, options))
     return comparisons.get(run)
   }
@@ -140,6 +144,7 @@ function contextOf(input: InspectionInput): InspectionContext {
     components,
     files,
     roots,
+    written,
     retired: current.retired ?? [],
     previous: previous?.receipt,
     isRestored: restores[0]?.path === '/' && restores[0].run === previous?.receipt.run,

@@ -1,6 +1,6 @@
 import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Hold} from '../../core/state/catalog-records.js'
-import {MIN_AGE_MS} from './ages.js'
+import {MIN_AGE_MS} from './housekeeping.js'
 import {holdOf} from './wording.js'
 
 /** Limits the size of a service's history in the state database. */

@@ -3,7 +3,7 @@ import {memoize} from '../../../domain/memoize.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
 import type {FileAges} from './ages.js'
-import type {Loss} from './compare.js'
+import type {Loss} from './loss.js'
 import {parentOf} from './paths.js'
 import type {SmallLoss} from './small-losses.js'
 
@@ -102,7 +102,7 @@ export function tallyTrees(
 }
 
 /** True if one backup deleted or overwrote at least 10 files and half of all files, of any age. */
-export function isMostlyChanged({changed, files}: Counts): boolean {
+export function isMostlyChanged({changed, files}: Pick<Counts, 'changed' | 'files'>): boolean {
   return changed >= MIN_FILES && changed * 2 >= files
 }
 

@@ -12,19 +12,6 @@ const RECENT_FILES = 1000
 /** Logs are recognized by name, because a database that grows may also have overwritten its first pages. */
 const LOG = /(?:[./_-]log(?:\.[\d-]+)?|log\.(?:txt|jsonl?)|\/syslog|\/logs?\/[^/]+\.(?:txt|jsonl?|out|err))$/i
 
-/** Photos, recordings and music are complete in themselves, so no other file depends on when they come and go. */
-const MEDIA_TYPES =
-  'jpg jpeg png gif webp heic dng cr2 cr3 nef arw xmp mp4 m4v m4s mkv mov avi webm ts mp3 m4a flac wav ogg'
-    .split(' ')
-    .flatMap((type) => [type, type.toUpperCase()])
-const MEDIA = new RegExp(`[.](?:${MEDIA_TYPES.join('|')})(?:/|$)`)
-/** Exclude patterns for the same paths as `isMedia`. */
-export const MEDIA_PATTERNS = MEDIA_TYPES.map((type) => `*.${type}`)
-
-export function isMedia(path: string): boolean {
-  return MEDIA.test(path)
-}
-
 /**
  * Returns the paths that were created, deleted or modified between two listings. Ignores logs that only grew, and the
  * times of directories. Returns nothing if files were only added or only deleted, because that tears no other file.

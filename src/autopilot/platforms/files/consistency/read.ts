@@ -5,6 +5,7 @@ import {defined} from '../../../../domain/defined.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {ignoreFailure, warnOnFailure} from '../../../../domain/minor-failure.js'
 import {withCleanup, type ListedFile, type Payload} from '../../../core/drivers/payload.js'
+import {isMedia, MEDIA_PATTERNS} from '../../../core/media.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
@@ -15,15 +16,7 @@ import {Shell} from '../../databases/shell.js'
 import {NEW_STAGE} from '../databases.js'
 import {fileSet, stateOf, type FileSetSelection} from '../file-set/file-set.js'
 import {excludedBy} from '../in-place/exclusions.js'
-import {
-  changedPaths,
-  isMedia,
-  MEDIA_PATTERNS,
-  movedFolders,
-  RECENT_BYTES,
-  recentPaths,
-  type Listing,
-} from './changes.js'
+import {changedPaths, movedFolders, RECENT_BYTES, recentPaths, type Listing} from './changes.js'
 import {copyFiles, payloadAt, type Instant} from './copy.js'
 
 const PAUSE_SECONDS = 30

@@ -15,10 +15,10 @@ const OPEN_FILES = String.raw`{
   timeout 20 find -L /proc/[0-9]*/cwd -maxdepth 0 -printf '%D:%i %p\n'
 } 2>/dev/null | grep -v " /proc/$PPID/"; true`
 /**
- * Shell script that reads paths from stdin. It prints the inode of each path, and of each file directly inside that
- * path.
+ * Shell script that reads paths from stdin. It prints the inode of each path, and of everything below it. InfluxDB, for
+ * example, has open files only in subfolders.
  */
-const INODES = String.raw`xargs -0 sh -c 'for path; do find -H "$path" -maxdepth 1 -printf "%D:%i\n"; echo next; done' sh`
+const INODES = String.raw`xargs -0 sh -c 'for path; do find -H "$path" -printf "%D:%i\n"; echo next; done' sh`
 
 /**
  * Looks for databases among the files to restore, and fails with `refused` if a process has one open. That process

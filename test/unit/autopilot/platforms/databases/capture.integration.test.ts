@@ -248,6 +248,16 @@ esac`
     expect(problems().join()).to.contain('cannot search for databases: GNU find, timeout, awk, sed or tr is missing')
   })
 
+  it('refuses to replace the folder of a server that has only a file in a subfolder open', async () => {
+    writeServer()
+    const user = spawn('sh', ['-c', 'exec 3<"$0"; echo open; read -r line', `${lab.source}/db/global/pg_control`])
+    await once(user.stdout, 'data')
+    const refused = await checkNotInUse({paths: [lab.source], exclude: [], excludedPaths: []}, lab.programs)
+    user.stdin.end()
+    await once(user, 'close')
+    expect(expectErr(refused).message).to.contain(`is in use by process ${user.pid}`)
+  })
+
   it('refuses to replace a database that another process has open', async () => {
     lab.write('app.db', sqliteFile())
     const search = {paths: [lab.source], exclude: [], excludedPaths: []}

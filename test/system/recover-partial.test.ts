@@ -215,7 +215,9 @@ describeAsRoot('a recovery of Docker projects that lost only some of their data'
     for (const name of photos()) lose(`library/${name}`)
 
     const refused = await autopilot('old', 'restore app', 2)
-    expect(refused.stderr).to.contain('deletes such files on your other devices').and.contain('restore app --in-place')
+    expect(refused.stderr)
+      .to.contain('deletes such files on your other devices')
+      .and.match(/--in-place.*pass --yes/)
     expect(photos()).to.eql([])
     await autopilot('old', 'restore app --yes')
     expect(photos()).to.eql(['0.jpg', '1.jpg'])

@@ -57,6 +57,13 @@ export async function putBackMissing(context: RestoreCommand, chosen: Backup, wa
     })
   // Usually nothing can be lost, so scripts need no --yes. A user can still decline files that were deleted on purpose.
   const {confirmation, preview, warnings} = plan
+  if (confirmation?.alternative !== undefined && !command.prompt.possible && !flags.yes && !flags['dry-run']) {
+    for (const warning of warnings) await command.warning(warning)
+
+    const hint = prose`${confirmation.alternative}. To put back only the files, and accept that risk, pass --yes`
+    await command.unwrap(command.prompt.confirm(confirmation.question, '--yes').mapErr((failed) => ({...failed, hint})))
+  }
+
   const asks = command.prompt.possible && missing.folders.length > 0
   const question = confirmation?.question ?? (asks ? 'Put these files back?' : undefined)
   const change = makePlan({preview: restoreOutput(preview), warnings, destructive: confirmation !== undefined, apply})

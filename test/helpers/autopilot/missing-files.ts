@@ -52,6 +52,29 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
     expect(expectErr(await lab.putBack('cat', 'unknown')).kind).to.equal('not-found')
   })
 
+  it('moved files do not come back unless they are named, but those in a trash folder do', async () => {
+    fs.mkdirSync(at('trip/empty'))
+    lab.write('mail/new/17.M1', 'mail')
+    expectOk(await lab.backUp())
+    for (const folder of ['mail/cur', '.Trash-1000']) fs.mkdirSync(at(folder))
+
+    fs.renameSync(at('trip'), at('rome'))
+    fs.renameSync(at('mail/new/17.M1'), at('mail/cur/17.M1:2,S'))
+    fs.renameSync(at('cat'), at('.Trash-1000/cat'))
+    expect(expectOk(await lab.putBack())).to.include({files: 1, moved: 4})
+    expect(['cat', 'trip', 'mail/new/17.M1'].map((name) => fs.existsSync(at(name)))).to.deep.equal([true, false, false])
+    expect(expectOk(await lab.putBack('trip')).files).to.equal(3)
+  })
+
+  it('a file that moved out of the folder with the only lost file stays away', async () => {
+    expectOk(await lab.backUp())
+    for (const name of ['trip/1', 'trip/day/2']) remove(name)
+
+    fs.renameSync(at('trip/day/3'), at('3'))
+    expect(expectOk(await lab.putBack())).to.include({files: 2, moved: 1})
+    expect(fs.existsSync(at('trip/day/3'))).to.equal(false)
+  })
+
   it('a hard link comes back with the old contents, although its other name was edited', async () => {
     fs.linkSync(at('cat'), at('trip/cat'))
     fs.linkSync(at('dog'), at('trip/dog'))

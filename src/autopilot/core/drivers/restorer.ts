@@ -152,6 +152,8 @@ export interface MissingFiles {
   readonly folders: readonly MissingFolder[]
   /** Number of existing files whose size, modification time or type differs from the backup. */
   readonly differing: number
+  /** Number of files that do not come back, because they exist at another path. */
+  readonly moved?: number
   /** Describes the requested data that is missing but does not come back, such as a database. */
   readonly problems: readonly Prose[]
   /** Describes the stores that were left alone, because they lack only files that they have replaced. */
@@ -196,8 +198,11 @@ export interface RestorePlan {
   readonly missing?: MissingFiles
   /** Each file and directory that a request with `missing` would put back, by its path in the backup. */
   readonly missingEntries?: Iterable<FileEntry>
-  /** The confirmation prompt, if the restore overwrites or endangers data. The user has to type `name`. */
-  readonly confirmation?: {readonly question: string; readonly name?: string}
+  /**
+   * The confirmation prompt, if the restore overwrites or endangers data. The user has to type `name`. `alternative`
+   * names a safer command.
+   */
+  readonly confirmation?: {readonly question: string; readonly name?: string; readonly alternative?: Prose}
 }
 
 /** The state of a guest before it is overwritten. */

@@ -5,7 +5,7 @@ import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
-import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
+import {homelab, joinProse, prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import {formatSize} from '../../../domain/text/size.js'
@@ -160,13 +160,16 @@ function planMissing(context: Context, request: RestoreRequest): ResultAsync<Res
   return safeTry(async function* () {
     const {entries, missing, refilled} = yield* findMissing(context, request)
     const danger = yield* newerDatabaseWarning(context, request, refilled)
+    const command = homelab`autopilot restore ${context.service.name} --in-place --backup ${shortBackupId(request.backup.id)}`
+    const alternative = prose`To restore the database too: ${command}`
+    const question = 'Put the older files back beside the newer database?'
     return ok({
       preview: {...resultOf(context.service, request), missing},
       text: missingText(missing, request.backup, 'would put back'),
-      warnings: compact([...missing.problems, danger]),
+      warnings: compact([...missing.problems, danger && prose`${danger}. ${alternative}`]),
       missing,
       missingEntries: entries,
-      ...(danger && {confirmation: {question: 'Put the older files back beside the newer database?'}}),
+      ...(danger && {confirmation: {question, alternative}}),
     })
   })
 }
@@ -176,7 +179,7 @@ function newerDatabaseWarning(
   context: Context,
   {backup}: RestoreRequest,
   refilled: readonly string[],
-): ResultAsync<Prose | undefined, Failure> {
+): ResultAsync<string | undefined, Failure> {
   const {autopilot, service} = context
   const folder = refilled.find((path) => isWritten(path, {backup, service}))
   return safeTry(async function* () {
@@ -191,8 +194,7 @@ function newerDatabaseWarning(
     }
 
     const [changed] = yield* changedDatabases({autopilot, backup, service}, databases, locate)
-    const command = homelab`autopilot restore ${service.name} --in-place --backup ${shortBackupId(backup.id)}`
-    return ok(changed && prose`${newerDatabaseText(changed, folder)}. To restore the database too: ${command}`)
+    return ok(changed && newerDatabaseText(changed, folder))
   })
 }
 
@@ -313,7 +315,8 @@ function restore(context: Context, request: RestoreRequest): ResultAsync<Restore
     yield* checkRequest(context, request)
     if (request.missing !== undefined) {
       const missing = yield* restoreMissing(context, request)
-      const isSame = missing.folders.length + missing.problems.length + missing.differing === 0 && !missing.tidied
+      const {differing, folders, moved = 0, problems, tidied} = missing
+      const isSame = folders.length + problems.length + differing + moved === 0 && !tidied
       const advice = isSame ? await otherVersionLines(context, request) : []
       const summary = joinProse([prose`${service.name}: ${missingText(missing, backup, 'put back')}`, ...advice], '\n')
       return ok({...result, missing, summary, warnings: missing.problems})

@@ -21,6 +21,7 @@ import {setAttributes} from './attributes.js'
 import {readContents, withSource, type BackupSource} from './contents.js'
 import {queryScript, quote} from './host.js'
 import {hasSizeAndTime, isGarbled, nameLines, treeOfList} from './listed.js'
+import {MovedFiles, withMovedFolders} from './moved.js'
 import type {Placement} from './roots.js'
 import {isIncluded, pathsOf, siteOf, type Request} from './scope.js'
 import {checkSpace, discardStaged, stage} from './staging.js'
@@ -46,6 +47,8 @@ interface Gaps {
   /** The missing paths that come back. The missing parents of each path are included. */
   readonly wanted: ReadonlySet<ByteString>
   readonly differing: number
+  /** The missing paths that stay missing, because they were moved. */
+  readonly moved: ReadonlySet<ByteString>
   /** The databases that have missing files. */
   readonly databases: readonly ByteString[]
   readonly problems: readonly Prose[]
@@ -62,7 +65,7 @@ export function findMissing(
   context: Context,
   request: Request,
 ): ResultAsync<
-  {readonly missing: MissingFiles; readonly entries: Iterable<FileEntry>} & Pick<Gaps, 'refilled'> &
+  {readonly missing: MissingFiles; readonly entries: Iterable<FileEntry>} & Pick<Gaps, 'moved' | 'refilled'> &
     Pick<Request, 'part'>,
   Failure
 > {
@@ -101,22 +104,28 @@ export function findMissing(
       if (isSelected(stored)) needed.push(stored)
     }
 
-    const {differing, refilled, tidied} = gaps
-    const missing = {...totalsOf(gaps, gaps.wanted), differing, problems, ...(tidied.length > 0 && {tidied})}
-    return ok({missing, entries, refilled, ...(needed.length > 0 && {part: partOf(commonTree(needed), listed)})})
+    const {differing, moved, refilled, tidied} = gaps
+    const missing = {
+      ...totalsOf(gaps, gaps.wanted),
+      differing,
+      ...(moved.size > 0 && {moved: totalsOf(gaps, moved).files}),
+      problems,
+      ...(tidied.length > 0 && {tidied}),
+    }
+    return ok({missing, entries, moved, refilled, ...(needed.length > 0 && {part: partOf(commonTree(needed), listed)})})
   })
 }
 
 /** Puts back the selected files that are missing, and returns those that came back. Fails with a `RestoreFailure`. */
 export function restoreMissing(context: Context, request: RestoreRequest): ResultAsync<MissingFiles, Failure> {
   return safeTry(async function* () {
-    const {missing, part} = yield* findMissing(context, request)
+    const {missing, moved, part} = yield* findMissing(context, request)
     if (part === undefined) return ok(missing)
 
     const scoped = part.path === '/' ? request : {...request, part}
     const payload = yield* request.open()
     const {problems, ...totals} = yield* withSource(context, payload, scoped, (source) =>
-      fillGaps(context, scoped, source),
+      fillGaps(context, scoped, source, moved),
     )
     return ok({...missing, ...totals, problems: [...missing.problems, ...problems]})
   })
@@ -124,7 +133,7 @@ export function restoreMissing(context: Context, request: RestoreRequest): Resul
 
 /** Describes a planned or completed restore of missing files. */
 export function missingText(
-  {differing, files, folders, problems, tidied = []}: MissingFiles,
+  {differing, files, folders, moved = 0, problems, tidied = []}: MissingFiles,
   {id}: Backup,
   verb: 'put back' | 'would put back',
 ): Prose {
@@ -138,6 +147,10 @@ export function missingText(
     lines.push(`left alone: ${counted(differing, 'existing file')} with another size or time than in the backup`)
   }
 
+  if (moved > 0) {
+    lines.push(`skipped: ${counted(moved, 'file')} that moved to another path. To put such files back, use --path`)
+  }
+
   return joinProse([...lines, ...tidied], '\n')
 }
 
@@ -145,11 +158,12 @@ function fillGaps(
   context: Context,
   request: Request,
   source: BackupSource,
+  skipped: Gaps['moved'],
 ): ResultAsync<Omit<MissingFiles, 'differing'>, Failure> {
   const {autopilot, service} = context
   return safeTry(async function* () {
     const contents = yield* readContents(source, service.name, {host: service.host, programs: autopilot.programs})
-    const gaps = yield* findGaps(context, request, contents)
+    const gaps = yield* findGaps(context, request, contents, skipped)
     const {found, placement, site, wanted} = gaps
     const {tree} = placement
     const incoming = [...wanted].filter((path) => !wanted.has(parentOf(path)))
@@ -182,7 +196,13 @@ function fillGaps(
   })
 }
 
-function findGaps(context: Context, request: Request, contents: Tree): ResultAsync<Gaps, Failure> {
+/** @param knownMoves the result of an earlier search, which may have covered more folders than `request` does */
+function findGaps(
+  context: Context,
+  request: Request,
+  contents: Tree,
+  knownMoves?: Gaps['moved'],
+): ResultAsync<Gaps, Failure> {
   return safeTry(async function* () {
     const roots = yield* rootsOf(context, request.backup)
     const allowed = new Map([...roots].map(([stored, current]) => [toBytes(stored), toBytes(current)]))
@@ -197,12 +217,17 @@ function findGaps(context: Context, request: Request, contents: Tree): ResultAsy
     for (const path of collecting(tree.keys())) if (path.endsWith(SYNC_MARKER)) separate.add(parentOf(path))
 
     const empty = new Set(separate)
+    const seeksMoves = knownMoves === undefined && selection.has('/')
+    const moves = new MovedFiles(site, tree, context.service.volatile ?? [])
     const found = yield* survey(site, tree, hasSizeAndTime, (file) => {
       stores.add(file)
+      if (seeksMoves) moves.add(file)
+
       const isData = file.type !== 'directory' && file.type !== 'protected' && !file.path.includes(SYNC_MARKER)
       if (isData) empty.delete(innermost(file.path, separate) ?? '')
     })
 
+    const moved = knownMoves ?? withMovedFolders(moves.claim(), tree)
     const components = (request.backup.components ?? []).filter(({database}) => database !== undefined)
     const known = new Set(compact(pathsOf(components).map((path) => pathOf(path))))
     const journaled = compact(Array.from(collecting([...tree.keys(), ...found.extras]), (path) => databaseOf(path)))
@@ -223,6 +248,8 @@ function findGaps(context: Context, request: Request, contents: Tree): ResultAsy
       if (state === 'different') {
         if (database === undefined) differing++
       } else if (database === undefined) {
+        if (moved.has(path)) continue
+
         const route = [...upwardsFrom(path)].filter((step) => (tree.get(step)?.state ?? 'same') !== 'same')
         const obstacle = route.find((step) => tree.get(step)!.state === 'different')
         if (obstacle === undefined) for (const step of route) wanted.add(step)
@@ -247,6 +274,7 @@ function findGaps(context: Context, request: Request, contents: Tree): ResultAsy
       found,
       wanted,
       differing,
+      moved,
       databases: [...databases],
       problems: [...skipped, ...blocked, ...damagedStores],
       tidied,

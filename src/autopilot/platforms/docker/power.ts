@@ -8,6 +8,7 @@ import {checkMounts} from './compose/drift.js'
 import {loadProjectMemory, saveProjectMemory} from './compose/memory.js'
 import {protectedFiles} from './compose/project-files.js'
 import type {Container} from './compose/types.js'
+import {resumeRestarts} from './restart-policy.js'
 
 /**
  * Stops all containers of a Docker service, including any other containers that are labeled with its Compose project.
@@ -40,6 +41,8 @@ export function startApplication(service: DockerService, programs: Programs): Re
   return safeTry(async function* () {
     const application = yield* await readApplication(service, programs)
     const {containers, host, project} = application
+    yield* resumeRestarts(service, programs)
+
     const {mounts = [], stopped = []} = project === undefined ? {} : loadProjectMemory(project, programs)
     const trusted = project && (await protectedFiles(project, containers, programs))
     const usesCompose = trusted?.isOk() === true

@@ -50,9 +50,9 @@ export function findAgeConflict(
       olderDatabase(subject, split, inventory) ??
       unknownAge(subject, split, inventory) ??
       (yield* newerDatabase(subject, split, inventory))
-    return ok(
-      conflict && {...conflict, hint: prose`Decide before the next reboot, which may start it.\n${conflict.hint}`},
-    )
+    // Containers stay stopped after a reboot, because the recovery changes their restart policy.
+    if (conflict === undefined || subject.service.type === 'docker') return ok(conflict)
+    return ok({...conflict, hint: prose`Decide before the next reboot, which may start it.\n${conflict.hint}`})
   })
 }
 
@@ -158,5 +158,6 @@ function findNewerFiles(
 }
 
 function startAdvice({service}: Subject): Prose {
-  return kindOf(service).power ? prose`start it: ${homelab`autopilot start ${service.name}`}` : 'start the application'
+  if (kindOf(service).power) return prose`start it: ${homelab`autopilot start ${service.name}`}`
+  return prose`start the application, and confirm that with a backup: ${homelab`autopilot backup run ${service.name}`}`
 }

@@ -22,6 +22,7 @@ import {toBytes, toText} from '../../core/programs/tar-format.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup, FileEntry, Hold} from '../../core/state/catalog-records.js'
+import {suspendRestarts} from '../../platforms/docker/restart-policy.js'
 import {databasePath, storedDatabases} from '../../platforms/files/in-place/ages.js'
 import {listHost} from '../../platforms/files/in-place/survey.js'
 import {identitiesOf} from '../../platforms/files/roots.js'
@@ -97,7 +98,9 @@ function findRewound(subject: Subject, split: Split, {databases, live, stored}: 
   const isVolatile = skipTest(service.volatile ?? [], split.survivors, undefined)
   const saved = stored.filter(({path, type}) => type === 'file' && isSurviving(path, split) && !isVolatile(path))
   const times = new Map(live.map(({modifiedAt, path}) => [path, modifiedAt]))
-  const older = saved.find(({modifiedAt = 0, path}) => (times.get(path) ?? Infinity) < modifiedAt)
+  // An SQLite database keeps its latest changes in its write-ahead log, and its backup has the time of that log.
+  const timeOf = (path: string): number => Math.max(times.get(path) ?? Infinity, times.get(`${path}-wal`) ?? 0)
+  const older = saved.find(({modifiedAt = 0, path}) => timeOf(path) < modifiedAt)
   // A database deletes its own files all the time.
   const folders = databases.map(({path}) => path)
   const ordinary = saved.filter(({path}) => !isWithinAny(path, folders))
@@ -170,6 +173,8 @@ export async function checkSurvivors(
   {run, wasStarted}: {readonly run: string; readonly wasStarted: boolean},
 ): Promise<Pick<StepResult, 'held' | 'hint' | 'manual' | 'problem'>> {
   const {autopilot, backup, service} = subject
+  if (split.ageConflict !== undefined || (split.loss !== undefined && needsRestore(split))) await keepStopped(subject)
+
   const canCount = split.loss === undefined && split.ageConflict === undefined
   const waitMs = wasStarted ? SERVER_START_MS : 0
   const checked = canCount ? await findLostRows(subject, split, run, waitMs) : ok({loss: split.loss, manual: []})
@@ -181,12 +186,20 @@ export async function checkSurvivors(
 
   const stopped = wasStarted ? await kindOf(service).power?.('stop', service, autopilot) : undefined
   if (stopped !== undefined) warnOnFailure(stopped, `stop ${service.name}`, autopilot.installation)
+  if (stopped?.isOk()) await keepStopped(subject)
 
   const isStopped = kindOf(service).power !== undefined && (needsRestore(split) || split.containers === 'compose')
   const start =
     isStopped && prose`It stays stopped. To start it with this data: ${homelab`autopilot start ${service.name}`}`
   const ages = split.ageConflict && `Also, ${split.ageConflict.problem}`
   return {problem: loss.problem, hint: joinProse(compact([loss.hint, ages, start]), '\n'), held}
+}
+
+async function keepStopped({autopilot, service}: Subject): Promise<void> {
+  if (service.type !== 'docker') return
+
+  const suspended = await suspendRestarts(service, autopilot.programs)
+  warnOnFailure(suspended, `keep the next reboot from starting ${service.name}`, autopilot.installation)
 }
 
 function detachedNotes({backup, service}: Subject, {detached = []}: Split): Note[] {

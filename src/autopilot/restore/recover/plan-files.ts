@@ -15,7 +15,7 @@ import {hasFolders, judgeSurvivors} from './kept.js'
 import {isMovable, isWritable, movedPath, type Moves} from './moves.js'
 import {recoveredHost} from './ownership.js'
 import {writtenPaths, type ServiceBackup} from './paths.js'
-import {earlierRestore, restoredWithGuest, splitOf, wasKept} from './records.js'
+import {earlierRestore, isConfirmedSince, restoredWithGuest, splitOf, wasKept} from './records.js'
 import {providersByService} from './shared.js'
 import {needsRestore, splitPaths} from './split.js'
 import type {PlannedService, RecoveryRequest, Split} from './types.js'
@@ -119,7 +119,7 @@ async function planFiles(
     const split = splitOf(state, name, restoreRun)
     const isDone = survey.isOk() && state.step(restoreRun, name)?.outcome === 'ok'
     // If an earlier recovery restored this service but its folders are empty again, restore it again.
-    if (isDone && (isEmpty || (await needsNewLook(autopilot, service, split)))) return byPath()
+    if (isDone && (isEmpty || (await needsNewLook(autopilot, service, split, restoreRun)))) return byPath()
     return {...timed, restoreRun, split}
   }
 
@@ -147,12 +147,14 @@ async function needsNewLook(
   autopilot: Autopilot,
   service: ServiceSettings,
   split: Split | undefined,
+  restoreRun: string,
 ): Promise<boolean> {
   if (split === undefined) return false
   if (split.ageConflict === undefined) return split.survivors.length > 0 || split.loss !== undefined
 
   const activity = await autopilot.installation.readActivity(service, autopilot)
-  if (activity?.isRunning !== false) return true
+  // Nothing tells whether the application of a plain folder runs, so its owner confirms the decision with a command.
+  if (activity?.isRunning ?? isConfirmedSince(autopilot.state, service.name, restoreRun)) return true
 
   // To restore a surviving database too, the user moves it away.
   const survivors = split.survivors.map((path) => movedPath(path, split.moves))

@@ -60,6 +60,16 @@ function isUsedSince(state: AutopilotState, service: string, time = Infinity): b
   return steps.some(({endedAt = 0, outcome}) => outcome === 'ok' && endedAt > time)
 }
 
+/** True if a service has been backed up, started or restored in place since a recovery restored it. */
+export function isConfirmedSince(state: AutopilotState, service: string, restoreRun: string): boolean {
+  const restoredAt = state.step(restoreRun, service)?.endedAt ?? Infinity
+  const restores = state.stepsOf(service, RECENT_STEPS, ['restore'])
+  const isRestoredAgain = restores.some(
+    ({endedAt = 0, outcome, result}) => outcome === 'ok' && result?.target === '/' && endedAt > restoredAt,
+  )
+  return isRestoredAgain || isUsedSince(state, service, restoredAt)
+}
+
 /** Returns the recorded restore steps of a service, newest first, without those of an earlier disaster. */
 export function restoreSteps(state: AutopilotState, service: string): ServiceStep<'recover'>[] {
   const steps = state.stepsOf(restoreStep(service), RECENT_STEPS, ['recover'])

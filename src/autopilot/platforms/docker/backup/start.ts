@@ -9,6 +9,7 @@ import {protectedFiles} from '../compose/project-files.js'
 import {readProject, type ComposeProject} from '../compose/project.js'
 import {containerProblems, type ComposeService} from '../compose/types.js'
 import {LABEL} from '../containers.js'
+import {resumeRestarts} from '../restart-policy.js'
 import {retryInDependencyOrder, membersOf, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
 import {isRunning} from './describe.js'
@@ -79,6 +80,8 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     // because it may not name the container that crashed.
     if (composed.isErr()) return err({...composed.error, message: notWorking(service, composed.error.message)})
     if (staysStopped) return ok(warnings)
+
+    yield* resumeRestarts(service, daemon.programs)
 
     // Start the containers that were running at backup time but that `compose up` does not cover. If a non-Compose
     // service had none running, start them all: a pre-backup hook had probably stopped them.

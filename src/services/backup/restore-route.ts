@@ -59,6 +59,8 @@ interface RouteOptions {
   readonly attach?: SavedConfig['values']
   /** Keys that are removed after the restore. `lxc` stands for all risky raw LXC options. */
   readonly without?: readonly string[]
+  /** Refuses a container that would lack the user or working directory of its image, instead of restoring the rest. */
+  readonly needsInitOptions?: boolean
 }
 
 /** The options of `qmrestore`. `qm create --archive` also accepts settings. */
@@ -84,7 +86,7 @@ export function restoreRoute(
   savedConfig: SavedConfig | string,
   node: string,
   ssh: NodeShell | undefined,
-  {attach, parameters = {}, vmid, volume = 'ARCHIVE', without = []}: RouteOptions = {},
+  {attach, needsInitOptions, parameters = {}, vmid, volume = 'ARCHIVE', without = []}: RouteOptions = {},
 ): ResultAsync<RestoreRoute, Failure> {
   const saved = typeof savedConfig === 'string' ? parseSavedConfig(savedConfig) : savedConfig
   const overrides = Object.entries(parameters).map(([key, value]) => [key, wordOf(value)] as const)
@@ -103,9 +105,11 @@ export function restoreRoute(
     if (Object.keys(changes).length > 0) command = inSequence(command, onNode`${setArgv(type, id, changes)}`)
 
     const root = {needs, nodeAccess: nodeAccess(type, kept), command}
-    const obstacle = needs.length === 0 ? undefined : await rootObstacle(pve, node, ssh)
+    const initLines = needsInitOptions ? lines.filter((line) => line.startsWith('lxc.init.')) : []
+    const required = [...needs, ...(yield* settingsNeedingRoot(pve, initLines))]
+    const obstacle = required.length === 0 ? undefined : await rootObstacle(pve, node, ssh)
     if (obstacle !== undefined) {
-      return ok<RestoreRoute>({via: 'refused', failure: rootOnly(root, node, obstacle), ...root})
+      return ok<RestoreRoute>({via: 'refused', failure: rootOnly({...root, needs: required}, node, obstacle), ...root})
     }
 
     const unmapped = await missingIdRanges(kept['lxc.idmap'], node, ssh)

@@ -81,6 +81,18 @@ describe('backups of a container from an OCI image', function () {
     })
   }
 
+  it('a recovery without SSH leaves the container to its next run, which restores it whole', async () => {
+    await backUp(INIT)
+    await homelab.run('lxc delete 200 --force --yes')
+    const recover = 'autopilot recover --storage nas --yes'
+    const {output} = await runWithoutLeak(recover, {env: brokenSsh.env, exitCode: 8})
+    expect(output).to.contain('lxc.init.cwd')
+    expect(guests().get(200)).to.equal(undefined)
+
+    await runWithoutLeak(recover)
+    expect(config(200)).to.deep.include({lxc: INIT})
+  })
+
   it('an upload keeps the harmless options, and brings no others along', async () => {
     const volume = await backUp([...RISKY, ...INIT])
     await homelab.run(`api put /nodes/pve1/storage/nas/content/${volume} -d notes=${shellWord(withUploadMark(''))}`)

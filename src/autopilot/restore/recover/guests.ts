@@ -66,7 +66,7 @@ export function planWithGuests(
       // it pretends that all guests are lost.
       const route =
         guest.state === 'exists'
-          ? yield* restoreRoute(pve, saved.type, saved.savedConfig, guest.node, ssh, guest)
+          ? yield* restoreRoute(pve, saved.type, saved.savedConfig, guest.node, ssh, {...guest, needsInitOptions: true})
           : undefined
       const uploadObstacle = () => (backup?.volume === undefined ? undefined : sshObstacle(pve, guest.node, ssh))
       const obstacle = route?.via === 'refused' ? route.failure : await uploadObstacle()

@@ -116,7 +116,9 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
       }
     } else if (occupant === undefined) {
       const {reader, ssh} = context
-      const route = yield* restoreRoute(reader.pve, type, guest.savedConfig, node.name, ssh, {vmid, without})
+      // A recovery starts its guests, and never comes back to one that exists.
+      const options = {vmid, without, needsInitOptions: true}
+      const route = yield* restoreRoute(reader.pve, type, guest.savedConfig, node.name, ssh, options)
       if (route.via === 'refused') {
         reason = defined({subject, message: route.failure.message, hint: route.failure.hint})
       } else if (route.via === 'ssh' && route.nodeAccess.length > 0) {

@@ -54,6 +54,13 @@ describe('autopilot backup protect', () => {
     expect(await placesOf(first.run)).to.deep.equal([])
   })
 
+  it('says that a recovery would lose a protection, until a backup has stored it', async () => {
+    const protect = () => homelab.run(`autopilot backup protect photos --backup ${first.id}`)
+    expect((await protect()).stderr).to.contain('homelab autopilot backup run photos')
+    await backUp()
+    expect((await protect()).stderr).not.to.contain('backup run')
+  })
+
   it('a protection survives a lost database, a lost state folder and a new name', async () => {
     fs.rmSync(at('state/autopilot.db'))
     await backUp()

@@ -5,9 +5,9 @@ import {protectBackup} from '../../../autopilot/backup/protect.js'
 import {releaseCommand} from '../../../autopilot/backup/protections.js'
 import {backupFlags, chosenBackup, warnAboutLosses} from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
-import {primaryTarget} from '../../../autopilot/core/settings/target.js'
+import {copyTargets, isInCluster, primaryTarget} from '../../../autopilot/core/settings/target.js'
 import {dryRunFlag} from '../../../cli/flags.js'
-import {prose} from '../../../domain/text/advice.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {formatTime} from '../../../domain/time/format.js'
 
 export default class AutopilotBackupProtect extends AutopilotCommand {
@@ -45,6 +45,16 @@ export default class AutopilotBackupProtect extends AutopilotCommand {
       for (const {heldBy, id} of knownBackups(autopilot, primaryTarget(autopilot.settings, service))) {
         if (heldBy?.includes('protected')) this.note(prose`another backup is protected: ${releaseCommand(service, id)}`)
       }
+    }
+
+    const [newest] = knownBackups(autopilot, primaryTarget(autopilot.settings, service))
+    const isStored = !isChanged && newest?.protections?.some(({isProtected, run}) => isProtected && run === backup.run)
+    // Proxmox's own flag survives, but copies have none.
+    const hasFlag = isInCluster(service) && copyTargets(autopilot.settings, [service]).length === 0
+    if (!flags.off && !isDryRun && !isStored && !hasFlag) {
+      this.note(
+        prose`until the next backup, only this machine knows of the protection, so a recovery would lose it. To make that backup: ${homelab`autopilot backup run ${service.name}`}`,
+      )
     }
 
     const createdAt = new Date(backup.time).toISOString()

@@ -48,6 +48,12 @@ describe('SSH over a VPN that reaches only one node', () => {
     write('config.yaml', JSON.stringify({contexts: {vpn}}))
   }
 
+  /** The laptop's own network has another machine at the node's address. */
+  async function startImpostor(): Promise<void> {
+    network.ip('laptop', `addr add ${ADDRESS.pve1} dev lo`)
+    await network.sshd('laptop', 'pve2', `${ADDRESS.pve1}:${NODE_PORT}`, 'node-user')
+  }
+
   async function createVm(): Promise<void> {
     await run(`vm create web ubuntu-22.04 --user root --ip ${ADDRESS.guest}/24 --start --wait-for agent`)
     network.generateKey('web')
@@ -155,7 +161,7 @@ describe('SSH over a VPN that reaches only one node', () => {
     expect(read('pct.log').match(/^pve1 set 200/gm)).to.have.length(1)
   })
 
-  it("lxc exec never falls back to a proxy's port, to loopback, from ssh.hosts or after a host key failure", async () => {
+  it("lxc exec never falls back to a proxy's port, to loopback, from ssh.hosts or after a changed host key", async () => {
     const direct = `ssh to root@${ADDRESS.pve1}`
     configure({}, `${ADDRESS.vpn}:443`)
     expect(await run('lxc exec dns -- true', 3)).to.include(direct)
@@ -164,11 +170,15 @@ describe('SSH over a VPN that reaches only one node', () => {
     configure({hosts: {pve1: ADDRESS.pve1}})
     expect(await run('lxc exec dns -- true', 3)).to.include(direct)
     configure()
-    // The laptop's own network has another machine at the node's address.
-    network.ip('laptop', `addr add ${ADDRESS.pve1} dev lo`)
-    await network.sshd('laptop', 'pve2', `${ADDRESS.pve1}:${NODE_PORT}`, 'node-user')
-    expect(await run('lxc exec dns -- true', 3)).to.include(UNVERIFIED)
+    await startImpostor()
+    fs.appendFileSync(network.at('known_hosts'), `[${ADDRESS.pve1}]:${NODE_PORT} ${read('pve1.pub')}`)
+    expect(await run('lxc exec dns -- true', 3)).to.include('ssh-keygen -R')
     expect(read('pct.log')).to.equal('')
+  })
+
+  it("lxc exec uses the login's host if the key at the node's address is unknown", async () => {
+    await startImpostor()
+    expect(await run('lxc exec dns -- hostname')).to.equal('pve1')
   })
 
   it('lxc exec reaches another node only with ssh.jump, and never at a hostile address', async () => {

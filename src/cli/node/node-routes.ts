@@ -4,6 +4,7 @@ import {isPlainHost} from '../../domain/shell/proxy-command.js'
 import {isLoopbackHost} from '../../domain/shell/simulation.js'
 import {
   configuredHost,
+  isUnknownHostKey,
   nodeSshHint,
   rootLine,
   SSH_FAILED,
@@ -79,16 +80,27 @@ export class NodeRoutes {
     const mayBeNode = port === API_PORT && isPlainHost(host) && !isLoopbackHost(host)
     if (!mayBeNode || host === direct.host || configuredHost(this.settings, node) !== undefined) return ok(direct)
 
-    // Only the TCP connection is tested, so a wrong host key or a refused login never leads to another address.
+    // A changed host key or a refused login never leads to another address.
     const endpoint = await this.ssh.endpointOf(direct, {})
     if (endpoint === undefined) return ok(direct)
 
     const network = this.pve.service(ProbeService)
     const probed = yield* await network.tcp(endpoint.host, endpoint.port, {timeoutMs: CONNECT_MS})
-    if (probed.ok) return ok(direct)
+    if (probed.ok && !(await this.hasUnknownKey(direct))) return ok(direct)
     // The local end of a tunnel often gets the server's name in the hosts file, so that the certificate matches.
     if ((await this.pve.externalNetwork.resolve(host)).some(isLoopbackHost)) return ok(direct)
-    return this.identified(node, {...direct, host}, probed.seen)
+
+    const fallback = await this.identified(node, {...direct, host}, probed.seen)
+    // At the node's own address, ssh can still ask about the key.
+    return probed.ok ? ok(fallback.unwrapOr(direct)) : fallback
+  }
+
+  /** OpenSSH records a host key only under the name that was typed, which is rarely the node's address. */
+  private hasUnknownKey(target: NodeTarget): Promise<boolean> {
+    return this.ssh
+      .run(target, {line: 'true', tty: false, batch: true, stdin: 'none', stdout: 'keep', stderr: 'keep'})
+      .map(({exitCode, stderr}) => exitCode === SSH_FAILED && isUnknownHostKey(Buffer.from(stderr).toString()))
+      .unwrapOr(false)
   }
 
   /** Accepts the login's host only if it has the node's name. */

@@ -157,6 +157,28 @@ export function copyKeyCommand(target: SshTarget): Advice {
   return runOn('this-computer')`ssh-copy-id ${loginWords(target)}`
 }
 
+/** The words of OpenSSH about a changed host key. They name the host as `known_hosts` does. */
+const CHANGED_KEY = /[Hh]ost key for ([\w[][\w.:[\]-]*) has changed/
+
+/** Returns the name under which `known_hosts` has an old key, if the error output of ssh reports a changed one. */
+export function changedHostKey(stderr: string): string | undefined {
+  return CHANGED_KEY.exec(stderr)?.[1]
+}
+
+/** True if ssh has refused a host only because it does not know its key. */
+export function isUnknownHostKey(stderr: string): boolean {
+  return stderr.includes('Host key verification failed') && !/changed|revoked|differs|offending/i.test(stderr)
+}
+
+/**
+ * The command that removes a host's key from `known_hosts`, which never has the user in a name.
+ * @param stderr the error output of ssh, which has the real name behind an alias
+ */
+export function forgetKeyCommand({host, port = 22}: Pick<SshTarget, 'host' | 'port'>, stderr: string): Advice {
+  const name = host.replace(/^.*@/, '')
+  return runOn('this-computer')`ssh-keygen -R ${changedHostKey(stderr) ?? (port === 22 ? name : `[${name}]:${port}`)}`
+}
+
 /** The hint for a failed connection to a node. Its command lets OpenSSH ask about an unknown host key. */
 export function nodeSshHint(node: string, target: SshTarget): Prose {
   const test = runOn('this-computer')`ssh ${loginWords(target)} true`

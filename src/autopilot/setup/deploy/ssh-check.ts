@@ -3,8 +3,14 @@ import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import {NO_AGENT, Ssh} from '../../../cli/shell/ssh.js'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {copyKeyCommand, SSH_FAILED, sshLabel, type SshTarget} from '../../../domain/shell/ssh-command.js'
-import {prose, runOn, sentences, type Prose} from '../../../domain/text/advice.js'
+import {
+  copyKeyCommand,
+  forgetKeyCommand,
+  SSH_FAILED,
+  sshLabel,
+  type SshTarget,
+} from '../../../domain/shell/ssh-command.js'
+import {prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import type {DeployParts} from './deployment.js'
 import {distinctHosts, type ReachedHost} from './ssh.js'
@@ -12,6 +18,8 @@ import {distinctHosts, type ReachedHost} from './ssh.js'
 interface FailedLogin {
   readonly target: SshTarget
   readonly reason: string
+  /** The whole error output of ssh. */
+  readonly output: string
 }
 
 /**
@@ -53,20 +61,20 @@ function tryLogin(ssh: Ssh, target: SshTarget, signal: AbortSignal): ResultAsync
     .run(target, {line: 'true', tty: false, batch: true, signal, stdin: 'none', stdout: 'keep', stderr: 'keep'})
     .map(({exitCode, stderr}) => {
       if (exitCode !== SSH_FAILED) return undefined
-      return {target, reason: trimmedLines(Buffer.from(stderr).toString()).at(-1) ?? `exit code ${exitCode}`}
+
+      const output = Buffer.from(stderr).toString()
+      return {target, output, reason: trimmedLines(output).at(-1) ?? `exit code ${exitCode}`}
     })
 }
 
 function loginHint(failed: readonly FailedLogin[]): Prose {
   const unverified = failed.filter(({reason}) => reason.includes('Host key verification failed'))
   return sentences(
-    ...unverified.map(({target}) => forgetKeyAdvice(target)),
+    ...unverified.map(
+      ({output, target}) =>
+        prose`If you reinstalled ${target.host}, first forget its old host key: ${forgetKeyCommand(target, output)}`,
+    ),
     ...failed.map(({target}) => prose`To set up the login to ${target.host}: ${copyKeyCommand(target)}`),
     'If you have no SSH key, first create one with ssh-keygen. If your key has a passphrase, load it with ssh-add',
   )
-}
-
-function forgetKeyAdvice({host, port = 22}: SshTarget): Prose {
-  const name = port === 22 ? host : `[${host}]:${port}`
-  return prose`If you reinstalled ${host}, first forget its old host key: ${runOn('this-computer')`ssh-keygen -R ${name}`}`
 }

@@ -4,6 +4,8 @@
  *
  *     node scripts/release/standalone.mjs                `release/homelab` or `homelab.exe`, for this machine
  *     node scripts/release/standalone.mjs linux-amd64    `release/homelab-linux-amd64`; see `RUNTIMES` for the others
+ *
+ * `--keep-bundle` uses `dist` as it is, without building it first.
  */
 
 import {execFileSync} from 'node:child_process'
@@ -129,11 +131,14 @@ async function build(platform, name) {
   }
 }
 
-const platforms = process.argv.slice(2)
+const platforms = process.argv.slice(2).filter((word) => word !== '--keep-bundle')
 const unknown = [HOST, ...platforms].find((platform) => !(platform in RUNTIMES))
 if (unknown !== undefined) throw new Error(`No runtime for ${unknown}. Known: ${Object.keys(RUNTIMES).join(', ')}.`)
 
-execFileSync(process.execPath, ['scripts/build/build.mjs'], {cwd: root, stdio: 'inherit'})
+if (!process.argv.includes('--keep-bundle')) {
+  execFileSync(process.execPath, ['scripts/build/build.mjs'], {cwd: root, stdio: 'inherit'})
+}
+
 fs.mkdirSync(path.join(root, 'release'), {recursive: true})
 if (platforms.length === 0) await build(HOST, HOST === WINDOWS ? binaryName(HOST) : 'homelab')
 

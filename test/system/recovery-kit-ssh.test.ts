@@ -4,8 +4,11 @@ import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
+import {withOwnersKey} from '../../src/autopilot/restore/kit/deployed.js'
+import {kitYaml} from '../../src/autopilot/restore/kit/file.js'
 import {sshInKit} from '../../src/autopilot/restore/kit/ssh.js'
 import {DEFAULTS} from '../helpers/autopilot/autopilot-settings.js'
+import {expectOk} from '../helpers/result.js'
 
 describe('the recovery kit with real OpenSSH', () => {
   it('the kit includes the SSH settings and keys of a destination', async () => {
@@ -47,6 +50,18 @@ describe('the recovery kit with real OpenSSH', () => {
       expect([access.key, missing.length]).to.deep.equal(
         key === 'for-attic' ? [fs.readFileSync(path.join(folder, key), 'utf8'), 0] : [undefined, 1],
       )
+    }
+
+    // The container of a deployed autopilot cannot choose the server whose key is added.
+    const backup = {...DEFAULTS.backup, repository: 'sftp:friend:/lab'}
+    const settings = {...DEFAULTS, copies: [{name: 'attic', prune: true, backup}]}
+    for (const repository of ['sftp:friend:/lab', 'sftp:eve:/lab']) {
+      const files = [{name: 'kit.yaml', text: kitYaml({destination: 'attic', repository})}]
+      const {missing} = (await sshInKit(settings.copies[0]!, new Programs({PATH: process.env.PATH!})))!
+      const deployed = {computer: '', at: '', places: [], files, steps: [], keys: {}, risks: [], missing}
+      const kit = expectOk(await withOwnersKey(deployed, settings, programs))
+      const isOwn = repository === backup.repository
+      expect([kit.files[0]!.text.includes('PRIVATE KEY'), kit.missing.length]).to.deep.equal([isOwn, isOwn ? 0 : 1])
     }
 
     fs.rmSync(folder, {recursive: true})

@@ -32,6 +32,7 @@ describeAsRoot('the disasters of the reference home', function () {
   const permissions = (): string => home.docker.run('stat', '-c', '%n %u:%g %a', ...SAMPLES.map((name) => at(name)))
   let originalPermissions: string
   const backupDisk = (): string => String(steps.config(VMID)['mp0']).split(',')[0]!
+  const restartPolicy = (): string => docker('inspect', '--format', '{{.HostConfig.RestartPolicy.Name}}', 'web')
   const awaitDatabase = () => waitInContainer(home.docker, 'db', 'pg_isready')
 
   /** Returns the commands that a text suggests. Each has a line of its own, or ends one. */
@@ -61,7 +62,12 @@ describeAsRoot('the disasters of the reference home', function () {
     await home.start()
     const shared = {image: buildPostgresImage(home.docker), network_mode: 'none'}
     const db = {environment: {POSTGRES_PASSWORD: 'secret'}, volumes: [`./db:${POSTGRES_DATA}`]}
-    const web = {entrypoint: ['sleep', '10000'], stop_signal: 'SIGKILL', volumes: [`${at('data/library')}:/library`]}
+    const web = {
+      entrypoint: ['sleep', '10000'],
+      stop_signal: 'SIGKILL',
+      restart: 'always',
+      volumes: [`${at('data/library')}:/library`],
+    }
     const services = {db: {...shared, ...db, container_name: 'db'}, web: {...shared, ...web, container_name: 'web'}}
     home.write('system/photos/compose.yaml', JSON.stringify({services}))
     home.docker.compose(at('system/photos'), 'up', '--detach')
@@ -126,17 +132,21 @@ describeAsRoot('the disasters of the reference home', function () {
     fs.rmSync(at('data'), {recursive: true})
 
     const {stdout} = await home.homelab('homelab autopilot recover --yes', 9)
-    expect(running()).to.deep.equal([])
+    expect([running(), restartPolicy()]).to.deep.equal([[], 'unless-stopped'])
     expect(fingerprint('system')).to.equal(project)
     await home.homelab(commandsIn(stdout).find((command) => command.includes('autopilot start'))!)
     await awaitDatabase()
-    expect(sql('TABLE photos')).to.equal('1\n2')
+    expect([sql('TABLE photos'), restartPolicy()]).to.deep.equal(['1\n2', 'always'])
     expect(docker('exec', 'web', 'cat', '/library/1.jpg', '/library/2.jpg')).to.equal('photo 1photo 2')
   })
 
   it("the node's system disk dies with the database, and the kit brings everything back from a new laptop", async () => {
     await home.homelab(`homelab proxmox job create dns ${VMID} --storage nas --schedule yearly`)
     await home.homelab(`homelab proxmox backup run dns ${VMID} --storage nas`)
+    await home.homelab('homelab proxmox api post /access/users -d userid=kim@pve')
+    await home.homelab(`homelab proxmox api put /access/acl -d path=/vms/${DNS} -d users=kim@pve -d roles=PVEVMUser`)
+    await home.homelab(`homelab proxmox export --to ${at('export')}`)
+    await home.homelab('homelab autopilot backup run _cluster')
     const rewindContainer = home.container.backUp()
     const {stdout: kit} = await home.homelab('homelab autopilot recovery-kit --yes')
     // The restored container's catalog will lack this backup.
@@ -151,11 +161,22 @@ describeAsRoot('the disasters of the reference home', function () {
     fs.rmSync(at('system'), {recursive: true})
     await home.logIn()
 
-    const [restore, adopt, recover] = commandsIn(kit).filter((command) => command.startsWith('homelab autopilot'))
+    const [restore, adopt, settings, recover] = commandsIn(kit).filter((command) =>
+      command.startsWith('homelab autopilot'),
+    )
     await home.homelab(`${restore} --yes`)
     // The deployment reports that the project is missing.
     await home.homelab(`${adopt} --yes`, 9)
+    await home.homelab('homelab autopilot backup run _cluster')
+    await home.homelab(`${settings} --yes`)
     await home.homelab(`${recover} --yes`)
+    const diff = await home.homelab(`homelab proxmox diff -f ${at('export')} --json`, 1)
+    const missing = diff
+      .json<{resources: {action: string; kind: string; title: string}[]}>()
+      .resources.filter(
+        ({action, kind}) => action === 'create' && ['acl', 'backup-job', 'group', 'role', 'user'].includes(kind),
+      )
+    expect(missing.map(({title}) => title)).to.deep.equal([])
     await awaitDatabase()
     expect([running(), sql('TABLE photos')]).to.deep.equal([['db', 'web'], rows])
     expect([fingerprint('data'), backupDisk()]).to.deep.equal([library, disk])

@@ -4,7 +4,6 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
 import sinon from 'sinon'
-import {DEPLOYED_USER} from '../../src/autopilot/platforms/proxmox/deployed.js'
 import {DeployedContainer, PROGRAM} from '../../src/autopilot/setup/deploy/container.js'
 import {volumeKey} from '../../src/simulator/kernel/state.js'
 import {HOMELAB} from '../helpers/cli/program.js'
@@ -96,10 +95,16 @@ export class ReferenceHome {
     await new Promise((resolve) => this.#server!.stderr!.on('data', resolve))
   }
 
-  /** Deletes the guests, pools and jobs, the autopilot's access to the cluster, and all disks but the volume `survivor`. */
+  /** Deletes the guests, pools, jobs, users and their permissions, and all disks but the volume `survivor`. */
   async loseSystemDisk(survivor: string): Promise<void> {
-    await this.homelab(`homelab proxmox user delete ${DEPLOYED_USER} --yes`)
     const {store} = this.cluster.simulator.world
+    const users = await this.homelab('homelab proxmox api get /access/users --json')
+    for (const {userid} of users.json<{userid: string}[]>()) {
+      if (!this.cluster.simulator.tokenId.startsWith(userid) && userid !== 'root@pam') {
+        await this.homelab(`homelab proxmox user delete ${userid} --yes`)
+      }
+    }
+
     for (const {vmid} of [...store.of('guests').values()]) store.of('guests').delete(vmid)
 
     for (const volume of [...store.of('volumes').values()]) {

@@ -17,7 +17,12 @@ function filesWith(pattern: RegExp): string[] {
 
 describe('access to nodes and guests', () => {
   it('only starts programs from modules that know about the simulator, or never use SSH', () => {
-    expect(filesWith(/\brunProcess\(/)).to.deep.equal(['cli/process/run.ts', 'cli/shell/ssh.ts', 'cli/task/notify.ts'])
+    expect(filesWith(/\brunProcess\(/)).to.deep.equal([
+      'autopilot/setup/deploy/program.ts',
+      'cli/process/run.ts',
+      'cli/shell/ssh.ts',
+      'cli/task/notify.ts',
+    ])
     // Only `Programs` uses the connections, after it has checked for a simulator.
     const connections = 'autopilot/core/programs/ssh-connections.ts'
     expect(filesWith(/\b(?:spawn|exec)\w*\(\s*'(?:ssh|scp|sftp|rsync|ping)'/)).to.deep.equal([connections])

@@ -1,6 +1,7 @@
 import path from 'node:path'
 import {Args, Flags, type Interfaces} from '@oclif/core'
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
+import type {ZodMiniType} from 'zod/mini'
 import {TestFiles} from '../../cli/backup-test/history.js'
 import {BaseCommand} from '../../cli/base-command.js'
 import {hintsFor} from '../../cli/connect.js'
@@ -157,6 +158,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   #alone: Promise<AutopilotSettings> | undefined
   #loaded: Promise<AutopilotSettings> | undefined
   #connected: Result<Pve, Failure> | undefined
+  #typed: TypedCommand | undefined
 
   protected get file(): string | undefined {
     return (this.globals as {readonly file?: string}).file
@@ -176,6 +178,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const id = this.id ?? ''
     const definitions = {...ctor.baseFlags, ...ctor.flags}
     const typed: TypedCommand = {id, definitions, flags: parsed.flags, tokens: parsed.raw, jsonFields}
+    this.#typed = typed
     const record = isLocal(typed) ? undefined : await this.forwardingTarget()
     if (record === undefined) {
       if (this.needsLinux !== undefined) this.unwrap(checkLinux(this.runtime.platform, this.needsLinux))
@@ -185,6 +188,30 @@ export abstract class AutopilotCommand extends BaseCommand {
     const {forward} = await loadForwarding()
     const connect = () => this.connectToDeployment(record)
     throw new Forwarded(await this.unwrap(forward({command: this, typed, record, connect})))
+  }
+
+  /**
+   * Runs this command with other flags in the container of a deployed autopilot, and returns its JSON output. Returns
+   * undefined with `--local`, or if the autopilot is not deployed.
+   */
+  protected async askDeployment<T>(flags: readonly string[], schema: ZodMiniType<T>): Promise<T | undefined> {
+    const typed = this.#typed!
+    const record = typed.flags['local'] === true ? undefined : this.deploymentRecord()
+    if (record === undefined) return undefined
+
+    const {ask} = await loadForwarding()
+    return this.unwrap(
+      ask({command: this, typed, record, connect: () => this.connectToDeployment(record)}, flags, schema),
+    )
+  }
+
+  /** Returns the built-in service that stores the cluster's exports. Ends the command if the config file has none. */
+  protected async clusterExport(): Promise<ServiceSettings> {
+    const {clusterExport, file, monitoring} = await this.fileSettings()
+    if (clusterExport !== undefined && monitoring.cluster) return clusterExport
+    return this.fail('not-found', `${file} does not export a cluster`, {
+      hint: prose`Set hypervisor.context, and remove backup.export_cluster: false. Then run: ${homelab`autopilot backup run`}`,
+    })
   }
 
   /** Returns the deployment that the command is forwarded to; undefined to run it on this machine. */

@@ -1,3 +1,4 @@
+import path from 'node:path'
 import {Args, type Interfaces} from '@oclif/core'
 import {clusterContext} from '../../autopilot/cli/cluster-context.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
@@ -5,20 +6,21 @@ import type {AutopilotOptions} from '../../autopilot/config/load.js'
 import {DEFAULT_CONTAINER, tokenOf} from '../../autopilot/platforms/proxmox/deployed.js'
 import {createLoginLink} from '../../autopilot/server/dashboard/access/login-codes.js'
 import {DeployedAccess} from '../../autopilot/setup/deploy/access.js'
-import {Adoption, missingConfigFile} from '../../autopilot/setup/deploy/adoption.js'
+import {Adoption, adoptionTime, missingConfigFile} from '../../autopilot/setup/deploy/adoption.js'
 import {
   backupDiskWarning,
   checkOldDisks,
   detachedDiskWarning,
   keepContainer,
 } from '../../autopilot/setup/deploy/backup-disk.js'
-import {planContainer, programFor, versionProblem} from '../../autopilot/setup/deploy/container-plan.js'
+import {planContainer} from '../../autopilot/setup/deploy/container-plan.js'
 import {Deployment, type DeployParts} from '../../autopilot/setup/deploy/deployment.js'
 import {deployFlags, CONTAINER_FLAGS} from '../../autopilot/setup/deploy/flags.js'
 import {grantLines, sideEffects} from '../../autopilot/setup/deploy/grant-text.js'
 import {aclOf, apiGrants} from '../../autopilot/setup/deploy/grants.js'
 import {adoptedContainer, deployedContainer} from '../../autopilot/setup/deploy/identity.js'
 import {withKitNeeds} from '../../autopilot/setup/deploy/needs.js'
+import {buildProgram, chooseProgram, versionProblem, type ChosenProgram} from '../../autopilot/setup/deploy/program.js'
 import {readNeeds} from '../../autopilot/setup/deploy/read-needs.js'
 import {removeDeployment} from '../../autopilot/setup/deploy/remove.js'
 import {checkSshLogins} from '../../autopilot/setup/deploy/ssh-check.js'
@@ -26,6 +28,7 @@ import {sshGrants, sshPlan} from '../../autopilot/setup/deploy/ssh.js'
 import {planTimeZone} from '../../autopilot/setup/deploy/time-zone.js'
 import {applyOptions, confirm} from '../../cli/change.js'
 import {compact} from '../../domain/compact.js'
+import {defined} from '../../domain/defined.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 
@@ -101,7 +104,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
 
   /** Deploys the container's own config, and saves it as `file`. */
   private async deployCopy(name: string, container: Guest, file: string, flags: DeployFlags): Promise<object> {
-    this.unwrap(programFor(flags.program, this.config, this.runtime.cwd))
+    await this.program(flags)
     const parts = await this.parts(flags)
     await this.unwrap(checkSshLogins(parts, {node: container.node, isNew: false}, []))
 
@@ -130,7 +133,8 @@ export default class AutopilotDeploy extends AutopilotCommand {
     copy?: Adoption,
   ): Promise<object> {
     const {config, prompt, runtime, signal, environment} = this
-    const program = this.unwrap(programFor(flags.program, config, runtime.cwd))
+    const program = await this.program(flags)
+    const adoptedAt = await this.adoptedAt(name, flags)
     const [pve, settings, options] = [await this.pve(), await this.settingsWithGuests(), applyOptions(this, flags)]
     const input = {prompt, runtime, signal, environment}
     const guest = Object.fromEntries(Object.entries(flags).filter(([flag]) => flag in CONTAINER_FLAGS))
@@ -165,6 +169,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
       [`API token ${tokenOf(name)}, with these privileges:`, ...grantLines(access)].join('\n'),
       `${settings.file} with the secrets that it refers to`,
     ]
+    if (program.needsBuild) steps.unshift(`build ${program.file}`)
     if (timezone !== undefined) {
       steps.push(`time zone ${timezone}, as on this machine, because the config file sets none`)
     }
@@ -181,6 +186,11 @@ export default class AutopilotDeploy extends AutopilotCommand {
     if (sshWarning !== undefined) await this.warning(sshWarning)
 
     await confirm(this, 'Install the autopilot there?', flags)
+    if (program.needsBuild) {
+      this.progress.start('build the homelab binary')
+      await this.unwrap(buildProgram(config, runtime, signal))
+    }
+
     this.progress.start(`deploy ${name}`)
     if (copy !== undefined) await this.unwrap(copy.save())
 
@@ -192,7 +202,13 @@ export default class AutopilotDeploy extends AutopilotCommand {
     // Reload the guest list: with `guests: all`, the new container is a service too.
     this.reloadGuests()
     const deployment = new Deployment(await this.parts(flags), await this.settingsWithGuests(), container)
-    const {token, ...deployed} = await this.unwrap(deployment.install(program))
+    const install = {
+      file: program.file,
+      version: config.version,
+      isAdoption: flags.adopt !== undefined,
+      ...defined({adoptedAt}),
+    }
+    const {token, ...deployed} = await this.unwrap(deployment.install(install))
     this.progress.stop()
     const problems = compact([...deployed.problems, versionProblem(deployed.version, config.version)])
     for (const problem of problems) await this.warning(problem)
@@ -204,6 +220,19 @@ export default class AutopilotDeploy extends AutopilotCommand {
     const link = runtime.stdout.isTTY ? createLoginLink(deployed.url, token, runtime.now()).loginUrl : deployed.url
     const text = `the autopilot runs in ${guestLabel(container)} on ${node}: ${link}`
     return this.present({name, vmid, node, ...deployed, problems, ...access}, {text})
+  }
+
+  private program({program}: DeployFlags): Promise<ChosenProgram> {
+    const named = program && path.resolve(this.runtime.cwd, program)
+    return this.unwrap(chooseProgram(named, this.config, this.deploymentRecord()?.program))
+  }
+
+  private async adoptedAt(name: string, {adopt}: DeployFlags): Promise<number | undefined> {
+    const earlier = this.deploymentRecord()?.adoptedAt
+    if (adopt === undefined) return earlier
+
+    const marked = await deployedContainer(await this.pve(), name).unwrapOr(undefined)
+    return adoptionTime(earlier, marked !== undefined, this.runtime.now())
   }
 
   private async parts(flags: DeployFlags): Promise<DeployParts> {

@@ -7,7 +7,6 @@ import {momentFlag} from '../../cli/flags.js'
 import {asTime} from '../../cli/output/human.js'
 import {changesText, planView} from '../../cli/resource/plan-text.js'
 import {EXIT_CODES} from '../../domain/failure.js'
-import {homelab, prose} from '../../domain/text/advice.js'
 import {momentAt} from '../../domain/time/moment.js'
 import {differs} from '../../services/resource/apply.js'
 import {changesSince} from '../../services/resource/stored-export.js'
@@ -31,13 +30,8 @@ export default class AutopilotDiff extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {flags} = await this.parse(AutopilotDiff)
-    const {clusterExport: service, context, file, monitoring} = await this.fileSettings()
-    if (service === undefined || !monitoring.cluster) {
-      return this.fail('not-found', `${file} does not export a cluster`, {
-        hint: prose`Set hypervisor.context, and remove backup.export_cluster: false. Then run: ${homelab`autopilot backup run`}`,
-      })
-    }
-
+    const service = await this.clusterExport()
+    const {context} = await this.fileSettings()
     const autopilot = await this.open()
     const now = autopilot.timing.now()
     const since = momentAt(flags.since, now).getTime()

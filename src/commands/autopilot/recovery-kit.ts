@@ -1,7 +1,8 @@
 import path from 'node:path'
 import {Flags} from '@oclif/core'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {kitText, protectOutput, recoveryKit, saveKit} from '../../autopilot/restore/kit/kit.js'
+import {kitOutputSchema, withOwnersKey} from '../../autopilot/restore/kit/deployed.js'
+import {kitText, protectOutput, recoveryKit, saveKit, type Kit} from '../../autopilot/restore/kit/kit.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags, textFlag} from '../../cli/flags.js'
 
@@ -28,9 +29,8 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {flags} = await this.parse(AutopilotRecoveryKit)
-    const autopilot = await this.open()
     await confirm(this, 'Print the passwords of all backups?', flags)
-    const {kit, remember} = await this.unwrap(recoveryKit(autopilot, this.environment, flags.destination))
+    const {kit, remember} = await this.#collect(flags.destination)
     for (const item of kit.missing) await this.warning(`the recovery kit lacks ${item}`)
 
     const text = flags.html ? (await import('../../autopilot/restore/kit/page.js')).kitPage(kit) : kitText(kit)
@@ -48,5 +48,16 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
     remember()
     this.note('print the recovery kit, then delete the file: a kit stored on this machine would be lost with it')
     return this.present(kit, {text: text.trimEnd(), verbatim: true})
+  }
+
+  async #collect(destination: string | undefined): Promise<{kit: Kit; remember: () => void}> {
+    const flags = destination === undefined ? ['--yes'] : ['--yes', `--destination=${destination}`]
+    const deployed = await this.askDeployment(flags, kitOutputSchema)
+    if (deployed === undefined) return this.unwrap(recoveryKit(await this.open(), this.environment, destination))
+
+    // The container's kit is still useful if this machine's config file has become invalid.
+    const settings = await this.load().unwrapOr(undefined)
+    const kit = settings === undefined ? deployed : await this.unwrap(withOwnersKey(deployed, settings, this.programs))
+    return {kit, remember() {}}
   }
 }

@@ -53,7 +53,8 @@ describe('a deployed autopilot with a backup disk', () => {
     const kit = await runCommand(['autopilot', 'recovery-kit', '--yes'], {configDir: lab.container.path})
     expect(kit.stdout).to.contain(disk).and.to.contain(`pvesm path ${disk}`)
     const printed = [...kit.stdout.matchAll(/^# \d\. .*: homelab autopilot (.*)$/gm)].map(([, line]) => line!)
-    expect(printed).to.deep.equal(['recover --storage nas', `deploy --adopt ${VMID}`, 'recover'])
+    expect(printed).to.deep.equal(['recover --storage nas', `deploy --adopt ${VMID}`, 'recover-settings', 'recover'])
+    expect(kit.stdout).to.match(/: homelab proxmox storage add nfs nas --server \S+ --export \S+ --content \S*rootdir/)
 
     await steps.done('lxc', 'stop', String(VMID), '--yes')
     guests().delete(VMID)

@@ -105,6 +105,29 @@ describe('a deployed autopilot', () => {
     expect(stderr).to.contain('the container runs homelab/0.9.0').and.contain('Download homelab-linux-amd64')
   })
 
+  it('the next deploy needs no --program', async () => {
+    program('true')
+    await deploy()
+    await homelab.run('autopilot deploy --yes')
+  })
+
+  it('recover-settings asks for an export from before the first of several adoptions', async () => {
+    program(`echo "$@" >"$BOX/asked"; echo '{"error": {"code": "not-found", "message": "no export"}}'; exit 5`)
+    const {vmid} = await homelab.json('lxc show autopilot')
+    const asked = async (): Promise<string> => {
+      expect((await homelab.run('autopilot recover-settings', {exitCode: 5})).stderr).to.contain('no export')
+      return fs.readFileSync(inBox('asked'), 'utf8')
+    }
+
+    expect(await asked()).not.to.contain('--before')
+    await deploy(`--adopt ${vmid}`)
+    const first = await asked()
+    expect(first).to.contain('--before=')
+    await deploy(`--adopt ${vmid}`)
+    await deploy()
+    expect(await asked()).to.equal(first)
+  })
+
   it('deploy never lets ssh ask a question or forward the agent', async () => {
     program('true')
     const earlier = ssh.calls().length
@@ -119,7 +142,7 @@ describe('a deployed autopilot', () => {
     let prompts = ''
     const stdin = Object.assign(Readable.from(['y\n']), {isTTY: true})
     const stderr = {isTTY: true, write: (text: Uint8Array | string) => void (prompts += String(text))}
-    const {stdout} = await homelab.run('autopilot recovery-kit --quiet', {runtime: {stdin, stderr}})
+    const {stdout} = await homelab.run('autopilot restore dns --quiet', {runtime: {stdin, stderr}})
     expect([stdout, prompts]).to.deep.equal(['kit y\n', 'Print it?\n'])
     expect(ssh.calls().at(-2)).to.include('-t')
     expect(fs.readdirSync(inBox('dev/shm'))).to.deep.equal([])

@@ -139,7 +139,7 @@ describe('the autopilot without Linux or GNU tar', () => {
     try {
       const onMac = {configDir: lab.laptop.path, env: ALLOW_SSH, runtime: {platform: 'darwin'}} as const
       const init = await autopilot('init --yes --storage nas --updates apply', onMac)
-      expect(init.stdout, init.stderr).to.contain('homelab autopilot deploy --program')
+      expect(init.stdout, init.stderr).to.contain('homelab autopilot deploy')
       expect(init.stdout).not.to.contain('install --start')
       expect((await autopilot('validate', onMac)).exitCode).to.equal(0)
       const deployed = await autopilot('deploy --program program --storage local-lvm --dry-run', onMac)

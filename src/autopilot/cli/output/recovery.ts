@@ -150,6 +150,16 @@ export function reportText(report: RecoveryReport): Prose {
   )
 }
 
+/** Formats notes under headings, with the failures first. */
+export function noteSections(notes: readonly Note[]): Prose[] {
+  const {failures, manual, warnings} = sortNotes(notes)
+  return [
+    ...section('Not restored', failures.map(noteLine)),
+    ...section('Warnings', warnings.map(noteLine)),
+    ...section('Manual steps', manual.map(noteLine)),
+  ]
+}
+
 function section(heading: string, items: readonly Prose[]): Prose[] {
   const indented = items.map((item) => mapText(item, (part) => part.replaceAll('\n', '\n    ')))
   return items.length === 0 ? [] : ['', `${heading}:`, ...indented.map((item) => prose`  - ${item}`)]

@@ -45,6 +45,9 @@ const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
   'autopilot:schedule': () => true,
   'autopilot:init': () => true,
   'autopilot:recover': (flags) => hasRecoverySource(flags),
+  // These two get data from the container, but need the owner's login or SSH key.
+  'autopilot:recover-settings': () => true,
+  'autopilot:recovery-kit': () => true,
   'autopilot:remove': () => true,
   'autopilot:rename': () => true,
   'autopilot:schema': () => true,

@@ -7,7 +7,9 @@ import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {parseStorageId, readDisk, type DiskLine} from '../../../domain/device/disks.js'
 import type {Guest} from '../../../domain/guest.js'
-import {homelab, prose, runOn, type Advice, type Prose} from '../../../domain/text/advice.js'
+import type {StorageDefinition} from '../../../domain/storage/definition.js'
+import {homelab, prose, runOn, type Prose} from '../../../domain/text/advice.js'
+import {StorageRepository} from '../../../repositories/storage/storages.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -19,13 +21,9 @@ import {adoptCommand, DEFAULT_CONTAINER, isDeployedLogin, readDisks, tokenOf} fr
 import {jobsOfGuest} from '../../platforms/proxmox/owning-job.js'
 import {ClusterReads} from '../../platforms/proxmox/reads.js'
 import type {KitContent} from './file.js'
+import {storageSteps, type KitStep} from './storage-steps.js'
 
 type KitContainer = NonNullable<KitContent['container']>
-
-export interface KitStep {
-  readonly why: string
-  readonly command: Advice
-}
 
 const MOUNT_POINT = '/mnt/autopilot'
 
@@ -65,26 +63,35 @@ export function diskText({name, storage, vmid, volume}: KitContainer): string {
   return storage === undefined ? `a disk of ${container}` : `the disk of ${container} on the storage ${storage}`
 }
 
+/** Returns the storages that the login can see. Empty if they cannot be read. */
+export async function readStorages(autopilot: Autopilot): Promise<StorageDefinition[]> {
+  const pve = (await autopilot.cluster()).unwrapOr(undefined)
+  return (await pve?.repository(StorageRepository).list().unwrapOr([])) ?? []
+}
+
 /** Returns the steps that bring the container back with its disk, after the login to the new node. */
-export function containerSteps(container: KitContainer): KitStep[] {
-  const {backed_up_to: backups = 'STORAGE', name, storage, vmid = 'VMID'} = container
-  const storages = [...new Set(compact([storage, container.backed_up_to]))].join(', ') || 'all that survived'
+export function containerSteps(
+  container: KitContainer,
+  {hasExports, storages}: {readonly hasExports: boolean; readonly storages: readonly StorageDefinition[]},
+): KitStep[] {
+  const {backed_up_to: backups = 'STORAGE', name, vmid = 'VMID'} = container
   const restore = homelab`proxmox backup restore ${vmid} --vmid ${vmid}`
-  return [
-    {
-      why: `Add the old storages (${storages}) with their old names and content types, without formatting their disks. To see how`,
-      command: homelab`proxmox storage add --help`,
-    },
+  return compact([
+    ...storageSteps([...new Set(compact([container.storage, container.backed_up_to]))], storages),
     {
       why: `Restore the guests and the container from the storage that has their backups (on Windows or macOS, restore each one as in "${String(restore)}")`,
       command: homelab`autopilot recover --storage ${backups}`,
     },
     {
-      why: 'Start the other guests, allow SSH to your hosts with ssh-copy-id, and take over the container (with Node.js, add --program and the Linux binary)',
+      why: 'Start the other guests, allow SSH to your hosts with ssh-copy-id, and take over the container',
       command: adoptCommand(name, vmid),
     },
+    hasExports && {
+      why: 'Restore the users, permissions, pools and backup jobs',
+      command: homelab`autopilot recover-settings`,
+    },
     {why: 'Restore the folders and Docker services that were lost', command: homelab`autopilot recover`},
-  ]
+  ])
 }
 
 /**

@@ -88,7 +88,8 @@ export function readKit(file: string): Result<KitContent, Failure> {
     .andThen((content) => parseKit(content, file))
 }
 
-function parseKit(content: string, file: string): Result<KitContent, Failure> {
+/** Parses the text of a recovery kit. Fails with `config-invalid`. */
+export function parseKit(content: string, file: string): Result<KitContent, Failure> {
   const invalid = (problem: string, hint = 'Compare the file with the printed recovery kit to find typing errors') =>
     fail('config-invalid', `the recovery kit ${file} is not valid: ${problem}`, {hint})
   const lineCounter = new LineCounter()

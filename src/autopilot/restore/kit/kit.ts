@@ -19,11 +19,12 @@ import {tryWriting} from '../recover/working-config.js'
 import {NO_CLUSTER} from '../survival/cluster-map.js'
 import {Locations} from '../survival/locations.js'
 import {accessTo} from './access.js'
-import {containerInKit, containerSteps, diskText, withoutContainer, type KitStep} from './container.js'
+import {containerInKit, containerSteps, diskText, readStorages, withoutContainer} from './container.js'
 import {kitRisks, kitYaml, type KitContent} from './file.js'
 import {hostsInKit} from './hosts.js'
 import {printedKits, rememberKit, sectionDigest, unprintedKeys, unprintedPasswords, type PrintedKit} from './printed.js'
 import {sshInKit} from './ssh.js'
+import type {KitStep} from './storage-steps.js'
 
 const STDOUT = 1
 const COMMAND = homelab`autopilot recover --kit kit.yaml`
@@ -93,10 +94,11 @@ export function recoveryKit(
     const address = (content.repository ?? content.folder ?? '').replace(/\/\/[^/]*@/, '//')
     const {container} = content
     const copy = bundleTargets(settings).find((target) => localFolder(target.destination.backup) === undefined)
+    const hasExports = settings.clusterExport !== undefined && settings.monitoring.cluster
     const steps =
       container === undefined
         ? [...(settings.monitoring.cluster ? CLUSTER_STEPS : []), {why: 'Restore the homelab', command: COMMAND}]
-        : [...CLUSTER_STEPS, ...containerSteps(container)]
+        : [...CLUSTER_STEPS, ...containerSteps(container, {hasExports, storages: await readStorages(autopilot)})]
     const kit: Kit = {
       computer: os.hostname(),
       at: new Date(timing.now()).toISOString(),

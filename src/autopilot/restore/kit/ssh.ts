@@ -27,11 +27,14 @@ interface SshAccess {
 /** Returns the file name of a destination's SSH key, relative to ~/.ssh. */
 export const sshKeyName = (destination: string): string => `${destination}.key`
 
-/** Returns the SSH settings, key and host keys of an SFTP repository; undefined for other destinations. */
+/**
+ * Returns the SSH settings, key and host keys of an SFTP repository; undefined for other destinations. Without a key,
+ * `missing` has the `keyAdvice`.
+ */
 export async function sshInKit(
   {backup, name}: DestinationSettings,
   programs: Programs,
-): Promise<{readonly ssh: SshAccess; readonly missing: readonly string[]} | undefined> {
+): Promise<{readonly ssh: SshAccess; readonly missing: readonly string[]; readonly keyAdvice: string} | undefined> {
   const [, isUrl, login, user, host = '', typed] = ADDRESS.exec(backup.repository ?? '') ?? []
   if (login === undefined) return undefined
 
@@ -55,10 +58,11 @@ export async function sshInKit(
 
   const config = own.length === 0 ? [] : [`Host ${known['hostname']}`, ...own.map((line) => `  ${line}`)]
   const textOf = (lines: readonly string[]) => (lines.length === 0 ? undefined : `${lines.join('\n')}\n`)
-  const lack = `an SSH key for ${name}. To recover without that key, first run on the new machine: ${shellLine(['ssh-copy-id', ...words])}. To include a key in the recovery kit, give ${host} its own IdentityFile in ~/.ssh/config`
+  const keyAdvice = `an SSH key for ${name}. To recover without that key, first run on the new machine: ${shellLine(['ssh-copy-id', ...words])}. To include a key in the recovery kit, give ${host} its own IdentityFile in ~/.ssh/config`
   return {
     ssh: defined({config: textOf(config), known_hosts: textOf(await hostKeys(valuesOf, programs)), key}),
-    missing: key === undefined ? [lack] : [],
+    missing: key === undefined ? [keyAdvice] : [],
+    keyAdvice,
   }
 }
 

@@ -1,7 +1,9 @@
 /** The recovery that a deployed autopilot runs for its hosts. It keeps its config file, catalog and schedule. */
 
 import {ok, type Result} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {changedHostKey, forgetKeyCommand} from '../../../domain/shell/ssh-command.js'
 import {homelab, joinProse, prose, runOn} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
@@ -11,9 +13,6 @@ import {kindOf} from '../../platforms/service-kinds.js'
 import type {Note} from './cluster/types.js'
 import {hasFolders} from './kept.js'
 import type {OpenedRecovery} from './open.js'
-
-/** The last words of OpenSSH about a changed host key. They name the host as `known_hosts` does. */
-const CHANGED_KEY = /Host key for ([\w[][\w.:[\]-]*) has changed [^;]*; Host key verification failed\.$/
 
 /** Starts a recovery with an empty bundle, so that it has no guests and no cluster settings to restore. */
 export function openDeployed({settings, timing}: Autopilot): OpenedRecovery {
@@ -57,15 +56,14 @@ export function hostProblem(host: RemoteHost | undefined, failed: Failure): Pick
   if (host === undefined || failed.kind !== 'unreachable' || failed.details?.dockerHost !== undefined) return failed
 
   const {destination, port} = host
-  const changed = CHANGED_KEY.exec(failed.message)?.[1]
-  const name = destination.replace(/^.*@/, '')
-  const address = changed ?? (port === undefined || port === 22 ? name : `[${name}]:${port}`)
+  const changed = changedHostKey(failed.message)
+  const forget = forgetKeyCommand({host: destination, ...defined({port})}, failed.message)
   const portOption = port === undefined ? [] : ['-p', String(port)]
   return {
     message: changed === undefined ? failed.message : `cannot connect to ${destination}: its host key has changed`,
     hint: joinProse(
       [
-        prose`If you reinstalled the host, forget its old host key: ${runOn('this-computer')`ssh-keygen -R ${address}`}`,
+        prose`If you reinstalled the host, forget its old host key: ${forget}`,
         prose`Accept the new one: ${runOn('this-computer')`ssh ${portOption} ${destination} true`}`,
         'If it asks for a password, also authorize your own key there with ssh-copy-id',
         prose`Give the autopilot access again: ${homelab`autopilot deploy`}`,

@@ -37,7 +37,9 @@ export function installAutopilot(
       }
 
       const {configFile, kept} = installed
-      const command = homelab`autopilot ${startCommand(opened.bundle)}`
+      const start = homelab`autopilot ${startCommand(opened.bundle)}`
+      // `deploy` validates the config file in the container, whose folders this machine lacks.
+      const command = opened.bundle.deployment ? start : inSequence(homelab`autopilot validate --online`, start)
       const manual: Note[] = [
         ...kept.map((file) => ({
           subject: SUBJECT,
@@ -47,7 +49,7 @@ export function installAutopilot(
         {
           subject: SUBJECT,
           message: 'scheduled backups have not been started',
-          hint: prose`Make sure that the old autopilot no longer runs. Then: ${inSequence(homelab`autopilot validate --online`, command)}`,
+          hint: prose`Make sure that the old autopilot no longer runs. Then: ${command}`,
         },
         ...adoptions,
       ]

@@ -219,7 +219,9 @@ function withAdvice(failed: Failure, kit: KitContent, advice: string | undefined
   const {container, folder, repository = folder} = kit
   const isAbsent = repository?.startsWith('/') === true && (failed.kind === 'not-found' || !fs.existsSync(repository))
   if (container !== undefined && isAbsent) {
-    const steps = containerSteps(container).map(({command, why}, index) => prose`${index + 1}. ${why}: ${command}`)
+    const steps = containerSteps(container, {hasExports: true, storages: []}).map(
+      ({command, why}, index) => prose`${index + 1}. ${why}: ${command}`,
+    )
     const where = `That folder is on ${diskText(container)}. If the container still runs, you need only the last step.`
     return {...failed, hint: joinProse([where, ...steps, withoutContainer(container, kit)], '\n')}
   }

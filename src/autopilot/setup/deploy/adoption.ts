@@ -7,6 +7,7 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import {ENVIRONMENT_CONTEXT} from '../../../config/resolve-context.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {DAY_MS} from '../../../domain/time/duration.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import {PowerService} from '../../../services/guest/power.js'
 import {findAutopilotFile, isRecoveryFile, newAutopilotFile, type AutopilotOptions} from '../../config/load.js'
@@ -33,6 +34,17 @@ export function missingConfigFile(environment: AppEnvironment, named: string | u
   const found = findAutopilotFile(environment, {file: named, onUnapproved() {}}).unwrapOr(undefined)
   const exists = found !== undefined && fs.existsSync(found) && !isRecoveryFile(environment, found)
   return exists ? undefined : newAutopilotFile(environment, named)
+}
+
+/** `deploy --adopt` is often repeated until every host accepts the container. Those runs are one adoption. */
+const REPEAT_MS = 7 * DAY_MS
+
+/**
+ * Returns the time to record for `deploy --adopt`, in ms since 1970. Exports from before it describe the old cluster.
+ * @param isMarked true if the cluster already knows the container as the autopilot's
+ */
+export function adoptionTime(earlier: number | undefined, isMarked: boolean, now: number): number {
+  return isMarked && earlier !== undefined && now - earlier < REPEAT_MS ? earlier : now
 }
 
 /**

@@ -1,7 +1,4 @@
-import fs from 'node:fs'
-import path from 'node:path'
-import type {Config} from '@oclif/core'
-import {errAsync, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {errAsync, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {readContainerCreate} from '../../../cli/create/container.js'
 import {newGuestText} from '../../../cli/create/preview-text.js'
 import type {GuestCreateInput} from '../../../cli/create/read.js'
@@ -9,7 +6,7 @@ import {terminalWidth} from '../../../cli/output/wrap.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import {DEPLOYED_TAG} from '../../../domain/backup/autopilot-disk.js'
 import {defined} from '../../../domain/defined.js'
-import {fail, type Failure} from '../../../domain/failure.js'
+import type {Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {notSimulated} from '../../../domain/shell/simulation.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
@@ -105,51 +102,4 @@ function existingStep(container: ExistingGuest): string {
   const label = `${guestLabel(container)} on ${container.node}`
   if (container.resumed === true) return `finish creating ${label}`
   return container.changed ? `start ${label}` : `${label} already exists`
-}
-
-/**
- * Returns the path of the standalone Linux binary to deploy: the value of `--program`, or else the running binary.
- * Fails with `usage` if there is none or it is not for Linux x86-64, and with `not-found` if it cannot be read.
- */
-export function programFor(
-  named: string | undefined,
-  {root, version}: Pick<Config, 'root' | 'version'>,
-  cwd: string,
-): Result<string, Failure> {
-  const hint = programHint(version)
-  if (named === undefined && !root.startsWith('/$bunfs/')) {
-    return fail('usage', 'missing --program: the container needs the standalone homelab binary for Linux', {hint})
-  }
-
-  const file = named === undefined ? process.execPath : path.resolve(cwd, named)
-  const start = Buffer.alloc(20)
-  try {
-    const descriptor = fs.openSync(file, 'r')
-    fs.readSync(descriptor, start, 0, start.length, 0)
-    fs.closeSync(descriptor)
-  } catch (error) {
-    return fail('not-found', `${file} cannot be read (${(error as NodeJS.ErrnoException).code})`, {hint})
-  }
-
-  // The ELF header stores the CPU architecture at byte 18; 62 means x86-64.
-  return start.toString('latin1', 0, 4) === '\u007FELF' && start.readUInt16LE(18) === 62
-    ? ok(file)
-    : fail('usage', `${file} is not a program for Linux on x86-64`, {hint})
-}
-
-/**
- * Returns a problem if the container runs another version than this machine, as after an upgrade that kept the old
- * file of `--program`. That file cannot be asked earlier, because it may not run on this machine.
- * @param deployed the first word of `--version` in the container, such as `homelab/0.10.0`; empty if it is unknown
- */
-export function versionProblem(deployed: string, version: string): string | undefined {
-  if (deployed === '' || deployed === `homelab/${version}`) return undefined
-  return `the container runs ${deployed}, but this machine has version ${version}. ${programHint(version)}`
-}
-
-function programHint(version: string): string {
-  return (
-    `Download homelab-linux-amd64 (without .xz) from the release page of version ${version}, and pass it with --program FILE. ` +
-    'In a clone, build it instead: node scripts/release/standalone.mjs linux-amd64'
-  )
 }

@@ -1,4 +1,4 @@
-import {createHash, X509Certificate} from 'node:crypto'
+import {X509Certificate} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, okAsync, Result, safeTry, type ResultAsync} from 'neverthrow'
@@ -12,6 +12,7 @@ import type {ContextSettings} from '../../../config/configuration.js'
 import {forgetDeployment, identityOf, recordDeployment, type DeploymentRecord} from '../../../config/deployments.js'
 import {stateFolder, type AppEnvironment} from '../../../config/locations.js'
 import {compact} from '../../../domain/compact.js'
+import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
@@ -24,7 +25,7 @@ import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {CERTIFICATE_FILE} from '../../cli/serve.js'
 import {outermost} from '../../core/programs/paths.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
-import {destinationsOf, localFolder} from '../../core/settings/target.js'
+import {CLUSTER_EXPORT, destinationsOf, localFolder} from '../../core/settings/target.js'
 import {readDisks, tokenOf} from '../../platforms/proxmox/deployed.js'
 import {DeployedAccess} from './access.js'
 import {findApiRoute} from './api-route.js'
@@ -34,6 +35,7 @@ import {filesToDeploy, loginFiles} from './files.js'
 import {aclOf, apiGrants} from './grants.js'
 import {DeployedKey} from './key.js'
 import {withKitNeeds} from './needs.js'
+import {checksumOf} from './program.js'
 import {readNeeds} from './read-needs.js'
 import {resumeJobs, waitForJobs} from './running-jobs.js'
 import {shareSigningKey} from './signing-key.js'
@@ -66,6 +68,14 @@ interface Deployed {
   readonly problems: readonly string[]
 }
 
+interface InstallOptions extends Pick<DeploymentRecord, 'adoptedAt'> {
+  /** The path of the standalone Linux binary. */
+  readonly file: string
+  /** The version of homelab on this machine. */
+  readonly version: string
+  readonly isAdoption: boolean
+}
+
 type Step = readonly [text: string, work: () => Promise<Result<unknown, Failure>> | ResultAsync<unknown, Failure>]
 
 /**
@@ -87,9 +97,13 @@ export class Deployment {
 
   /**
    * Installs and starts the autopilot in the container.
-   * @param program path of the standalone Linux binary
    */
-  async install(program: string): Promise<Result<Deployed, Failure>> {
+  async install({
+    adoptedAt,
+    file,
+    isAdoption,
+    version: ownVersion,
+  }: InstallOptions): Promise<Result<Deployed, Failure>> {
     const {container, parts, settings} = this
     const {context, environment, options, signal} = parts
     const name = container.name ?? ''
@@ -104,6 +118,8 @@ export class Deployment {
     const [inside, ip] = [opened.value, address.value.address.address]
     const acl = aclOf(apiGrants(withKitNeeds(needs.value, settings, container.vmid)))
     const digest = digestOf(settings.file)
+    const program = {file, sha256: await checksumOf(file), version: ownVersion}
+    const record = {...this.identity, digest, program, ...defined({adoptedAt})}
     const problems: string[] = []
     let secret: string | undefined
     let login = context
@@ -139,11 +155,12 @@ export class Deployment {
           )
         },
       ],
+      ...(isAdoption && adoptedAt !== undefined ? [exportStep(inside, adoptedAt)] : []),
       [
         'authorize the SSH key of the container',
         () => this.#key.authorize(inside, container, needs.value).map((found) => problems.push(...found)),
       ],
-      ['record the deployment', async () => recordDeployment(environment, {...this.identity, digest})],
+      ['record the deployment', async () => recordDeployment(environment, record)],
       // The block on new jobs expires during a slow deployment, so wait for running jobs again before the restart.
       this.waitStep(inside),
       [
@@ -361,14 +378,21 @@ async function certificateOf(inside: DeployedContainer): Promise<Pick<Deployed, 
   return pem.andThen(parse).unwrapOr({})
 }
 
-async function copyProgram(inside: DeployedContainer, file: string): Promise<Result<unknown, Failure>> {
-  const hash = createHash('sha256')
-  for await (const chunk of fs.createReadStream(file)) hash.update(chunk as Uint8Array)
-
-  const sum = hash.digest('hex')
+function copyProgram(
+  inside: DeployedContainer,
+  {file, sha256}: {file: string; sha256: string},
+): ResultAsync<unknown, Failure> {
   return inside
     .programSum()
-    .andThen((known) => (known === sum ? ok(undefined) : inside.pushProgram(fs.createReadStream(file), sum)))
+    .andThen((known) => (known === sha256 ? ok(undefined) : inside.pushProgram(fs.createReadStream(file), sha256)))
+}
+
+/** The next export describes the reinstalled cluster, and retention could delete the last one of the old cluster for it. */
+function exportStep(inside: DeployedContainer, adoptedAt: number): Step {
+  const text = 'protect the last export of the old cluster'
+  // An installation without a cluster has no export.
+  const script = `${PROGRAM} autopilot backup protect ${CLUSTER_EXPORT} --before "$1" >/dev/null 2>&1 || true`
+  return [text, () => inside.run(text, script, {words: [new Date(adoptedAt).toISOString()]})]
 }
 
 /**

@@ -13,7 +13,7 @@ export const deployFlags = {
   ...CONTAINER_FLAGS,
   template: textFlag('Container template. Default: the latest Debian template.', 'TEMPLATE'),
   program: textFlag(
-    'Path to the standalone homelab binary for Linux amd64. Required unless that is what you are running.',
+    'Path to the standalone homelab binary for Linux amd64. Default: the running binary, the file of the last deployment if neither it nor the version of homelab has changed, or a new build in a clone.',
     'FILE',
   ),
   adopt: Flags.integer({

@@ -1,6 +1,7 @@
 import {randomUUID} from 'node:crypto'
 import {once} from 'node:events'
-import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, Result, safeTry, type ResultAsync} from 'neverthrow'
+import * as z from 'zod/mini'
 import type {BaseCommand} from '../../../cli/base-command.js'
 import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import type {ContainerConnection} from '../../../cli/shell/container-files.js'
@@ -8,7 +9,8 @@ import {runInContainer, type ContainerRun} from '../../../cli/shell/container-sh
 import {NO_AGENT, Ssh} from '../../../cli/shell/ssh.js'
 import {digestOf} from '../../../config/autopilot-files.js'
 import type {DeploymentRecord} from '../../../config/deployments.js'
-import {fail, type Failure} from '../../../domain/failure.js'
+import {defined} from '../../../domain/defined.js'
+import {EXIT_CODES, fail, failure, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {SshSettings} from '../../../domain/shell/ssh-command.js'
 import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
@@ -36,10 +38,12 @@ const WITH_SIGNALS = `exec 3<&0
 exec "$@" </dev/null 3<&-`
 /**
  * Wrapper script that redirects a remote command's stdout to a file, because the terminal would mix it with prompts and
- * progress. The file is private and kept in memory, because the output can be a recovery kit with passwords.
+ * progress. The file is private and kept in memory, because the output can have secrets.
  */
 const TO_FILE = `trap 'rm -f "$0"' HUP; trap : INT; (umask 077; : >"$0") && "$@" >"$0"`
 const FROM_FILE = 'cat "$0" && rm "$0"'
+
+const errorSchema = z.object({error: z.object({code: z.string(), message: z.string(), hint: z.optional(z.string())})})
 
 interface Forwarding {
   readonly command: BaseCommand
@@ -53,40 +57,85 @@ interface Forwarding {
  * start a second daemon or use a path on this machine, and with the failure of the connection if the container cannot be reached.
  */
 export async function forward(forwarding: Forwarding): Promise<Result<number, Failure>> {
-  const {command, record, typed} = forwarding
+  const {command, record} = forwarding
   const refusal = checkForwardable(forwarding)
   if (refusal.isErr()) return err(refusal.error)
 
   command.note(`running this command in the container ${record.name}, where the autopilot is deployed`)
-  if (digestOf(record.file) !== record.digest) {
-    await command.warning(
-      prose`${record.file} has changed since it was deployed, and the container uses the earlier version. To apply it: ${homelab`autopilot deploy`}`,
-    )
+  await warnOfChanges(forwarding)
+  return findContainer(forwarding)
+    .andThen((place) => run(forwarding, place))
+    .mapErr((failed) => unreachable(forwarding, failed))
+}
+
+/**
+ * Runs the typed command with other flags in the container of a deployed autopilot, and returns its JSON output. Fails
+ * with the command's own error, with `unexpected` if the output does not match the schema, or like `forward`.
+ */
+export async function ask<T>(
+  forwarding: Forwarding,
+  flags: readonly string[],
+  schema: z.ZodMiniType<T>,
+): Promise<Result<T, Failure>> {
+  const {command, record, typed} = forwarding
+  await warnOfChanges(forwarding)
+  const program = [PROGRAM, ...typed.id.split(':'), ...flags, '--json']
+  const words = ['/usr/bin/env', ...ENVIRONMENT, ...remoteVariables({...typed, definitions: {}}, {}), ...program]
+  const streams = {tty: false, isQuiet: true, stdin: 'none', stdout: 'keep', stderr: 'keep'} as const
+  const ended = await findContainer(forwarding).andThen(({batch, container, ssh, target}) =>
+    runInContainer(ssh, container, target, {command: words, batch, signal: command.signal, ...streams}),
+  )
+  if (ended.isErr()) return err(unreachable(forwarding, ended.error))
+
+  const output = Result.fromThrowable((): unknown => JSON.parse(Buffer.from(ended.value.stdout).toString()))().unwrapOr(
+    {},
+  )
+  const answer = schema.safeParse(output)
+  if (answer.success) return ok(answer.data)
+
+  const {code, hint, message} = errorSchema.safeParse(output).data?.error ?? {}
+  // An older version may not know the command.
+  if (message !== undefined && code !== 'usage') {
+    const kind = code !== undefined && Object.hasOwn(EXIT_CODES, code) ? (code as Failure['kind']) : 'unexpected'
+    return fail(kind, message, defined({hint}))
   }
 
-  // Make a redirected output file private, because the recovery kit contains passwords.
-  if (typed.id === 'autopilot:recovery-kit') (await import('../../restore/kit/kit.js')).protectOutput()
+  return fail(
+    'unexpected',
+    `the autopilot in the container ${record.name} gave no valid answer: ${message ?? `exit code ${ended.value.exitCode}`}`,
+    {
+      hint: prose`It may run another version. To upgrade it: ${homelab`autopilot deploy`}`,
+    },
+  )
+}
 
-  const ended = await findContainer(forwarding).andThen((place) => run(forwarding, place))
-  if (ended.isOk()) return ended
+async function warnOfChanges({command, record}: Forwarding): Promise<void> {
+  if (digestOf(record.file) === record.digest) return
+
+  await command.warning(
+    prose`${record.file} has changed since it was deployed, and the container uses the earlier version. To apply it: ${homelab`autopilot deploy`}`,
+  )
+}
+
+function unreachable({command, record}: Forwarding, failed: Failure): Failure {
   if (command.signal.aborted) {
-    return fail('interrupted', 'interrupted', {
+    return failure('interrupted', 'interrupted', {
       hint: prose`To see which steps have finished: ${homelab`autopilot runs`}`,
     })
   }
 
-  const {hint, kind, message} = ended.error
+  const {hint, kind, message} = failed
   // A dead or reinstalled node does not answer, or not to this login. Other failures have their own advice.
   const mayBeLost = kind !== 'not-found' && kind !== 'refused'
-  return err({
-    ...ended.error,
+  return {
+    ...failed,
     message: `cannot reach the autopilot in the container ${record.name}: ${message}`,
     hint: sentences(
       hint,
       mayBeLost && lostContainerAdvice(record, command.runtime.platform),
       'To run this command on this machine, add --local',
     ),
-  })
+  }
 }
 
 /** Returns the recovery kit's steps for a lost container. A plain `deploy` would start without the old backups. */
@@ -118,14 +167,8 @@ function checkForwardable({record: {file, name}, typed}: Forwarding): Result<voi
   if (flag === undefined) return ok(undefined)
 
   const containerCommand = homelab`proxmox lxc exec ${name} -- env HOME=/root ${PROGRAM} ${remoteArguments(typed)}`
-  // For `recovery-kit`, suggest redirecting the output instead of using `--local`. A kit made from this machine's data
-  // could be out of date.
-  const kit =
-    typed.id === 'autopilot:recovery-kit' && remoteArguments(typed).filter((word) => !word.startsWith('--to='))
   const onHost = isRestore(typed.id) ? 'To restore to a folder on the host of the service, use --to HOST:DIR. ' : ''
-  const hint = kit
-    ? prose`To save the recovery kit on this machine, redirect the output: ${homelab`${kit} > ${String(typed.flags['to'])}`}`
-    : prose`${onHost}To use the path on this machine, add --local. To use it in the container: ${containerCommand}`
+  const hint = prose`${onHost}To use the path on this machine, add --local. To use it in the container: ${containerCommand}`
   return fail('refused', `${flag} uses a path on this machine, but the autopilot runs in the container ${name}`, {
     hint,
     details,

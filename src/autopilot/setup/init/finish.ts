@@ -32,7 +32,7 @@ export async function finishSetup(
   const setup = {command, autopilot, home: command.environment.home, backupArgs, fileArgs}
 
   const needsDeploy = settings.deploy?.mount !== undefined || checkLinux(command.runtime.platform).isErr()
-  const needsProgram = !hasProgram(command)
+  const needsProgram = !(await hasProgram(command))
   const daemon = flags.start ? 'install' : undefined
   const firstBackup = flags['first-backup'] ?? (flags.start || undefined)
   const plan: StartPlan =

@@ -12,7 +12,7 @@ import {dashboardLogin} from '../../cli/login-link.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {copyTargets} from '../../core/settings/target.js'
 import {LOGIN_LINK_MINUTES} from '../../server/dashboard/access/login-codes.js'
-import {programFor} from '../deploy/container-plan.js'
+import {chooseProgram} from '../deploy/program.js'
 import {hasSystemd} from '../install/install.js'
 
 /** How long a new systemd service may take to open its dashboard. */
@@ -46,9 +46,10 @@ interface Proof {
   readonly isOk: boolean
 }
 
-/** True if the running program is the standalone binary that the autopilot's container needs. */
-export function hasProgram({config, runtime}: BaseCommand): boolean {
-  return programFor(undefined, config, runtime.cwd).isOk()
+/** True if `deploy` needs no `--program`: this is the standalone binary for the container, or a clone that builds it. */
+export async function hasProgram({config}: BaseCommand): Promise<boolean> {
+  const program = await chooseProgram(undefined, config, undefined)
+  return program.isOk()
 }
 
 /** Asks whether to make the first backup and where to run the daemon, unless the flags have answered that. */
@@ -68,7 +69,7 @@ export async function askStartPlan(
   ]
   // A container could not see a backup folder on this machine.
   const {backup, monitoring} = autopilot.settings
-  if (monitoring.cluster && backup.root === undefined && hasProgram(command)) {
+  if (monitoring.cluster && backup.root === undefined && (await hasProgram(command))) {
     daemons.push({value: 'deploy', text: 'On the cluster', details: 'in a small container of its own'})
   }
 

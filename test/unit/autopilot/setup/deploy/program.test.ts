@@ -1,0 +1,55 @@
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import {expect} from 'chai'
+import {checksumOf, chooseProgram} from '../../../../../src/autopilot/setup/deploy/program.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
+
+const NPM_PACKAGE = {root: '/usr/lib/node_modules/homelab', version: '1.2.3'}
+const X86_64 = 62
+const ARM64 = 183
+
+function elfHeader(machine: number): Buffer {
+  const header = Buffer.alloc(20)
+  header.write('\u007FELF', 'latin1')
+  header.writeUInt16LE(machine, 18)
+  return header
+}
+
+describe('chooseProgram', () => {
+  let downloads: string
+
+  beforeEach(() => {
+    downloads = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-program-'))
+    fs.writeFileSync(path.join(downloads, 'homelab-linux-amd64'), elfHeader(X86_64), {mode: 0o644})
+    fs.writeFileSync(path.join(downloads, 'homelab-linux-arm64'), elfHeader(ARM64))
+    fs.writeFileSync(path.join(downloads, 'homelab-linux-amd64.xz'), '\u00FD7zXZ\0', 'latin1')
+  })
+
+  afterEach(() => fs.rmSync(downloads, {recursive: true}))
+
+  it('accepts the plain file of a release, which a browser saves as not executable', async () => {
+    const file = path.join(downloads, 'homelab-linux-amd64')
+    expect(expectOk(await chooseProgram(file, NPM_PACKAGE, undefined))).to.deep.equal({file})
+  })
+
+  for (const named of [undefined, 'homelab-linux-amd64.xz', 'homelab-linux-arm64', 'misspelled']) {
+    it(`says which file of which release to download instead of ${named ?? 'none'}`, async () => {
+      const {hint} = expectErr(await chooseProgram(named && path.join(downloads, named), NPM_PACKAGE, undefined))
+      expect(String(hint)).to.contain('homelab-linux-amd64 (without .xz) from the release page of version 1.2.3')
+    })
+  }
+
+  it('uses the last file again until it or the version changes, and then builds in a clone', async () => {
+    const file = path.join(downloads, 'homelab-linux-amd64')
+    const last = {file, sha256: await checksumOf(file), version: '1.2.3'}
+    const clone = {root: process.cwd(), version: '1.2.3'}
+    const built = {file: path.resolve('release/homelab-linux-amd64'), needsBuild: true}
+    expect(expectOk(await chooseProgram(undefined, clone, last))).to.deep.equal({file})
+    expect(expectOk(await chooseProgram(undefined, {...clone, version: '1.3.0'}, last))).to.deep.equal(built)
+
+    fs.appendFileSync(file, 'changed')
+    expect(expectOk(await chooseProgram(undefined, clone, last))).to.deep.equal(built)
+    expectErr(await chooseProgram(undefined, NPM_PACKAGE, last))
+  })
+})

@@ -13,7 +13,8 @@ interface Period {
   includes(time: number): boolean
 }
 
-const DATE = /^(\d{4})-(\d{2})-(\d{2})(?:[T ](\d{2}):(\d{2})(?::(\d{2}))?(?: ?(Z|[+-]\d{2}:\d{2}))?)?$/
+/** The seconds of a UTC time may have milliseconds, as in our JSON output. */
+const DATE = /^(\d{4})-(\d{2})-(\d{2})(?:[T ](\d{2}):(\d{2})(?::(\d{2}(?:\.\d{3}(?=Z))?))?(?: ?(Z|[+-]\d{2}:\d{2}))?)?$/
 
 /**
  * Parses `2h`, `3d`, `2026-01-31`, `2026-01-31T10:00`, `2026-01-31 10:00:05Z`. A date without a time zone is in this

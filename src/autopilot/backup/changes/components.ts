@@ -3,7 +3,7 @@ import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {isWithin} from '../../core/programs/paths.js'
-import type {Component} from '../../core/settings/component.js'
+import {HIDDEN_FILES, type Component} from '../../core/settings/component.js'
 import type {FileEntry, StoredFinding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
 import {type Comparison, hasContents, isGone} from './compare.js'
 import type {InspectionContext} from './context.js'
@@ -120,6 +120,9 @@ function continued(finding: StoredFinding, context: ComponentContext): FindingDr
   }
 
   if (finding.code === 'component-problem') {
+    if (finding.severity === 'notice') return finding
+    if (finding.message.includes(HIDDEN_FILES) && component?.problem === undefined) return hiddenFilesNotice(finding)
+
     // A folder that was unreadable is a component of its own only while it has the problem.
     const hasVanished = component === undefined && !isWithinAny(name, includedPaths(components))
     return hasVanished && hold !== undefined ? missingFinding(name, hold, context) : undefined
@@ -148,6 +151,12 @@ function continued(finding: StoredFinding, context: ComponentContext): FindingDr
   const reference = wentBack ? previous : earlier.find(({run}) => run === hold.run)
   if (reference === undefined) return component.files === 0 ? finding : undefined
   return isReplaced(component, reference, context) ? replacedFinding(component, reference, context, finding) : undefined
+}
+
+/** A reboot or a backup may have restarted the container before anybody saved its files. */
+function hiddenFilesNotice({advice, code, subject}: StoredFinding): FindingDraft {
+  const message = `files that were written before ${quotedPath(subject)} was mounted are hidden below it, and in no backup`
+  return {code, subject, severity: 'notice', message, advice: prose`Unless you have done so: ${advice}`}
 }
 
 function problemFinding(component: Component, context: ComponentContext): FindingDraft {

@@ -3,10 +3,11 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
-import {prose} from '../../../../domain/text/advice.js'
+import {prose, type Prose} from '../../../../domain/text/advice.js'
 import {isWithin, query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
+import {HIDDEN_FILES} from '../../../core/settings/component.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {unescapeOctal} from '../../files/in-place/survey.js'
 import type {PathProblem} from '../../files/kind.js'
@@ -34,6 +35,18 @@ while [ $# -gt 0 ]; do
   printf '%s\0' "$destination" "$process" "$(cat /proc/self/mountinfo)" "$(cat "$process/mountinfo")"
 done`
 const FIELDS_PER_MOUNT = 5
+/**
+ * Shell script that archives the folder `$0/$1` as `$2`. A bind mount leaves out the mounts that cover it, so this still
+ * works after the container has been restarted.
+ */
+const SAVE_COVERED = 'mount --bind "$0" /mnt && tar -c -C "/mnt/$1" . -f "$2"'
+
+/** A running container, with its folder in /proc. */
+interface Writer {
+  readonly name: string
+  readonly process: string
+  readonly host: ServiceSettings['host']
+}
 
 /** A folder, and the text of /proc/PID/mountinfo of the process that sees it. */
 interface View {
@@ -60,23 +73,38 @@ export function lateMounts(service: ServiceSettings, programs: Programs): Result
       const pairs = mounts.flatMap(({destination, source}) => [source, destination])
       const records = pairs.length === 0 ? [] : yield* query(DIFFERING, ['sh', id, ...pairs], host, programs)
       while (records.length > 0) {
-        const [path = '', destination = '', process, table = '', inner = ''] = records.splice(0, FIELDS_PER_MOUNT)
+        const [path = '', destination = '', process = '', table = '', inner = ''] = records.splice(0, FIELDS_PER_MOUNT)
         if (!isJudged(path) || !isOtherFolder({path, table}, {path: destination, table: inner})) continue
 
-        // `docker cp` would mount the source again, and so copy the wrong folder.
-        const archive = `${name}${destination.replaceAll('/', '-')}.tar`
-        const save = runOnHost(host)`tar -cf ${archive} -C ${`${process}/root${destination}`} .`
-        const restart = runOnHost(host)`docker restart ${name}`
-        problems.push({
-          path,
-          problem: `${name} writes to a hidden folder, because it started before ${path} was mounted or replaced`,
-          remedy: prose`First save its files on the host: ${save}. Then run: ${restart}. Add the saved files to the application again`,
-        })
+        problems.push(problemOf({name, process, host}, {path, table}, {path: destination, table: inner}))
       }
     }
 
     return ok(problems)
   })
+}
+
+/** Advises how to save the files. `docker cp` would mount the source again, and so copy the wrong folder. */
+function problemOf({host, name, process}: Writer, onHost: View, inContainer: View): PathProblem {
+  const {path} = onHost
+  const run = runOnHost(host)
+  const archive = `${name}${inContainer.path.replaceAll('/', '-')}.tar`
+  const remedy = (save: Prose): Prose =>
+    prose`First save its files on the host: ${save}. Then run: ${run`docker restart ${name}`}. Add the saved files to the application again`
+
+  const {mountPoint} = originOf(onHost)!
+  const isCovered = originOf(onHost, mountPoint)?.origin === originOf(inContainer)?.origin
+  if (!isCovered) {
+    const problem = `${name} writes to another folder, because it started before ${path} was mounted or replaced`
+    return {path, problem, remedy: remedy(run`tar -c -C ${`${process}/root${inContainer.path}`} . -f ${archive}`)}
+  }
+
+  const parent = posix.dirname(mountPoint)
+  return {
+    path,
+    problem: `${name} ${HIDDEN_FILES}, because it started before ${path} was mounted`,
+    remedy: remedy(run`unshare -m sh -c ${SAVE_COVERED} ${parent} ${posix.relative(parent, path)} ${archive}`),
+  }
 }
 
 /** True if the mount tables confirm that two folders differ. A remount of a share changes only its device numbers. */
@@ -85,13 +113,16 @@ export function isOtherFolder(onHost: View, inContainer: View): boolean {
   return outer !== undefined && inner?.mountPoint === inContainer.path && inner.origin !== outer.origin
 }
 
-/** Returns a folder's mount point, and its `origin`: the type, source and path of its filesystem. See proc(5). */
-function originOf({path, table}: View): {mountPoint: string; origin: string} | undefined {
+/**
+ * Returns a folder's mount point, and its `origin`: the type, source and path of its filesystem. See proc(5).
+ * @param unmounted a mount point to look below
+ */
+function originOf({path, table}: View, unmounted?: string): {mountPoint: string; origin: string} | undefined {
   let found: ReturnType<typeof originOf>
   for (const line of table.split('\n')) {
     const fields = line.split(' ').map((field) => unescapeOctal(field))
     const [root = '', mountPoint] = fields.slice(3)
-    if (mountPoint === undefined || !isWithin(path, mountPoint)) continue
+    if (mountPoint === undefined || mountPoint === unmounted || !isWithin(path, mountPoint)) continue
     if (found !== undefined && found.mountPoint.length > mountPoint.length) continue
 
     const [type, source = ''] = fields.slice(fields.indexOf('-') + 1)

@@ -60,7 +60,7 @@ function passwordlessAdvice({destination}: RemoteHost): Prose {
 /** Says how the autopilot becomes root on a host, or on this machine. */
 export function rootAdvice(host: RemoteHost | undefined): Prose {
   if (host === undefined) return 'Run the autopilot as root'
-  return prose`Write the host as sudo://${addressOf(host)}. ${passwordlessAdvice(host)}`
+  return prose`Write the host as sudo://${addressOf(host)} in the config file. ${passwordlessAdvice(host)}`
 }
 
 /** Like `runOn('host')`, for commands that need the rights which the autopilot has on that host. */
@@ -71,7 +71,7 @@ export function runOnHost(host: RemoteHost | undefined): ReturnType<typeof runOn
 }
 
 function withSudo(words: readonly Token[]): Token[] {
-  // Compose replaces `~` with HOME.
-  const keepHome = words[1] === 'compose' ? ['env', {syntax: 'HOME="$HOME"'}] : []
-  return ['sudo', ...keepHome, ...words]
+  // A Compose file may build its paths from these variables, and `~` stands for HOME.
+  const keepUser = words[1] === 'compose' ? ['env', {syntax: 'HOME="$HOME" USER="$USER"'}] : []
+  return ['sudo', ...keepUser, ...words]
 }

@@ -30,8 +30,11 @@ done`
 
 const CHECKSUM = `for file; do [ ! -f "$file" ] || cksum "$file"; done 2>&1; printf '\\0'`
 
-/** Shell script that prints the variables for Compose under sudo: `~` is the user's home, but Docker's folder is not. */
-const SUDO_VARIABLES = `printf '%s\\0' "HOME=$${LOGIN_HOME}" "DOCKER_CONFIG=\${DOCKER_CONFIG:-$HOME/.docker}"`
+/**
+ * Shell script that prints the variables for Compose under sudo: `~` and `$USER` mean the user who logged in, but
+ * Docker's folder is root's.
+ */
+const SUDO_VARIABLES = `printf '%s\\0' "HOME=$${LOGIN_HOME}" "USER=$SUDO_USER" "DOCKER_CONFIG=\${DOCKER_CONFIG:-$HOME/.docker}"`
 
 /** The result of `docker compose config`. */
 interface Rendering {

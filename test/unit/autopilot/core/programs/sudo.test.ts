@@ -15,7 +15,9 @@ describe('a host with sudo', () => {
 
   it('gets sudo before each suggested command, and the home folder of its user for Compose', () => {
     const suggest = (host: string) => String(runOnHost(hostOf(host))`mount /mnt && docker compose up`)
-    expect(suggest('sudo://ops@apps')).to.equal('sudo mount /mnt && sudo env HOME="$HOME" docker compose up')
+    expect(suggest('sudo://ops@apps')).to.equal(
+      'sudo mount /mnt && sudo env HOME="$HOME" USER="$USER" docker compose up',
+    )
     expect(suggest('root@apps')).to.equal('mount /mnt && docker compose up')
   })
 

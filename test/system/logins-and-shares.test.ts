@@ -126,6 +126,21 @@ describeAsRoot("a user's login, and data on a NAS", () => {
       }
     })
 
+    it("root's file in a read-only mount is a problem, and a recovery takes sudo from the installed config", async () => {
+      shell('mkdir certs; echo key >certs/key; chmod -R a+rX certs')
+      up([`${site.at('certs')}:/certs:ro`])
+      logInAsUser()
+      expect((await autopilot('backup run')).exitCode).to.equal(10)
+      await run(`recovery-kit --yes --to ${site.at('kit.yaml')}`)
+      shell(`${REMOVE_ALL}; rm -r photos certs homelab-autopilot.yaml`)
+
+      const recover = `recover --kit ${site.at('kit.yaml')} --yes`
+      expect((await autopilot(recover)).stdout).to.contain('sudo://ops@apps')
+      shell('sed -i s,ops@apps,sudo://ops@apps, homelab-autopilot.yaml')
+      await run(recover)
+      expect(shell('cat certs/key')).to.equal('key')
+    })
+
     it('excluded files of another owner are no problem', async () => {
       startApplication(`${APPLICATION}:${APPLICATION}`)
       configure({host: 'ops@apps', exclude: ['data']})
@@ -198,10 +213,12 @@ describeAsRoot("a user's login, and data on a NAS", () => {
       await autopilot('backup run')
     },
     follow({text}) {
-      shell(/tar -cf .*? \.(?=\.)/.exec(text)![0])
+      // A reboot may come before the owner reads the alert.
       shell(/docker restart \w+/.exec(text)![0])
+      shell(/unshare .*?\.tar/.exec(text)![0])
       expect(shell('tar -xOf web-library.tar ./2.jpg')).to.equal('new')
     },
+    leavesNotice: 'component-problem',
   })
 
   it('a recovery keeps a volume that Docker mounts itself, and leaves the application stopped beside a restored database', async () => {

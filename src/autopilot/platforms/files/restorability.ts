@@ -33,7 +33,8 @@ const BASE_OF = String.raw`base_of() {
 /**
  * Returns what would keep a restore from writing to the project folder and the writable mounts of an application, or
  * from restoring their owners. Skips what is not backed up or not mounted. Fails like `selectFiles` and `runCommand`.
- * @param scope `owners` tries only the owners that a login other than root cannot restore
+ * @param scope `owners` tries only what a login other than root cannot restore. It includes read-only mounts, because a
+ * restore refuses their owners too.
  */
 export function findRestoreObstacles(
   {autopilot, files, service}: Context,
@@ -51,7 +52,8 @@ export function findRestoreObstacles(
     const project = selection.paths.filter((root) => compose !== undefined && isWithin(compose, root))
     const {missing} = yield* disksOf(host, selection.paths, programs)
     const isBackedUp = backupFilter(selection)
-    const paths = [...new Set([...project, ...writable])]
+    const written = [...project, ...writable]
+    const paths = [...new Set([...written, ...(scope === 'owners' ? selection.paths : [])])]
       .filter((path) => !missing.some((disk) => isWithin(path, disk)))
       .map((path) => toBytes(path))
       .filter((path) => isBackedUp(path))
@@ -66,7 +68,8 @@ export function findRestoreObstacles(
     for (const [index, path] of tried.entries()) {
       const base = bases[index]
       const [obstacle] = base ? yield* tryWriting(site, new Map([[base, owners.get(path)!]])) : []
-      if (obstacle !== undefined) obstacles.push({...obstacle, path: toText(path)})
+      const isRelevant = obstacle?.needsRoot === true || written.includes(toText(path))
+      if (obstacle !== undefined && isRelevant) obstacles.push({...obstacle, path: toText(path)})
     }
 
     return ok(obstacles)

@@ -8,6 +8,7 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {isWithin, localPath, outermost} from '../../core/programs/paths.js'
+import {addressOf} from '../../core/programs/remote-host.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {YAML_STYLE} from '../bundle/portable-config.js'
 
@@ -123,6 +124,33 @@ export function withMoves(text: string, moves: Moves, {services}: AutopilotSetti
     })
   }
 
+  return yamlOf(documents)
+}
+
+/**
+ * Adds `sudo://` to the hosts in the text of a config file that have it in `current`. The owner can thus give a recovery
+ * the root access that the backed-up config lacks.
+ */
+export function withSudo(text: string, current: readonly ServiceSettings[]): string {
+  const addresses = current.filter(({host}) => host?.sudo).map(({host}) => addressOf(host))
+  const documents = parseAllDocuments(text, {merge: true})
+  let isChanged = false
+  for (const document of documents) {
+    visit(document, {
+      Map(_, map) {
+        const address = String(map.get('host')).replace(/^ssh:\/\//, '')
+        if (!map.has('name') || !addresses.includes(address)) return
+
+        map.set('host', `sudo://${address}`)
+        isChanged = true
+      },
+    })
+  }
+
+  return isChanged ? yamlOf(documents) : text
+}
+
+function yamlOf(documents: readonly Document[]): string {
   return documents.map((document) => document.toString({...YAML_STYLE, directives: false})).join('---\n')
 }
 

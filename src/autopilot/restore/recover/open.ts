@@ -19,7 +19,7 @@ import {addCommand} from '../bundle/storages.js'
 import {smallText} from '../kit/access.js'
 import {containerSteps, diskText, withoutContainer} from '../kit/container.js'
 import {readKit, type KitContent} from '../kit/file.js'
-import {withMoves, type Moves} from './moves.js'
+import {withMoves, withSudo, type Moves} from './moves.js'
 import {
   accessFrom,
   backupFolderIn,
@@ -166,7 +166,9 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): ResultAs
     const saved = yield* settingsIn(host, folder, config)
     const position = destinationsOf(saved).findIndex(({name}) => name === destination)
     const context = await host.contextName(host.context)
-    const files = [...adaptConfig(config, context, access && {...access, position}), ...keyFiles(signingKey)]
+    const adapted = [...adaptConfig(config, context, access && {...access, position}), ...keyFiles(signingKey)]
+    const installed = await loadConfig(host, path.join(configFolder(environment), AUTOPILOT_FILE)).unwrapOr(undefined)
+    const files = edited(adapted, (text) => withSudo(text, installed?.services ?? []))
 
     // Do not report this destination's credentials as missing. The user has already supplied them to start the
     // recovery.

@@ -2,7 +2,7 @@
 
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../../domain/failure.js'
-import {prose} from '../../../../domain/text/advice.js'
+import {homelab, prose} from '../../../../domain/text/advice.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import type {RestoreObstacle} from '../../../core/drivers/restorer.js'
 import {collecting} from '../../../core/programs/garbage.js'
@@ -57,6 +57,8 @@ type Trials = ReadonlyMap<ByteString, ReadonlySet<string>>
 interface Obstacle extends RestoreObstacle {
   /** The owner that files cannot get. Absent if no file can be created at all. */
   readonly owner?: string
+  /** Set if the login is to blame, and not the filesystem. */
+  readonly needsRoot?: true
 }
 
 type Site = Pick<RestoreSite, 'host' | 'programs' | 'service'>
@@ -95,7 +97,8 @@ function obstacleOf({folder, record}: {folder: ByteString; record: ByteString}, 
   }
 
   const action = owner === undefined ? 'create files' : `give files to their owner ${owner}`
-  if (login !== 'root') return {...facts, reason: `this login cannot ${action}`, advice: rootAdvice(host)}
+  if (login !== 'root')
+    return {...facts, reason: `this login cannot ${action}`, advice: rootAdvice(host), needsRoot: true}
   return {
     ...facts,
     reason: `root cannot ${action}, as on a share with root_squash`,
@@ -129,7 +132,7 @@ export function checkWritable(site: RestoreSite, tree: Tree, found: Changes): Re
     if (obstacle === undefined) return ok()
 
     const {advice, path, reason} = obstacle
-    const hint = prose`${advice}. Or restore to another folder with --to DIR`
+    const hint = prose`${advice}. Or restore to another folder: ${homelab`autopilot restore ${site.service} --to DIR`}`
     return err(failure('refused', `cannot restore ${site.service} in ${path}, because ${reason}`, {hint}))
   })
 }

@@ -194,7 +194,8 @@ function matchesEmptyText(pattern: RegExp): boolean {
 /**
  * Parses selectors. Fails with `usage` for an invalid term, key or regular expression, for a value that no guest can
  * have, because it would exclude nothing after `!=`, and by default for a pattern that matches the empty string: with
- * an empty variable, `name~^$PREFIX` or `tag!=$KEEP` selects every guest.
+ * an empty variable, `name~^$PREFIX` or `tag!=$KEEP` selects every guest. Among several selectors, one that only
+ * excludes is refused too.
  * @param texts values of `-l`, each a comma-separated list of terms; at least one
  */
 export function parseSelector(texts: readonly string[], {allowsEmptyPattern = false} = {}): Result<Selector, Failure> {
@@ -205,11 +206,29 @@ export function parseSelector(texts: readonly string[], {allowsEmptyPattern = fa
           terms.every((term) => term(guest)),
     ),
   )
-  return Result.combine(alternatives).map(
-    (selectors): Selector =>
-      (guest) =>
-        selectors.some((selector) => selector(guest)),
-  )
+  return Result.combine(alternatives)
+    .andThrough(() => checkExclusions(texts))
+    .map(
+      (selectors): Selector =>
+        (guest) =>
+          selectors.some((selector) => selector(guest)),
+    )
+}
+
+/** True if a selector has only `!=` terms. Beside other selectors, it adds guests instead of removing any. */
+function onlyExcludes(text: string): boolean {
+  return text.split(',').every((term) => /^\s*[a-z]+!=/.test(term))
+}
+
+function checkExclusions(texts: readonly string[]): Result<void, Failure> {
+  const exclusions = texts.filter((text) => onlyExcludes(text))
+  if (texts.length === 1 || exclusions[0] === undefined) return ok()
+
+  const others = texts.filter((text) => !onlyExcludes(text))
+  const joined = others.length === 0 ? [exclusions] : others.map((text) => [text, ...exclusions])
+  const flags = joined.map((terms) => `-l ${shellWord(terms.join(','))}`)
+  const why = 'each -l adds guests, so this one would not exclude any that another selects'
+  return refuse(exclusions[0], why, `Join the conditions with a comma: ${flags.join(' ')}`)
 }
 
 /**

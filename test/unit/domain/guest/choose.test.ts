@@ -19,6 +19,13 @@ function chosen(...texts: string[]): (string | undefined)[] {
 }
 
 describe('selector', () => {
+  it('refuses one that only excludes beside others, and shows the form with commas', () => {
+    const hintFor = (...texts: string[]) => expectErr(parseSelector(texts)).hint
+    expect(hintFor('name!=db', 'name!=git')).to.contain("-l 'name!=db,name!=git'")
+    expect(hintFor('tag=a', 'name!=db', 'tag=b')).to.contain("-l 'tag=a,name!=db' -l 'tag=b,name!=db'")
+    expect(chosen('pool=prod', 'tag=dev,name!=git')).to.deep.equal(['web', 'db'])
+  })
+
   it('compares each key', () => {
     expect(chosen('name=web')).to.deep.equal(['web'])
     expect(chosen('vmid=102')).to.deep.equal(['db'])

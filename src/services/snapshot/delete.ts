@@ -1,6 +1,6 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import {failure, type Failure} from '../../domain/failure.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
 import {findGuestsByName, guestLabel, type Guest} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {lockObstacle, unlockCommand} from '../../domain/snapshot/limits.js'
@@ -61,19 +61,46 @@ export class SnapshotDeleteService extends Service {
    * @param owner name or VMID of the guest, which need not exist
    */
   checkNames(owner: string, names: readonly string[]): ResultAsync<void, Failure> {
+    return this.#guestsAmong(names, (guests) => findGuestsByName(guests, owner)).andThen((otherGuests) =>
+      otherGuests.length === 0 ? ok() : err(guestsAmongSnapshots(owner, otherGuests, names)),
+    )
+  }
+
+  /** Like `checkNames`, for guests that `-l` or `--all` has selected. A guest's name would not narrow that selection. */
+  checkSelection(selected: readonly Guest[], names: readonly string[]): ResultAsync<void, Failure> {
+    return this.#guestsAmong(names, () => selected).andThen((named) => {
+      if (named[0] === undefined) return ok()
+
+      const snapshots = names.filter((name) => !named.includes(name))
+      const command = homelab`proxmox snapshot delete ${named[0]} ${snapshots.length === 0 ? 'SNAPSHOT' : snapshots}`
+      return fail(
+        'usage',
+        `"${named[0]}" is a guest, but with -l or --all every word is a snapshot; nothing was deleted`,
+        {
+          hint: prose`To delete only the snapshots of that guest: ${command}`,
+        },
+      )
+    })
+  }
+
+  /** Returns those of several words that name a guest, and no snapshot of the owners. */
+  #guestsAmong(
+    names: readonly string[],
+    ownersIn: (guests: readonly Guest[]) => readonly Guest[],
+  ): ResultAsync<string[], Failure> {
     return this.steps(async function* () {
-      if (names.length < 2) return ok()
+      if (names.length < 2) return ok([])
 
       const {guests} = yield* this.cluster.current({})
-      let otherGuests = names.filter((name) => findGuestsByName(guests, name).length > 0)
-      if (otherGuests.length === 0) return ok()
+      let named = names.filter((name) => findGuestsByName(guests, name).length > 0)
+      for (const guest of ownersIn(guests)) {
+        if (named.length === 0) break
 
-      for (const guest of findGuestsByName(guests, owner)) {
         const snapshots = yield* listSnapshots(this.pve, guest)
-        otherGuests = otherGuests.filter((name) => !has(snapshots, name))
+        named = named.filter((name) => !has(snapshots, name))
       }
 
-      return otherGuests.length === 0 ? ok() : err(guestsAmongSnapshots(owner, otherGuests, names))
+      return ok(named)
     })
   }
 

@@ -55,6 +55,7 @@ If the storage fails to delete a snapshot, the guest may stay locked. Unlock it 
       flags['if-exists'] && guestName !== undefined
         ? [await this.unwrap(finder.findForDeletion(undefined, guestName))]
         : await selectGuests(this, undefined, guestNames, flags)
+    if (selection) await this.unwrap(service.checkSelection(guests, snapshots))
     if (!flags.wait && snapshots.length > 1) {
       this.fail('usage', '--no-wait works for only one snapshot, because snapshots are deleted one at a time', {
         hint: 'Leave out --no-wait, or name one snapshot',

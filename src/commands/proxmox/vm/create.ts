@@ -89,6 +89,11 @@ The settings of a new guest come from these sources, highest priority first: fla
     const requested = await this.unwrap(readVmCreate(args, flags, await this.settings(), this.input))
     for (const {request} of requested.batches) await this.offerImportStorage(request, flags)
 
+    const addsDisk = flags.disk !== undefined && requested.batches.some(({request}) => addsSecondDisk(request))
+    if (addsDisk && flags['disk-size'] === undefined) {
+      this.note('--disk adds another disk. To enlarge the boot disk instead, use --disk-size')
+    }
+
     return this.completeRequests(VMS, requested, flags)
   }
 
@@ -120,4 +125,10 @@ The settings of a new guest come from these sources, highest priority first: fla
       if (templatePreview !== undefined) return {templatePreview}
     }
   }
+}
+
+/** True if a VM gets an empty disk beside the boot disk of its template or image. */
+function addsSecondDisk({hardware, source}: VmCreateRequest): boolean {
+  const hasBootDisk = source.kind === 'template' || source.kind === 'image'
+  return hasBootDisk && hardware.disks.some((disk) => disk.source.kind === 'new')
 }

@@ -1,13 +1,14 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
-import {asReported, NAMED, type StorageAccess} from '../../domain/cluster/stalled.js'
+import {asReported, mayHang, NAMED, type StorageAccess} from '../../domain/cluster/stalled.js'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
+import {groupBy} from '../../domain/group-by.js'
 import type {Guest} from '../../domain/guest.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
-import {narrowestContent} from '../../domain/storage/content.js'
+import {allowsContent, narrowestContent} from '../../domain/storage/content.js'
 import {nodesOf, type StorageDefinition} from '../../domain/storage/definition.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {homelab, prose} from '../../domain/text/advice.js'
@@ -28,6 +29,8 @@ interface StorageFacts extends Pick<StorageDefinition, 'content' | 'enabled' | '
   /** Used space as a fraction from 0 to 1. */
   readonly usedFraction?: number
 }
+
+type Sizes = Pick<StorageFacts, 'freeBytes' | 'totalBytes' | 'usedBytes'>
 
 /** A storage of the cluster. The sizes of a local one are the sums over its nodes; absent if one is unknown. */
 export interface StorageRow extends StorageFacts {
@@ -84,18 +87,15 @@ export class StorageService extends Service {
   private readonly nodeStorages = this.pve.repository(NodeStorageRepository)
 
   list(): ResultAsync<StorageRow[], Failure> {
-    return this.known().map(({definitions, resources}) =>
-      definitions.map((definition) => rowOf(definition, rowsByNode(definition, resources))).sort(byName),
-    )
+    return this.known().map(({definitions, rows}) => {
+      const byStorage = groupBy(rows, ({storage}) => storage)
+      return definitions.map((definition) => rowOf(definition, byStorage.get(definition.storage) ?? [])).sort(byName)
+    })
   }
 
   /** One entry per storage and node. */
   listByNode(): ResultAsync<NodeStorageRow[], Failure> {
-    return this.known().map(({definitions, resources}) =>
-      definitions
-        .flatMap((definition) => rowsByNode(definition, resources))
-        .sort((a, b) => byName(a, b) || naturalOrder(a.node, b.node)),
-    )
+    return this.known().map(({rows}) => rows.sort((a, b) => byName(a, b) || naturalOrder(a.node, b.node)))
   }
 
   find(name: string): ResultAsync<StorageDefinition, Failure> {
@@ -189,12 +189,12 @@ export class StorageService extends Service {
     )
   }
 
-  private known(): ResultAsync<
-    {readonly definitions: StorageDefinition[]; readonly resources: ClusterResources},
-    Failure
-  > {
+  private known(): ResultAsync<{readonly definitions: StorageDefinition[]; readonly rows: NodeStorageRow[]}, Failure> {
     return ResultAsync.combine([this.definitions.list(), this.cluster.resources(undefined, 'all')] as const).map(
-      ([definitions, resources]) => ({definitions, resources: asReported(resources)}),
+      async ([definitions, resources]) => {
+        const rows = definitions.flatMap((definition) => rowsByNode(definition, asReported(resources)))
+        return {definitions, rows: await withFreeSpace(rows, definitions, this.nodeStorages)}
+      },
     )
   }
 
@@ -316,6 +316,33 @@ function rowsByNode(definition: StorageDefinition, {nodes, storages}: ClusterRes
   })
 }
 
+/**
+ * Replaces total minus used with the space that the nodes report, which leaves out reserved blocks. A node activates
+ * every storage of the requested content types, so it is not asked about those of a share that is not available.
+ */
+async function withFreeSpace(
+  rows: readonly NodeStorageRow[],
+  definitions: readonly StorageDefinition[],
+  nodeStorages: NodeStorageRepository,
+): Promise<NodeStorageRow[]> {
+  const shares = new Set(definitions.filter((definition) => mayHang(definition)).map(({storage}) => storage))
+  const reported = new Map<string, number | undefined>()
+  await Promise.all(
+    [...groupBy(rows, ({node}) => node)].map(async ([node, own]) => {
+      const doubtful = own.filter(({status, storage}) => status === 'unknown' && shares.has(storage))
+      const types = own
+        .filter(({status}) => status === 'available')
+        .flatMap(({content}) => content)
+        .filter((type) => type !== 'none' && !doubtful.some(({content}) => allowsContent(content, type)))
+      const states = await nodeStorages.list(node, [...new Set(types)].sort()).unwrapOr([])
+      for (const {active, freeBytes, storage} of states) if (active) reported.set(`${node} ${storage}`, freeBytes)
+    }),
+  )
+  return rows.map((row) =>
+    row.status === 'available' ? {...row, ...defined({freeBytes: reported.get(`${row.node} ${row.storage}`)})} : row,
+  )
+}
+
 function rowOf(
   {content, enabled, shared, storage, type}: StorageDefinition,
   rows: readonly NodeStorageRow[],
@@ -339,7 +366,7 @@ function overallAvailability(availableNodes: number, allNodes: number): StorageR
   return availableNodes < allNodes ? 'partly' : 'available'
 }
 
-function sumOf(rows: readonly NodeStorageRow[]): {readonly totalBytes?: number; readonly usedBytes?: number} {
+function sumOf(rows: readonly NodeStorageRow[]): Sizes {
   if (
     rows.length === 0 ||
     rows.some(({totalBytes, usedBytes}) => totalBytes === undefined || usedBytes === undefined)
@@ -350,18 +377,16 @@ function sumOf(rows: readonly NodeStorageRow[]): {readonly totalBytes?: number; 
   return {
     totalBytes: rows.reduce((sum, {totalBytes = 0}) => sum + totalBytes, 0),
     usedBytes: rows.reduce((sum, {usedBytes = 0}) => sum + usedBytes, 0),
+    freeBytes: rows.reduce((sum, {freeBytes = 0}) => sum + freeBytes, 0),
   }
 }
 
-function figures({totalBytes, usedBytes}: {readonly totalBytes?: number; readonly usedBytes?: number} = {}): Pick<
-  StorageFacts,
-  'freeBytes' | 'totalBytes' | 'usedBytes' | 'usedFraction'
-> {
+function figures({freeBytes, totalBytes, usedBytes}: Sizes = {}): Pick<StorageFacts, 'usedFraction' | keyof Sizes> {
   if (totalBytes === undefined || usedBytes === undefined) return defined({totalBytes, usedBytes})
   return {
     totalBytes,
     usedBytes,
-    freeBytes: Math.max(0, totalBytes - usedBytes),
+    freeBytes: freeBytes ?? Math.max(0, totalBytes - usedBytes),
     ...(totalBytes > 0 && {usedFraction: usedBytes / totalBytes}),
   }
 }

@@ -273,6 +273,8 @@ export interface StorageRecord {
   readonly order: number
   /** Size of the file system in bytes: of each node's own one, or of the shared one. */
   readonly totalBytes: number
+  /** Bytes that are neither used nor available, such as the blocks that ext4 reserves for root. */
+  readonly reservedBytes?: number
   /** Used space without volumes. */
   readonly usedBytes: number
   /** Space that the fault `storage-full` occupies, by node; '' for a shared storage. */

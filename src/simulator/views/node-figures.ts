@@ -100,7 +100,7 @@ export class Figures {
     const total = storage.totalBytes
     const filled = storage.filled?.[isShared(storage) ? '' : node] ?? 0
     const used = Math.min(total, storage.usedBytes + filled + this.volumesOn(storage, node))
-    return {total, used, avail: total - used}
+    return {total, used, avail: Math.max(0, total - used - (storage.reservedBytes ?? 0))}
   }
 
   /** Bytes in a ZFS pool outside the dataset of a storage. The fault `storage-full` writes there. */

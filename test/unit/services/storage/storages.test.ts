@@ -57,6 +57,7 @@ function setUp() {
     )
   const asked: string[] = []
   const listed = pve.stub(NodeStorageRepository)
+  listed.list.callsFake(() => okAsync([]))
   listed.volumes.callsFake((node, storage) => {
     asked.push(`${storage} on ${node}`)
     return node === 'b' && storage === 'local'
@@ -67,6 +68,13 @@ function setUp() {
 }
 
 describe('storages', () => {
+  it('a node is not asked for free space about the content of a share that it cannot reach', async () => {
+    const {listed, service} = setUp()
+    expectOk(await service.list())
+    const asked = listed.list.args.filter(([, content]) => content.length > 0)
+    expect(asked).to.deep.equal([['b', ['iso']]])
+  })
+
   it('a storage is available if all its nodes report it, with their combined space', async () => {
     const rows = expectOk(await setUp().service.list())
     expect(

@@ -6,6 +6,7 @@ import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {splitCommand} from '../../../src/domain/text/split-command.js'
 import {FolderSite} from '../../helpers/autopilot/folder-site.js'
 import {pathWithLocalSsh} from '../../helpers/autopilot/local-ssh.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
 
 const LETTER = 'photos/old/Letter to $(Ann).txt'
 
@@ -127,6 +128,13 @@ describe('looking into backups', () => {
     expect(shortened.json().totals).to.include({added: 1, deleted: 1})
     expect(shortened.stderr).to.contain('only the first 1 of 2 files')
     expect(await find('letter --limit 1')).to.have.length(1)
+  })
+
+  it('diff says what happened to each file, also on a narrow terminal', async () => {
+    await writeHistory()
+    const options = {configDir: site.home, env: site.env, terminalWidth: 40}
+    const {stdout} = await runCommand(['autopilot', 'backup', 'diff', 'photos'], options)
+    expect(stdout).to.match(/deleted .*letter/i)
   })
 
   it('diff names a damaged backup that it passes over', async () => {

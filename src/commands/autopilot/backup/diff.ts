@@ -43,7 +43,7 @@ interface Changes {
 }
 
 const FILE_COLUMNS: Column<FileChange>[] = [
-  {key: 'change'},
+  {key: 'change', whole: true},
   {key: 'sizeBytes', header: 'SIZE', format: sizeText, align: 'right', whole: true},
   {key: 'previousSizeBytes', header: 'SIZE BEFORE', format: asBytes, align: 'right', default: false},
   {key: 'path', whole: true},

@@ -35,6 +35,7 @@ const PRUNE = ['prune', 'backup prune', 'snapshot prune']
 const AT_BOOT = ['set NAME --on-boot']
 const BLOCK = ['rule add --guest NAME --direction in --action DROP --protocol tcp --port PORT']
 const DRAIN = ['drain', 'node drain']
+const UNDRAIN = ['return', 'node return']
 const BALANCE = ['migrate NAME --to auto']
 const CLONE = ['clone']
 const DOWNLOAD = ['download']
@@ -158,7 +159,9 @@ export const COMMAND_WORDS: ReadonlyMap<string, readonly string[]> = new Map([
   ['drain', DRAIN],
   ['evacuate', DRAIN],
   ['cordon', DRAIN],
-  ['uncordon', ['return', 'node return']],
+  ['uncordon', UNDRAIN],
+  ['undrain', UNDRAIN],
+  ['autopilot find', ['backup find']],
   ['pull', DOWNLOAD],
   ['import', ['disk import']],
   ['export', ['backup run']],

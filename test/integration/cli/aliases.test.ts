@@ -138,6 +138,8 @@ const MEANT: Readonly<Record<string, string>> = {
   update: 'proxmox node updates NODE, or: homelab autopilot upgrade-nodes',
   upgrade: 'proxmox node updates NODE, or: homelab autopilot upgrade-nodes',
   'drain pve1': 'proxmox node drain NODE',
+  'node undrain pve1': 'proxmox node return NODE',
+  'autopilot find cat': 'autopilot backup find',
   'cordon pve1': 'proxmox node drain NODE',
   'node maintenance pve1': 'proxmox node maintenance on NODE',
   'node evacuate pve1': 'proxmox node drain NODE',

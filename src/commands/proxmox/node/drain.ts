@@ -6,7 +6,7 @@ import {readDrainPlan, writeDrainPlan} from '../../../cli/node/drain-plan-file.j
 import {moveText, NodeMoveCommand, nodeMoveFlags, section} from '../../../cli/node/move-command.js'
 import {guestLabel} from '../../../domain/guest.js'
 import type {DrainPlan} from '../../../domain/migration/drain.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {DrainService, type Drained} from '../../../services/migration/drain.js'
 
 export default class NodeDrain extends NodeMoveCommand {
@@ -93,10 +93,13 @@ function planText({away, blocked, byHa, moves, node, possible, resumed, shutdown
   ].join('\n')
 }
 
-function doneText({changed, empty, left, maintenance, moved, node, shutDown}: Drained): string {
+function doneText({changed, empty, left, maintenance, moved, node, shutDown}: Drained): Prose {
   const rest = empty
     ? `no running guests on ${node}`
     : `still running on ${node}: ${left.map((guest) => guestLabel(guest)).join(', ')}`
   const mode = maintenance ? `; ${node} is in maintenance mode` : ''
-  return `${changed ? `${moved.length} guests moved, ${shutDown.length} shut down; ` : 'no changes: '}${rest}${mode}`
+  const counts = changed ? `${moved.length} guests moved, ${shutDown.length} shut down; ` : 'no changes: '
+  const summary = `${counts}${rest}${mode}`
+  if (!changed && !maintenance) return summary
+  return prose`${summary}\nTo undo the drain: ${homelab`proxmox node return ${node}`}`
 }

@@ -189,6 +189,19 @@ describe('channels', () => {
     expect(expectErr(closed).message).to.equal('ECONNREFUSED')
   })
 
+  it("a failure has the server's reason on one line, without secrets", async () => {
+    const hook = (server: string): Channel =>
+      channelOf('ntfy', {url: secret(`${server.replace('//', '//me:hunter2@')}/my-lab`), token: secret('tk_secret')})
+    const outcomeOf = async (answer: string) => (await posted(hook, 403, '', answer)).outcome
+    expect(await outcomeOf('{"error": "tk_secret may not write to my-lab"}')).to.equal(
+      'the server returned 403: [redacted] may not write to [redacted]',
+    )
+    expect(await outcomeOf('wrong\n\u001Bpassword hunter2')).to.equal(
+      'the server returned 403: wrong password [redacted]',
+    )
+    expect(await outcomeOf('<html>Forbidden</html>')).to.equal('the server returned 403')
+  })
+
   it('an answer that says no is a failure, whatever its status', async () => {
     const key = 'T0-secret-key-of-the-hook'
     const hook = (server: string): Channel => channelOf('slack', {url: secret(`${server}/hooks/${key}?token=${key}2`)})

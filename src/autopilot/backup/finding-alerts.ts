@@ -4,7 +4,7 @@ import {alertAdvice, nextStep, type ProblemAlert} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {causeOfStep} from '../core/runs/outages.js'
 import {monitored} from '../core/settings/monitored.js'
-import {highestSeverity, type ProblemEvent, type Severity} from '../core/settings/notification.js'
+import {DATA_LOSS_TITLES, highestSeverity, type ProblemEvent, type Severity} from '../core/settings/notification.js'
 import {PRIMARY} from '../core/settings/target.js'
 import type {StoredFinding, FindingCode} from '../core/state/catalog-records.js'
 import {canAcknowledge} from './catalog/findings.js'
@@ -27,8 +27,8 @@ const TITLES: Readonly<Record<FindingCode, (noun: 'backup' | 'copy') => string>>
   'dump-not-loadable': () => 'database dump does not load',
   'exclude-pattern': () => 'check the exclude patterns in the config file',
   'export-failed': () => 'cluster configuration is not exported',
-  'files-corrupted': () => 'files may be corrupted',
-  'files-lost': () => 'files deleted or overwritten',
+  'files-corrupted': () => DATA_LOSS_TITLES['files-corrupted'],
+  'files-lost': () => DATA_LOSS_TITLES['files-lost'],
   'guest-disk-full': () => 'disk almost full',
   'guest-replaced': () => 'guest was replaced',
   'history-deleted': (noun) => `${plural(noun)} were deleted`,
@@ -40,7 +40,7 @@ const TITLES: Readonly<Record<FindingCode, (noun: 'backup' | 'copy') => string>>
   'pool-hidden': () => 'the autopilot cannot see the members of a pool',
   'prune-failed': (noun) => `old ${plural(noun)} not deleted`,
   'replica-damaged': (noun) => `damaged ${noun}`,
-  'rows-lost': () => 'database lost data',
+  'rows-lost': () => DATA_LOSS_TITLES['rows-lost'],
   'shared-disk': () => 'copies are not on a separate disk',
   'size-dropped': () => 'backup is much smaller than before',
   'source-warning': () => 'backup finished with a warning',

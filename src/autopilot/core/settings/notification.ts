@@ -155,9 +155,20 @@ export function byCause<N extends Notification>(notifications: readonly N[]): N[
   return [...groups.values()]
 }
 
+/** The titles of the alerts about lost data, by the code of their finding. */
+export const DATA_LOSS_TITLES = {
+  'files-corrupted': 'files may be corrupted',
+  'files-lost': 'files deleted or overwritten',
+  'rows-lost': 'database lost data',
+}
+
+/** Separates the paragraphs of a digest: first its overview, then one for each cause. */
+export const DIGEST_SEPARATOR = '\n\n'
+const MAX_IN_OVERVIEW = 50
+
 /**
- * Combines notifications into one message. If they have different causes, the message is a digest that takes its title
- * from the most severe alert.
+ * Combines notifications into one message. If they have different causes, the message is a digest. It starts with what
+ * is most urgent, because a channel may cut off the end.
  */
 export function messageOf(
   id: string,
@@ -166,14 +177,36 @@ export function messageOf(
 ): Message {
   const severity = highestSeverity(notifications.map((notification) => notification.severity))
   const problem = notifications.some(({event}) => isFailureEvent(event))
-  const groups = byCause(notifications)
-  const lead = groups.find((group) => group.some((notification) => notification.severity === severity)) ?? []
+  const urgentFirst = notifications.toSorted((a, b) => rankOf(a) - rankOf(b))
+  const groups = byCause(urgentFirst)
+  const [lead = []] = groups
   const isDigest = groups.length > 1
   const entry = (group: readonly Notification[]): string =>
-    `${timeText(group[0]?.createdAt ?? 0)} ${titleOf(group)}: ${textOf(group)}`
+    `${timeText(group[0]?.createdAt ?? 0)} ${titleOf(group)}: ${textOf(group).replaceAll(/\n+/g, '\n')}`
   const title = isDigest ? `${titleOf(lead)}, and ${counted(groups.length - 1, 'other alert')}` : titleOf(lead)
-  const text = isDigest ? groups.map((group) => entry(group)).join('\n\n') : textOf(lead)
+  const text = isDigest ? [overviewOf(urgentFirst), ...groups.map(entry)].join(DIGEST_SEPARATOR) : textOf(lead)
   return {id, title: visible(title), text: visible(text), severity, problem, notifications}
+}
+
+/** Sorts lost data first, and then by severity. Within a severity, a threat to data comes before an outage. */
+function rankOf({event, severity, title = ''}: Notification): number {
+  if (Object.values(DATA_LOSS_TITLES).includes(title)) return -1
+
+  const {topic} = kindOfEvent(event)
+  return SEVERITIES.indexOf(severity) * 2 + (topic === 'backup' || topic === 'restore-test' ? 0 : 1)
+}
+
+/** Returns one line for each kind of alert, such as `down: git, wiki`. */
+function overviewOf(notifications: readonly Notification[]): string {
+  const lines = [...groupBy(notifications, (notification) => stateOf(notification))].map(([state, alike]) => {
+    const names = shortList([...new Set(alike.map(({service}) => service))], MAX_IN_OVERVIEW)
+    return [state, names].filter(Boolean).join(': ')
+  })
+  return lines.join('\n')
+}
+
+function stateOf({event, phase, title}: Notification): string {
+  return phase === 'unstable' ? 'unstable' : (title ?? EVENTS[event].title)
 }
 
 /** Replaces control characters, invisible formatting characters and lone surrogates with spaces. Line breaks are kept. */
@@ -185,9 +218,7 @@ export function titleOf(group: readonly Notification[]): string {
   if (first === undefined) return ''
 
   const names = group.length === 1 ? first.service : `${first.service} and ${counted(group.length - 1, 'other')}`
-  const title = first.title ?? EVENTS[first.event].title
-  const state = first.phase === 'unstable' ? 'unstable' : title
-  return [names, state].filter(Boolean).join(': ')
+  return [names, stateOf(first)].filter(Boolean).join(': ')
 }
 
 const MAX_NAMED = 20

@@ -1,8 +1,9 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {defined} from '../../../domain/defined.js'
 import {sendWith} from './command.js'
-import {textWithLink, withoutMentions} from './formatting.js'
+import {fitText, textWithLink, withoutMentions} from './formatting.js'
 import {channelKind, requiredSecret} from './kind.js'
 
 /**
@@ -10,6 +11,9 @@ import {channelKind, requiredSecret} from './kind.js'
  * color or urgency from the type.
  */
 const TYPES = {critical: 'failure', warning: 'warning', info: 'info'}
+
+/** Apprise does not shorten a text by default. This fits Pushover, the strictest of the common services. */
+const MAX_CHARACTERS = 1000
 
 export const apprise = channelKind({
   type: 'apprise',
@@ -19,7 +23,7 @@ export const apprise = channelKind({
    * Apprise URLs contain passwords, and other users can read a program's arguments. Pass the URLs in a private file
    * instead.
    */
-  async send({urls}, {severity, title, ...message}, {programs}) {
+  async send({urls}, {notifications, severity, title, url, ...message}, {programs}) {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-'))
     try {
       const file = path.join(folder, 'apprise.txt')
@@ -30,7 +34,17 @@ export const apprise = channelKind({
         '--input-format=text',
         `--notification-type=${TYPES[severity]}`,
       ]
-      return await sendWith({command: 'apprise', args}, withoutMentions(textWithLink(message)), programs)
+      const send = (text: string) =>
+        sendWith({command: 'apprise', args}, textWithLink({text, ...defined({url})}), programs)
+      const whole = withoutMentions(message.text)
+      const short = fitText({notifications, text: whole}, MAX_CHARACTERS - (url?.length ?? 0))
+      // Most services accept the whole weekly summary. Where one does not, it must not block the alerts behind it.
+      if (short !== whole && notifications.length === 1 && notifications[0]?.event === 'summary') {
+        const sent = await send(whole)
+        if (sent.isOk()) return sent
+      }
+
+      return await send(short)
     } finally {
       fs.rmSync(folder, {recursive: true, force: true})
     }

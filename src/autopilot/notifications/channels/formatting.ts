@@ -1,4 +1,6 @@
-import type {Message} from '../../core/settings/notification.js'
+import {homelab} from '../../../domain/text/advice.js'
+import {counted} from '../../../domain/text/lines.js'
+import {byCause, DIGEST_SEPARATOR, type Message} from '../../core/settings/notification.js'
 
 const FENCE = '```'
 
@@ -9,13 +11,35 @@ const FENCE = '```'
  * @param escape escapes characters that are special even inside a code block
  */
 export function codeBlock(
-  {text, title, url}: Pick<Message, 'text' | 'title' | 'url'>,
+  {notifications, text, title, url}: Message,
   maxLength: number,
   escape: (text: string) => string = String,
 ): string {
   const link = url === undefined ? '' : `\n${url}`
   const literal = `${title}\n${text}`.replaceAll('`', "'")
-  return `${FENCE}\n${escape(truncateText(literal, maxLength - link.length - 2 * (FENCE.length + 1)))}\n${FENCE}${link}`
+  const shown = fitText({notifications, text: literal}, maxLength - link.length - 2 * (FENCE.length + 1))
+  return `${FENCE}\n${escape(shown)}\n${FENCE}${link}`
+}
+
+/**
+ * Shortens the text of a message to a channel's limit, and says how much is missing: the alerts of a digest, or else
+ * lines.
+ * @param maxLength in UTF-16 code units
+ */
+export function fitText({notifications, text}: Pick<Message, 'notifications' | 'text'>, maxLength: number): string {
+  if (text.length <= maxLength) return text
+
+  const alerts = byCause(notifications).length
+  const isDigest = alerts > 1
+  const separator = isDigest ? DIGEST_SEPARATOR : '\n'
+  const total = text.split(separator).length
+  const note = (count: number): string =>
+    `\n\n${isDigest ? `Details of ${counted(count, 'alert')}` : counted(count, 'line')} cut off. To read all: ${homelab`autopilot notify --history`}`
+
+  const head = truncateText(text, maxLength - note(total).length)
+  const whole = head.split(separator).slice(0, -1)
+  if (!isDigest) return head + note(total - whole.length)
+  return whole.length === 0 ? head + note(alerts) : whole.join(separator) + note(total - whole.length)
 }
 
 /** Truncates a text without splitting a surrogate pair. Servers reject a message that ends in half an emoji. */

@@ -1,4 +1,5 @@
 import {isPublic} from '../../core/settings/health-check.js'
+import {fitText} from './formatting.js'
 import {channelKind, requiredSecret, secret} from './kind.js'
 import {post, testConnection} from './post.js'
 import {trustSettings} from './trust.js'
@@ -17,9 +18,10 @@ export const ntfy = channelKind({
     token: secret('Access token for a protected topic.'),
     ...trustSettings,
   },
-  async send({token, url, ...trust}, {id, severity, text, title, url: click}) {
+  async send({token, url, ...trust}, {id, notifications, severity, text, title, url: click}) {
     const [, server = '', topic] = /^(.*)\/([^/]+)\/?$/.exec(url) ?? []
-    const message = Buffer.from(text).subarray(0, MAX_BYTES).toString()
+    const fitting = Buffer.from(text).subarray(0, MAX_BYTES).toString()
+    const message = fitText({notifications, text}, fitting.length)
     return post(
       server,
       {topic, title, message, priority: PRIORITIES[severity], ...(click !== undefined && {click})},

@@ -3,6 +3,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {redact} from '../../../domain/text/redact.js'
 import {withTimeLimit} from '../../../domain/time/time-limit.js'
+import {jsonOf} from '../../../domain/unknown-value.js'
 import {connectVerified, UntrustedCertificate, type Trust} from './trust.js'
 
 /** Time limit for sending one notification. */
@@ -12,6 +13,8 @@ const MAX_REASON = 200
 const MIN_KEY_LENGTH = 12
 /** HTTP status codes that mean the server rejected the notification's text, for example as too long. */
 const REFUSED: ReadonlySet<number> = new Set([400, 413, 422])
+/** The fields in which ntfy and Pushover get their secrets. */
+const SECRET_FIELDS: ReadonlySet<string> = new Set(['token', 'topic', 'user'])
 const BUSY: ReadonlySet<number> = new Set([429, 503])
 
 /**
@@ -24,7 +27,9 @@ export function post(
   headers: Readonly<Record<string, string>> = {},
   trust: Trust = {},
 ): Promise<Result<void, Failure>> {
-  return sendRequest(url, {method: 'POST', text: JSON.stringify(body), headers, trust})
+  const inBody = Object.entries(body).filter(([field]) => SECRET_FIELDS.has(field))
+  const secrets = [...inBody.map(([, value]) => String(value)), headers['Authorization']?.replace(/^\w+ /, '') ?? '']
+  return sendRequest(url, {method: 'POST', text: JSON.stringify(body), headers, trust, secrets})
 }
 
 interface WebRequest {
@@ -32,6 +37,8 @@ interface WebRequest {
   readonly text?: string
   readonly headers?: Readonly<Record<string, string>>
   readonly trust?: Trust
+  /** Secrets outside the URL, which the server may quote in an error. */
+  readonly secrets?: readonly string[]
 }
 
 /**
@@ -40,7 +47,7 @@ interface WebRequest {
  */
 export async function sendRequest(
   url: string,
-  {headers, method, text = '', trust = {}}: WebRequest,
+  {headers, method, secrets = [], text = '', trust = {}}: WebRequest,
 ): Promise<Result<void, Failure>> {
   if (!URL.canParse(url) || !/^https?:/.test(url)) {
     return err(deliveryFailure(false, 'the URL is not a valid HTTP or HTTPS address'))
@@ -51,6 +58,7 @@ export async function sendRequest(
   const login = [address.username, address.password]
     .map((part) => decodeURIComponent(part.replaceAll(/%(?![\da-f]{2})/gi, '%25')))
     .join(':')
+  const basicLogin = Buffer.from(login).toString('base64')
   let isSent = false
   const send = async (signal: AbortSignal): Promise<Result<void, Failure>> => {
     const socket = await connectVerified(address, trust, signal)
@@ -64,7 +72,7 @@ export async function sendRequest(
         createConnection: () => socket,
         headers: {
           ...(text !== '' && {'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(text)}),
-          ...(login !== ':' && {Authorization: `Basic ${Buffer.from(login).toString('base64')}`}),
+          ...(login !== ':' && {Authorization: `Basic ${basicLogin}`}),
           Host: address.host,
           ...headers,
         },
@@ -75,8 +83,8 @@ export async function sendRequest(
       sent.end(text, () => (isSent = true))
     })
     const {statusCode: status = 0} = response
-    const problem =
-      status >= 200 && status < 300 ? await errorInBody(response, keysIn(address)) : `the server returned ${status}`
+    const hidden = [...keysIn(address), login.replace(/^[^:]*:/, ''), basicLogin, ...secrets]
+    const problem = problemIn(status, await readBody(response), hidden)
     response.destroy()
     if (problem === undefined) return ok(undefined)
     return err(REFUSED.has(status) ? failure('refused', problem) : deliveryFailure(false, problem, BUSY.has(status)))
@@ -91,34 +99,47 @@ export async function sendRequest(
 
 const MAX_RESPONSE_LENGTH = 2 ** 14
 
-/**
- * Returns the error from a 2xx response whose JSON body reports a failure, such as `{"ok": false, "error": "no such
- * chat"}`.
- */
-async function errorInBody(response: IncomingMessage, keys: readonly string[]): Promise<string | undefined> {
+/** Returns the text of a response. Empty if it is too long to be an error message, or breaks off. */
+async function readBody(response: IncomingMessage): Promise<string> {
   let text = ''
   try {
     for await (const part of response.setEncoding('utf8')) {
       text += part
-      if (text.length > MAX_RESPONSE_LENGTH) return undefined
+      if (text.length > MAX_RESPONSE_LENGTH) return ''
     }
-
-    const {description, error, message, msg, ok: isOk, success = isOk} = JSON.parse(text) as Record<string, unknown>
-    const reason = [description, error, message, msg].find((value) => typeof value === 'string')
-    const excerpt = redact(String(reason ?? 'no reason given'), keys).slice(0, MAX_REASON)
-    return success === false ? `the server reported an error: ${excerpt}` : undefined
   } catch {
-    // Most notification servers respond with plain text instead of JSON. Such a response has no error field to report.
-    return undefined
+    return ''
   }
+
+  return text
 }
 
 /**
- * Returns the URL segments that are long enough to be API keys, so that they can be redacted from a server's error
- * message.
+ * Describes a failed request, with the server's reason. A 2xx response has failed if its JSON body says so, as in
+ * `{"ok": false, "error": "no such chat"}`.
  */
+function problemIn(status: number, body: string, secrets: readonly string[]): string | undefined {
+  const json = jsonOf(body)
+  const fields: Record<string, unknown> = typeof json === 'object' ? {...json} : {}
+  const {description, error, errorDescription, errors, message, msg, ok: isOk, success = isOk} = fields
+  // The error page of a proxy explains nothing.
+  const plain = json === undefined && !body.includes('<') ? body : undefined
+  const stated = [description, errorDescription, error, errors, message, msg, plain].flat()
+  const reason = redact(stated.find((value) => typeof value === 'string') ?? '', secrets)
+  const excerpt = reason
+    .replaceAll(/[\p{C}\s]+/gu, ' ')
+    .trim()
+    .slice(0, MAX_REASON)
+  if (status < 200 || status >= 300) return [`the server returned ${status}`, excerpt].filter(Boolean).join(': ')
+  return success === false ? `the server reported an error: ${excerpt || 'no reason given'}` : undefined
+}
+
+/** Returns the parts of a URL that may be secret, so that they can be redacted from a server's error message. */
 function keysIn({pathname, searchParams}: URL): string[] {
-  return [...pathname.split(/[/:]/), ...searchParams.values()].filter(({length}) => length >= MIN_KEY_LENGTH)
+  const parts = pathname.split(/[/:]/)
+  const keys = parts.filter(({length}) => length >= MIN_KEY_LENGTH)
+  // The name of a webhook or topic is its only protection, however short.
+  return [...keys, parts.at(-1) ?? '', ...searchParams.values()]
 }
 
 /**

@@ -1,4 +1,4 @@
-import {truncateText} from './formatting.js'
+import {fitText, truncateText} from './formatting.js'
 import {channelKind, requiredSecret} from './kind.js'
 import {post} from './post.js'
 
@@ -15,12 +15,12 @@ export const pushover = channelKind({
     user: requiredSecret('Pushover user key or group key.'),
     token: requiredSecret('API token of your Pushover application.'),
   },
-  send: ({token, user}, {severity, text, title, url}) =>
+  send: ({token, user}, {notifications, severity, text, title, url}) =>
     post(SERVER, {
       token,
       user,
       title: truncateText(title, MAX_TITLE),
-      message: truncateText(text, MAX_TEXT),
+      message: fitText({notifications, text}, MAX_TEXT),
       priority: PRIORITIES[severity],
       ...(url !== undefined && {url}),
     }),

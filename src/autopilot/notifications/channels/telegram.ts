@@ -1,7 +1,7 @@
 import * as z from 'zod/mini'
 import {described} from '../../../domain/described.js'
 import {text} from '../../core/settings/fields.js'
-import {truncateText} from './formatting.js'
+import {fitText} from './formatting.js'
 import {channelKind, requiredSecret} from './kind.js'
 import {post} from './post.js'
 
@@ -14,8 +14,8 @@ export const telegram = channelKind({
     url: requiredSecret('Bot API URL that includes the bot token: `https://api.telegram.org/botTOKEN/sendMessage`.'),
     chat_id: described(z.union([text, z.int()]), 'ID of the Telegram chat that receives the notifications.'),
   },
-  send({chat_id: chat, url}, {id, severity, text, title, url: link}) {
-    const literal = truncateText(`${title}\n${text}`, MAX_CHARACTERS - (link?.length ?? 0) - 1)
+  send({chat_id: chat, url}, {id, notifications, severity, text, title, url: link}) {
+    const literal = fitText({notifications, text: `${title}\n${text}`}, MAX_CHARACTERS - (link?.length ?? 0) - 1)
     // Send the text as a code block, so that Telegram ignores mentions and links in text that came from servers and
     // guests.
     const entities = [{type: 'pre', offset: 0, length: literal.length}]

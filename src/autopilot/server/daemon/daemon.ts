@@ -18,6 +18,7 @@ import {Heartbeat} from './heartbeat.js'
 import {DaemonRuns, type RequestedWork, type Work} from './runs.js'
 import {StateOutage} from './state-outage.js'
 
+/** The alerts of health checks wait for this timer, so that those of one outage leave as a few digests. */
 const DELIVERY_MS = 15_000
 /** How often the daemon tries to reopen its state database after it had to fall back to memory. */
 const RECONNECT_MS = 15_000
@@ -185,7 +186,6 @@ export class Daemon {
     const heartbeat = new Heartbeat(this.autopilot, batches)
     const check = async (chosen: readonly ServiceChecks[], part: number): Promise<void> => {
       await this.autopilot.part(Monitor).check(chosen, signal, {repeat: false, maxAgeMs: intervalMs * CACHE_FRACTION})
-      this.inBackground('messages', () => this.outbox.deliver())
       if (!signal.aborted) this.inBackground('heartbeat', () => heartbeat.after(part))
     }
 

@@ -1,4 +1,5 @@
 import {asTime} from '../../cli/output/human.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {AutopilotCommand} from './command.js'
 
@@ -17,6 +18,36 @@ export abstract class MuteCommand extends AutopilotCommand {
     const known = [...names].map((known) => ({name: known}))
     const [found] = await this.named(known, [name])
     return found!.name
+  }
+
+  /** Ends the command unless it has either a name or `--all`. */
+  protected checkTarget(name: string | undefined, isAll: boolean): void {
+    if (name !== undefined && isAll) this.fail('usage', '--all takes no name', {hint: 'Leave one of them out'})
+    if (name === undefined && !isAll) {
+      this.fail('usage', 'missing name', {hint: 'Name a service, node or storage, or add --all'})
+    }
+  }
+
+  /** Ends the mute of a name, or all mutes. */
+  protected async unmute(typed: string | undefined, isAll: boolean): Promise<object> {
+    this.checkTarget(typed, isAll)
+    const autopilot = await this.open()
+    const {messages} = autopilot.state
+    if (typed === undefined) {
+      for (const name of messages.mutes().keys()) messages.unmute(name)
+      return this.presentMutes(autopilot)
+    }
+
+    const name = await this.alertName(autopilot, typed)
+    const wasMuted = messages.mutes().has(name)
+    messages.unmute(name)
+    if (messages.mutedUntil(name) === undefined) {
+      this.note(wasMuted ? `unmuted alerts for ${name}` : `alerts for ${name} were not muted`)
+    } else {
+      await this.warning(prose`all alerts are still muted. To end that: ${homelab`autopilot unmute --all`}`)
+    }
+
+    return this.presentMutes(autopilot)
   }
 
   protected presentMutes({state}: Autopilot): object {

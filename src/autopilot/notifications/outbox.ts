@@ -286,9 +286,9 @@ export class Outbox {
    * does not apply to problems such as a damaged backup, because it could hide them forever.
    */
   private mutedUntil({key, name}: Pick<Subject, 'key' | 'name'>): number | undefined {
-    const mutes = this.autopilot.state.messages.mutes()
-    const until = mutes.get(name) ?? mutes.get(name.split(' (')[0] ?? '')
-    return until === Infinity && key.startsWith('backup #') ? undefined : until
+    const {messages} = this.autopilot.state
+    const until = messages.mutedUntil(name, name.split(' (')[0] ?? '')
+    return until === Infinity && key.startsWith('backup #') ? messages.mutedUntil() : until
   }
 
   /**

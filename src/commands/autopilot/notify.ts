@@ -30,10 +30,9 @@ export default class AutopilotNotify extends AutopilotCommand {
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotNotify)
     if (args.channel !== undefined) {
-      if (flags.summary) {
-        this.fail('usage', '--summary takes no channel name', {
-          hint: prose`Run: ${homelab`autopilot notify --summary`}`,
-        })
+      if (flags.summary || flags.history) {
+        const flag = flags.summary ? '--summary' : '--history'
+        this.fail('usage', `${flag} takes no channel name`, {hint: prose`Run: ${homelab`autopilot notify ${flag}`}`})
       }
 
       await this.sendTest(args.channel)

@@ -1,4 +1,4 @@
-import {Args} from '@oclif/core'
+import {Args, Flags} from '@oclif/core'
 import {MuteCommand} from '../../autopilot/cli/mute-command.js'
 
 export default class AutopilotUnmute extends MuteCommand {
@@ -9,17 +9,12 @@ export default class AutopilotUnmute extends MuteCommand {
     "<%= config.bin %> <%= command.id %> 'node pve2'",
   ]
   static override args = {
-    name: Args.string({description: 'Service, node or storage to unmute.', ignoreStdin: true, required: true}),
+    name: Args.string({description: 'Service, node or storage to unmute.', ignoreStdin: true}),
   }
+  static override flags = {all: Flags.boolean({description: 'End all mutes.'})}
 
   async run(): Promise<object> {
-    const {args} = await this.parse(AutopilotUnmute)
-    const autopilot = await this.open()
-    const {messages} = autopilot.state
-    const name = await this.alertName(autopilot, args.name)
-    const wasMuted = messages.mutes().has(name)
-    messages.unmute(name)
-    this.note(wasMuted ? `unmuted alerts for ${name}` : `alerts for ${name} were not muted`)
-    return this.presentMutes(autopilot)
+    const {args, flags} = await this.parse(AutopilotUnmute)
+    return this.unmute(args.name, flags.all)
   }
 }

@@ -22,6 +22,16 @@ describe('autopilot mute', () => {
     expect((await run('mute', 'dc')).error.code).to.equal('not-found')
   })
 
+  it('refuses a flag without a name, and mutes everything only for a while', async () => {
+    for (const line of ['mute --for 1h', 'mute --off', 'mute --all', 'mute db --all --for 1h', 'unmute']) {
+      expect((await run(...line.split(' '))).error.code, line).to.equal('usage')
+    }
+
+    expect(await run('mute')).to.deep.equal([])
+    expect((await run('mute', '--all', '--for', '1h'))[0]).to.include({name: '*'})
+    expect(await run('unmute', '--all')).to.deep.equal([])
+  })
+
   it('is ended by autopilot unmute, also for a service that was removed from the config file', async () => {
     await run('mute', 'db')
     home.write('homelab-autopilot.yaml', 'services: []')

@@ -12,6 +12,9 @@ import {
 import {parseList, type Database, type Row} from './database.js'
 import {withAdvice, withStoredAdvice} from './stored-advice.js'
 
+/** Stands in place of a name in the mute that covers all problems. */
+export const EVERYTHING = '*'
+
 export interface StoredNotification extends Notification {
   readonly channel: string
   /** The key of the `Subject` that the notification is about. Absent for one-time announcements. */
@@ -124,6 +127,12 @@ export class Messages {
   mutes(): Map<string, number> {
     const rows = this.database.all('select * from mutes where until is null or until > ?', this.now())
     return new Map(rows.map(({name, until}) => [String(name), until === null ? Infinity : Number(until)]))
+  }
+
+  /** Returns until when the alerts for a name are muted, also by a mute of `EVERYTHING`. Undefined if they are not. */
+  mutedUntil(...names: readonly string[]): number | undefined {
+    const ends = [...this.mutes()].filter(([name]) => name === EVERYTHING || names.includes(name))
+    return ends.length === 0 ? undefined : Math.max(...ends.map(([, until]) => until))
   }
 
   /**

@@ -185,7 +185,7 @@ export class Facts {
       .flatMap((service) => knownBackups(this.autopilot, primaryTarget(settings, service)))
     const to = timing.now()
     const {ms} = RANGES[range]
-    const until = state.messages.mutes().get(name)
+    const until = state.messages.mutedUntil(name)
     const from = to - ms
     const checks = health.hours(name, from - (from % HOUR_MS))
     const responses =

@@ -74,7 +74,6 @@ export function serviceViews<Row extends ServiceRow>(
   const {catalog, settings, state} = autopilot
   const services = new Map(settings.services.map((service) => [service.name, service]))
   const knownGuests = state.guests()
-  const mutes = state.messages.mutes()
   const ignorableFindings = catalog.openFindings().filter(({ignore}) => ignore !== undefined)
   const ignorable = new Set(ignorableFindings.map(({id}) => id))
 
@@ -99,7 +98,7 @@ export function serviceViews<Row extends ServiceRow>(
       clusterGuest,
       fileSystems: clusterGuest === undefined ? [] : knownFileSystems(autopilot, clusterGuest),
       power: powerOf(autopilot, row, clusterGuest, cluster.readAt ?? 0),
-      mutedUntil: mutes.get(row.name),
+      mutedUntil: state.messages.mutedUntil(row.name),
       scannedAt: service.backup ? catalog.scan(primaryTarget(settings, service))?.seenAt : undefined,
       held: new Map(held.map(({backup, finding}) => [finding.id, backup])),
       restoreFields: new Map(held.map(({finding}) => [finding.id, restoreFields(finding)])),

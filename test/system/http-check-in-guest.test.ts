@@ -26,6 +26,11 @@ describe('an HTTP check inside a restored guest, with real curl', () => {
     })
   }
 
+  it('inside a guest, a redirect to another host cannot be checked', async () => {
+    const {port} = server.address() as AddressInfo
+    expect(await problemAt(`http://cloud.example.org:${port}/to-other-host`)).to.match(/^cannot check: the redirect/)
+  })
+
   it('inside a guest, a closed port is reported with the error from curl', async () => {
     expect(await problemAt('http://cloud.example.org:1/')).to.match(/^curl: \(7\)/)
   })

@@ -19,6 +19,7 @@ import {isWithin} from '../core/programs/paths.js'
 import {restoreOutput} from '../core/runs/output.js'
 import {ServiceRuns, type RunOptions} from '../core/runs/service-runs.js'
 import {Transfers} from '../core/runs/transfers.js'
+import {skippedCheckText} from '../core/settings/health-check.js'
 import {withNamesake} from '../core/settings/known-guest.js'
 import type {StepOutcome} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
@@ -208,14 +209,16 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
    * `check-failed`, because the backup itself is intact.
    */
   private async checkHealth({name}: ServiceSettings, restored: RestoreResult): Promise<Result<RestoreResult, Failure>> {
-    const {settings, signal, timing} = this.autopilot
+    const {installation, settings, signal, timing} = this.autopilot
     const checks = settings.monitoring.services.find((service) => service.name === name)
     if (checks === undefined) return ok(restored)
 
     const {summary, ...details} = restored
     let problem: string | undefined
     const check = async (): Promise<Result<RestoreResult, Failure> | undefined> => {
-      problem = await this.autopilot.part(Monitor).checkOnce(checks, {sharesLogin: true})
+      const checked = await this.autopilot.part(Monitor).checkOnce(checks, {sharesLogin: true})
+      problem = checked.problem
+      for (const redirect of checked.redirects) installation.onWarning?.(skippedCheckText(redirect))
       return problem === undefined ? ok(restored) : undefined
     }
 

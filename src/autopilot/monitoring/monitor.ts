@@ -7,7 +7,7 @@ import type {Clock} from '../../domain/time/clock.js'
 import {resolveGuest} from '../../services/lookup/guests.js'
 import {healthStep, type Alert} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {CANNOT_CHECK, isChecked, type HealthCheck} from '../core/settings/health-check.js'
+import {CANNOT_CHECK, isChecked, isRedirected, type HealthCheck} from '../core/settings/health-check.js'
 import type {Health} from '../core/settings/health.js'
 import {CLUSTER, monitored, serviceOf, type Monitored, type MonitoredKind} from '../core/settings/monitored.js'
 import type {ProblemEvent} from '../core/settings/notification.js'
@@ -58,6 +58,12 @@ interface CheckContext extends Pick<ObserveOptions, 'sharesLogin'> {
   readonly cluster?: Result<ClusterFacts, Failure>
   /** When the cluster's state was read, in ms since 1970. */
   readonly clusterAt?: number
+}
+
+export interface Checked {
+  readonly problem?: string | undefined
+  /** The problems of the checks that were redirected to another host. Only filled if all other checks have passed. */
+  readonly redirects: readonly string[]
 }
 
 /** Runs the health checks of services and their dependencies, and queues alerts for outages and recoveries. */
@@ -169,15 +175,13 @@ export class Monitor {
     this.autopilot.part(Outbox).dismiss({topic: 'health', id: service})
   }
 
-  /** Checks a service once, without recording or reporting the result. Returns the problem, or undefined. */
-  async checkOnce(
-    service: ServiceChecks,
-    {sharesLogin}: Pick<ObserveOptions, 'sharesLogin'> = {},
-  ): Promise<string | undefined> {
+  /** Checks a service once, without recording or reporting the result. */
+  async checkOnce(service: ServiceChecks, {sharesLogin}: Pick<ObserveOptions, 'sharesLogin'> = {}): Promise<Checked> {
     const only = byName([monitored('service', service.name)])
     const observed = await this.observeNow([service], only, {...FRESH, waitMs: Infinity, sharesLogin})
     const result = observed.find(({name}) => name === service.name)
-    return result?.isStopped ? `${service.name} is stopped` : result?.problem
+    const problem = result?.isStopped ? `${service.name} is stopped` : result?.problem
+    return isRedirected(problem) ? {redirects: problem.split('\n')} : {problem, redirects: []}
   }
 
   private rules(): HealthRules {
@@ -377,11 +381,11 @@ export class Monitor {
     if (hasDeclaredStop(this.autopilot.state, name)) return this.stopped(monitored('external', name))
 
     const checks = external === undefined ? [] : [external]
-    return {
-      ...monitored('external', name),
-      event: 'external_access_failed',
-      ...(await this.probeAll(checks, [monitored('service', name), UPLINK], context)).verdict,
-    }
+    const {verdict} = await this.probeAll(checks, [monitored('service', name), UPLINK], context)
+    const {problem, ...reached} = verdict
+    // A login portal in front of the service shows that it can be reached from outside.
+    const outcome = isRedirected(problem) ? reached : verdict
+    return {...monitored('external', name), event: 'external_access_failed', ...outcome}
   }
 
   private async probeAll(
@@ -408,10 +412,12 @@ export class Monitor {
     // If several checks of a service failed, report one on the local network first, because an internet outage cannot
     // explain that failure.
     const certain = failed.filter(({problem}) => problem?.startsWith(CANNOT_CHECK) !== true)
-    const first = certain.find(({check}) => !this.isExternal(check)) ?? certain[0] ?? failed[0]
+    const unchecked = failed.find(({problem}) => !isRedirected(problem)) ?? failed[0]
+    const first = certain.find(({check}) => !this.isExternal(check)) ?? certain[0] ?? unchecked
+    const reported = isRedirected(first?.problem) ? failed.map(({problem}) => problem).join('\n') : first?.problem
     const responseMs = first === undefined && checks.length > 0 ? Math.round(timing.now() - started) : undefined
     const needed = first !== undefined && this.isExternal(first.check) ? [...dependsOn, UPLINK] : dependsOn
-    return {outcomes, verdict: {at: started, dependsOn: needed, ...defined({problem: first?.problem, responseMs})}}
+    return {outcomes, verdict: {at: started, dependsOn: needed, ...defined({problem: reported, responseMs})}}
   }
 
   /**

@@ -3,15 +3,18 @@ import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {zonedTimeFormatter} from '../../domain/time/format.js'
+import {offerRejectedVersions, rejectVersions} from '../backup/catalog/rejected-versions.js'
 import {shortBackupId} from '../backup/catalog/selection.js'
 import type {SharedPath} from '../core/drivers/restorer.js'
 import {ServiceRuns, type Notice, type RunOptions, type RunResult} from '../core/runs/service-runs.js'
 import type {ProgressOf} from '../core/runs/step-data.js'
+import {isRedirected, skippedCheckText, type HealthCheck} from '../core/settings/health-check.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Updater, RollbackPoint} from '../core/settings/update.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import type {Step} from '../core/state/state.js'
-import {Monitor} from '../monitoring/monitor.js'
+import {Checker} from '../monitoring/checks/checker.js'
+import {Monitor, type Checked} from '../monitoring/monitor.js'
 import {keptText, pathsToKeep} from './shared-paths.js'
 import {restoreCommand, UpdateBackups} from './update-backups.js'
 
@@ -122,17 +125,29 @@ export abstract class CheckedChanges<
   }
 
   /**
-   * Returns a note if a rollback has kept the data, and no health check confirms that the old version works with it.
-   * The backup has a sentence of its own, because alerts leave out commands that overwrite data.
+   * Returns what a rollback leaves in doubt: the health checks that it skipped, and whether the old version works with
+   * the data that it has kept.
    */
-  protected async unconfirmedNote(
+  protected async doubtsAfterRollback(
     service: ServiceSettings,
     updater: Updater,
-    {run}: RollbackPoint,
-  ): Promise<Prose | undefined> {
-    const {checks = []} = this.monitored(service.name) ?? {}
-    if ((await updater.lacksHealthCheck?.(checks)) !== true) return undefined
+    rollbackPoint: RollbackPoint,
+    restored: RestoredData | undefined,
+  ): Promise<Prose[]> {
+    const doubts: Prose[] = []
+    const telling: HealthCheck[] = []
+    for (const check of this.monitored(service.name)?.checks ?? []) {
+      const problem = check.type === 'http' ? await this.autopilot.part(Checker).probe(check) : undefined
+      if (isRedirected(problem)) doubts.push(skippedCheckText(problem))
+      else telling.push(check)
+    }
 
+    const isUnconfirmed = restored === undefined && (await updater.lacksHealthCheck?.(telling)) === true
+    return isUnconfirmed ? [...doubts, this.unconfirmedNote(service, rollbackPoint)] : doubts
+  }
+
+  /** The backup has a sentence of its own, because alerts leave out commands that overwrite data. */
+  private unconfirmedNote(service: ServiceSettings, {run}: RollbackPoint): Prose {
     const backup = this.autopilot.part(UpdateBackups).find(run, service)
     if (backup === undefined) return sentences(UNCONFIRMED, 'No backup from just before the update was found')
     return sentences(
@@ -169,13 +184,20 @@ export abstract class CheckedChanges<
 
   /**
    * Waits until a service passes several health checks in a row. Returns the last problem if it does not do so in time.
+   * @param known the redirects to another host that are skipped, while any other is a problem. Default: skip all.
    */
-  protected async waitUntilHealthy(name: string, updater: Updater, signal: AbortSignal): Promise<string | undefined> {
+  protected async waitUntilHealthy(
+    name: string,
+    updater: Updater,
+    signal: AbortSignal,
+    known?: readonly string[],
+  ): Promise<string | undefined> {
     const {timing} = this.autopilot
     const started = timing.now()
     for (let good = 0; ;) {
       const probed = await updater.probe()
-      const problem = probed.isErr() ? probed.error.message : await this.unhealthy(name, updater)
+      const checked = await this.checkProbed(name, updater, probed)
+      const problem = checked.problem ?? checked.redirects.find((redirect) => known?.includes(redirect) === false)
       good = problem === undefined ? good + 1 : 0
       if (good === REQUIRED_SUCCESSES || signal.aborted) return undefined
 
@@ -186,14 +208,18 @@ export abstract class CheckedChanges<
     }
   }
 
-  protected async problemOf(name: string, updater: Updater): Promise<string | undefined> {
-    const probed = await updater.probe()
-    return probed.isErr() ? probed.error.message : this.unhealthy(name, updater)
+  protected async checkOnce(name: string, updater: Updater): Promise<Checked> {
+    return this.checkProbed(name, updater, await updater.probe())
   }
 
-  private async unhealthy(name: string, {replacedCheck}: Updater): Promise<string | undefined> {
+  private async checkProbed(
+    name: string,
+    {replacedCheck}: Updater,
+    probed: Result<unknown, Failure>,
+  ): Promise<Checked> {
     const monitored = this.monitored(name)
-    if (monitored === undefined) return undefined
+    if (probed.isErr()) return {problem: probed.error.message, redirects: []}
+    if (monitored === undefined) return {redirects: []}
 
     const checks = monitored.checks.filter(({type}) => type !== replacedCheck)
     return this.autopilot.part(Monitor).checkOnce({...monitored, checks})
@@ -283,6 +309,8 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
     const effects = await updater.value.rollbackEffects?.(to.value.wayBack)
     const notes = effects?.isOk() ? [...effects.value.notes] : []
 
+    const {state} = this.autopilot
+    rejectVersions(state, service.name, to.value.wayBack.run)
     const rollback = await this.rollBackTo(run, service, updater.value, to.value, options)
     if (rollback.isErr()) {
       const failed: Failure = {...rollback.error, kind: options.signal.aborted ? 'interrupted' : 'rollback-failed'}
@@ -290,9 +318,8 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
       return err(mayLackVolumes ? {...failed, hint: sentences(...notes, failed.hint)} : failed)
     }
 
-    const unconfirmed = await this.unconfirmedNote(service, updater.value, to.value.wayBack)
-    if (unconfirmed !== undefined && rollback.value === undefined) notes.push(unconfirmed)
-
+    offerRejectedVersions(state, service.name)
+    notes.push(...(await this.doubtsAfterRollback(service, updater.value, to.value.wayBack, rollback.value)))
     return ok({
       service: service.name,
       run,

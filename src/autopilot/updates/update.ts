@@ -2,13 +2,15 @@ import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {warnOnFailure} from '../../domain/minor-failure.js'
-import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
+import {homelab, joinProse, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {counted} from '../../domain/text/lines.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
+import {acceptVersions, rejectedAmong} from '../backup/catalog/rejected-versions.js'
 import {settleUpdates} from '../backup/catalog/update-status.js'
 import {nextStep} from '../core/alert.js'
 import {type Notice, type RunOptions} from '../core/runs/service-runs.js'
 import {leftOutText} from '../core/settings/component.js'
+import {skippedCheckText} from '../core/settings/health-check.js'
 import {timeOfRun} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {
@@ -72,6 +74,8 @@ interface Progress extends Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'
   readonly isLimited?: boolean
   /** True if the update script had nothing to install. */
   readonly isUnchanged?: boolean
+  /** The problems of the health checks that were redirected to another host before the update, and are skipped. */
+  readonly redirects?: readonly string[]
   /** When the installation began, in ms since 1970. */
   readonly begunAt: number
   /** The error that occurred during the update and requires a rollback. */
@@ -134,9 +138,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
    */
   private recordAvailable(name: string, found: readonly AvailableUpdate[]): void {
     const {state} = this.autopilot
-    const known = found.filter(
-      (update) => update.state !== 'on hold' && update.state !== 'phased' && !isUnchecked(update),
-    )
+    const known = found.filter((update) => isRecorded(update))
     const updates = known.filter(({state: status}) => status === undefined)
     const texts = [...(updates.length > 0 ? [updatesText(updates)] : []), ...skippedUpdateWarnings(known)]
     state.transaction(() => {
@@ -222,7 +224,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
 
     if (progress.phase === 'validate') {
       enter(progress, 'run health checks')
-      const problem = await this.waitUntilHealthy(name, updater, options.signal)
+      const problem = await this.waitUntilHealthy(name, updater, options.signal, progress.redirects ?? [])
       if (options.signal.aborted) return fail('interrupted', 'interrupted')
 
       const {problem: failed, wayBack: rollbackPoint} = progress
@@ -249,6 +251,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     )
     state.putUpdates(name, [...left, ...waiting])
     forgetSightings(this.autopilot, name, updates)
+    acceptVersions(state, name, updates)
     // If the update installed nothing, delete its snapshot. Otherwise, `rollback` would return to this snapshot instead
     // of undoing the last real update.
     if (isUnchanged && rollbackPoint !== undefined) {
@@ -299,7 +302,8 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     if (options.signal.aborted) return failure('interrupted', 'interrupted')
     if (rollback.isErr()) return notUndone(service, problem, rollback.error)
 
-    return rolledBack(name, problem, rollback.value, await this.unconfirmedNote(service, updater, rollbackPoint))
+    const doubts = await this.doubtsAfterRollback(service, updater, rollbackPoint, rollback.value)
+    return rolledBack(name, problem, rollback.value, doubts.length === 0 ? undefined : sentences(...doubts))
   }
 
   /**
@@ -329,8 +333,13 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const found = available.value
     const updates = found.filter((update) => isInstallable(update))
     const waiting = nonEmpty(found.filter(({state}) => state === 'waiting'))
-    if (isScheduled && updates.length > 0 && this.wasUndone(run, name, updates)) {
-      const warnings = [`these updates were skipped, because they were rolled back earlier: ${updatesText(updates)}`]
+    const undone = isScheduled ? this.undoneAmong(run, name, updates) : []
+    if (undone.length > 0) {
+      autopilot.state.putUpdates(
+        name,
+        found.filter((update) => isRecorded(update)),
+      )
+      const warnings = [`the updates were skipped, because these were rolled back earlier: ${updatesText(undone)}`]
       return ok({service: name, run, updates: [], warnings, ...defined({waiting})})
     }
 
@@ -342,7 +351,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       return ok({service: name, run, updates, ...defined({warnings: nonEmpty(skippedUpdateWarnings(found)), waiting})})
     }
 
-    const problem = await this.problemOf(name, updater)
+    const {problem, redirects} = await this.checkOnce(name, updater)
     if (problem !== undefined) {
       return fail('refused', `${name} does not work, so it was not updated: ${problem}`, {
         hint: prose`Repair the service first. To check it: ${homelab`autopilot check ${name}`}`,
@@ -362,6 +371,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const warnings: Prose[] = skippedUpdateWarnings(
       found.filter((update) => (isLimited ? update.state !== 'half-installed' : isUnchecked(update))),
     )
+    warnings.push(...redirects.map((redirect) => skippedCheckText(redirect)))
     if (backup === undefined && needsBackup(service)) warnings.push(WITHOUT_BACKUP)
 
     for (const component of backup?.components ?? []) {
@@ -378,6 +388,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       ...defined({
         wayBack: rollbackPoint,
         waiting,
+        redirects: nonEmpty(redirects),
         warnings: nonEmpty(warnings),
         backup: backup?.id,
         backupRun: backup?.run,
@@ -385,18 +396,17 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     }))
   }
 
-  /** True if the same updates were rolled back before, automatically or by the user. */
-  private wasUndone(run: string, name: string, updates: readonly AvailableUpdate[]): boolean {
-    const steps = this.autopilot.state
-      .stepsOf(name, RECENT_STEPS, ['rollback', 'update'])
-      .filter((step) => step.run !== run)
-    // Find the service's latest update or rollback, skipping runs that had nothing to install.
-    const last = steps.find(({result}) => result?.updates !== undefined && result.updates.length > 0)
-    if (last?.result?.updates === undefined || versionsOf(last.result.updates) !== versionsOf(updates)) return false
-    return (
-      last.result.kind === 'rolled-back' ||
-      steps.some((step) => step.run > last.run && step.result?.wayBack !== undefined)
-    )
+  /**
+   * Returns the updates that hold a scheduled run back. After an automatic rollback, any other set of updates is tried,
+   * because the health checks would catch the fault again. They have missed a fault that the owner rolled back.
+   */
+  private undoneAmong(run: string, name: string, updates: readonly AvailableUpdate[]): readonly AvailableUpdate[] {
+    const {state} = this.autopilot
+    const steps = state.stepsOf(name, RECENT_STEPS, ['update']).filter((step) => step.run !== run)
+    // Skip the runs that had nothing to install.
+    const last = steps.find(({result}) => result?.updates !== undefined && result.updates.length > 0)?.result
+    const hasFailed = last?.kind === 'rolled-back' && versionsOf(last.updates ?? []) === versionsOf(updates)
+    return hasFailed ? updates : rejectedAmong(state, name, updates)
   }
 
   private skipStopped(run: string, name: string): Result<UpdateResult, Failure> {
@@ -429,6 +439,10 @@ function afterInstalling(progress: Progress, applied: Result<Applied, Failure>):
   const {isUnchanged, updates = progress.updates} = applied.value
   const warnings = nonEmpty([...new Set([...(progress.warnings ?? []), ...applied.value.warnings])])
   return {...progress, phase: 'validate', updates, ...defined({isUnchanged, warnings})}
+}
+
+function isRecorded(update: AvailableUpdate): boolean {
+  return update.state !== 'on hold' && update.state !== 'phased' && !isUnchecked(update)
 }
 
 function versionsOf(updates: readonly AvailableUpdate[]): string {

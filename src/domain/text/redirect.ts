@@ -35,13 +35,16 @@ export class RedirectChain {
     return this.#cookies.size === 0 ? {} : {cookie: [...this.#cookies.values()].join('; ')}
   }
 
-  /** Moves on to the target of a redirect. Returns `final` if the response is not a redirect on the same host. */
-  follow({headers, statusCode = 0}: HttpResponseHead): 'final' | 'followed' | 'loop' {
-    const {location} = headers
-    if (!isRedirect(statusCode) || location === undefined || !URL.canParse(location, this.#url.href)) return 'final'
+  /** Returns the host name to which a response redirects, if it is not that of the request. */
+  otherHost(response: HttpResponseHead): string | undefined {
+    const hostname = this.#targetOf(response)?.hostname
+    return hostname === this.#url.hostname ? undefined : hostname
+  }
 
-    const target = new URL(location, this.#url)
-    if (target.hostname !== this.#url.hostname || !/^https?:$/.test(target.protocol)) return 'final'
+  /** Moves on to the target of a redirect. Returns `final` if the response is not a redirect on the same host. */
+  follow(response: HttpResponseHead): 'final' | 'followed' | 'loop' {
+    const target = this.#targetOf(response)
+    if (target?.hostname !== this.#url.hostname) return 'final'
     if (++this.#redirects > MAX_REDIRECTS) return 'loop'
 
     if (target.origin === this.#url.origin) {
@@ -49,12 +52,19 @@ export class RedirectChain {
       target.password = this.#url.password
     }
 
-    for (const cookie of headers['set-cookie'] ?? []) {
+    for (const cookie of response.headers['set-cookie'] ?? []) {
       const [pair = ''] = cookie.split(';')
       this.#cookies.set(pair.replace(/=.*/, ''), pair)
     }
 
     this.#url = target
     return 'followed'
+  }
+
+  #targetOf({headers: {location}, statusCode = 0}: HttpResponseHead): URL | undefined {
+    if (!isRedirect(statusCode) || location === undefined || !URL.canParse(location, this.#url.href)) return undefined
+
+    const target = new URL(location, this.#url)
+    return /^https?:$/.test(target.protocol) ? target : undefined
   }
 }

@@ -37,7 +37,7 @@ export const REDIRECT_CASES: readonly RedirectCase[] = [
   {title: 'two redirects to an error page are down', path: '/twice', problem: 'answers 502'},
   {title: 'a redirect loop is down', path: '/loop', problem: 'redirects more than 10 times'},
   {title: 'a redirect that needs a cookie is up', path: '/session'},
-  {title: 'a redirect to another host is not followed', path: '/to-other-host'},
+  {title: 'an expected redirect to another host is up', path: '/to-other-host', settings: {expected_status: 301}},
   {title: 'a redirect to a file is not followed', path: '/to-file'},
   {title: 'the expected text is searched on the final page', path: '/to-page', settings: {contains: 'welcome'}},
   {title: 'the expected status is that of the final page', path: '/to-page', settings: {expected_status: 200}},

@@ -106,7 +106,7 @@ describe('updates', () => {
     })
       .with(Outbox, {queue: ({event}: Alert) => void told.push(event)})
       .with(Updaters, {of: async () => ok(shop)})
-      .with(Monitor, {checkOnce: async () => undefined})
+      .with(Monitor, {checkOnce: async () => ({redirects: []})})
 
   const run = async (isScheduled = false): Promise<string> => {
     clock.advance(86_400_000)
@@ -350,14 +350,18 @@ describe('updates', () => {
 
   it('a refused update sends an alert only if it was scheduled', async () => {
     const checks = {name: 'shop', dependsOn: [], checks: []}
-    autopilot = open({monitoring: {services: [checks]}}).with(Monitor, {checkOnce: async () => 'port 80 is closed'})
+    autopilot = open({monitoring: {services: [checks]}}).with(Monitor, {
+      checkOnce: async () => ({problem: 'port 80 is closed', redirects: []}),
+    })
     expect([await run(), told]).to.deep.equal(['refused', []])
     expect([await run(true), told]).to.deep.equal(['refused', ['update_failed']])
   })
 
   it('an update requires a healthy service', async () => {
     const checks = {name: 'shop', dependsOn: [], checks: []}
-    autopilot = open({monitoring: {services: [checks]}}).with(Monitor, {checkOnce: async () => 'port 80 is closed'})
+    autopilot = open({monitoring: {services: [checks]}}).with(Monitor, {
+      checkOnce: async () => ({problem: 'port 80 is closed', redirects: []}),
+    })
     const [refused] = (await new UpdateRuns(autopilot).start([service], OPTIONS)).results
     expect(refused).to.have.nested.property(
       'error.message',

@@ -35,7 +35,7 @@ import {
   type ServiceTestResult,
   type TestView,
 } from './test-outcome.js'
-import {lastChange, rejectedUpdate, unstartedUpdate} from './update-status.js'
+import {heldBackUpdates, lastChange, rejectedUpdate, unstartedUpdate} from './update-status.js'
 import {problemOf} from './verdict.js'
 
 export interface ServiceStatus {
@@ -66,7 +66,7 @@ export interface ServiceStatus {
   /** Number of updates that the last check found. */
   readonly updates?: number
   /** Why the last update did not start, or which versions were rolled back. The service can still be `ok`. */
-  readonly updateWarning?: string
+  readonly updateWarning?: Prose
   /** The result of the restore test that counts. It stays `failed` until a later backup passes a test. */
   readonly testResult?: ServiceTestResult
   /** The former form of `testResult`, for scripts. `not-testable` means that `notTestable` is set. */
@@ -151,7 +151,7 @@ function statusOf(view: TestView, service: ServiceSettings, records: Records): S
   const {health, healthState, outside} = healthOf(state, service, records.checked)
   const certificates = records.certificates.filter((certificate) => serviceOf(certificate) === name)
   const {current, latest} = testHistory(view, service, records.tests)
-  const update = readUpdateFacts(state, service, health)
+  const update = readUpdateFacts(view, service, health)
 
   // The most urgent comes first.
   const problems = compact([
@@ -246,14 +246,15 @@ function failedTest(
 }
 
 function readUpdateFacts(
-  state: AutopilotState,
+  {settings, state}: TestView,
   service: ServiceSettings,
   health: Health | undefined,
-): {readonly problem?: Prose | undefined; readonly warning?: string | undefined} {
+): {readonly problem?: Prose | undefined; readonly warning?: Prose | undefined} {
   if (service.isGone) return {}
 
   const {problem, warning} = unstartedUpdate(state, service.name, health)
-  return {problem, warning: service.update && (warning ?? rejectedUpdate(state, service.name))}
+  const heldBack = settings.updates.mode === 'apply' ? heldBackUpdates(state, service.name) : undefined
+  return {problem, warning: service.update && (heldBack ?? warning ?? rejectedUpdate(state, service.name))}
 }
 
 function backupDetails({findings, savedAt, stored, unsaved}: BackupFacts, now: number): Partial<ServiceStatus> {

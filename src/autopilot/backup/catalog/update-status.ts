@@ -1,9 +1,11 @@
 /** Decides what the updates and rollbacks of a service mean for its status. */
 
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {Health} from '../../core/settings/health.js'
 import {updatesText} from '../../core/settings/update.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
 import {StoredValue} from '../../core/state/stored-value.js'
+import {rejectedAmong} from './rejected-versions.js'
 
 const RECENT_UPDATES = 50
 /** The latest update run of a service after which a check has found nothing to update. */
@@ -52,6 +54,13 @@ export function rejectedUpdate(state: AutopilotState, service: string): string |
   const last = steps.find((step) => !neverBegan(step) && !wasSkipped(step))
   if (last?.result?.kind !== 'rolled-back' || isSettled(state, service, last)) return undefined
   return `the last update failed and was rolled back (${updatesText(last.result.updates ?? [])})`
+}
+
+/** Warns while the last check offers a version that was rolled back by hand, because that stops all scheduled updates. */
+export function heldBackUpdates(state: AutopilotState, service: string): Prose | undefined {
+  const rejected = rejectedAmong(state, service, state.updates().get(service) ?? [])
+  if (rejected.length === 0) return undefined
+  return prose`all scheduled updates are skipped, because you rolled back ${updatesText(rejected)}. That ends with a newer version, or when you install this one: ${homelab`autopilot update ${service}`}`
 }
 
 /**

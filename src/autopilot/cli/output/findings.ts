@@ -64,7 +64,7 @@ export function statusNotes(
     ...notLoadTestedLines(services),
     ...services
       .filter(({updateWarning}) => updateWarning !== undefined)
-      .map(({name, updateWarning}) => `${name}: ${updateWarning}`),
+      .map(({name, updateWarning}) => prose`${name}: ${updateWarning}`),
   ]
   const paragraphs = [backUpLines(services), ...findingParagraphs(services, shown), ...others, remarks]
   return paragraphs.filter((lines) => lines.length > 0).map((lines) => joinProse(lines, '\n'))

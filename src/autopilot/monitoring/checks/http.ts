@@ -9,14 +9,14 @@ import {DAY_MS} from '../../../domain/time/duration.js'
 import {jsonOf} from '../../../domain/unknown-value.js'
 import type {CheckKind, HealthCheckContext, CheckWith, InsideCheck, CheckProblem} from '../../core/drivers/check.js'
 import {count, text, webAddress} from '../../core/settings/fields.js'
-import {CANNOT_CHECK} from '../../core/settings/health-check.js'
+import {CANNOT_CHECK, REDIRECTED} from '../../core/settings/health-check.js'
 import {lookupOf, describeSocketError} from './socket.js'
 
 const settings = {
   url: described(webAddress, 'URL that the health check requests with GET.'),
   expected_status: optional(
     z.union([z.int(), z.array(z.int()).check(z.minLength(1))]),
-    'HTTP status codes with which the health check passes. An HTTP health check follows redirects on the same host unless `expected_status` lists a redirect code. Default: any code below 400.',
+    'HTTP status codes with which the health check passes. An HTTP health check follows redirects on the same host unless `expected_status` lists a redirect code. Default: any code below 400, but a redirect to another host counts as not checked.',
   ),
   contains: optional(text, 'Text that the HTTP response body must contain for the health check to pass.'),
   json: optional(
@@ -39,29 +39,31 @@ const MAX_BODY_BYTES = 2 ** 20
 
 const hostOf = ({url}: HttpCheck): string => new URL(url).hostname.replace(/^\[|\]$/g, '')
 
+/** Omits the login and the query string of a URL, because they may contain a token. */
+const withoutSecrets = ({host, pathname, protocol}: URL): string => `${protocol}//${host}${pathname}`
+
 export const http: CheckKind = {
   type: 'http',
   description: 'The health check passes if a URL returns the expected HTTP response.',
   settings,
   hostOf,
-  targetOf({url}: HttpCheck) {
-    const {host, pathname, protocol} = new URL(url)
-    return `${protocol}//${host}${pathname}`
-  },
+  targetOf: ({url}: HttpCheck) => withoutSecrets(new URL(url)),
   find,
   inside,
 }
 
 const followsRedirects = ({expected_status: expected = []}: HttpCheck): boolean => ![expected].flat().some(isRedirect)
 
+function redirectProblem({url}: HttpCheck, otherHost: string): string {
+  return `${REDIRECTED}${withoutSecrets(new URL(url))} leads to ${otherHost}. Check the application's own address, or set expected_status`
+}
+
 async function find(check: HttpCheck, {onCertificate, signal}: HealthCheckContext): Promise<CheckProblem> {
   const chain = new RedirectChain(check.url)
   const original = chain.url
   const describe = (problem: CheckProblem): CheckProblem => {
-    const {host, pathname, protocol} = chain.url
-    // Omit the URL's query string from the message, because it may contain a token.
-    const target = `${protocol}//${host}${pathname}`.slice(0, 200)
-    const subject = chain.url === original ? host : `${original.host} redirects to ${target}, which`
+    const target = withoutSecrets(chain.url).slice(0, 200)
+    const subject = chain.url === original ? original.host : `${original.host} redirects to ${target}, which`
     return problem && `${subject} ${problem}`
   }
 
@@ -72,6 +74,11 @@ async function find(check: HttpCheck, {onCertificate, signal}: HealthCheckContex
     try {
       if (check.certificate_days !== undefined && chain.url.protocol === 'https:') {
         onCertificate?.(describe(expiryWarning(response.socket as TLSSocket, check.certificate_days)))
+      }
+
+      const otherHost = check.expected_status === undefined ? chain.otherHost(response) : undefined
+      if (otherHost !== undefined) {
+        return redirectProblem(check, otherHost.slice(0, 200))
       }
 
       const step = followsRedirects(check) ? chain.follow(response) : 'final'
@@ -162,9 +169,12 @@ function inside(check: HttpCheck): InsideCheck {
     (text) =>
       `printf '%s' "$answer" | tr -d ' \\n' | grep -qF ${shellWord(text.replaceAll(' ', ''))} || echo ${shellWord(`answers without ${text}`)}`,
   )
+  const reportRedirect = `echo ${shellWord(redirectProblem(check, 'another host'))}`
   const lines = [
     `command -v curl >/dev/null || { echo '${CANNOT_CHECK}curl is not installed'; exit; }`,
     ...curlScript(check),
+    // The script has followed every redirect on the same host.
+    ...(expected === undefined ? [`case $url in http://* | https://*) ${reportRedirect}; exit ;; esac`] : []),
     `case "$status" in ${accepted}) ;; *) echo "answers $status"; exit ;; esac`,
     ...wanted,
   ]

@@ -7,10 +7,11 @@ import {until} from '../../../domain/time/until.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import {PowerService} from '../../../services/guest/power.js'
 import {GuestService} from '../../../services/lookup/guests.js'
-import {isChecked} from '../../core/settings/health-check.js'
-import {guestSelector} from '../../core/settings/settings.js'
-import {Monitor} from '../../monitoring/monitor.js'
+import {isChecked, skippedCheckText} from '../../core/settings/health-check.js'
+import {guestSelector, type ServiceChecks} from '../../core/settings/settings.js'
+import {Monitor, type Checked} from '../../monitoring/monitor.js'
 import {kindOf} from '../../platforms/service-kinds.js'
+import type {Note} from '../bundle/bundle.js'
 import {recordFirstStart, type ServiceWork} from './ownership.js'
 import {dependsOn} from './plan.js'
 import {resultOf} from './records.js'
@@ -140,9 +141,9 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
 
   let problem: string | undefined
   const check = async (): Promise<Result<StepResult, Failure> | undefined> => {
-    problem = await autopilot.part(Monitor).checkOnce(checks, {sharesLogin: true})
-    const message = checks.checks.length === 0 ? 'running' : 'its health checks pass'
-    return problem === undefined ? ok({isHealthy: true, message}) : undefined
+    const checked = await autopilot.part(Monitor).checkOnce(checks, {sharesLogin: true})
+    problem = checked.problem
+    return problem === undefined ? ok(passed(checks, checked)) : undefined
   }
 
   const canStart = isKept(work) && planned.kind === 'files' && kindOf(work.service).power !== undefined
@@ -152,4 +153,20 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
   // checked only once.
   const deadline = awakeTime(timing) + (isKept(work) ? 0 : STARTUP_MS)
   return until(check, {clock: timing, deadline, late, pauseMs: CHECK_PAUSE_MS, signal})
+}
+
+/** Describes a service that has failed no health check. It is healthy unless every one of them was skipped. */
+function passed({checks, name}: ServiceChecks, {redirects}: Checked): StepResult {
+  if (redirects.length === 0) {
+    return {isHealthy: true, message: checks.length === 0 ? 'running' : 'its health checks pass'}
+  }
+
+  const manual = redirects.map((problem): Note => ({
+    subject: name,
+    message: skippedCheckText(problem),
+    kind: 'warning',
+  }))
+  return redirects.length < checks.length
+    ? {isHealthy: true, message: 'its other health checks pass', manual}
+    : {message: 'no health check reaches the application', manual}
 }

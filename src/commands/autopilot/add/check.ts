@@ -2,7 +2,7 @@ import {isDeepStrictEqual} from 'node:util'
 import {Args, Flags} from '@oclif/core'
 import {ok} from 'neverthrow'
 import {fileWithService} from '../../../autopilot/config/save.js'
-import type {HealthCheck} from '../../../autopilot/core/settings/health-check.js'
+import {isRedirected, type HealthCheck} from '../../../autopilot/core/settings/health-check.js'
 import {hasPasswordInUrl} from '../../../autopilot/core/settings/location.js'
 import {typeLabel, type AutopilotSettings} from '../../../autopilot/core/settings/settings.js'
 import {probe} from '../../../autopilot/monitoring/checks/probe.js'
@@ -92,6 +92,10 @@ export default class AutopilotAddCheck extends AddCommand {
         const added = checksOf(settings, name).at(-1)!
         const problem = await probe(kindOf(added), added, programs)
         if (problem === undefined) return ok(`the ${kind.type} check passes`)
+        if (isRedirected(problem)) {
+          return fail('check-failed', problem, {hint: 'That host answers even if the application is down'})
+        }
+
         return fail('check-failed', `the ${kind.type} check fails: ${problem}`)
       },
       next: [`run all checks of ${name}`, homelab`autopilot check ${name}`],

@@ -46,7 +46,7 @@ describe('restore runs', () => {
     const settings = {...DEFAULTS, monitoring, services: [DB]}
     problems = []
     autopilot = new StubAutopilot({database: await memoryDatabase(), drivers, settings, timing: clock})
-    autopilot.with(Monitor, {checkOnce: async () => problems.shift()})
+    autopilot.with(Monitor, {checkOnce: async () => ({problem: problems.shift(), redirects: []})})
     runs = new RestoreRuns(autopilot)
     seen = undefined
   })

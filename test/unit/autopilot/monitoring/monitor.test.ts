@@ -534,7 +534,7 @@ describe('a service that was stopped on purpose, on a platform that cannot tell 
   })
 
   it('does not pass the check after a restore or update', async () => {
-    expect(await lab.monitor().checkOnce(db)).to.equal('db is stopped')
+    expect(await lab.monitor().checkOnce(db)).to.include({problem: 'db is stopped'})
   })
 
   it('is down if it fails after a check has passed', async () => {

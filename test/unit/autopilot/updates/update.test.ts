@@ -4,6 +4,7 @@ import sinon from 'sinon'
 import {shortBackupId} from '../../../../src/autopilot/backup/catalog/selection.js'
 import {knownBackups} from '../../../../src/autopilot/backup/lookup.js'
 import {updatePreviewText, UPDATES} from '../../../../src/autopilot/cli/output/runs.js'
+import {REDIRECTED, type HealthCheck} from '../../../../src/autopilot/core/settings/health-check.js'
 import type {ServiceSettings} from '../../../../src/autopilot/core/settings/settings.js'
 import type {
   AvailableUpdate,
@@ -11,6 +12,7 @@ import type {
   UpdateSettings,
   RollbackPoint,
 } from '../../../../src/autopilot/core/settings/update.js'
+import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
 import {Updaters} from '../../../../src/autopilot/platforms/updaters.js'
 import {DaemonRuns} from '../../../../src/autopilot/server/daemon/runs.js'
 import {applyMinAgeToAll} from '../../../../src/autopilot/updates/age.js'
@@ -196,6 +198,65 @@ describe('update runs', () => {
     app.crashes = false
     await update()
     expect(lab.status()).not.to.have.property('updateWarning')
+  })
+
+  it('the schedule skips a version that was rolled back by hand, also beside another update and much later', async () => {
+    lab.configure({updates: {...lab.settings.updates, mode: 'apply'}})
+    configure(COMPOSE)
+    await update()
+    const rollback = await new RollbackRuns(lab.autopilot).returnTo(service, kept[0]!, RUN_OPTIONS)
+    expect(rollback.results[0]?.ok).to.equal(true)
+    expect(String(lab.status().updateWarning)).to.contain('app 2').and.contain('homelab autopilot update db')
+
+    const offers = [
+      {name: 'app', available: '2'},
+      {name: 'cache', available: '7'},
+    ]
+    const available = sinon.stub(updater, 'available').resolves(ok(offers))
+    try {
+      for (let night = 0; night < 60; night++) await update({isScheduled: true})
+    } finally {
+      available.restore()
+    }
+
+    expect(app.version).to.equal(1)
+    app.newest = 3
+    await update({isScheduled: true})
+    expect([app.version, lab.status().updateWarning]).to.deep.equal([3, undefined])
+  })
+
+  describe('with a check that a login portal answers', () => {
+    const PORTAL = `${REDIRECTED}https://db.lan/ leads to sso.lan`
+
+    function checkWith(probe: (type: string) => string | undefined): void {
+      const checks = ['http', 'tcp'].map((type) => ({type, url: 'https://db.lan/', host: 'db.lan', timeoutMs: 1000}))
+      const services = [{name: 'db', dependsOn: [], checks}]
+      lab.configure({monitoring: {...lab.settings.monitoring, services, uplink: []}})
+      configure(COMPOSE)
+      const autopilot = lab.autopilot as StubAutopilot
+      autopilot.with(Checker, {probe: async ({type}: HealthCheck) => probe(type)})
+    }
+
+    it('an update and a rollback skip it, and warn', async () => {
+      checkWith((type) => (type === 'http' ? PORTAL : undefined))
+      const {kind, text} = await update()
+      expect([kind, app.version]).to.deep.equal(['ok', 2])
+      expect(plain(text)).to.contain('a health check was skipped')
+
+      const {results} = await new RollbackRuns(lab.autopilot).returnTo(service, kept[0]!, RUN_OPTIONS)
+      expect(results[0]?.ok && String(results[0].value.notes)).to.contain('a health check was skipped')
+    })
+
+    it('the other checks decide', async () => {
+      const tcp = () => (app.version === 2 ? 'refused' : undefined)
+      checkWith((type) => (type === 'http' ? PORTAL : tcp()))
+      expect([(await update()).kind, app.version]).to.deep.equal(['rolled-back', 1])
+    })
+
+    it('an update fails if the redirect first appears after it', async () => {
+      checkWith((type) => (type === 'http' && app.version === 2 ? PORTAL : undefined))
+      expect([(await update()).kind, app.version]).to.deep.equal(['rolled-back', 1])
+    })
   })
 
   it('the warning about a rolled-back update ends for good when a check finds nothing to update', async () => {

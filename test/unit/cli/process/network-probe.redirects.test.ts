@@ -9,7 +9,8 @@ describe('waiting for a URL', () => {
   before(() => once(server.listen(0, '127.0.0.1'), 'listening'))
   after(() => void server.close())
 
-  for (const {path, problem, title} of REDIRECT_CASES.filter(({settings}) => settings === undefined)) {
+  const otherHost = {title: 'a redirect to another host is an answer', path: '/to-other-host', problem: undefined}
+  for (const {path, problem, title} of [...REDIRECT_CASES.filter(({settings}) => settings === undefined), otherHost]) {
     it(`while waiting for a URL, ${title}`, async () => {
       const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`
       const options = {anyCertificate: false, signal: new AbortController().signal, timeoutMs: 60_000}

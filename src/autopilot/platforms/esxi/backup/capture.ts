@@ -7,6 +7,7 @@ import type {Payload} from '../../../core/drivers/payload.js'
 import type {Captured} from '../../../core/drivers/source.js'
 import {inPhase} from '../../../core/programs/progress.js'
 import type {Component} from '../../../core/settings/component.js'
+import {isRedirected} from '../../../core/settings/health-check.js'
 import {Checker} from '../../../monitoring/checks/checker.js'
 import type {Esxi} from '../api/client.js'
 import {listDatastores} from '../api/datastores.js'
@@ -169,7 +170,7 @@ function startAgain(context: Context, esxi: Esxi, vm: Vm, mayStillStop: boolean)
 async function findProblem({autopilot, service}: Context): Promise<string | undefined> {
   const {checks = []} = autopilot.settings.monitoring.services.find(({name}) => name === service.name) ?? {}
   const problems = await Promise.all(checks.map((check) => autopilot.part(Checker).probe(check)))
-  return problems.find((problem) => problem !== undefined)
+  return problems.find((problem) => problem !== undefined && !isRedirected(problem))
 }
 
 /**

@@ -146,7 +146,11 @@ function Protection({clock, service}: Pick<ServiceProps, 'clock' | 'service'>) {
           </small>
         ))}
       </Fact>
-      {service.updateWarning && <Fact label="Warning">{service.updateWarning}</Fact>}
+      {service.updateWarning && (
+        <Fact label="Warning">
+          <Text text={service.updateWarning} />
+        </Fact>
+      )}
     </dl>
   )
 }

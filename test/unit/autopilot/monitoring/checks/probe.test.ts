@@ -67,6 +67,13 @@ describe('probe', () => {
     })
   }
 
+  it('an HTTP check cannot tell anything from a redirect to another host', async () => {
+    const url = `http://127.0.0.1:${await listen(redirectingServer())}/to-other-host`
+    expect(await run({...LIMIT, type: 'http', url})).to.contain(
+      `cannot check: the redirect of ${url} leads to sso.example.org`,
+    )
+  })
+
   it('an HTTP check names the target of a redirect without its query', async () => {
     const host = `127.0.0.1:${await listen(redirectingServer())}`
     expect(await run({...LIMIT, type: 'http', url: `http://${host}/to-error`})).to.equal(

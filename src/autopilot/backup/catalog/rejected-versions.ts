@@ -1,0 +1,48 @@
+/** Remembers the versions that the owner has rolled back by hand, so that no schedule installs them again. */
+
+import type {AvailableUpdate} from '../../core/settings/update.js'
+import type {AutopilotState} from '../../core/state/state.js'
+import {StoredValue} from '../../core/state/stored-value.js'
+
+const RECENT_UPDATES = 50
+const REJECTED = new StoredValue<readonly AvailableUpdate[]>('rejected-versions')
+
+const isSameVersion = (a: AvailableUpdate, b: AvailableUpdate): boolean =>
+  a.name === b.name && a.available === b.available
+
+/**
+ * Rejects what a rollback undoes. Call it before the rollback, which may be interrupted.
+ * @param firstRun the update run that made the rollback point
+ */
+export function rejectVersions(state: AutopilotState, service: string, firstRun: string): void {
+  const undone = state
+    .stepsOf(service, RECENT_UPDATES, ['update'])
+    .filter(({result, run}) => run >= firstRun && result?.kind !== 'rolled-back')
+    .flatMap(({result}) => result?.updates ?? [])
+  const earlier = REJECTED.get(state, service) ?? []
+  const added = undone.filter((update) => !earlier.some((other) => isSameVersion(update, other)))
+  REJECTED.set(state, service, [...added, ...earlier])
+}
+
+/** Lists the rejected versions as available again, so that the status warns before the next check. */
+export function offerRejectedVersions(state: AutopilotState, service: string): void {
+  const offers = [...(state.updates().get(service) ?? []), ...(REJECTED.get(state, service) ?? [])]
+  const isFirst = ({name}: AvailableUpdate, index: number) => offers.findIndex((offer) => offer.name === name) === index
+  state.putUpdates(service, offers.filter(isFirst))
+}
+
+/** Ends the rejection of each package, image or program that has been updated since. */
+export function acceptVersions(state: AutopilotState, service: string, installed: readonly AvailableUpdate[]): void {
+  const left = REJECTED.get(state, service)?.filter(({name}) => !installed.some((update) => update.name === name))
+  if (left !== undefined) REJECTED.set(state, service, left)
+}
+
+/** Returns those of the offered updates that were rolled back by hand. */
+export function rejectedAmong(
+  state: AutopilotState,
+  service: string,
+  offered: readonly AvailableUpdate[],
+): AvailableUpdate[] {
+  const rejected = REJECTED.get(state, service) ?? []
+  return offered.filter((update) => rejected.some((other) => isSameVersion(update, other)))
+}

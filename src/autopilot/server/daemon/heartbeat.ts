@@ -1,7 +1,9 @@
 import type {Autopilot} from '../../core/autopilot.js'
-import {isPublic} from '../../core/settings/health-check.js'
+import {isPublic, isRedirected} from '../../core/settings/health-check.js'
 import {monitored, serviceInName} from '../../core/settings/monitored.js'
+import type {Subject} from '../../core/state/messages.js'
 import {hasDeclaredStop} from '../../monitoring/stops.js'
+import {nameOf} from '../../notifications/channel-failures.js'
 import {sendRequest} from '../../notifications/channels/post.js'
 
 /**
@@ -43,14 +45,23 @@ export class Heartbeat {
   }
 
   private isHealthy(): boolean {
-    const {state} = this.autopilot
-    const muted = state.messages.mutes()
-    // A certificate would keep the external monitor red for weeks, and so hide real outages.
-    const outages = state.messages
-      .open('health')
-      .filter(({name, turns}) => name !== monitored('heartbeat').name && turns.at(-1)?.event !== 'certificate_expiring')
-    return outages.every(({name}) => muted.has(name) || hasDeclaredStop(state, serviceInName(name) ?? name))
+    const {settings, state} = this.autopilot
+    const {messages} = state
+    // The external monitor is then the only way to reach the owner.
+    const isSilenced = settings.channels.every((channel) => messages.isOpen('channel', nameOf(channel)))
+    if (settings.channels.length > 0 && isSilenced) return false
+
+    const outages = messages.open('health').filter((subject) => isOutage(subject))
+    return outages.every(
+      ({name}) => messages.mutedUntil(name) !== undefined || hasDeclaredStop(state, serviceInName(name) ?? name),
+    )
   }
+}
+
+/** A certificate or a login portal would keep the external monitor red for weeks, and so hide real outages. */
+function isOutage({name, turns}: Subject): boolean {
+  const last = turns.at(-1)
+  return name !== monitored('heartbeat').name && last?.event !== 'certificate_expiring' && !isRedirected(last?.text)
 }
 
 /**

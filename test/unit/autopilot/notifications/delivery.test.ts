@@ -4,9 +4,11 @@ import type {AddressInfo} from 'node:net'
 import {expect} from 'chai'
 import {err, ok, type Result} from 'neverthrow'
 import {nextStep} from '../../../../src/autopilot/core/alert.js'
+import {REDIRECTED} from '../../../../src/autopilot/core/settings/health-check.js'
 import {EVENT_GROUPS, type Message} from '../../../../src/autopilot/core/settings/notification.js'
 import type {AutopilotSettings, Channel, ServiceChecks} from '../../../../src/autopilot/core/settings/settings.js'
 import {HealthRecords} from '../../../../src/autopilot/core/state/health-records.js'
+import {EVERYTHING} from '../../../../src/autopilot/core/state/messages.js'
 import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
 import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
 import {PushReports} from '../../../../src/autopilot/monitoring/checks/reports.js'
@@ -255,6 +257,36 @@ describe('messages', () => {
     await beat(5)
     expect(home.titles()).to.deep.equal(['heartbeat URL: recovered'])
     server.close()
+  })
+
+  it('make the heartbeat fail while no channel works, but not for a login portal', async () => {
+    const paths: (string | undefined)[] = []
+    const server = http.createServer((request, response) => {
+      paths.push(request.url)
+      response.end()
+    })
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+    const home = await Home.open({heartbeat: `http://127.0.0.1:${(server.address() as AddressInfo).port}/ping`})
+    const outbox = home.autopilot.part(Outbox)
+    const step = nextStep('To check', homelab`autopilot check db`)
+    outbox.queue({event: 'check_failed', name: 'db', body: `${REDIRECTED}https://db.lan/`, nextStep: step})
+    for (const outcome of [undefined, failure('unreachable', 'ECONNREFUSED'), undefined]) {
+      outbox.reportChannel(home.autopilot.settings.channels[0]!, outcome)
+      await new Heartbeat(home.autopilot, 1).after(0)
+    }
+
+    server.close()
+    expect(paths).to.deep.equal(['/ping', '/ping/fail', '/ping'])
+  })
+
+  it('wait for the end of a mute of everything', async () => {
+    const home = await Home.open()
+    home.autopilot.state.messages.mute(EVERYTHING, home.clock.now() + 10 * MINUTE_MS)
+    home.stopped = 'db'
+    await home.minutes(9)
+    expect(home.titles()).to.deep.equal([])
+    await home.minutes(3)
+    expect(home.titles()).to.deep.equal(['db: down'])
   })
 
   it('have a heartbeat in the form of its service', () => {

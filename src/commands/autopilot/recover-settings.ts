@@ -40,7 +40,7 @@ export default class AutopilotRecoverSettings extends AutopilotCommand {
   static override summary = 'Bring back the users, permissions, pools and backup jobs that a reinstalled cluster lacks.'
   static override description = [
     "Fetches an export of the cluster's configuration from the autopilot, and creates what is missing, with your login. After `deploy --adopt`, the default is the newest export from before the adoption. Otherwise it is the newest one.",
-    'Read the plan, because whoever controlled the autopilot could have written the export. Nothing that exists is changed, and the autopilot gets no permissions. Realms, storages and options that need root@pam are only listed. Backup jobs come back with pruning off. The exit code is 9 if something could not be created.',
+    "Read the plan, because an intruder in the autopilot's container could have written the export. Nothing that exists is changed, and the autopilot gets no permissions. Realms, storages and options that need root@pam are only listed. Backup jobs come back with pruning off. The exit code is 9 if something could not be created.",
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> --dry-run',
@@ -85,13 +85,18 @@ export default class AutopilotRecoverSettings extends AutopilotCommand {
     const changes =
       steps.length === 0
         ? [`${title}: nothing to create. To use an older export, add --before TIME`]
-        : [`${title}. These are missing, and will be created:`, ...steps.map((step) => `  - ${step}`)]
-    const plan = joinProse([...changes, ...noteSections(notes)], '\n')
+        : [
+            `${title}. ${counted(steps.length, 'missing setting')} will be created:`,
+            ...steps.map((step) => `  - ${step}`),
+          ]
+    // The changes come last, so that no text from the export can push them off the screen or imitate them.
+    const remarks = notes.length === 0 ? [] : [...noteSections(notes).slice(1), '']
+    const plan = joinProse([...remarks, ...changes], '\n')
     if (flags['dry-run']) return this.present({dryRun: true, export: source, steps, ...sortNotes(notes)}, {text: plan})
     if (steps.length === 0) return this.present({export: source, created: [], ...sortNotes(notes)}, {text: plan})
 
     this.note(plan)
-    await confirm(this, 'Are these your users, permissions and jobs?', flags)
+    await confirm(this, `Are all ${steps.length} of these yours?`, flags)
     const {environment} = this
     const applied = applyLeniently(
       pve,

@@ -1,7 +1,10 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
 import {DEPLOYED_USER} from '../../../src/autopilot/platforms/proxmox/deployed.js'
+import {planMissingSettings} from '../../../src/autopilot/restore/recover/cluster/missing-settings.js'
 import {useHomelab} from '../../helpers/fixture.js'
+import {pveFor} from '../../helpers/proxmox/cluster.js'
+import {expectOk} from '../../helpers/result.js'
 
 describe('autopilot recover-settings', () => {
   const homelab = useHomelab()
@@ -52,6 +55,39 @@ describe('autopilot recover-settings', () => {
     const after = writes()
     expect((await homelab.run('autopilot recover-settings --yes')).stdout).to.contain('nothing to create')
     expect(writes()).to.equal(after)
+  })
+
+  it('names the memberships that it leaves alone, with commands that add them', async () => {
+    await post('/pools', 'poolid=home')
+    await homelab.run('pool add home db git')
+    await homelab.run('autopilot backup run _cluster')
+    await homelab.run('pool remove home git')
+    await remove('/access/users/kim@pve')
+    await post('/access/users', 'userid=kim@pve')
+
+    const {stdout} = await homelab.run('autopilot recover-settings --dry-run')
+    expect(stdout).to.contain('pveum user modify kim@pve --append 1 --groups family')
+    await homelab.run(/homelab proxmox (pool add .*)/.exec(stdout)![1]!)
+    expect((await homelab.json('vm show git')).pool).to.equal('home')
+  })
+
+  it("a name cannot bring the autopilot's user along behind a NUL", async () => {
+    const name = `kim@pve\0${DEPLOYED_USER}`
+    const documents = [
+      {kind: 'user', name},
+      {kind: 'acl', name: '/access', users: {[name]: ['Administrator']}},
+    ]
+    await homelab.run('autopilot backup run _cluster')
+    const {files} = await homelab.json('autopilot recover-settings --print-export')
+    const index = JSON.parse(files['.export.json'])
+    for (const document of documents) {
+      files[`${document.kind}.yaml`] = JSON.stringify(document)
+      index.resources.push({kind: document.kind, id: document.name, title: 'forged', file: `${document.kind}.yaml`})
+    }
+
+    const forged = new Map<string, string>(Object.entries({...files, '.export.json': JSON.stringify(index)}))
+    const {resources} = expectOk(await planMissingSettings(pveFor(homelab.cluster), forged))
+    expect(resources).to.deep.equal([])
   })
 
   it('changes nothing that exists, grants the autopilot nothing, and only lists realms', async () => {

@@ -111,9 +111,10 @@ export const ACL_KIND: ResourceKind = {
       schema: textWhere((text) => /^\/[\w./-]*$/.test(text), 'write a path like /vms/100'),
       description: 'Path that the permissions apply to, e.g. /, /vms/100 or /pool/lab.',
     },
-    users: subjectsField('user', /^[^\s,;:/]+@[\w.-]+$/, 'ann@pve'),
+    // Proxmox VE splits a list of names at NUL too.
+    users: subjectsField('user', /^[^\s\p{C},;:/]+@[\w.-]+$/u, 'ann@pve'),
     groups: subjectsField('group', /^[\w.-]+$/, 'family'),
-    tokens: subjectsField('token', /^[^\s,;:/]+@[\w.-]+![\w.-]+$/, 'ann@pve!scripts'),
+    tokens: subjectsField('token', /^[^\s\p{C},;:/]+@[\w.-]+![\w.-]+$/u, 'ann@pve!scripts'),
   },
   idOf: ({name}) => normalPath(String(name)),
   fileName: ({name}) => String(name).slice(1) || 'root',

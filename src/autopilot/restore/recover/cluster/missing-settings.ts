@@ -7,6 +7,7 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {splitList, type Settings} from '../../../../domain/resource/settings.js'
+import {homelab, prose, runOn} from '../../../../domain/text/advice.js'
 import type {Pve} from '../../../../repositories/pve.js'
 import {Inventory} from '../../../../services/lookup/inventory.js'
 import {isGuest} from '../../../../services/resource/kinds/checks.js'
@@ -35,6 +36,8 @@ const LISTED_KINDS = ['realm', 'storage']
 const READ_KINDS = new Set([...ALLOWED_SETTINGS.keys(), ...LISTED_KINDS, 'acl', 'backup-job'])
 /** The names of the user, tokens, groups, roles and pools that `deploy` creates. */
 const OWN_NAME = /^(?:homelab-autopilot[-@]|HomelabAutopilot)/i
+/** Proxmox VE splits lists at these characters, so a name that has one could stand for another. */
+const SEPARATOR = /[\s\p{C},;]/u
 
 export interface MissingSettings {
   /** What to create. Of a guest, only its pool is set. */
@@ -80,7 +83,8 @@ export function planMissingSettings(
     const storages = await planStorages([], target, nodes, new Map(), async () => undefined)
     const translation = {saved, target, nodes, storages, network: new NetworkPlan([], target, nodes, new Map())}
     const early = settingsBefore(translation)
-    const late = settingsAfter(translation, new Map(guests.map(({node, vmid}) => [String(vmid), node])))
+    const guestNodes = new Map(guests.map(({node, vmid}) => [String(vmid), node]))
+    const late = settingsAfter({...translation, isInUse: true}, guestNodes)
     const relevant = unusable.filter(({subject}) => READ_KINDS.has(subject.split(' ')[0]!))
     return ok({
       resources: [...early.resources, ...late.resources],
@@ -105,15 +109,21 @@ function selectMissing(
   guests: readonly PresentGuest[],
 ): {saved: SavedResource[]; notes: Note[]} {
   const ownGroups = splitList(settingsOf(present, 'user', DEPLOYED_USER)?.['groups'])
-  const isOwn = (kind: string, id: string): boolean => OWN_NAME.test(id) || (kind === 'group' && ownGroups.includes(id))
+  const isOwn = (kind: string, id: string): boolean =>
+    OWN_NAME.test(id) || SEPARATOR.test(id) || (kind === 'group' && ownGroups.includes(id))
   const exists = ({id, kind}: SavedResource): boolean => settingsOf(present, kind, id) !== undefined
   const notes: Note[] = []
 
   function missingPart(resource: SavedResource): Settings | undefined {
     const {id, kind, settings} = resource
     if (kind === 'acl') return missingGrants(settings, settingsOf(present, kind, id) ?? {}, isOwn)
-    if (isGuest(resource)) return missingMembership(resource, guests, isOwn)
-    if (exists(resource) || isOwn(kind, id)) return undefined
+    if (isGuest(resource)) return missingMembership(resource)
+    if (isOwn(kind, id)) return undefined
+    if (exists(resource)) {
+      if (kind === 'user') noteLostGroups(resource)
+      return undefined
+    }
+
     if (kind === 'backup-job') return settings
     if (LISTED_KINDS.includes(kind)) {
       notes.push({
@@ -130,6 +140,27 @@ function selectMissing(
     const {groups, ...rest} = kept
     const others = splitList(groups).filter((group) => !isOwn('group', group))
     return others.length === 0 ? rest : {...rest, groups: others.join(',')}
+  }
+
+  /** A guest returns only to a pool that has no members, so that no existing permission reaches further. */
+  function missingMembership({id, settings}: SavedResource): Settings | undefined {
+    const pool = textOf(settings, 'pool')
+    const guest = guests.find(({vmid}) => String(vmid) === id)
+    if (pool === '' || isOwn('pool', pool) || guest === undefined || guest.pool !== undefined) return undefined
+    if (!guests.some((other) => other.pool === pool)) return {pool}
+
+    const hint = prose`To add it: ${homelab`proxmox pool add ${pool} ${id}`}`
+    notes.push({subject: `guest ${id}`, message: `was in the pool ${pool}, which is left as it is`, hint})
+    return undefined
+  }
+
+  function noteLostGroups({id, settings}: SavedResource): void {
+    const current = splitList(settingsOf(present, 'user', id)?.['groups'])
+    const lost = splitList(settings['groups']).filter((group) => !current.includes(group) && !isOwn('group', group))
+    if (lost.length === 0) return
+
+    const hint = prose`To add them, run on a node: ${runOn('node')`pveum user modify ${id} --append 1 --groups ${lost.join(',')}`}`
+    notes.push({subject: `user ${id}`, message: `exists, but lacks its groups ${lost.join(', ')}`, hint})
   }
 
   const saved = exported.map((resource) => {
@@ -153,16 +184,4 @@ function missingGrants(wanted: Settings, present: Settings, isOwn: OwnTest): Set
   }
 
   return Object.keys(missing).length === 0 ? undefined : missing
-}
-
-/** A guest returns only to a pool that has no members, so that no existing permission reaches further. */
-function missingMembership(
-  {id, settings}: SavedResource,
-  guests: readonly PresentGuest[],
-  isOwn: OwnTest,
-): Settings | undefined {
-  const pool = textOf(settings, 'pool')
-  const guest = guests.find(({vmid}) => String(vmid) === id)
-  const isFree = guest !== undefined && guest.pool === undefined && !guests.some((other) => other.pool === pool)
-  return pool !== '' && isFree && !isOwn('pool', pool) ? {pool} : undefined
 }

@@ -74,7 +74,8 @@ function mappedPath(path: string, {network, nodes, storages}: Translation, resto
   return renamed === undefined ? undefined : `/${folder}/${renamed}${rest}`
 }
 
-function addJob(saved: SavedResource, {nodes, saved: all, storages, target}: Translation, selection: Selection): void {
+function addJob(saved: SavedResource, translation: Translation, selection: Selection): void {
+  const {isInUse = false, nodes, saved: all, storages, target} = translation
   const oldStorage = textOf(saved.settings, 'storage') || 'local'
   const storage = storages.rename(oldStorage)
   if (storage === undefined) {
@@ -92,8 +93,9 @@ function addJob(saved: SavedResource, {nodes, saved: all, storages, target}: Tra
   // Turn off pruning in restored backup jobs. Otherwise, new backups of incompletely restored guests could push out the
   // good backups from before the disaster.
   const definition = settingsOf([...target.present, ...all], 'storage', storage)
+  const mayHaveBackups = storage !== 'local' || isInUse
   const prunes =
-    job.settings['remove'] !== '0' && storage !== 'local' && (retentionOf(job.settings) ?? retentionOf(definition))
+    job.settings['remove'] !== '0' && mayHaveBackups && (retentionOf(job.settings) ?? retentionOf(definition))
   if (prunes === true) {
     const hint = prose`To turn pruning back on when all guests work, run on a node: ${runOn('node')`pvesh set /cluster/backup/${job.id} --delete remove`}`
     selection.note(job, `the job is restored with pruning off, to keep the surviving backups on ${storage}`, hint)

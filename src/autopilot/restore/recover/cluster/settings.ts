@@ -16,6 +16,8 @@ import type {Note} from './types.js'
  * and network names.
  */
 export interface Translation {
+  /** True unless the nodes are known to be newly installed, with no backups on their storage `local`. */
+  readonly isInUse?: boolean
   readonly saved: readonly SavedResource[]
   readonly target: TargetCluster
   readonly nodes: NodeMap

@@ -199,6 +199,9 @@ describe('channels', () => {
     expect(await outcomeOf('wrong\n\u001Bpassword hunter2')).to.equal(
       'the server returned 403: wrong password [redacted]',
     )
+    const echoing = (server: string): Channel =>
+      channelOf('webhook', {url: secret(`${server}/key1/send/?token=a+b/key2`)})
+    expect((await posted(echoing, 404, '', 'Cannot POST /key1/send/?token=a+b/key2')).outcome).not.to.contain('key')
     expect(await outcomeOf('<html>Forbidden</html>')).to.equal('the server returned 403')
   })
 

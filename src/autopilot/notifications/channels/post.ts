@@ -10,7 +10,6 @@ import {connectVerified, UntrustedCertificate, type Trust} from './trust.js'
 export const SEND_TIMEOUT_MS = 20_000
 
 const MAX_REASON = 200
-const MIN_KEY_LENGTH = 12
 /** HTTP status codes that mean the server rejected the notification's text, for example as too long. */
 const REFUSED: ReadonlySet<number> = new Set([400, 413, 422])
 /** The fields in which ntfy and Pushover get their secrets. */
@@ -135,11 +134,10 @@ function problemIn(status: number, body: string, secrets: readonly string[]): st
 }
 
 /** Returns the parts of a URL that may be secret, so that they can be redacted from a server's error message. */
-function keysIn({pathname, searchParams}: URL): string[] {
-  const parts = pathname.split(/[/:]/)
-  const keys = parts.filter(({length}) => length >= MIN_KEY_LENGTH)
-  // The name of a webhook or topic is its only protection, however short.
-  return [...keys, parts.at(-1) ?? '', ...searchParams.values()]
+function keysIn({password, pathname, search, searchParams, username}: URL): string[] {
+  // The name of a webhook is its only protection, however short. A login without a password is a token.
+  const parts = [...pathname.split(/[/:]/), ...search.split(/&?[^&=]*=/), password || username]
+  return [...parts, ...searchParams.values()]
 }
 
 /**

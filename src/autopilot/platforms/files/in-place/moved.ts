@@ -7,8 +7,12 @@ import {excludedBy} from './exclusions.js'
 import type {LiveFile, RestoreSite} from './survey.js'
 import {copyString, parentOf, upwardsFrom, type DesiredFile, type Tree} from './tree.js'
 
-/** The folders in which desktops, NAS systems, mail servers, Nextcloud and Syncthing keep deleted files. */
-const TRASH = /trash|recycle|deleted|^\.stversions$/i
+/**
+ * The folders in which desktops, NAS systems, mail servers, Nextcloud and Syncthing keep deleted files. Mail programs
+ * translate the name.
+ */
+const TRASH =
+  /trash|recycle|deleted|^\.stversions$|papierkorb|gel(?:ö|&APY-)scht|corbeille|papelera|cestino|prullenbak|lixeira|^\.bin$/i
 /** The end of a file name in a Maildir, which changes when the mail is read. */
 const MAILDIR_FLAGS = /:2,[A-Za-z]*$/
 

@@ -97,8 +97,9 @@ function obstacleOf({folder, record}: {folder: ByteString; record: ByteString}, 
   }
 
   const action = owner === undefined ? 'create files' : `give files to their owner ${owner}`
-  if (login !== 'root')
+  if (login !== 'root') {
     return {...facts, reason: `this login cannot ${action}`, advice: rootAdvice(host), needsRoot: true}
+  }
   return {
     ...facts,
     reason: `root cannot ${action}, as on a share with root_squash`,

@@ -14,7 +14,7 @@ export interface KitStep {
 /** The options that find a storage again, by type. Mount options are left out, because they may have a password. */
 const OPTIONS = dictionary<readonly string[]>({
   btrfs: ['path', 'is_mountpoint'],
-  cifs: ['server', 'share', 'subdir', 'domain', 'username'],
+  cifs: ['server', 'share', 'subdir', 'domain', 'username', 'smbversion'],
   dir: ['path', 'is_mountpoint'],
   lvm: ['vgname'],
   lvmthin: ['vgname', 'thinpool'],
@@ -39,7 +39,9 @@ export function storageSteps(names: readonly string[], definitions: readonly Sto
 
 function stepFor({content, options, storage, type}: StorageDefinition): KitStep {
   const set = OPTIONS[type]!.filter((option) => options[option] !== undefined)
-  const words = set.flatMap((option) => [`--${option.replace('_', '-')}`, String(options[option])])
+  // A guest login has no domain.
+  const used = set.filter((option) => option !== 'domain' || set.includes('username'))
+  const words = used.flatMap((option) => [`--${option.replace('_', '-')}`, String(options[option])])
   if (type === 'zfspool' && Number(options['sparse']) === 1) words.push('--sparse')
   if (options['encryption-key'] !== undefined) words.push('--encryption-key-file', 'KEY_FILE')
 

@@ -1,6 +1,7 @@
 import type {AppEnvironment} from '../../../config/locations.js'
 import {failure} from '../../../domain/failure.js'
 import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
+import {formatTime} from '../../../domain/time/format.js'
 import type {ServiceResult} from '../../backup/backup.js'
 import type {CopyStatus} from '../../backup/catalog/backup-facts.js'
 import {namesGuests, findingCounts, isDataLoss, withoutName} from '../../backup/catalog/findings.js'
@@ -199,7 +200,11 @@ export async function statusReminders(
   environment: AppEnvironment,
 ): Promise<Prose[]> {
   const {kitReminders} = await import('../../restore/kit/kit.js')
+  const mutedUntil = autopilot.state.messages.mutedUntil()
   return [
+    ...(mutedUntil === undefined
+      ? []
+      : [prose`all alerts are muted until ${formatTime(mutedUntil)}. To end that: ${homelab`autopilot unmute --all`}`]),
     ...(await kitReminders(autopilot, environment)),
     ...autopilot.part(CopyRuns).reminders(copies),
     ...bundleNotes(autopilot),

@@ -3,6 +3,7 @@ import {joinProse, prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {checkLinux} from '../../core/programs/system.js'
 import {AllGuests} from '../../platforms/proxmox/all-guests.js'
+import {chooseProgram} from '../deploy/program.js'
 import {phoneAccessText} from '../install/install.js'
 import type {InitContext} from './context.js'
 import type {InitFlags} from './flags.js'
@@ -32,16 +33,17 @@ export async function finishSetup(
   const setup = {command, autopilot, home: command.environment.home, backupArgs, fileArgs}
 
   const needsDeploy = settings.deploy?.mount !== undefined || checkLinux(command.runtime.platform).isErr()
-  const needsProgram = !(await hasProgram(command))
+  const mayAsk = !needsDeploy || (await hasProgram(command))
   const daemon = flags.start ? 'install' : undefined
   const firstBackup = flags['first-backup'] ?? (flags.start || undefined)
   const plan: StartPlan =
-    init.isAsked && !(needsDeploy && needsProgram)
+    init.isAsked && mayAsk
       ? await askStartPlan(setup, {daemon: needsDeploy ? 'deploy' : daemon, firstBackup})
       : {daemon, firstBackup: firstBackup === true, savesKit: false}
   const proof = await runStartPlan(setup, plan)
 
   const isRunning = autopilot.state.daemons.find() !== undefined || init.isDeployed()
+  const needsProgram = (await chooseProgram(undefined, command.config, undefined)).isErr()
   const steps = nextSteps(settings, {...plan, backupArgs, isRunning, needsDeploy, needsProgram})
   const isLocal = plan.daemon === 'serve' || (plan.daemon === 'install' && isRunning)
   const phone = isLocal && settings.channels.length > 0 ? [phoneAccessText(command.environment)] : []

@@ -46,10 +46,10 @@ interface Proof {
   readonly isOk: boolean
 }
 
-/** True if `deploy` needs no `--program`: this is the standalone binary for the container, or a clone that builds it. */
+/** True if the running program is the standalone binary that the autopilot's container needs. */
 export async function hasProgram({config}: BaseCommand): Promise<boolean> {
   const program = await chooseProgram(undefined, config, undefined)
-  return program.isOk()
+  return program.isOk() && program.value.needsBuild !== true
 }
 
 /** Asks whether to make the first backup and where to run the daemon, unless the flags have answered that. */

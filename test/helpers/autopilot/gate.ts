@@ -38,6 +38,6 @@ function allows(rule: GateRule, words: readonly string[], configOf: ConfigOf): b
 
 /** Reverses `shellLine`. */
 export function splitLine(line: string): string[] {
-  const words = line.match(/(?:'[^']*'|\\'|[^\s'\\])+/g) ?? []
-  return words.map((word) => word.replaceAll(/'([^']*)'|\\(')/g, '$1$2'))
+  const words = line.match(/(?:'[^']*'|\\['\\]|[^\s'\\])+/g) ?? []
+  return words.map((word) => word.replaceAll(/'([^']*)'|\\(['\\])/g, '$1$2'))
 }

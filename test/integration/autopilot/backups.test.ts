@@ -22,7 +22,7 @@ describe('autopilot', () => {
   it('compresses archives with gzip on a machine without zstd, unless zstd is configured', async () => {
     const bin = path.join(home, 'bin')
     fs.mkdirSync(bin)
-    const programs = 'sh tar gzip find stat cat readlink sort awk sed tr xargs head'
+    const programs = 'sh tar gzip find stat cat readlink sort awk sed tr xargs head timeout'
     execFileSync('sh', ['-c', `for name in ${programs}; do ln -s "$(command -v $name)" "$0"; done`, bin])
     const root = path.join(home, 'backups')
     const backUp = async (backup: object, exitCode = 0) => {

@@ -80,6 +80,7 @@ describeAsRoot('the disasters of the reference home', function () {
 
     const settings = {
       timezone: NOON,
+      hypervisor: {type: 'proxmox'},
       backup: {root: '/mnt/backups', backend: 'restic', restore_testing: {enabled: false}},
       deploy: {mount: 'nas:8GiB,mp=/mnt/backups', ssh_from: ['127.0.0.1']},
       services: [{name: 'photos', type: 'docker', host: `sudo://${HOST}`, compose: at('system/photos')}],

@@ -16,7 +16,7 @@ describe('words and flags that are easy to misread', () => {
     expect(stderr).to.contain('homelab proxmox snapshot delete db clean')
     expect((await homelab.run('snapshot list scratch')).stdout).to.contain('clean')
 
-    await homelab.run('snapshot create scratch db')
+    await homelab.run('snapshot create scratch --name db')
     await homelab.run('snapshot delete db clean -l name=scratch --yes')
   })
 })

@@ -47,7 +47,8 @@ describe('storage', () => {
         type: 'zfspool',
         totalBytes: 200 * GIB,
       })
-      expect(cluster.requests.filter(({path}) => path.startsWith('/nodes'))).to.deep.equal([])
+      // Each of the two lists asks each node once, for its free space.
+      expect(cluster.requests.filter(({path}) => path.startsWith('/nodes'))).to.have.length(4)
     })
 
     it(`${pveVersion}: shows a storage definition and its status on each node`, async () => {

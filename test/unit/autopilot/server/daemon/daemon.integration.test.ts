@@ -334,8 +334,12 @@ describe('the daemon', () => {
       .run(stop.signal)
       .then(() => (ended = true))
     await clock.tickAsync(50_000)
-    deliver = async () => (await sleep(30_000), [])
-    check = async () => (stop.abort(), [])
+    deliver = async () => {
+      stop.abort()
+      await sleep(30_000)
+      return []
+    }
+
     await clock.tickAsync(20_000)
     expect(ended).to.equal(false)
     await clock.tickAsync(30_000)

@@ -119,15 +119,7 @@ function continued(finding: StoredFinding, context: ComponentContext): FindingDr
     if (mayHaveDeparted && departureOf(name, hold, context) !== undefined) return removedNotice(name, hold, context)
   }
 
-  if (finding.code === 'component-problem') {
-    if (finding.severity === 'notice') return finding
-    if (finding.message.includes(HIDDEN_FILES) && component?.problem === undefined) return hiddenFilesNotice(finding)
-
-    // A folder that was unreadable is a component of its own only while it has the problem.
-    const hasVanished = component === undefined && !isWithinAny(name, includedPaths(components))
-    return hasVanished && hold !== undefined ? missingFinding(name, hold, context) : undefined
-  }
-
+  if (finding.code === 'component-problem') return afterProblem(finding, name, context)
   if (finding.code === 'component-empty' && notBackedUp.includes(finding.subject)) return undefined
   if (finding.code === 'component-excluded') {
     return component?.leftOut !== undefined && !component.isIntended ? finding : undefined
@@ -151,6 +143,19 @@ function continued(finding: StoredFinding, context: ComponentContext): FindingDr
   const reference = wentBack ? previous : earlier.find(({run}) => run === hold.run)
   if (reference === undefined) return component.files === 0 ? finding : undefined
   return isReplaced(component, reference, context) ? replacedFinding(component, reference, context, finding) : undefined
+}
+
+/** Returns what remains of a component's problem. If the problem lasts, the new backup reports it again. */
+function afterProblem(finding: StoredFinding, name: string, context: ComponentContext): FindingDraft | undefined {
+  const {components} = context
+  const component = components.find((candidate) => candidate.name === name)
+  if (finding.severity === 'notice') return finding
+  if (finding.message.includes(HIDDEN_FILES) && component?.problem === undefined) return hiddenFilesNotice(finding)
+
+  // A folder that was unreadable is a component of its own only while it has the problem.
+  const [hold] = finding.holds ?? []
+  const hasVanished = component === undefined && !isWithinAny(name, includedPaths(components))
+  return hasVanished && hold !== undefined ? missingFinding(name, hold, context) : undefined
 }
 
 /** A reboot or a backup may have restarted the container before anybody saved its files. */

@@ -33,8 +33,11 @@ export function fitText({notifications, text}: Pick<Message, 'notifications' | '
   const isDigest = alerts > 1
   const separator = isDigest ? DIGEST_SEPARATOR : '\n'
   const total = text.split(separator).length
-  const note = (count: number): string =>
-    `\n\n${isDigest ? `Details of ${counted(count, 'alert')}` : counted(count, 'line')} cut off. To read all: ${homelab`autopilot notify --history`}`
+  const history = String(homelab`autopilot notify --history`)
+  const note = (count: number): string => {
+    const missing = isDigest ? `Details of ${counted(count, 'alert')}` : counted(count, 'line')
+    return `\n\n${missing} cut off. To read all: ${history}`
+  }
 
   const head = truncateText(text, maxLength - note(total).length)
   const whole = head.split(separator).slice(0, -1)

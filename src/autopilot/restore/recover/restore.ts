@@ -82,8 +82,7 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
 
       attempt = substitute
       // An older backup may have folders that the check of the first one did not cover.
-      const checked = planned.kind === 'files' ? writtenPaths(service, backup) : undefined
-      if (checked && writtenPaths(service, attempt.backup).some((folder) => !checked.includes(folder))) {
+      if (planned.kind === 'files' && hasOtherFolders(service, attempt.backup, backup)) {
         const decision = yield* checkHost(work, attempt.backup)
         if (decision.result !== undefined) return ok(decision.result)
 
@@ -113,6 +112,11 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
       manual: [...notes, ...skipped, ...(result.manual ?? []), ...(verdict?.manual ?? [])],
     })
   })
+}
+
+function hasOtherFolders(service: ServiceSettings, backup: Backup, checked: Backup): boolean {
+  const known = writtenPaths(service, checked)
+  return writtenPaths(service, backup).some((folder) => !known.includes(folder))
 }
 
 function isDamage(failed: Failure): boolean {

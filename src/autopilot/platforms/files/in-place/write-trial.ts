@@ -100,6 +100,7 @@ function obstacleOf({folder, record}: {folder: ByteString; record: ByteString}, 
   if (login !== 'root') {
     return {...facts, reason: `this login cannot ${action}`, advice: rootAdvice(host), needsRoot: true}
   }
+
   return {
     ...facts,
     reason: `root cannot ${action}, as on a share with root_squash`,

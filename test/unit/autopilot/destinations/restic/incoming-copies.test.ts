@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 import {okAsync, ResultAsync} from 'neverthrow'
 import sinon from 'sinon'
-import {IncomingCopies} from '../../../../src/autopilot/destinations/restic/incoming-copies.js'
-import {JobLab} from '../../../helpers/autopilot/job-lab.js'
-import {expectOk} from '../../../helpers/result.js'
+import {IncomingCopies} from '../../../../../src/autopilot/destinations/restic/incoming-copies.js'
+import {JobLab} from '../../../../helpers/autopilot/job-lab.js'
+import {expectOk} from '../../../../helpers/result.js'
 
 describe('the copies to a repository', () => {
   let lab: JobLab

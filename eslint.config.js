@@ -284,7 +284,7 @@ export default defineConfig(
     rules: {'no-restricted-globals': 'off'},
   },
   {
-    files: ['src/cli/hooks/**/*.ts'],
+    files: ['src/cli/hooks/**/*.ts', 'src/domain/shell/script-files.d.ts'],
     rules: {'no-restricted-syntax': ['error', ...house, ...noBarrel]},
   },
   {

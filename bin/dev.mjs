@@ -2,11 +2,10 @@
 // Runs the sources: no build, no manifest. `node bin/dev.mjs proxmox vm list` is what `homelab proxmox vm list` will be.
 import fs from 'node:fs'
 import {fileURLToPath} from 'node:url'
-import {register} from 'tsx/esm/api'
+import '../scripts/sources.mjs'
 
 process.env.OCLIF_DISABLE_ENGINE_WARNING = '1'
 for (const name of ['CONTENT_TYPE', 'HOMELAB_CONTENT_TYPE']) delete process.env[name]
-register()
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const asSource = (target) => target.replace(/^\.\/dist\//, './src/')

@@ -21,7 +21,13 @@ const SCENARIOS = {
 /** @returns {string[][]} a table: the CPU time as a multiple of the time to load both file lists, and the peak memory */
 export function benchChanges(scale) {
   const rows = Object.keys(SCENARIOS).map((name) => {
-    const argv = ['--import', 'tsx', fileURLToPath(import.meta.url), name, String(1_000_000 * scale)]
+    const argv = [
+      '--import',
+      import.meta.resolve('../sources.mjs'),
+      fileURLToPath(import.meta.url),
+      name,
+      String(1_000_000 * scale),
+    ]
     const {comparing, loading, notices, peakMib} = JSON.parse(execFileSync(process.execPath, argv, {encoding: 'utf8'}))
     return [name, (comparing / 1e6).toFixed(1), (comparing / loading).toFixed(2), peakMib.toFixed(0), String(notices)]
   })

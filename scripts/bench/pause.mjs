@@ -12,7 +12,7 @@ const WRITER =
 
 /** @returns {number[][]} the size of each mount in MB, and its median pause in milliseconds */
 export function benchPause() {
-  const argv = ['--import', 'tsx', fileURLToPath(import.meta.url)]
+  const argv = ['--import', import.meta.resolve('../sources.mjs'), fileURLToPath(import.meta.url)]
   return JSON.parse(execFileSync(process.execPath, argv, {encoding: 'utf8'}))
 }
 

@@ -4,7 +4,6 @@ import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
-import {tsImport} from 'tsx/esm/api'
 import {measured, report} from './upload.mjs'
 
 const homelab = fileURLToPath(new URL('../../bin/run.js', import.meta.url))
@@ -22,7 +21,8 @@ export async function benchTransfer(gibibytes) {
     return 0
   }
 
-  const {startNodeSshd} = await tsImport('../../test/helpers/network/node-sshd.ts', import.meta.url)
+  await import('../sources.mjs')
+  const {startNodeSshd} = await import('../../test/helpers/network/node-sshd.ts')
   const node = await startNodeSshd('pve')
   const env = {...node.env, HOME: node.home, HOMELAB_CONFIG_DIR: path.join(node.home, 'homelab')}
   const json = (...args) =>

@@ -8,6 +8,7 @@ import * as esbuild from 'esbuild'
 import {bundleDiet} from './bundle-diet.mjs'
 import {commonJs} from './common-js.mjs'
 import {namedExports} from './named-exports.mjs'
+import {SCRIPT_EXTENSIONS} from './script-files.cjs'
 import {sharedChunks} from './shared-chunks.mjs'
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
@@ -66,6 +67,7 @@ export async function bundle(outdir) {
     external: [...optional, ...native],
     format: 'esm',
     legalComments: 'none',
+    loader: Object.fromEntries(SCRIPT_EXTENSIONS.map((extension) => [extension, 'text'])),
     logLevel: 'warning',
     mainFields: ['module', 'main'],
     metafile: true,

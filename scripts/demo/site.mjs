@@ -41,6 +41,6 @@ export async function atSite(guestNames, work) {
 }
 
 async function importSource(path) {
-  const {tsImport} = await import('tsx/esm/api')
-  return tsImport(`../../${path}`, import.meta.url)
+  await import('../sources.mjs')
+  return import(`../../${path}`)
 }

@@ -1,4 +1,4 @@
-/** Updates the list of unsimulated API methods in docs/guides/automation/simulator.md: node --import tsx scripts/docs/simulator-gaps.mjs */
+/** Updates the list of unsimulated API methods in docs/guides/automation/simulator.md: node --import ./scripts/sources.mjs scripts/docs/simulator-gaps.mjs */
 
 import fs from 'node:fs'
 import path from 'node:path'

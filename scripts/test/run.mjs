@@ -107,7 +107,8 @@ const SUITES = {
   },
   wine: () => installPrograms('--wine') && mocha(filesOf('wine'), {isolated: true, jobs: 1}),
   conformance: () =>
-    node(['test/conformance/single-node.mjs']) && node(['--import=tsx', 'test/conformance/cluster.mjs']),
+    node(['test/conformance/single-node.mjs']) &&
+    node(['--import=./scripts/sources.mjs', 'test/conformance/cluster.mjs']),
   soak: () => installPrograms() && buildImage('base-image.sh') && systemTests(['--timeout=5h', ...filesOf('soak')]),
   // These tests measure response times, so nothing else may run beside them.
   load: () => mocha(filesOf('load'), {isolated: true, jobs: 1}),

@@ -1,7 +1,7 @@
 /**
  * Replays the recordings of a three-node cluster against the simulator's sources, and reports how many responses match.
  *
- *     node --import tsx test/conformance/cluster.mjs [--only TEXT] [--show-mismatches N]
+ *     node --import ./scripts/sources.mjs test/conformance/cluster.mjs [--only TEXT] [--show-mismatches N]
  *
  * Each recording gets a new simulator. Its initial guests, HA resources and offline nodes are derived from the first
  * recorded responses. Requests and node failures happen at their recorded times, on a simulated clock.

@@ -15,6 +15,7 @@ process.env.ESBUILD_MAX_BUFFER = String(2 ** 28)
 const esbuild = require('esbuild')
 const packageType = require(require.resolve('get-package-type', {paths: [require.resolve('@oclif/core')]}))
 const {patches} = require('../../scripts/build/bundle-diet.mjs')
+const {SCRIPT_EXTENSIONS} = require('../../scripts/build/script-files.cjs')
 // Loaded here because every suite uses this file.
 require('./locale.cjs')
 
@@ -116,6 +117,12 @@ Module._resolveFilename = function (request, parent, ...rest) {
 for (const extension of ['.ts', '.tsx']) {
   Module._extensions[extension] = (module, file) =>
     module._compile(`const __url = ${JSON.stringify(pathToFileURL(file).href)};${codeOf(file)}`, file)
+}
+
+for (const extension of SCRIPT_EXTENSIONS) {
+  Module._extensions[extension] = (module, file) => {
+    module.exports = fs.readFileSync(file, 'utf8')
+  }
 }
 
 const load = Module._extensions['.js']

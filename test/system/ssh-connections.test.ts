@@ -9,6 +9,7 @@ import {expect} from 'chai'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import {SshConnections} from '../../src/autopilot/core/programs/ssh-connections.js'
 import {PROGRAM, RUNTIME} from '../helpers/cli/program.js'
+import {IMPORT_SOURCES} from '../helpers/cli/sources.js'
 import {startNodeSshd, type NodeSshd} from '../helpers/network/node-sshd.js'
 import {expectErr, expectOk} from '../helpers/result.js'
 
@@ -212,7 +213,7 @@ describe('shared SSH connections', () => {
       await programs.run({command: 'true', args: [], host})
       const pause = {consistency: 'pause', kind: 'containers', targets: ['web']}
       await whileInterrupted(pause, {host, programs}, {}, () => process.kill(0, 'SIGKILL'))`
-    const args = ['--import', 'tsx', '--input-type=module', '-e', code]
+    const args = [IMPORT_SOURCES, '--input-type=module', '-e', code]
     const [, signal] = await once(spawn(process.execPath, args, {detached: true, env: sshd.env}), 'exit')
     expect(signal).to.equal('SIGKILL')
     await until(() => fs.readFileSync(at('docker.log'), 'utf8') === 'pause\nunpause\n')

@@ -1,9 +1,8 @@
 import {spawn} from 'node:child_process'
 import {closeSync, existsSync, openSync, readFileSync} from 'node:fs'
-import {createRequire} from 'node:module'
 import {execPath, kill} from 'node:process'
 import {setTimeout as sleep} from 'node:timers/promises'
-import {fileURLToPath, pathToFileURL} from 'node:url'
+import {fileURLToPath} from 'node:url'
 import {errAsync, okAsync, ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
@@ -280,9 +279,9 @@ function entryArguments(): string[] {
   const candidates = ['../simulator/main.js', '../../simulator/main.js', '../main.js', '../main.ts']
   const entry = candidates.map((path) => fileURLToPath(new URL(path, import.meta.url))).find((path) => existsSync(path))
   if (entry === undefined) throw new Error('the simulator is not part of this installation')
-  return entry.endsWith('.ts')
-    ? ['--import', pathToFileURL(createRequire(import.meta.url).resolve('tsx')).href, entry]
-    : [entry]
+  if (!entry.endsWith('.ts')) return [entry]
+
+  return ['--import', new URL('../../../scripts/sources.mjs', import.meta.url).href, entry]
 }
 
 function lastLine(file: string): string {

@@ -1,11 +1,12 @@
 import {spawnSync} from 'node:child_process'
 import {fileURLToPath} from 'node:url'
 import {expect} from 'chai'
+import {IMPORT_SOURCES} from '../../helpers/cli/sources.js'
 
 const PROGRAM = fileURLToPath(new URL('./uncaught-error.ts', import.meta.url))
 
 function run(...args: string[]) {
-  const {status, stderr, stdout} = spawnSync(process.execPath, ['--import', 'tsx', PROGRAM, ...args], {
+  const {status, stderr, stdout} = spawnSync(process.execPath, [IMPORT_SOURCES, PROGRAM, ...args], {
     encoding: 'utf8',
   })
   return {status, stderr, stdout}

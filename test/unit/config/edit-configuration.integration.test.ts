@@ -15,6 +15,7 @@ import {loadConfiguration} from '../../../src/config/load-configuration.js'
 import {failure} from '../../../src/domain/failure.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {IMPORT_SOURCES} from '../../helpers/cli/sources.js'
 import {expectErr, expectOk} from '../../helpers/result.js'
 
 const TEXT = `# my clusters
@@ -183,7 +184,7 @@ process.exit(results.every((result) => result.isOk()) ? 0 : 1)
     const codes = await Promise.all(
       ['a', 'b', 'c', 'd'].map(
         (name) =>
-          new Promise((resolve) => fork(script, [configDir, name], {execArgv: ['--import=tsx']}).on('exit', resolve)),
+          new Promise((resolve) => fork(script, [configDir, name], {execArgv: [IMPORT_SOURCES]}).on('exit', resolve)),
       ),
     )
     expect(codes).to.deep.equal([0, 0, 0, 0])

@@ -1,6 +1,7 @@
 import {spawn} from 'node:child_process'
 import {fileURLToPath} from 'node:url'
 import {expect} from 'chai'
+import {IMPORT_SOURCES} from '../../helpers/cli/sources.js'
 import {selfSigned} from '../../helpers/network/certificate.js'
 import {answer, httpsServer} from '../../helpers/network/https-server.js'
 
@@ -9,7 +10,7 @@ const CLIENT = fileURLToPath(new URL('./exit-client.ts', import.meta.url))
 /** Runs the client and returns its output and exit code. */
 function runClient(...args: string[]): Promise<{said: string; code: number | null}> {
   return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, ['--import', 'tsx', CLIENT, ...args], {stdio: ['ignore', 'pipe', 'inherit']})
+    const child = spawn(process.execPath, [IMPORT_SOURCES, CLIENT, ...args], {stdio: ['ignore', 'pipe', 'inherit']})
     let said = ''
     child.stdout.on('data', (chunk: Buffer) => {
       said += chunk.toString()

@@ -18,6 +18,7 @@ import {payloadOf} from '../../../../../src/autopilot/platforms/files/packing.js
 import {listedFiles} from '../../../../../src/autopilot/platforms/files/settings.js'
 import type {Failure} from '../../../../../src/domain/failure.js'
 import {fileService} from '../../../../helpers/autopilot/file-capture.js'
+import {IMPORT_SOURCES} from '../../../../helpers/cli/sources.js'
 import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 type Contents = Record<string, string>
@@ -269,7 +270,7 @@ import {Shell} from '${sources}/platforms/databases/shell.js'
 const pause = {consistency: 'pause', kind: 'containers', targets: ['own']}
 await whileInterrupted(pause, new Shell(new Programs(process.env)), {}, () => process.kill(0, 'SIGKILL'))`
     const env = {...process.env, PATH: `${home}/bin:${process.env['PATH']}`}
-    const args = ['--import=tsx', '--input-type=module', '--eval', script]
+    const args = [IMPORT_SOURCES, '--input-type=module', '--eval', script]
     const autopilot = spawn(process.execPath, args, {detached: true, env, stdio: 'ignore'})
     expect(await once(autopilot, 'exit')).to.deep.equal([null, 'SIGKILL'])
     while (calls().length < 2) await sleep(50)

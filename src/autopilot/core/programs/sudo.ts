@@ -1,30 +1,18 @@
 /** Runs programs as root on a host that is written `sudo://USER@HOST`. */
 
 import {failure, type Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {mapCommands, prose, runOn, type Prose} from '../../../domain/text/advice.js'
 import type {Token} from '../../../domain/text/command-line.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
+import asRoot from './as-root.sh'
 import {addressOf, type RemoteHost} from './remote-host.js'
 
-/** The variable that has the home folder of the SSH user. `HOME` is root's, so that root's files stay out of it. */
+/** The variable in which as-root.sh keeps the SSH user's home folder. `HOME` is root's, so root's files stay out of it. */
 export const LOGIN_HOME = 'SSH_LOGIN_HOME'
 
-/**
- * Shell script that runs "$@" as root. `$0` is the home folder of the SSH user. Unless root has Docker settings of its
- * own, Docker gets that user's registry logins and plugins. They are linked, because a build writes beside them.
- */
-const AS_ROOT = `export ${LOGIN_HOME}="$0"
-if [ -d "$0/.docker" ] && [ ! -e "$HOME/.docker/config.json" ]; then
-  export DOCKER_CONFIG="$HOME/.docker/homelab-$SUDO_UID"
-  if [ ! -L "$DOCKER_CONFIG/contexts" ]; then
-    mkdir -p "$DOCKER_CONFIG"
-    ln -s "$0/.docker/config.json" "$0/.docker/cli-plugins" "$0/.docker/contexts" "$DOCKER_CONFIG"
-  fi 2>/dev/null
-fi
-exec "$@"`
-
 /** The start of a remote command line that runs the rest of it as root. */
-export const SUDO_PREFIX = `${shellLine(['sudo', '-n', '-H', 'sh', '-c', AS_ROOT])} "$HOME" `
+export const SUDO_PREFIX = `${shellLine(['sudo', '-n', '-H', 'sh', '-c', shellScript([asRoot])])} "$HOME" `
 
 /** sudo prints this before every command if the host's name is missing from /etc/hosts, as on many cloud images. */
 export const SUDO_NOISE = /^sudo: unable to resolve host .*\n/m

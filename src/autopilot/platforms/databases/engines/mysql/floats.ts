@@ -7,62 +7,17 @@
 import {randomBytes} from 'node:crypto'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../../domain/failure.js'
+import {shellScript} from '../../../../../domain/shell/script.js'
 import type {RowCounts} from '../../engine.js'
 import type {Shell} from '../../shell.js'
-import {DUMP, LOGIN, sqlList, SYSTEM_SCHEMAS, TRACK_TABLE} from './dump-scripts.js'
+import {DUMP, ENGINE_PATTERN, LOGIN, sqlList, SYSTEM_SCHEMAS, trackingTables} from './dump-scripts.js'
+import findFloats from './scripts/find-floats.sh'
+import mergeFloats from './scripts/merge-floats.sh'
+import mergeRows from './scripts/merge-rows.awk'
 
-/**
- * Shell script that prints the database, name, columns and FLOAT columns of each table that has any, in hexadecimal.
- * FLOAT(M,D) is printed exactly, and generated columns are computed again.
- */
-const FIND_TABLES = `${LOGIN}
-sql "SET group_concat_max_len = 1000000;
-  SELECT HEX(table_schema), HEX(table_name), GROUP_CONCAT(HEX(column_name) ORDER BY ordinal_position),
-    GROUP_CONCAT(IF(data_type = 'float' AND numeric_scale IS NULL AND extra NOT REGEXP 'VIRTUAL|STORED|PERSISTENT',
-      HEX(column_name), NULL) ORDER BY ordinal_position) AS floats
-  FROM information_schema.columns WHERE table_schema NOT IN (${sqlList(SYSTEM_SCHEMAS)})
-  GROUP BY 1, 2 HAVING floats IS NOT NULL ORDER BY 1, 2"`
+const FIND_TABLES = shellScript([LOGIN, findFloats], {SYSTEM_SCHEMAS: sqlList(SYSTEM_SCHEMAS)})
 
-/** How far the merge reads ahead to get past rows that were inserted between the two dumps. */
-const WINDOW_BYTES = 8 * 2 ** 20
-
-/**
- * Shell script that merges exact values into the dump $1, and prints the number of each table in which a row stays
- * rounded. The second dump of table N is in `$1.N`, and lists the rows in the same order.
- * $2: the marker around the values, stdin: a line with the database and name of each table
- */
-const MERGE = String.raw`export dump="$1" marker="'?$2'?"
-trap 'rm -f "$dump".*' EXIT
-cat >"$dump.tables" && : >"$dump.rounded" || exit
-LC_ALL=C awk '
-  function readAhead(   line, parts, count, i, key, exact) {
-    while ((bytes < ${WINDOW_BYTES} || tail - head < 2) && (getline line <source) > 0) {
-      if (line !~ /^INSERT INTO /) continue
-      count = split(line, parts, ENVIRON["marker"])
-      key = exact = parts[1]
-      for (i = 2; i < count; i += 3) { key = key parts[i] parts[i + 2]; exact = exact parts[i + 1] parts[i + 2] }
-      keys[tail] = key; exacts[tail++] = exact; waiting[key]++; bytes += length(key)
-    }
-  }
-  function shift(   key) {
-    key = keys[head]; shifted = exacts[head]; bytes -= length(key)
-    if (--waiting[key] == 0) delete waiting[key]
-    delete keys[head]; delete exacts[head++]
-    return key
-  }
-  function exactRow(row,   file) {
-    file = ENVIRON["dump"] "." numbers[table]
-    if (file != source) { while (head < tail) shift(); if (source != "") close(source); source = file }
-    readAhead()
-    if (!(row in waiting)) { if (!rounded[file]++) print numbers[table] >(ENVIRON["dump"] ".rounded"); return row }
-    while (shift() != row) continue
-    return shifted
-  }
-  BEGIN { head = tail = total = 0; while ((getline name <(ENVIRON["dump"] ".tables")) > 0) numbers[name] = total++ }
-  /^INSERT INTO / { if (isData && (table in numbers)) print exactRow($0); else print; next }
-  { print }
-  ${TRACK_TABLE}
-' <"$dump" >"$dump.exact" && cat "$dump.rounded" && mv "$dump.exact" "$dump"`
+const MERGE = shellScript([mergeFloats], {ENGINE_PATTERN, MERGE_ROWS: trackingTables(mergeRows)})
 
 const ONLY_ROWS = ['--single-transaction', '--no-create-info', '--skip-routines', '--skip-events', '--skip-triggers']
 

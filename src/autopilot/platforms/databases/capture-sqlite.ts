@@ -3,14 +3,17 @@ import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {prose, runOn, type Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import type {Remedies} from '../../core/drivers/destination.js'
+import {NO_FOLLOW} from '../../core/programs/no-follow.js'
 import {containerShell, readImage, withScratchContainer, writableMounts, writersOf, type Writer} from './containers.js'
 import type {Database} from './engine.js'
-import {canLockSqlite, copySqlite, copySqliteInContainer, ENTER_DATABASE_FOLDER} from './engines/sqlite-copy.js'
+import {canLockSqlite, copySqlite, copySqliteInContainer} from './engines/sqlite-copy.js'
 import {checkSqlite, JOURNALS, NO_PYTHON, OPEN_TIMEOUT_SECONDS, type SqliteCheck} from './engines/sqlite.js'
 import type {DatabaseCapture, Stage} from './outcome.js'
+import moveToStage from './scripts/move-to-stage.sh'
 import type {Shell} from './shell.js'
 
 const INSTALL_PYTHON = prose`Install Python on the host of the service: ${runOn('host')`apt install python3`}`
@@ -21,30 +24,7 @@ const EMPTY_FOLDER = 'rm -rf -- "$1" && mkdir -m 700 -- "$1"'
  */
 const LIST_JOURNALS = `for suffix in ${JOURNALS.join(' ')}; do [ ! -s "$1/copy$suffix" ] || echo "$suffix"; done`
 
-/**
- * Shell script that moves the copy of an SQLite database and its journal files into the staging folder. It gives them
- * the original's owner and mode, and prints their suffixes. It accepts only regular files, because the copy might come
- * from an untrusted container.
- * $1: the original, $2: folder with the copy, $3: its path in the staging folder
- */
-const MOVE_TO_STAGE = `${ENTER_DATABASE_FOLDER}
-original=$1 work=$2 staged=$3
-require_regular_file() {
-  [ -f "$file" ] && [ ! -L "$file" ] && return
-  echo "$original$suffix is not a regular file" >&2
-  exit 1
-}
-mkdir -p -- "\${staged%/*}" || exit
-for suffix in '' ${JOURNALS.join(' ')}; do
-  file=$work/copy$suffix
-  [ -z "$suffix" ] || [ -s "$file" ] || continue
-  require_regular_file
-  # The original may have become a FIFO, or a link to a setuid program.
-  timeout ${OPEN_TIMEOUT_SECONDS} cp -P --attributes-only --preserve=mode,ownership -- "$database" "$file" || exit
-  require_regular_file
-  mv -T -- "$file" "$staged$suffix" || exit
-  echo "suffix$suffix"
-done`
+const MOVE_TO_STAGE = shellScript([NO_FOLLOW, moveToStage], {JOURNALS: JOURNALS.join(' '), OPEN_TIMEOUT_SECONDS})
 
 /**
  * Shell script that detects an SQLite WAL file that exists only inside a container.

@@ -2,9 +2,12 @@ import {pathToFileURL} from 'node:url'
 import type {ResultAsync} from 'neverthrow'
 import {defined} from '../../../../domain/defined.js'
 import type {Failure} from '../../../../domain/failure.js'
+import {shellScript, withoutComments} from '../../../../domain/shell/script.js'
 import {trimmedLines} from '../../../../domain/text/lines.js'
 import type {RowCounts} from '../engine.js'
 import type {Shell} from '../shell.js'
+import check from './scripts/sqlite/check.sh'
+import runSql from './scripts/sqlite/run-sql.py'
 
 /**
  * The suffixes of the journal files that belong to an SQLite database. `-shm` is only an index, which SQLite rebuilds.
@@ -17,48 +20,7 @@ export const NO_PYTHON = 'Python is not installed'
 /** Opening a FIFO blocks forever. This limit is longer than the 10 seconds for which SQLite waits for a lock. */
 export const OPEN_TIMEOUT_SECONDS = 20
 
-/** The options of the sqlite3 program. */
-export const PROGRAM_OPTIONS = `-init /dev/null -batch -bail -separator ' ' -cmd '.timeout 10000'`
-
-/**
- * Python program that runs the SQL on stdin. Unlike the sqlite3 program, Python's library has no functions that run
- * commands or write files.
- */
-const PYTHON = `import signal, sqlite3, sys
-try:
-    signal.alarm(${OPEN_TIMEOUT_SECONDS})
-    database = sqlite3.connect(sys.argv[1], uri=True, timeout=10, isolation_level=None)
-    signal.alarm(0)
-    database.text_factory = lambda text: text.decode(errors="replace")
-    for statement in sys.stdin:
-        for row in database.execute(statement): print(*row)
-except sqlite3.Error as error:
-    sys.exit(str(error))`
-
-/** Defines shell functions. `by_library URI` and `by_program URI` run the statements on stdin. */
-const TOOLS = `has_library() { python3 -I -c 'import sqlite3' 2>/dev/null; }
-by_library() { python3 -I -X utf8 -c '${PYTHON}' "$@"; }
-has_program() { command -v sqlite3 >/dev/null; }
-by_program() { sqlite3 ${PROGRAM_OPTIONS} "$1"; }`
-
-/**
- * Shell script that checks an SQLite database's integrity, and prints the result. It then prints each table's
- * hex-encoded name and row count, and `counted` if it has counted all. To prevent SQL injection, table names are used
- * only as quoted, single-line identifiers. Counting avoids the indexes, which may need the application's collations.
- * $1: database URI, $2: the pragma that runs the check, $3: not empty if the sqlite3 program may be used
- */
-const CHECK = `${TOOLS}
-if [ -n "$3" ] && has_program; then sql=by_program
-elif has_library; then sql=by_library
-else echo '${NO_PYTHON}'; exit
-fi
-echo "pragma $2(5);" | $sql "$1" 2>&1
-echo --
-counts=$($sql "$1" 2>/dev/null <<'SQL'
-select printf('select %Q, count(*) from "%w" not indexed;', hex(name), name) from sqlite_master where type = 'table' and rootpage > 0 and instr(name, char(10)) + instr(name, char(13)) = 0;
-SQL
-) && printf '%s\\n' "$counts" | $sql "$1" 2>/dev/null && echo counted
-true`
+const CHECK = shellScript([check], {NO_PYTHON, OPEN_TIMEOUT_SECONDS, RUN_SQL: withoutComments(runSql)})
 
 /**
  * Matches SQLite errors that do not indicate damage: our SQLite is older than the application's, or lacks an extension.

@@ -1,6 +1,7 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
 import {NO_FOLLOW} from '../../core/programs/no-follow.js'
 import {outermost} from '../../core/programs/paths.js'
@@ -15,32 +16,14 @@ import type {Database} from './engine.js'
 import {interruptionOf, whileInterrupted, type InterruptionOptions} from './interruption.js'
 import {engineOf} from './list.js'
 import {remedyFor, type DatabaseCapture, type Stage} from './outcome.js'
+import copyToStage from './scripts/copy-to-stage.sh'
 
 /**
  * Shell script that preloads a database's files into the page cache. The copy is then faster, so the database is paused
  * for less time. Unlike cat, tar does not wait for a FIFO. It needs the pipe, because it reads nothing for /dev/null.
  */
 const READ_AHEAD = 'tar --sparse -cf - -- "$@" 2>/dev/null | cat >/dev/null'
-/**
- * Shell script that copies files and directories to the staging folder $1, and prints those that exist. Each copy is
- * new, because cp would write through the links in an existing one.
- */
-const COPY = `${NO_FOLLOW}
-set -e
-cd -P -- "$1"
-stage=$PWD
-shift
-for path; do
-  [ -e "$path" ] || continue
-  copy=./\${path##*/}
-  make_and_enter "$stage\${path%/*}"
-  remove "$copy"
-  cp -a --reflink=auto -T -- "$path" "$copy"
-  if try_enter "$stage$path" 2>/dev/null; then
-    remove ./${DISPLACED_FOLDER}
-  fi
-  printf '%s\\0' "$path"
-done`
+const COPY = shellScript([NO_FOLLOW, copyToStage], {DISPLACED_FOLDER})
 
 interface CaptureOptions extends InterruptionOptions {
   /** The components (paths, volumes and databases) that the previous backup contained. Absent for the first backup. */

@@ -2,22 +2,18 @@ import {randomUUID} from 'node:crypto'
 import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {containerShell, readImage, withScratchContainer, writersOf, type Writer} from './containers.js'
 import type {Connection, Database, Dumper} from './engine.js'
 import type {StoredDump} from './manifest.js'
+import requireHostServer from './scripts/require-host-server.sh'
 import {Shell} from './shell.js'
 
 const NUMERIC_USER = /^\d+:\d+$/
 
 /** Shell script that prints the owner of `$1`, and then the current user. */
 const OWNER = 'stat -L -c %u:%g -- "$1" && id -u'
-/** Shell script that fails unless a database server outside of all containers works in the directory `$1`. */
-const REQUIRE_HOST_SERVER = `for process in /proc/[0-9]*; do
-  [ "$process/cwd" -ef "$1" ] && [ "$process/ns/pid" -ef /proc/self/ns/pid ] &&
-    grep -qxE 'postgres|postmaster|mariadbd|mysqld' "$process/comm" && exit
-done
-echo 'the server is not running on the host' >&2
-exit 1`
+const REQUIRE_HOST_SERVER = shellScript([requireHostServer])
 
 /** A connection to a database server, together with the server details that a restore needs, such as its container. */
 export interface Session extends Pick<StoredDump, 'container' | 'user'> {

@@ -3,7 +3,7 @@ import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
 import type {FileTree} from '../../core/drivers/payload.js'
 import {isWithin, query, tagged} from '../../core/programs/paths.js'
@@ -14,6 +14,8 @@ import type {DeclaredDatabase} from '../../core/settings/database.js'
 import type {Database} from './engine.js'
 import {OPEN_TIMEOUT_SECONDS} from './engines/sqlite.js'
 import {ENGINES} from './list.js'
+import detect from './scripts/detect.sh'
+import printSqlite from './scripts/print-sqlite.sh'
 
 /** Maximum number of paths in one command. */
 const MAX_NAMES = 500
@@ -21,44 +23,16 @@ const MAX_NAMES = 500
 const engineCases = ENGINES.map(
   ({isDataDirectory, name}) => `if ${isDataDirectory}; then printf '${name} %s\\0' "$1"; fi`,
 )
-const markerTests = ENGINES.flatMap(({markers}) => markers).map((marker) => `-name ${shellWord(marker)}`)
+const CLASSIFY = `classify() {\n${engineCases.join('\n')}\n}`
 
-/**
- * Shell script that prints `sqlite PATH` for each argument with an SQLite header. Most batches have none, so it checks
- * the whole batch first. The names that `head -v` prints are not usable, because newer versions quote them.
- * A file that becomes a FIFO would block `head` forever. After a timeout, a file counts as a database, so none is missed.
- */
-const PRINT_SQLITE = String.raw`header="SQLite format 3"
-read_headers() {
-  timeout ${OPEN_TIMEOUT_SECONDS} head -q -c 15 -- "$@" 2>/dev/null
-  [ $? != 124 ] || echo "$header"
-}
-has_header() {
-  case $(read_headers "$@" | tr -d "\0") in *"$header"*) ;; *) return 1 ;; esac
-}
-has_header "$@" || exit 0
-for file; do
-  if has_header "$file"; then printf "sqlite %s\0" "$file"; fi
-done`
+const DETECT = shellScript([CLASSIFY, detect], {PRINT_SQLITE: shellScript([printSqlite], {OPEN_TIMEOUT_SECONDS})})
 
-/**
- * Shell script that searches folders for databases, and prints the engine and path of each. To save time, it looks for
- * an SQLite header only in files with a plausible size or extension.
- * $0: a file name that always counts as an SQLite database, other arguments: the first arguments for `find`
- */
-const DETECT = String.raw`export LC_ALL=C
-[ "$(find / -maxdepth 0 -printf ok | tr o O | sed s/k/K/ | timeout 600 awk 1)" = OK ] 2>/dev/null ||
-  { echo 'GNU find, timeout, awk, sed or tr is missing' >&2; exit 1; }
-classify() {
-${engineCases.join('\n')}
-}
-found=$(find "$@" '(' ${markerTests.join(' -o ')} ')' -printf 'marker %h\0' -o -type f -name "$0" -printf 'named %p\0' \
-  -o -type f -size +0 -printf '%s %p\0' 2>/dev/null | tr '\0\n' '\n\001' |
-  awk '$1 !~ /^[0-9]/ || $1 % 512 == 0 || /\.(db|sqlite3?)$/')
-select_paths() { printf '%s\n' "$found" | sed -n "s/^$1 //p" | sort -u; }
-select_paths marker | while IFS= read -r line; do classify "$(printf %s "$line" | tr '\001' '\n')"; done
-select_paths named | sed 's/^/sqlite /' | tr '\n\001' '\0\n'
-select_paths '[0-9][0-9]*' | tr '\n\001' '\0\n' | xargs -0r -n 32 sh -c ${shellWord(PRINT_SQLITE)} sh`
+/** The test with which `find` recognizes the typical files of all engines. */
+const IS_MARKER = [
+  '(',
+  ...ENGINES.flatMap(({markers}) => markers.flatMap((name) => ['-o', '-name', name])).slice(1),
+  ')',
+]
 
 export interface Search extends FileTree {
   readonly host?: RemoteHost | undefined
@@ -97,6 +71,7 @@ export function findDatabases(search: Search, programs: Programs): ResultAsync<D
       ...paths,
       ...pruning.flatMap((test) => [...test, '-prune', '-o']),
       ...known.flatMap((test) => [...test, '-printf', String.raw`named %p\0`, '-o']),
+      ...IS_MARKER,
     ]
     const records = paths.length === 0 ? [] : yield* query(DETECT, args, host, programs)
     const declaredPaths = compact(declared.map(({path}) => path))

@@ -1,24 +1,12 @@
 import {err, ResultAsync, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {failureOfProgram} from '../../core/programs/program.js'
 import type {Consistency} from '../../core/settings/database.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Writer} from './containers.js'
+import interrupt from './scripts/interrupt.sh'
 import {watchOutput, type Shell} from './shell.js'
-
-/** How long a container may take to shut down cleanly, in seconds. Docker's default of 10 is too short for databases. */
-const STOP_SECONDS = 120
-
-const COMMANDS = {
-  pause: {
-    containers: ['docker pause "$@"', 'docker unpause "$@"'],
-    unit: ['systemctl kill --signal=STOP -- "$@"', 'systemctl kill --signal=CONT -- "$@"'],
-  },
-  stop: {
-    containers: [`docker stop -t ${STOP_SECONDS} "$@"`, 'docker start "$@"'],
-    unit: ['systemctl stop -- "$@"', 'systemctl start -- "$@"'],
-  },
-} as const
 
 /** The containers or systemd unit to pause or stop while their files are copied. */
 export interface Interruption {
@@ -75,16 +63,7 @@ export function whileInterrupted<T>(
   {onNotResumed, onPaused, stops}: InterruptionOptions,
   work: () => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
-  const [interrupt, resume] = COMMANDS[consistency][kind]
-  // If the systemd unit is not running, leave it alone, so that it is not started after the backup.
-  const guard = kind === 'unit' ? 'systemctl is-active --quiet -- "$@"' : 'true'
-  const wait = limitSeconds === undefined ? 'read -r line' : `timeout -s KILL ${limitSeconds} sh -c 'read -r line'`
-  const script = `trap '' HUP INT TERM PIPE
-${guard} || { echo interrupted; read -r line; echo held; exit; }
-${interrupt} >/dev/null || { ${resume} >/dev/null 2>&1; exit 1; }
-echo interrupted
-${wait} && echo held
-${resume} >/dev/null`
+  const script = shellScript([interrupt], {CONSISTENCY: consistency, KIND: kind, LIMIT_SECONDS: limitSeconds ?? ''})
 
   async function run(): Promise<Result<T, Failure>> {
     const stopsContainers = consistency === 'stop' && kind === 'containers'

@@ -1,6 +1,7 @@
 import {randomUUID} from 'node:crypto'
 import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {counted} from '../../../domain/text/lines.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
 import {NO_FOLLOW} from '../../core/programs/no-follow.js'
@@ -9,6 +10,8 @@ import {containerShell, withScratchContainer} from './containers.js'
 import type {RowCounts} from './engine.js'
 import {engineOf, titleOf} from './list.js'
 import {totalsOf, type StoredDump} from './manifest.js'
+import enterNewDirectory from './scripts/enter-new-directory.sh'
+import moveContents from './scripts/move-contents.sh'
 import {Shell} from './shell.js'
 
 export const NOBODY = '65534:65534'
@@ -16,24 +19,8 @@ export const NOBODY = '65534:65534'
 /** The start of the name of a temporary folder in which a dump is loaded. */
 export const LOADING_FOLDER = '.homelab-loading'
 
-/**
- * Shell script that creates and enters the data directory $1, and fails if it already has contents. It tolerates and
- * prints `lost+found` and the folders of a restore. Later commands must work on `.`, because the server's account may
- * own a parent folder, and can then replace $1 with a link at any time.
- */
-const NEW_DIRECTORY = `${NO_FOLLOW}
-make_and_enter "$1"
-[ -z "$(ls -A | grep -vx -e lost+found -e ${DISPLACED_FOLDER} -e '${LOADING_FOLDER}.*')" ] || { echo "$1 is not an empty directory" >&2; exit 1; }
-ls -A`
-/** Shell script that gives the data directory $1 the contents, owner and mode of the directory $2. */
-const MOVE_CONTENTS = `${NEW_DIRECTORY}
-set -e
-enter "$2"
-from_here_to "$1" find . -mindepth 1 -maxdepth 1 -exec mv -t $THERE {} +
-from_here_to "$1" chown --reference=. $THERE
-from_here_to "$1" chmod --reference=. $THERE
-enter "\${2%/*}"
-rmdir "./\${2##*/}"`
+const NEW_DIRECTORY = shellScript([NO_FOLLOW, enterNewDirectory], {DISPLACED_FOLDER, LOADING_FOLDER})
+const MOVE_CONTENTS = shellScript([NEW_DIRECTORY, moveContents])
 const FIND_ACCOUNT = 'echo "$(id -u -- "$1"):$(id -g -- "$1")"'
 export const CHANGE_OWNER = 'chmod 700 -- "$2" && chown -- "$1" "$2"'
 /**

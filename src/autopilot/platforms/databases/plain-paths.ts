@@ -1,15 +1,10 @@
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
+import classifyPaths from './scripts/classify-paths.sh'
 import type {Shell} from './shell.js'
 
-/** Shell script that prints one word for each path. The dots keep the shell from dropping line breaks that end a name. */
-const CLASSIFY = String.raw`for file; do
-  if [ "$(readlink -e -- "$file"; echo .)" != "$(printf '%s\n.' "$file")" ]; then echo other
-  elif [ ! -f "$file" ] && [ ! -d "$file" ]; then echo other
-  elif [ -s "$file" ]; then echo filled
-  else echo empty
-  fi
-done`
+const CLASSIFY = shellScript([classifyPaths])
 
 /**
  * Finds the regular files and directories with no symbolic link in their path, on the shell's host. Only such restored

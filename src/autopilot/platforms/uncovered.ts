@@ -1,6 +1,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
+import {shellScript} from '../../domain/shell/script.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import type {UncoveredData, UncoveredItem} from '../core/drivers/source.js'
 import {isWithin, query} from '../core/programs/paths.js'
@@ -12,14 +13,9 @@ import {inspectVolumes, readApplication, readVolumes} from './docker/application
 import {isSystemPath, type Container} from './docker/compose/types.js'
 import {runDocker} from './docker/containers.js'
 import {discoverApplications} from './docker/discovery.js'
+import pathsWithData from './paths-with-data.sh'
 
-/** Shell script that prints which of the given paths contain data. An unreadable volume is assumed to contain data. */
-const WITH_DATA = `for path; do
-  if [ ! -r "$path" ]; then [ "$(id -u)" != 0 ] || continue
-  elif [ -d "$path" ]; then [ -n "$(ls -A -- "$path" | head -n 1)" ] || continue
-  else [ -f "$path" ] || continue; fi
-  printf '%s\\0' "$path"
-done`
+const WITH_DATA = shellScript([pathsWithData])
 /**
  * Matches Docker volumes that need no backup: anonymous volumes left by deleted containers, and the `docker buildx`
  * cache.

@@ -2,11 +2,13 @@ import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 import {TEST_LABEL, type Container} from './compose/types.js'
 import {identifyImage, inspectedImageSchema, type InspectedImage} from './image-identity.js'
 import {finishedJobs} from './one-shot.js'
+import inspectMatching from './scripts/inspect-matching.sh'
 
 /** Prefix of the labels that Compose sets. */
 export const LABEL = 'com.docker.compose'
@@ -48,18 +50,7 @@ const containersSchema = z.array(
 type Labels = Container['labels']
 type Inspected = z.infer<typeof containersSchema>[number]
 
-/**
- * Shell script that inspects all matching containers. It retries if a container is removed between `docker ps` and
- * `docker inspect`.
- */
-const INSPECT = `
-ids=$(docker ps --all --quiet --no-trunc "$@") || exit
-while [ -n "$ids" ]; do
-  if json=$(docker container inspect $ids); then printf %s "$json"; exit; fi
-  before=$ids
-  ids=$(docker ps --all --quiet --no-trunc "$@") && [ "$ids" != "$before" ] || exit 1
-done
-echo '[]'`
+const INSPECT = shellScript([inspectMatching])
 /** Shell script that inspects images and ignores missing ones, because a container can outlive its image. */
 const INSPECT_IMAGES = `docker image inspect "$@" 2>/dev/null || true`
 

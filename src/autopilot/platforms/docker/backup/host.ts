@@ -2,6 +2,7 @@ import os from 'node:os'
 import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
+import {shellScript} from '../../../../domain/shell/script.js'
 import {isWithin, query} from '../../../core/programs/paths.js'
 import {SCRATCH_LABEL} from '../../databases/containers.js'
 import {readVolumes} from '../application.js'
@@ -9,28 +10,11 @@ import type {Container} from '../compose/types.js'
 import {LABEL} from '../containers.js'
 import {docker, type Docker} from './definitions.js'
 import {isRunning, realPaths} from './describe.js'
+import examinePaths from './examine-paths.sh'
 import {storedPathOf, type ApplicationRecord, type RecordedVolume} from './record.js'
 import {PERMIT, type Neighbor, type RestoreLocation} from './roots.js'
 
-/**
- * Shell script that prints three values for each path:
- * 1. Its real path.
- * 2. What is there: `nothing`, a `file`, or a folder with `files`.
- * 3. Whether the marker `PATH.homelab-restore` exists, which lets a restore overwrite the path.
- */
-const EXAMINE = `for path; do
-  path=$(readlink -m -- "$path") || exit
-  content=nothing
-  if [ -d "$path" ]; then
-    entry=$(find "$path" -mindepth 1 -maxdepth 1 -print -quit) || exit
-    [ -z "$entry" ] || content=files
-  elif [ -e "$path" ]; then
-    content=file
-  fi
-  permit=no
-  [ ! -f "$path${PERMIT}" ] || permit=yes
-  printf '%s\\0' "$path" "$content" "$permit"
-done`
+const EXAMINE = shellScript([examinePaths], {PERMIT})
 
 const EXISTING = `for path; do [ ! -e "$path" ] || printf '%s\\0' "$path"; done`
 

@@ -3,6 +3,7 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
+import {shellScript} from '../../../../domain/shell/script.js'
 import {prose, type Prose} from '../../../../domain/text/advice.js'
 import {isWithin, query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
@@ -14,26 +15,9 @@ import type {PathProblem} from '../../files/kind.js'
 import {readApplication, readVolumes} from '../application.js'
 import {isSystemPath} from '../compose/types.js'
 import {isRunning, mountsOf} from './describe.js'
+import differingMounts from './differing-mounts.sh'
 
-/**
- * Shell script that takes a container's ID, and pairs of a mount's source and destination. If the two are different
- * folders, it prints the real source, the destination, the container's folder in /proc, and the mount tables of the
- * host and the container. It skips what this login cannot see.
- */
-const DIFFERING = String.raw`id=$1
-shift
-process=/proc/$(docker container inspect --format '{{.State.Pid}}' "$id")
-# In another PID namespace, that number belongs to another process.
-grep -qsF "$id" "$process/cgroup" "$process/mountinfo" || exit 0
-while [ $# -gt 0 ]; do
-  source=$1 destination=$2
-  shift 2
-  # The dot triggers an automount.
-  [ -d "$source/." ] && [ -d "$process/root$destination" ] || continue
-  [ ! "$source" -ef "$process/root$destination" ] || continue
-  readlink -fz -- "$source"
-  printf '%s\0' "$destination" "$process" "$(cat /proc/self/mountinfo)" "$(cat "$process/mountinfo")"
-done`
+const DIFFERING = shellScript([differingMounts])
 const FIELDS_PER_MOUNT = 5
 /**
  * Shell script that archives the folder `$0/$1` as `$2`. A bind mount leaves out the mounts that cover it, so this still

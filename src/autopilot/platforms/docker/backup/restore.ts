@@ -1,6 +1,7 @@
 import {posix} from 'node:path'
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {shellScript} from '../../../../domain/shell/script.js'
 import {prose, type Prose} from '../../../../domain/text/advice.js'
 import {METADATA_FOLDER} from '../../../core/drivers/metadata.js'
 import {isKept, type PathSelection} from '../../../core/drivers/path-selection.js'
@@ -18,6 +19,7 @@ import {checkNotRedirected} from '../../files/redirection.js'
 import type {Container} from '../compose/types.js'
 import {LABEL, listContainers} from '../containers.js'
 import {canKeepContainers, checkIdentity, checkNames} from './conflicts.js'
+import createLinks from './create-links.sh'
 import {createResources, isMember, membersOf, recreateContainers, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
 import {currentRecord, describeApplication, isRunning, realPaths} from './describe.js'
@@ -45,22 +47,7 @@ for path; do
   (enter "$(dirname -- "$path")" && rm -f "./\${path##*/}${PERMIT}") 2>/dev/null || :
 done`
 
-/**
- * Shell script that takes the `path`, `location` and `target` of each `Link`. It creates the missing links, and prints
- * those that point elsewhere.
- */
-const LINK = `${NO_FOLLOW}
-while [ $# -gt 0 ]; do
-  path=$1 location=$2 target=$3
-  shift 3
-  [ -e "$target" ] || continue
-  if [ ! -e "$path" ] && [ ! -L "$path" ]; then
-    make_and_enter "$(dirname -- "$location")"
-    ln -sT -- "$target" "./\${location##*/}" || exit
-  elif [ "$(readlink -m -- "$path")" != "$target" ]; then
-    printf '%s\\0' "$path" "$target"
-  fi
-done`
+const LINK = shellScript([NO_FOLLOW, createLinks])
 
 /** A symbolic link on the host, through which containers reach a restored path. */
 interface Link {

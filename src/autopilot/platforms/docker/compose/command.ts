@@ -1,6 +1,7 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {shellScript} from '../../../../domain/shell/script.js'
 import {prose} from '../../../../domain/text/advice.js'
 import {query} from '../../../core/programs/paths.js'
 import type {Program, Programs} from '../../../core/programs/program.js'
@@ -8,25 +9,10 @@ import {addressOf, type RemoteHost} from '../../../core/programs/remote-host.js'
 import {LOGIN_HOME, runOnHost} from '../../../core/programs/sudo.js'
 import {parseConfig, type ComposeConfig} from './config.js'
 import {DEFAULT_FILES} from './invocations.js'
+import prepare from './prepare.sh'
 import type {ComposeInvocation} from './types.js'
 
-/**
- * Shell script that prints:
- * - whether `docker compose` or `docker-compose` is installed
- * - the project name that Compose v1 would use
- * - whether any of the files uses $PWD
- * $1: project folder, other arguments: the files to check
- */
-const PREPARE = `
-if docker compose version >/dev/null 2>&1; then printf 'plugin\\0'
-elif command -v docker-compose >/dev/null; then printf 'program\\0'
-else printf '\\0'; fi
-name=\${COMPOSE_PROJECT_NAME:-$(sed -n 's/^COMPOSE_PROJECT_NAME=//p' "$1/.env" 2>/dev/null | tail -n 1)}
-printf '%s\\0' "\${name:-\${1##*/}}"
-shift
-for file; do
-  if [ -f "$file" ] && grep -q '[$]{\\{0,1\\}PWD' "$file"; then printf 'pwd\\0'; break; fi
-done`
+const PREPARE = shellScript([prepare])
 
 const CHECKSUM = `for file; do [ ! -f "$file" ] || cksum "$file"; done 2>&1; printf '\\0'`
 

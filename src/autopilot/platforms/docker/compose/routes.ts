@@ -1,8 +1,10 @@
 import {posix} from 'node:path'
 import {okAsync, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
+import {shellScript} from '../../../../domain/shell/script.js'
 import {isWithin, query, tagged} from '../../../core/programs/paths.js'
 import type {Docker} from '../backup/definitions.js'
+import tracePaths from './trace-paths.sh'
 
 export interface MountingContainer {
   readonly name: string
@@ -27,34 +29,7 @@ export interface Route {
   readonly intruder: string | undefined
 }
 
-/**
- * Shell script that resolves each path one name at a time. It prints `step PATH` for every name that it passes,
- * `link PATH` for those that are links, and `end REAL_PATH`. `readlink -m` would hide a way into a mount and out again.
- */
-const TRACE = `for path; do
-  here=
-  rest=$path/
-  links=0
-  while [ -n "$rest" ]; do
-    name=\${rest%%/*}
-    rest=\${rest#*/}
-    case $name in
-      '' | .) continue ;;
-      ..) next=\${here%/*} ;;
-      *) next=$here/$name ;;
-    esac
-    printf 'step %s\\0' "$next"
-    if [ -L "$next" ] && [ "$links" -lt 40 ]; then
-      printf 'link %s\\0' "$next"
-      links=$((links + 1))
-      rest=$(readlink -- "$next")/$rest
-      case $rest in /*) here= ;; esac
-    else
-      here=$next
-    fi
-  done
-  printf 'end %s\\0' "\${here:-/}"
-done`
+const TRACE = shellScript([tracePaths])
 
 /** Returns the writable mounts, except those of containers like Portainer or Dockge, which have root on the host already. */
 export function writableMounts(containers: readonly MountingContainer[]): WritableMount[] {

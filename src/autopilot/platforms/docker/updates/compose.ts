@@ -1,5 +1,6 @@
 import {ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {shellScript} from '../../../../domain/shell/script.js'
 import {trimmedLines} from '../../../../domain/text/lines.js'
 import type {Clock} from '../../../../domain/time/clock.js'
 import type {Programs} from '../../../core/programs/program.js'
@@ -11,23 +12,11 @@ import type {ComposeLocation, ComposeService, Container} from '../compose/types.
 import {runDocker} from '../containers.js'
 import type {ImageIds} from './image-store.js'
 import {ImageUpdates} from './images.js'
+import listOrphans from './list-orphans.sh'
 import {sharedNetworks} from './shared-networks.js'
 import {isActive, type Stack} from './stack.js'
 
-/**
- * Shell script that prints the Compose services whose containers share the network, IPC or PID namespace of a deleted
- * container.
- */
-const ORPHANS = `label=com.docker.compose
-ids=$(docker ps --all --quiet --filter "label=$label.project=$1" --filter "label=$label.oneoff=False") || exit
-modes='{{.HostConfig.NetworkMode}} {{.HostConfig.IpcMode}} {{.HostConfig.PidMode}}'
-for id in $ids; do
-  for mode in $(docker inspect --format "$modes" "$id"); do
-    case $mode in container:*) ;; *) continue ;; esac
-    docker container inspect "\${mode#container:}" >/dev/null 2>&1 ||
-      docker inspect --format "{{index .Config.Labels \\"$label.service\\"}}" "$id"
-  done
-done`
+const ORPHANS = shellScript([listOrphans])
 /**
  * If container B uses container A's network, recreating A means that B must be recreated too, then any container that
  * uses B's, and so on. This limits the number of rounds.

@@ -1,11 +1,13 @@
 import {okAsync, ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
+import {shellScript} from '../../../../domain/shell/script.js'
 import {trimmedLines} from '../../../../domain/text/lines.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import {inspectImages, runDocker} from '../containers.js'
 import {identifyImage, isTag, type ImageSource} from '../image-identity.js'
 import type {ImageVersions} from './image-age.js'
+import keepOnly from './keep-only.sh'
 
 /** Shell script that prints exactly one line for each Docker image: its ID, or nothing if the image does not exist. */
 const IDS = `for image; do echo "$(docker image inspect --format '{{.Id}}' "$image" 2>/dev/null)"; done`
@@ -14,18 +16,7 @@ const TAG = 'while [ $# -gt 0 ]; do docker tag "$1" "$2" || exit; shift 2; done'
 const DISCARD = `for id; do
 if [ "$(docker image inspect --format '{{len .RepoTags}}' "$id" 2>/dev/null)" = 0 ]
 then docker image rm "$id" >/dev/null 2>&1 || true; fi; done`
-/**
- * Shell script that keeps only the given Docker images under the image name $1. It tags each as `$1:ID`, and runs
- * `docker image rm` on all other tags of that name.
- */
-const KEEP_ONLY = `repository=$1; shift
-for id; do docker tag "$id" "$repository:\${id#sha256:}" || exit; done
-for tag in $(docker image ls --format '{{.Tag}}' "$repository"); do
-  case " $* " in
-    *" sha256:$tag "*) ;;
-    *) docker image rm "$repository:$tag" >/dev/null 2>&1 || true ;;
-  esac
-done`
+const KEEP_ONLY = shellScript([keepOnly])
 
 const VERSION_LABEL = 'org.opencontainers.image.version'
 

@@ -1,0 +1,35 @@
+# Resolves paths one name at a time. "readlink -m" would hide a way into a mount and out again.
+#
+# Arguments: absolute paths, which need not exist
+# Output: for each path, these records, each ending with NUL: "step PATH" for every name that it passes, "link PATH"
+#   for those that are links, and "end REAL_PATH"
+# Runs: on the host of a service, as its login, which is often root
+
+for path; do
+  here=
+  rest=$path/
+  links=0
+  while [ -n "$rest" ]; do
+    name=${rest%%/*}
+    rest=${rest#*/}
+    case $name in
+      '' | .) continue ;;
+      ..) next=${here%/*} ;;
+      *) next=$here/$name ;;
+    esac
+    printf 'step %s\0' "$next"
+
+    # Linux follows at most 40 links in one path.
+    if [ -L "$next" ] && [ "$links" -lt 40 ]; then
+      printf 'link %s\0' "$next"
+      links=$((links + 1))
+      rest=$(readlink -- "$next")/$rest
+      case $rest in
+        /*) here= ;;
+      esac
+    else
+      here=$next
+    fi
+  done
+  printf 'end %s\0' "${here:-/}"
+done

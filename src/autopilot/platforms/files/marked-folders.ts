@@ -1,29 +1,17 @@
 import {posix} from 'node:path'
 import {okAsync, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {DESTINATION_MARKER} from '../../core/drivers/metadata.js'
 import {isWithin, outermost, query, tagged} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
+import classifyEntries from './classify-entries.sh'
 
 /** The arguments with which `find` prints `marker PATH` for each marker of a destination. */
 export const PRINT_MARKERS = `-name ${DESTINATION_MARKER} -type f -exec printf 'marker %s\\0' {} +`
 
-/**
- * Shell script that prints `backup PATH` for each entry of the given folders that belongs to archives or to a restic
- * repository, and `other PATH` for the rest. It skips hidden entries.
- */
-const ENTRIES = `is_repository() { [ -f "$1/config" ] && [ -d "$1/keys" ] && [ -d "$1/snapshots" ]; }
-has_archives() { set -- "$1"/[0-9][0-9][0-9][0-9]-??-??T??-??-??Z-*; [ -f "$1" ]; }
-for folder; do for entry in "\${folder%/}"/*; do
-  [ -e "$entry" ] || [ -L "$entry" ] || continue
-  case \${entry##*/} in
-    config|data|index|keys|locks|snapshots|homelab.password|homelab.reserve) repository=$folder ;;
-    *) repository=\${entry%.password} ;;
-  esac
-  if is_repository "$repository" || is_repository "$entry" || has_archives "$entry"; then kind=backup; else kind=other; fi
-  printf '%s %s\\0' $kind "$entry"
-done; done`
+const ENTRIES = shellScript([classifyEntries])
 
 /** The backups that lie among the files of a service. */
 interface MarkedFolders {

@@ -2,6 +2,7 @@
 
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import type {RestoreObstacle} from '../../core/drivers/restorer.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../core/programs/tar-format.js'
@@ -15,20 +16,9 @@ import {innermost} from './in-place/tree.js'
 import {tryWriting} from './in-place/write-trial.js'
 import {disksOf} from './mounts.js'
 import {selectFiles, type Selection} from './selection.js'
+import stagingBase from './staging-base.sh'
 
-/**
- * Shell function that prints the folder in which a restore would stage the files of a path: its parent, if that is
- * writable and on the same filesystem. It prints an empty record for a path that is missing or behind a link.
- */
-const BASE_OF = String.raw`base_of() {
-  base=$(dirname -- "$1")
-  if [ "$(readlink -e -- "$1")" != "$1" ]; then
-    base=
-  elif [ -d "$1" ] && { [ ! -w "$base" ] || [ "$(stat -c %d -- "$base")" != "$(stat -c %d -- "$1")" ]; }; then
-    base=$1
-  fi
-  printf '%s\0' "$base"
-}`
+const BASE_OF = shellScript([stagingBase])
 
 /**
  * Returns what would keep a restore from writing to the project folder and the writable mounts of an application, or

@@ -4,6 +4,7 @@ import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import {fail, failAsync, type Failure} from '../../../domain/failure.js'
 import {groupBy} from '../../../domain/group-by.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {formatTime} from '../../../domain/time/format.js'
 import {isTrusted, shortBackupId} from '../../backup/catalog/selection.js'
 import {pathsOf} from '../../backup/changes/components.js'
@@ -20,6 +21,7 @@ import type {ServiceSettings} from '../../core/settings/settings.js'
 import {targetsOf} from '../../core/settings/target.js'
 import type {Backup, FileEntry} from '../../core/state/catalog-records.js'
 import {listFiles} from '../../platforms/files/restore-part.js'
+import printGone from './print-gone.sh'
 
 /** One version of a file, or a folder. */
 export interface Match extends Omit<FileEntry, 'link'> {
@@ -49,13 +51,7 @@ interface SearchOptions {
 
 type FoundVersion = Omit<Match, 'isDeleted'> & {isDeleted: boolean}
 
-/** Shell script that prints those of its arguments that are gone. Below a folder that the login cannot enter, none is. */
-const PRINT_GONE = `for path do
-  if [ -e "$path" ] || [ -L "$path" ]; then continue; fi
-  parent=$path
-  while [ -n "$parent" ] && [ ! -e "$parent" ]; do parent=\${parent%/*}; done
-  [ ! -x "\${parent:-/}" ] || printf '%s\\0' "$path"
-done`
+const PRINT_GONE = shellScript([printGone])
 const PATHS_PER_REQUEST = 20_000
 const HOST_TIMEOUT_MS = 120_000
 

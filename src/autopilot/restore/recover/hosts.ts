@@ -1,5 +1,6 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {openBackup} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
@@ -13,21 +14,10 @@ import {readApplication} from '../../platforms/docker/application.js'
 import {PERMIT} from '../../platforms/docker/backup/roots.js'
 import {queryScript, quote} from '../../platforms/files/in-place/host.js'
 import type {BundledGuest} from '../bundle/bundle.js'
+import hasData from './has-data.sh'
 import {writtenPaths} from './paths.js'
 
-/**
- * Shell function that tests a path for data. Empty folders, `lost+found` and leftovers of restores are none, but an
- * unreadable folder is. More arguments extend the expression for what `find` skips.
- */
-const HAS_DATA = `has_data() {
-  top=$1
-  shift
-  set -- -name lost+found -o -name ${DISPLACED_FOLDER} -o -name '${LOADING_FOLDER}-*' -o -name '*${PERMIT}' "$@"
-  [ -f "$top" ] || {
-    [ -d "$top" ] &&
-      find "$top/" '(' "$@" ')' -prune -o ! -type d -print 2>&1 | grep -q .
-  }
-}`
+const HAS_DATA = shellScript([hasData], {DISPLACED_FOLDER, LOADING_FOLDER, PERMIT})
 
 /** Shell script that prints the host name, and then each given path that contains data. */
 const SURVEY = `${HAS_DATA}

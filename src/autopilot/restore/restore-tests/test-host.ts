@@ -4,6 +4,7 @@ import {posix} from 'node:path'
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {dumpedDatabases} from '../../backup/catalog/load-history.js'
 import {isTrusted} from '../../backup/catalog/selection.js'
 import {notTestable} from '../../backup/catalog/test-outcome.js'
@@ -22,36 +23,24 @@ import {DISK_FULL, requireDocker} from '../../platforms/databases/test-load.js'
 import {TEST_LABEL, TEST_PROJECT} from '../../platforms/docker/compose/types.js'
 import {measureFree} from '../../platforms/files/folder-space.js'
 import {withRunningShell} from '../../platforms/files/in-place/host.js'
+import enterParent from './enter-parent.sh'
 import type {Budget} from './file-choice.js'
 import type {TestFolders} from './mounts.js'
+import sweepTests from './sweep-tests.sh'
 
 /** Backups leave this folder out on every host. */
 const PARENT = `${TEMPORARY}/${WORK_SUBFOLDER}`
 
-/** Shell script that enters `PARENT`. Any account can write to /var/tmp, and could have prepared that name. */
-const ENTER_PARENT = `${NO_FOLLOW}
-cd -P ${TEMPORARY} || exit
-enter "$PWD/${WORK_SUBFOLDER}"
-[ -O . ] || { echo "$PWD belongs to another user" >&2; exit 1; }`
+const FUNCTIONS = shellScript([NO_FOLLOW, enterParent], {TEMPORARY, WORK_SUBFOLDER})
 
 /** Shell script that creates the folder of a test. The folder is in use for as long as this shell stays in `PARENT`. */
-const CLAIM = `mkdir -p -m 700 ${PARENT}
-${ENTER_PARENT}
+const CLAIM = `${FUNCTIONS}
+mkdir -p -m 700 ${PARENT}
+enter_parent
 chmod 700 .
 mkdir -m 700 test-$$ test-$$/files test-$$/scratch`
 
-/** Shell script that deletes the test folder named `$1` and all that are no longer in use, with their containers. */
-const SWEEP = `[ -e ${PARENT} ] || exit 0
-${ENTER_PARENT}
-for name in test-[0-9]*; do
-  [ -d "$name" ] || continue
-  if [ "$name" != "$1" ] && [ "/proc/\${name#test-}/cwd" -ef . ]; then continue; fi
-  ids=$(docker ps --all --quiet --filter name=${TEST_PROJECT} --filter "label=${TEST_LABEL}=$PWD/$name/files") || exit
-  [ -z "$ids" ] || docker rm --force --volumes $ids || exit
-  [ "$(id -u)" = 0 ] || chmod -R u+rwX "$name"
-  rm -rf --one-file-system "$name" || exit
-done
-rmdir ${PARENT} 2>/dev/null || :`
+const SWEEP = shellScript([FUNCTIONS, sweepTests], {PARENT, TEST_LABEL, TEST_PROJECT})
 
 /** Set for the address of each host on which a test has run, so that no other host is searched for leftovers. */
 const WAS_USED = new StoredValue<true>('test-host')

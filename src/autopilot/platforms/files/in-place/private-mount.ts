@@ -2,6 +2,7 @@
 
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {shellScript} from '../../../../domain/shell/script.js'
 import {prose} from '../../../../domain/text/advice.js'
 import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
@@ -9,31 +10,14 @@ import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {TEMPORARY} from '../../../core/work-folder.js'
 import {confinedWritersOf} from '../../databases/containers.js'
 import {Shell} from '../../databases/shell.js'
-import {quote, withRunningShell, type Host} from './host.js'
+import {withRunningShell, type Host} from './host.js'
+import hold from './scripts/hold.sh'
+import keepOpen from './scripts/keep-open.sh'
+import mountPrivately from './scripts/mount-privately.sh'
 
-/** Shell commands that keep the current directory open until descriptor 6 ends. They print `$kind` and a process ID. */
-const KEEP_OPEN = String.raw`cat <&6 >/dev/null 2>&1 &
-printf '%s %s\0' "$kind" $!`
+const MOUNT_PRIVATELY = shellScript([keepOpen, mountPrivately], {TEMPORARY})
 
-/**
- * Shell script for a new mount namespace. It keeps the current directory open through a mount in which no link and no
- * device works. Linux before 5.10 and old versions of `mount` ignore `nosymfollow`, so it checks the result.
- */
-const MOUNT = `mount --no-mtab --no-canonicalize --bind . ${TEMPORARY}
-cd -P ${TEMPORARY}
-mount --no-mtab -o remount,bind,nosymfollow,nodev "$PWD"
-grep -q " $PWD [^ ]*nosymfollow" /proc/self/mountinfo
-kind=mounted
-${KEEP_OPEN}`
-
-/** Shell function that keeps the current directory open until the input ends, if possible through a private mount. */
-const HOLD = `exec 6<&0
-hold() {
-  is_root || set -- --map-root-user
-  unshare --mount "$@" sh -ec ${quote(MOUNT)} 2>/dev/null && return
-  kind=plain
-  ${KEEP_OPEN}
-}`
+const HOLD = shellScript([keepOpen, hold], {MOUNT_PRIVATELY})
 
 interface FolderToOpen {
   readonly path: ByteString

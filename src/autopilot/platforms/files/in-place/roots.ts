@@ -1,33 +1,16 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../../domain/failure.js'
+import {shellScript} from '../../../../domain/shell/script.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import {collecting} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {checkNotRedirected} from '../redirection.js'
 import {queryScript, quote, type Host} from './host.js'
+import inspectFolders from './scripts/inspect-folders.sh'
 import {innermost, JOURNAL_SUFFIXES, parentOf, rebase, upwardsFrom, type Root, type Tree} from './tree.js'
 
-/**
- * Shell functions for a restore:
- * - `resolve` prints a directory's real path. It then prints `yes` if the restore can save replaced files there, or
- * else `no`.
- * - `kind` prints a file's type.
- */
-const FUNCTIONS = String.raw`resolve() {
-  readlink -mz -- "$1"
-  store=$1/${DISPLACED_FOLDER}
-  if [ -L "$store" ]; then printf 'no\0'
-  elif [ -e "$store" ]; then [ -d "$store" ] && [ -O "$store" ] && printf 'yes\0' || printf 'no\0'
-  elif [ -w "$1" ] || [ ! -e "$1" ]; then printf 'yes\0'
-  else printf 'no\0'; fi
-}
-kind() {
-  if [ -L "$1" ]; then printf 'symbolic link\0'
-  elif [ -d "$1" ]; then printf 'directory\0'
-  elif [ -e "$1" ]; then printf 'file\0'
-  else printf 'missing\0'; fi
-}`
+const FUNCTIONS = shellScript([inspectFolders], {DISPLACED_FOLDER})
 
 interface Limits {
   /** The folders of the service, as a map from the path in the backup to the current path on the host. */

@@ -1,6 +1,7 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {groupBy} from '../../../../domain/group-by.js'
+import {shellScript} from '../../../../domain/shell/script.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import {collecting, pacedCollection} from '../../../core/programs/garbage.js'
@@ -15,6 +16,8 @@ import type {BackupSource} from './contents.js'
 import {queryScript, quote, quoteName, runScript} from './host.js'
 import {withPrivateMounts} from './private-mount.js'
 import type {Placement} from './roots.js'
+import discard from './scripts/discard.sh'
+import space from './scripts/space.sh'
 import {displacementBase, type RestoreSite, type Survey} from './survey.js'
 import {OPEN_STORE, displacedFolderIn} from './swap.js'
 import {copyString, parentOf, storedPath, type DesiredFile, type Tree} from './tree.js'
@@ -22,23 +25,9 @@ import {unpackToFolders, type RoutedEntry} from './unpack-staged.js'
 
 const BLOCK_BYTES = 4096
 
-/**
- * Shell script that prints the disk space for a directory that may not exist yet: its device, total blocks, blocks free
- * for root, blocks free for others, block size, total inodes and free inodes.
- */
-export const SPACE = String.raw`space() {
-  folder=$1
-  while [ ! -d "$folder" ]; do folder=$(dirname -- "$folder"); done
-  printf '%s %s\0' "$(stat -c %d -- "$folder")" "$(stat -f -c '%b %f %a %S %c %d' -- "$folder")"
-}`
+export const SPACE = shellScript([space])
 
-/** Shell function that deletes the staged files of a service, and their parent folder if it is then empty. */
-export const DISCARD = `discard() {
-  try_enter "$1" 2>/dev/null || return 0
-  remove "./$2"
-  cd -P ..
-  rmdir ${DISPLACED_FOLDER} 2>/dev/null || :
-}`
+export const DISCARD = shellScript([discard], {DISPLACED_FOLDER})
 
 type StagingSite = Pick<RestoreSite, 'host' | 'programs' | 'service'>
 

@@ -2,7 +2,9 @@
 
 import {ok, okAsync, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {shellScript} from '../../../../domain/shell/script.js'
 import {homelab, prose, type Advice, type Prose} from '../../../../domain/text/advice.js'
+import {shellLine} from '../../../../domain/text/shell-words.js'
 import {shortBackupId} from '../../../backup/catalog/selection.js'
 import {withoutSuffix} from '../../../backup/changes/paths.js'
 import {quotedPath} from '../../../backup/changes/wording.js'
@@ -12,17 +14,13 @@ import {toBytes, toText, type ByteString} from '../../../core/programs/tar-forma
 import type {Backup} from '../../../core/state/catalog-records.js'
 import {findStores, STORE_KINDS, storeOf, StoreSizes, type StoreKind, type Stores} from '../../../core/stores.js'
 import {queryScript, quote} from './host.js'
+import kindOfStore from './scripts/kind-of-store.sh'
 import type {Context} from './steps.js'
 import type {LiveFile, RestoreSite} from './survey.js'
 import {copyString, innermost, parentOf, rebase, storedPath, upwardsFrom, type Tree} from './tree.js'
 
-/** Shell function that prints the index in `STORE_KINDS` of the store in the folder `$1`, or `none`. */
-const KIND_OF = String.raw`has() { for sign in "$1"/$2; do [ -e "$sign" ] && return; done; return 1; }
-kind_of() {
-  kind=none
-  ${STORE_KINDS.map(({signs}, index) => `has "$1" '${signs[0]}' && has "$1" '${signs[1]}' && kind=${index}`).join('\n')}
-  printf '%s\0' "$kind"
-}`
+const KIND_OF = shellScript([kindOfStore])
+const SIGNS = shellLine(STORE_KINDS.flatMap(({signs}) => signs))
 
 /** Returns the folders of the stores that count as databases, among the files to restore. */
 export function databaseStoresIn(tree: Tree): ByteString[] {
@@ -110,7 +108,7 @@ export function checkOutsideStores(
   if (root === undefined || root === chosen) return okAsync()
 
   const parents = [...upwardsFrom(parentOf(chosen))].filter((path) => isWithin(path, root))
-  const commands = parents.map((path) => `kind_of ${quote(toBytes(rebase(path, root, roots.get(root)!)))}`)
+  const commands = parents.map((path) => `kind_of ${quote(toBytes(rebase(path, root, roots.get(root)!)))} ${SIGNS}`)
   const host = {host: service.host, programs}
   return queryScript(host, 'inspect the folders of the service', [KIND_OF, ...commands]).andThen((answers) => {
     const stores = new Map<string, StoreKind>()

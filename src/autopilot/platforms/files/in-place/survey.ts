@@ -2,6 +2,7 @@ import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import {dictionary} from '../../../../domain/dictionary.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {shellScript} from '../../../../domain/shell/script.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import {pacedCollection} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
@@ -9,6 +10,7 @@ import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {literalPattern} from '../../../core/programs/tar.js'
 import {excludedBy} from './exclusions.js'
 import {queryScript, quote, runScript, type Host} from './host.js'
+import listLiveFiles from './scripts/list-live-files.sh'
 import {
   databaseOf,
   copyString,
@@ -23,13 +25,10 @@ import {
   type DesiredFile,
 } from './tree.js'
 
-const FIELDS = String.raw`%m %U %G %T@ %C@ %s %D %i %n %p\0%l\0`
+const LIST = shellScript([listLiveFiles], {DISPLACED_FOLDER})
 const RECORD = /^(\S) ([0-7]+) (\d+) (\d+) ([\d.-]+) ([\d.-]+) (\d+) (\d+) (\d+) (\d+) (\/.*)$/s
 
-/**
- * Maps the type letters that `find` prints to file types. `listHost` adds two letters of its own: `P` for a path that
- * the restore must not touch, and `U` for an unreadable directory.
- */
+/** Maps the type letters of list-live-files.sh to file types. */
 const TYPES = dictionary<string>({f: 'file', d: 'directory', l: 'symlink', p: 'fifo', s: 'socket', P: 'protected'})
 
 const DESCRIBE_HOST = String.raw`find / -maxdepth 0 -printf '' 2>/dev/null || { echo 'GNU find is missing' >&2; exit 1; }
@@ -78,16 +77,11 @@ export function listHost(
   parents: readonly ByteString[] = [],
 ): ResultAsync<void, Failure> {
   const protectedPaths = site.protectedPaths.map((path) => `-o -path ${quote(literalPattern(path))}`).join(' ')
-  const functions = String.raw`list() {
-  if [ -e "$1" ] || [ -L "$1" ]; then
-    find "$@" -ignore_readdir_race '(' -name ${DISPLACED_FOLDER} ${protectedPaths} ')' -printf 'P ${FIELDS}' -prune \
-      -o -type d '!' '(' -readable -executable ')' -printf 'U ${FIELDS}' -prune -o -printf '%y ${FIELDS}'
-  fi
-}`
   const commands = [
-    functions,
-    ...parents.map((path) => `list ${quote(path)} -maxdepth 0`),
-    ...site.roots.map(({path}) => `list ${quote(path)}`),
+    LIST,
+    `set -- ${protectedPaths}`,
+    ...parents.map((path) => `list ${quote(path)} 0 "$@"`),
+    ...site.roots.map(({path}) => `list ${quote(path)} '' "$@"`),
   ]
   const collect = pacedCollection()
   let pending: string | undefined

@@ -2,42 +2,20 @@ import {posix} from 'node:path'
 import {okAsync, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {groupBy} from '../../../../domain/group-by.js'
+import {shellScript} from '../../../../domain/shell/script.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
 import {queryScript, quote, quoteName, runScript} from './host.js'
+import move from './scripts/move.sh'
 import {displacementBase, type RestoreSite, type Survey} from './survey.js'
 import {parentOf, rebase} from './tree.js'
 
 /** Maximum number of file names in one shell command. */
 const MAX_NAMES = 200
 
-/**
- * Shell functions that move files. Only root can move a read-only directory, so they make such directories writable
- * for the move. `setAttributes` restores their modes.
- */
-const MOVE = `options=
-unlock_here() {
-  [ -w . ] || chmod u+w .
-}
-move() {
-  target=$1
-  shift
-  for name; do
-    [ ! -d "$name" ] || [ -L "$name" ] || [ -w "$name" ] || set_mode "$name" u+w
-  done
-  from_here_to "$target" mv $options -t $THERE -- "$@"
-}
-displace() {
-  target=$1
-  shift
-  for name; do
-    shift
-    if [ -e "$name" ] || [ -L "$name" ]; then set -- "$@" "$name"; fi
-  done
-  [ $# = 0 ] || move "$target" "$@"
-}`
+const MOVE = shellScript([move])
 
 /**
  * Shell function that creates and enters the folder where a restore keeps the files that it replaces. It makes the
@@ -148,7 +126,7 @@ export function moveIntoGaps(
   incoming: Moves['incoming'],
 ): ResultAsync<ByteString[], Failure> {
   function* commands(): Generator<ByteString> {
-    yield* [NO_FOLLOW, MOVE, 'options=--no-clobber']
+    yield* [NO_FOLLOW, MOVE, 'move_option=--no-clobber']
     for (const [source, paths] of groupBy(incoming.keys(), (path) => parentOf(incoming.get(path)!))) {
       const directory = quote(parentOf(paths[0]!))
       for (let start = 0; start < paths.length; start += MAX_NAMES) {

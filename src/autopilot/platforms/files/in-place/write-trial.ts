@@ -2,6 +2,7 @@
 
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../../domain/failure.js'
+import {shellScript} from '../../../../domain/shell/script.js'
 import {homelab, prose} from '../../../../domain/text/advice.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import type {RestoreObstacle} from '../../../core/drivers/restorer.js'
@@ -12,40 +13,11 @@ import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {IS_ROOTLESS} from '../host-login.js'
 import type {Changes} from './compare.js'
 import {queryScript, quote} from './host.js'
+import tryWritingScript from './scripts/try-writing.sh'
 import {DISCARD} from './staging.js'
 import {displacementBase, type RestoreSite} from './survey.js'
 import {OPEN_STORE} from './swap.js'
 import {parentOf, type DesiredFile, type Tree} from './tree.js'
-
-/**
- * `try_writing FOLDER UID:GID…` creates the file `$trial` where a restore would stage its files, gives it to each owner,
- * and deletes it. It prints the first obstacle, or nothing: `file ERROR`, or `owner UID:GID`. A filesystem that ignores
- * the mode of a new file, such as exFAT or SMB, has no owners to restore.
- */
-const TRY_WRITING = String.raw`first_obstacle() (
-  umask 077
-  error=$(open_store "$1" 2>&1 && remove "./$trial" 2>&1 && create_file "./$trial" 2>&1) || {
-    printf 'file %s' "$(printf %s "$error" | sed -n '1s/.*: //p')"
-    exit 0
-  }
-  open_store "$1"
-  shift
-  [ "$(stat -c %a "./$trial")" = 600 ] || exit 0
-  for owner; do
-    [ "$(stat -c %u:%g "./$trial")" = "$owner" ] || chown -h "$owner" "./$trial" 2>/dev/null || {
-      printf 'owner %s' "$owner"
-      exit 0
-    }
-  done
-)
-try_writing() {
-  folder=$1
-  shift
-  while [ ! -d "$folder" ]; do folder=$(dirname -- "$folder"); done
-  first_obstacle "$folder" "$@"
-  printf '\0'
-  discard "$(realpath -ms -- "$folder/${DISPLACED_FOLDER}")" "$trial" 2>/dev/null || :
-}`
 
 /** Prints the kind of login: `root`, `rootless` for a user with rootless Docker, or `user`. */
 const LOGIN = String.raw`if is_root; then login=root; elif ${IS_ROOTLESS}; then login=rootless; else login=user; fi
@@ -67,19 +39,13 @@ type Site = Pick<RestoreSite, 'host' | 'programs' | 'service'>
 export function tryWriting(site: Site, trials: Trials): ResultAsync<Obstacle[], Failure> {
   if (trials.size === 0) return okAsync([])
 
-  const trial = `trial=${quote(`trial-${encodeURIComponent(site.service)}`)}`
+  const variables = {DISPLACED_FOLDER, TRIAL: `trial-${encodeURIComponent(site.service)}`}
+  const functions = shellScript([NO_FOLLOW, OPEN_STORE, DISCARD, tryWritingScript], variables)
   const commands = [...trials].map(([folder, owners]) => `try_writing ${quote(folder)} ${[...owners].join(' ')}`)
   const lasting = {...site, programs: site.programs.uninterruptible()}
   const action = `try to write the files of ${site.service}`
   return safeTry(async function* () {
-    const records = yield* queryScript(lasting, action, [
-      NO_FOLLOW,
-      OPEN_STORE,
-      DISCARD,
-      TRY_WRITING,
-      trial,
-      ...commands,
-    ])
+    const records = yield* queryScript(lasting, action, [functions, ...commands])
     if (records.every((record) => record === '')) return ok([])
 
     const [login = 'user'] = yield* queryScript(site, action, [NO_FOLLOW, LOGIN])

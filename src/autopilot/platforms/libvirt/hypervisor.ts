@@ -1,5 +1,6 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Hypervisor} from '../../core/drivers/hypervisor.js'
 import {addressOf} from '../../core/programs/remote-host.js'
@@ -8,21 +9,13 @@ import type {Backup} from '../../core/state/catalog-records.js'
 import {hostUpdater} from '../../updates/hosts.js'
 import {domainCapturer} from './capture.js'
 import {definitionFile} from './definition.js'
+import stopDomain from './stop-domain.sh'
 import {domainOf, type Domain} from './virsh.js'
 
-/**
- * Shell scripts that start and stop the libvirt VM named in $1. The stop script waits up to five minutes. It repeats
- * the shutdown request, because a guest that is still booting ignores it.
- */
+/** Shell scripts that start and stop the libvirt VM named in $1. */
 const POWER = {
   start: 'state=$(virsh domstate --domain "$1") || exit; [ "$state" = running ] || virsh start --domain "$1"',
-  stop: `seconds=0
-while state=$(virsh domstate --domain "$1") || exit; [ "$state" != 'shut off' ]; do
-  [ $seconds -lt 300 ] || { echo 'it has not shut down within 5 minutes' >&2; exit 1; }
-  [ $((seconds % 30)) != 0 ] || virsh shutdown --domain "$1" || [ $seconds != 0 ] || exit 1
-  sleep 1
-  seconds=$((seconds + 1))
-done`,
+  stop: shellScript([stopDomain]),
 }
 
 /**

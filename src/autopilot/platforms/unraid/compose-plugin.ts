@@ -1,34 +1,18 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 import type {ComposeInvocation} from '../docker/compose/types.js'
 import {parseIni} from './ini.js'
+import listProjects from './list-projects.sh'
 
 const PLUGIN = '/boot/config/plugins/compose.manager'
 const SETTINGS = `grep -s '^PROJECTS_FOLDER=' ${PLUGIN}/compose.manager.cfg; printf '\\0'`
 
-/**
- * Shell script that lists the projects of Unraid's Compose Manager plugin in the folder $0. For each, it prints the
- * folder, name, env file path and Compose files. If a project keeps its Compose files elsewhere, its file `indirect`
- * holds that path.
- */
-const PROJECTS = `value() { head -n 1 -- "$1" 2>/dev/null | tr -d '\\000\\r'; }
-for folder in "$0"/*; do
-  indirect=$(value "$folder/indirect")
-  files=$(
-    case $indirect in
-      /*) find "$indirect/" -maxdepth 1 -type f \\( -name '*compose*.yml' -o -name '*compose*.yaml' \\) ;;
-      *) ls -d -- "$folder/docker-compose.yml" "$folder/compose.yml" "$folder/compose.yaml" | head -n 1 ;;
-    esac 2>/dev/null
-  )
-  [ -n "$files" ] || continue
-  override=$(ls -d -- "$folder/docker-compose.override.yml" 2>/dev/null)
-  printf '%s\\0' "$folder" "$(value "$folder/name")" "$(value "$folder/envpath")" "$files
-$override"
-done`
+const PROJECTS = shellScript([listProjects])
 
 /** A project of the Docker Compose Manager plugin. */
 export interface PluginProject {

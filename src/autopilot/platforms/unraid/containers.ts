@@ -1,41 +1,17 @@
 import {err, ok, ResultAsync, safeTry} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import {query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 import type {Container} from '../docker/compose/types.js'
 import {inspectContainers, runDocker} from '../docker/containers.js'
+import recreate from './recreate.sh'
 import {readTemplates, templateDrift, templateOf, type Template} from './templates.js'
 
-const SCRIPTS = '/usr/local/emhttp/plugins/dynamix.docker.manager/scripts'
-
-/**
- * Shell script that recreates a container with one of Unraid's own scripts, and survives a lost connection.
- * $1: Unraid's script, $2: container, $3: image tag, $4: the image that the tag should point to
- *
- * Unraid's scripts need these workarounds:
- * - They may print passwords, so discard their output.
- * - `rebuild_container` kills the container, so stop it cleanly first.
- * - `update_container` deletes the old image, which a rollback needs. To protect that image, move the tag off it first
- * and create a temporary container from it.
- */
-const RECREATE = `script=${SCRIPTS}/$1 name=$2 holder=homelab-holder-$2
-[ -x "$script" ] || { echo "$script not found" >&2; exit 1; }
-trap '' HUP PIPE
-case $3 in *@*) ;; *) docker tag "$4" "$3" || exit ;; esac
-if old=$(docker container inspect --format '{{.Image}}' "$name" 2>/dev/null); then
-  docker rm --volumes "$holder" >/dev/null 2>&1
-  if [ "$1" = update_container ]; then
-    docker create --name "$holder" --label homelab.scratch=holder --network none --entrypoint true "$old" >/dev/null || exit
-  else
-    docker stop "$name" >/dev/null || exit
-  fi
-fi
-"$script" "$name" >/dev/null 2>&1
-docker rm --volumes "$holder" >/dev/null 2>&1
-true`
+const RECREATE = shellScript([recreate])
 
 /** Shell script that prints the name and network mode of each Docker container. */
 const NETWORK_MODES = `ids=$(docker ps --all --quiet) || exit

@@ -1,6 +1,7 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import {query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
@@ -9,6 +10,7 @@ import {readMetadataFile} from '../docker/backup/record.js'
 import {parseDockerJson} from '../docker/containers.js'
 import {findContainer, isManaged, type Server} from './containers.js'
 import {parseTemplate, readTemplates, templateOf, TEMPLATES, type Template} from './templates.js'
+import writeAutostart from './write-autostart.sh'
 
 /** Name of the file in `METADATA_FOLDER` with Unraid's definition of a container. It may contain passwords. */
 export const DEFINITION_FILE = 'unraid.json'
@@ -20,17 +22,7 @@ export const DEFINITION_FILE = 'unraid.json'
 const AUTOSTART = '/var/lib/docker/unraid-autostart'
 const READ_AUTOSTART = `[ ! -e ${AUTOSTART} ] || cat ${AUTOSTART} || exit; printf '\\0'`
 
-/**
- * Shell script that sets a container's line in Unraid's autostart file. It locks the folder, because restores may run
- * in parallel.
- * $1: container, $2: new line, $3: the containers that must start earlier
- */
-const WRITE_AUTOSTART = `file=${AUTOSTART}
-exec 9<"\${file%/*}" && flock 9 && touch "$file" || exit
-awk -v name="$1" -v line="$2" -v earlier=" $3 " '
-  NF && $1 != name { lines[++count] = $0; if (index(earlier, " " $1 " ")) position = count }
-  END { for (i = 0; i <= count; i++) { if (i) print lines[i]; if (i == position && line != "") print line } }
-' "$file" >"$file.homelab" && mv "$file.homelab" "$file"`
+const WRITE_AUTOSTART = shellScript([writeAutostart], {AUTOSTART})
 
 /**
  * Shell script that saves stdin as an Unraid container template.

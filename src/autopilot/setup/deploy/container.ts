@@ -4,8 +4,10 @@ import {runInContainer} from '../../../cli/shell/container-shell.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {SCRIPT_ENVIRONMENT} from '../../../domain/shell/container-environment.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {DEPLOYED_MIRRORS} from '../../platforms/files/temporary.js'
 import {FOLDER, type DeployedFile} from './files.js'
+import receiveConfig from './scripts/receive-config.sh'
 
 /** The deployed autopilot finds its files through HOME. */
 export const ENVIRONMENT = ['HOME=/root', ...SCRIPT_ENVIRONMENT]
@@ -16,22 +18,7 @@ const PACKAGES = 'acl attr ca-certificates iputils-ping openssh-client python3 r
 /** Debian 13 deletes old files in /var/tmp, which would include the placeholders of unchanged files. */
 const KEEP_MIRRORS = `echo 'x ${DEPLOYED_MIRRORS}' >/etc/tmpfiles.d/homelab.conf`
 
-/**
- * Shell script that receives the config folder on stdin: a line `MODE SIZE PATH` before each file. The new folder
- * replaces the old one only after everything has arrived. The container's own API token and signing key are kept.
- */
-const RECEIVE = `new="$1.new"; rm -rf "$new"; mkdir -p -m 700 "$new/secrets"; umask 077; over=
-while read -r mode size path; do
-  [ "$mode" != end ] || { over=yes; break; }
-  mkdir -p "$(dirname "$new/$path")"
-  head -c "$size" >"$new/$path"
-  [ "$(wc -c <"$new/$path")" -eq "$size" ] && chmod "$mode" "$new/$path" || exit 1
-done
-[ "$over" = yes ] || { echo "the connection was lost" >&2; exit 1; }
-for file in "$1"/secrets/*; do
-  [ ! -f "$file" ] || [ -e "$new/secrets/\${file##*/}" ] || cp -p "$file" "$new/secrets/"
-done
-rm -rf "$1.old"; [ ! -e "$1" ] || mv "$1" "$1.old"; mv "$new" "$1"; rm -rf "$1.old"`
+const RECEIVE = shellScript([receiveConfig])
 
 /** Runs scripts as root in the container of a deployed autopilot. */
 export class DeployedContainer {

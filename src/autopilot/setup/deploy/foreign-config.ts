@@ -10,6 +10,7 @@ import {Document, parseAllDocuments} from 'yaml'
 import {AUTOPILOT_FILE} from '../../../config/autopilot-files.js'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {utf8Text} from '../../../domain/text/bytes.js'
 import {replaceMachineSettings} from '../../config/hypervisor.js'
 import type {RawHypervisor} from '../../config/schema.js'
@@ -18,19 +19,9 @@ import {destinationsOf} from '../../core/settings/target.js'
 import {YAML_STYLE, type ConfigFile} from '../../restore/bundle/portable-config.js'
 import {FOLDER, SOURCE} from './files.js'
 import {namedHosts} from './needs.js'
+import listConfig from './scripts/list-config.sh'
 
-/** Shell script that prints a line `KIND BASE64 PATH` for each file of the config folder $1, and then `end`. */
-export const LIST_FILES = `cd "$1" || exit 1
-for top in ${AUTOPILOT_FILE} services.d plugins.d secrets; do
-  [ -e "$top" ] || [ -L "$top" ] || continue
-  find "$top" ! -type d | while IFS= read -r file; do
-    if [ -L "$file" ] || [ ! -f "$file" ]; then printf 'link  %s\\n' "$file"; continue; fi
-    kind=data; [ ! -x "$file" ] || kind=program
-    content=$(base64 -w 0 <"$file") || exit 1
-    printf '%s %s %s\\n' "$kind" "$content" "$file"
-  done || exit 1
-done
-echo end`
+export const LIST_FILES = shellScript([listConfig], {AUTOPILOT_FILE})
 
 const LINE = /^(data|program|link) ([\w+/=]*) (.+)$/
 /** A part of a path that means the same on all systems. Windows ignores a final dot or space, and this excludes `..`. */

@@ -2,12 +2,14 @@ import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Clock} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {PAUSE_FILE} from '../../core/state/pause.js'
 import type {DeployedContainer} from './container.js'
+import pauseAndList from './scripts/pause-and-list.sh'
 
 const FOLDER = '/root/.local/share/homelab/autopilot'
 const POLL_MS = 5000
@@ -18,17 +20,7 @@ const PRINT_ROWS = `import sqlite3, sys
 for row in sqlite3.connect(sys.argv[1], timeout=10).execute(sys.argv[2]): print(*row)`
 const LOCKS = "select distinct holder, coalesce(kind, 'job'), run from locks left join runs on id = run"
 
-/**
- * Shell script that keeps the deployed autopilot from starting new jobs, and prints the jobs that are still running. It
- * queries SQLite directly, because the container may have an older version of homelab.
- */
-const PAUSE_AND_LIST = `cd ${FOLDER} 2>/dev/null && [ -f autopilot.db ] || exit 0
-touch ${PAUSE_FILE}
-locks=$(python3 -I -c '${PRINT_ROWS}' autopilot.db "${LOCKS}") || { echo ${UNREADABLE}; exit 0; }
-echo "$locks" | while read -r pid started boot run; do
-  [ "$boot" = "$(cat /proc/sys/kernel/random/boot_id)" ] || continue
-  [ "$started" != "$(sed 's/.*) //' "/proc/$pid/stat" 2>/dev/null | cut -d ' ' -f 20)" ] || echo "$run"
-done`
+const PAUSE_AND_LIST = shellScript([pauseAndList], {LOCKS, PAUSE_FILE, PRINT_ROWS, STATE_FOLDER: FOLDER, UNREADABLE})
 
 /**
  * Stops a deployed autopilot from starting jobs, and waits for its running jobs to end. Always call `resumeJobs`

@@ -3,6 +3,7 @@ import type {ProcessEnd} from '../../../cli/process/run.js'
 import type {Ssh} from '../../../cli/shell/ssh.js'
 import {compact} from '../../../domain/compact.js'
 import {failure, type Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import type {SshSettings, SshTarget} from '../../../domain/shell/ssh-command.js'
 import {runOn, type Advice} from '../../../domain/text/advice.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
@@ -14,6 +15,9 @@ import {deployAllows, type AutopilotSettings} from '../../core/settings/settings
 import {nodeGrants} from './gate/policy.js'
 import {shortList, wrapped} from './grant-text.js'
 import type {AccessNeeds} from './needs.js'
+import authorizeKey from './scripts/authorize-key.sh'
+import removeOldKeys from './scripts/remove-old-keys.sh'
+import revokeKey from './scripts/revoke-key.sh'
 
 const KEY = /^(?:ssh|ecdsa)-[\w@.-]+ [\w+/=]+/
 /**
@@ -22,41 +26,9 @@ const KEY = /^(?:ssh|ecdsa)-[\w@.-]+ [\w+/=]+/
  */
 const ADDRESS = /^[\w:][\w.:%-]*$/
 
-/**
- * Shell script that removes the autopilot's outdated SSH keys from `authorized_keys`. If the file cannot be read, it is
- * left unchanged. It is edited in place, because on Proxmox VE nodes it is a symbolic link.
- * $1: the key comment that marks the autopilot's keys, $line: the current key's line, which is kept
- */
-const REMOVE_LINES = `others() { LINE=$line awk -v comment="$1" "$2"'($NF != comment || $0 == ENVIRON["LINE"])' authorized_keys; }
-stale=$(others "$1" !) || exit 1
-if [ -n "$stale" ]; then
-kept=$(others "$1") && cp -p authorized_keys authorized_keys.homelab && printf '%s\\n' "$kept" >authorized_keys && rm authorized_keys.homelab || exit 1
-fi`
 const IS_NODE = 'homelab:node'
-/**
- * Shell script that adds or replaces the autopilot's SSH key in `authorized_keys`, and prints the host keys.
- * $1: the key's comment, used to find its old lines
- * $2: the folder for the script that limits what the key can run
- * $3: the line to add
- * $4: the line to add instead on a Proxmox VE node
- * $5 and $6: the file name and source code of the script in $2
- */
-const AUTHORIZE_KEY = `umask 077; mkdir -p ~/.ssh && cd ~/.ssh && touch authorized_keys || exit 1
-line=$3
-if [ -n "$5" ]; then
-mkdir -p "$2" && printf %s "$6" >"$2/new" && mv "$2/new" "$2/$5" || exit 1
-for file in "$2"/*; do [ "$file" = "$2/$5" ] || rm -f "$file"; done
-elif [ -d "$2" ] || [ authorized_keys -ef /etc/pve/priv/authorized_keys ]; then
-echo ${IS_NODE}; [ ! -d "$2" ] || line=$4
-fi
-${REMOVE_LINES}
-grep -qxF "$line" authorized_keys || { [ -z "$(tail -c 1 authorized_keys)" ] || echo >>authorized_keys; printf '%s\\n' "$line" >>authorized_keys; } || exit 1
-cat /etc/ssh/ssh_host_*_key.pub`
-/** Shell script that removes the `authorized_keys` lines with the comment $1, and the forced command's folder $2. */
-const REVOKE_KEY = `cd ~/.ssh 2>/dev/null || exit 0
-rm -rf "./$2"; rmdir "\${2%/*}" 2>/dev/null; [ -f authorized_keys ] || exit 0
-line=
-${REMOVE_LINES}`
+const AUTHORIZE_KEY = shellScript([removeOldKeys, authorizeKey], {IS_NODE})
+const REVOKE_KEY = shellScript([removeOldKeys, revokeKey])
 
 /** A host that the autopilot logs in to, with the address that ssh on this machine uses for it. */
 export interface ReachedHost {

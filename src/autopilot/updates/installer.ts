@@ -2,6 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import {namedScript} from '../../domain/shell/script-name.js'
+import {shellScript} from '../../domain/shell/script.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import type {Clock} from '../../domain/time/clock.js'
@@ -20,52 +21,17 @@ import {isInstallable, skippedUpdateWarnings} from './found.js'
 import {HELPER_COMMAND, HELPER_SCRIPT, readHelperResult} from './helper-script.js'
 import {readPackages, readProblem} from './package-report.js'
 import {APT_PREVIEW, PACKAGES} from './packages.js'
+import pollJob from './scripts/poll-job.sh'
+import startJob from './scripts/start-job.sh'
 
 /**
  * Runs a shell script as root on the service's guest or host, and returns its output. `args` become $0, $1 and so on.
  */
 export type Execute = (script: string, args?: readonly string[]) => Promise<Result<string, Failure>>
 
-/**
- * Shell script that starts an update as a detached job. The job must keep running even if a package upgrade drops the
- * connection or restarts the guest agent.
- * $0: job folder, $1: job script, $2: job name.
- */
-const START_JOB = namedScript(
-  'start-update-job',
-  `mkdir -m 700 "$0" 2>/dev/null || exec test -d "$0"
-printf '%s\\n' "$1" >"$0/job"
-if test -d /run/systemd/system && command -v systemd-run >/dev/null; then
-  systemd-run --quiet --collect --unit="$2" /bin/sh "$0/job" || { rm -rf "$0"; exit 1; }
-else
-  setsid /bin/sh "$0/job" >/dev/null 2>&1 </dev/null &
-fi
-attempt=0
-while test $attempt -lt 100; do
-  test -e "$0/pid" && exit 0
-  sleep 0.1 2>/dev/null || sleep 1
-  attempt=$((attempt + 1))
-done
-exit 1`,
-)
+const START_JOB = namedScript('start-update-job', shellScript([startJob]))
 
-/**
- * Shell script that polls the update job. Prints `running`, `gone` if the job was killed, or else its exit code, the
- * updates available before and after it, and the end of its log.
- */
-const POLL_JOB = namedScript(
-  'poll-update-job',
-  `for attempt in 1 2; do
-  test -e "$0/code" && {
-    cat "$0/code" "$0/found" 2>/dev/null; echo '=== left'
-    cat "$0/left" 2>/dev/null; echo '=== log'
-    tail -c 1000000 "$0/log" | tail -n 1000
-    exit
-  }
-  kill -0 "$(cat "$0/pid" 2>/dev/null)" 2>/dev/null && { echo running; exit; }
-done
-echo gone`,
-)
+const POLL_JOB = namedScript('poll-update-job', shellScript([pollJob]))
 
 const REMOVE_JOB = namedScript('remove-update-job', 'rm -rf "$0"')
 

@@ -1,0 +1,19 @@
+# Defines "list_updates", "simulate" and "install" for apk.
+#
+# Arguments: none
+# Output: the functions print the sections that package-report.ts reads
+# Runs: in a guest or on a host that is updated, as root
+
+list_updates() {
+  echo '== updates'
+  { apk -q --wait 600 update && apk version -l '<'; } 2>&1
+  echo "== end $?"
+}
+
+simulate() {
+  list_updates
+}
+
+install() {
+  apk -q --wait 600 upgrade
+}

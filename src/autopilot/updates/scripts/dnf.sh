@@ -1,0 +1,26 @@
+# Defines "list_updates", "simulate" and "install" for dnf.
+#
+# Arguments: none
+# Output: the functions print the sections that package-report.ts reads. "== updates" has those that dnf would install.
+#   "== all" also has version-locked and excluded packages.
+# Runs: in a guest or on a host that is updated, as root
+
+export LC_ALL=C
+
+list_updates() {
+  echo '== updates'
+  dnf --refresh --assumeno upgrade 2>&1
+  echo "== end $?"
+  echo '== all'
+  dnf -q -C --disableexcludes=all --disableplugin=versionlock check-update 2>/dev/null
+  echo '== security'
+  dnf -q -C check-update --security 2>/dev/null || true
+}
+
+simulate() {
+  list_updates
+}
+
+install() {
+  dnf -q -y upgrade
+}

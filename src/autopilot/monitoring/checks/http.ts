@@ -3,13 +3,15 @@ import type {TLSSocket} from 'node:tls'
 import * as z from 'zod/mini'
 import {described, optional} from '../../../domain/described.js'
 import {namedScript} from '../../../domain/shell/script-name.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {isRedirect, MAX_REDIRECTS, RedirectChain} from '../../../domain/text/redirect.js'
-import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
+import {shellLine} from '../../../domain/text/shell-words.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {jsonOf} from '../../../domain/unknown-value.js'
 import type {CheckKind, HealthCheckContext, CheckWith, InsideCheck, CheckProblem} from '../../core/drivers/check.js'
 import {count, text, webAddress} from '../../core/settings/fields.js'
 import {CANNOT_CHECK, REDIRECTED} from '../../core/settings/health-check.js'
+import checkHttp from './check-http.sh'
 import {lookupOf, describeSocketError} from './socket.js'
 
 const settings = {
@@ -158,63 +160,25 @@ function shown(value: unknown): string {
 }
 
 function inside(check: HttpCheck): InsideCheck {
-  const {contains, expected_status: expected, json, url} = check
-  const accepted = expected === undefined ? '1??|2??|3??' : [expected].flat().join('|')
-  const body = [
+  const {contains, expected_status: expected = [], json, url} = check
+  const texts = [
     ...(contains === undefined ? [] : [contains]),
     // Search the response for the expected JSON values as plain text, because a shell cannot parse JSON.
     ...Object.entries(json ?? {}).map(([path, value]) => `"${path.split('.').at(-1)}":${JSON.stringify(value)}`),
   ]
-  const wanted = body.map(
-    (text) =>
-      `printf '%s' "$answer" | tr -d ' \\n' | grep -qF ${shellWord(text.replaceAll(' ', ''))} || echo ${shellWord(`answers without ${text}`)}`,
+  const expectations = texts.map((text) =>
+    shellLine(['expect_text', text.replaceAll(' ', ''), `answers without ${text}`]),
   )
-  const reportRedirect = `echo ${shellWord(redirectProblem(check, 'another host'))}`
-  const lines = [
-    `command -v curl >/dev/null || { echo '${CANNOT_CHECK}curl is not installed'; exit; }`,
-    ...curlScript(check),
-    // The script has followed every redirect on the same host.
-    ...(expected === undefined ? [`case $url in http://* | https://*) ${reportRedirect}; exit ;; esac`] : []),
-    `case "$status" in ${accepted}) ;; *) echo "answers $status"; exit ;; esac`,
-    ...wanted,
-  ]
-  return {name: url, script: namedScript('check-http', lines.join('\n'))}
-}
-
-/**
- * Returns shell lines that request the URL from inside a guest, and set `$answer` and `$status`. They follow redirects
- * like the normal HTTP check.
- */
-function curlScript(check: HttpCheck): string[] {
-  const {hostname} = new URL(check.url)
-  const curl = shellLine([
-    'curl',
-    '--silent',
-    '--show-error',
-    '--globoff',
-    '--max-time',
-    String(Math.ceil(check.timeoutMs / 1000)),
-    // Connect to 127.0.0.1, but keep the URL's host name, so that the TLS certificate still matches.
-    '--connect-to',
-    '::127.0.0.1:',
-    '--noproxy',
-    '*',
-    ...(check.verify_ssl === false ? ['--insecure'] : []),
-    '--write-out',
-    String.raw`\n%{http_code} %{redirect_url}`,
-  ])
-  return [
-    `url=${shellWord(check.url)} host=${shellWord(hostname)} redirects=0`,
-    `jar=$(mktemp) && trap 'rm -f "$jar"' EXIT`,
-    'while :; do',
-    `  answer=$(${curl} --cookie "$jar" --cookie-jar "$jar" --url "$url" 2>&1) || { printf '%s\\n' "$answer" | grep -o 'curl: .*' || echo 'curl failed'; exit; }`,
-    `  last=$(printf '%s' "$answer" | tail -n 1)`,
-    '  status=${last%% *} url=${last#* }',
-    ...(followsRedirects(check) ? [] : ['  break']),
-    '  authority=${url#*://} && authority=${authority%%[/?#]*}',
-    '  case ${url%%:*}:${authority##*@}: in http:"$host":* | https:"$host":*) ;; *) break ;; esac',
-    `  [ $((redirects += 1)) -le ${MAX_REDIRECTS} ] || { echo 'the URL redirects more than ${MAX_REDIRECTS} times'; exit; }`,
-    'done',
-    `answer=$(printf '%s' "$answer" | sed '$d')`,
-  ]
+  const request = shellScript([checkHttp], {
+    CANNOT_CHECK,
+    CHECKED_HOST: new URL(url).hostname,
+    CHECKED_URL: url,
+    EXPECTED_STATUS: [expected].flat().join(' '),
+    FOLLOWS_REDIRECTS: followsRedirects(check) ? 'yes' : '',
+    IS_INSECURE: check.verify_ssl === false ? 'yes' : '',
+    MAX_REDIRECTS,
+    REDIRECT_PROBLEM: redirectProblem(check, 'another host'),
+    TIMEOUT_SECONDS: Math.ceil(check.timeoutMs / 1000),
+  })
+  return {name: url, script: namedScript('check-http', [request, ...expectations].join('\n'))}
 }

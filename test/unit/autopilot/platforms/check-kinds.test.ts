@@ -1,3 +1,4 @@
+import {spawnSync} from 'node:child_process'
 import {expect} from 'chai'
 import {insideCheck} from '../../../../src/autopilot/platforms/check-kinds.js'
 import {connections, isPassthrough} from '../../../../src/domain/restore-test/isolation.js'
@@ -61,6 +62,14 @@ describe('connections from a restored guest to the outside', () => {
 describe('health checks inside a guest', () => {
   const http = {type: 'http', timeoutMs: 1500} as const
 
+  /** Runs a check with a stand-in for curl, which gives one answer. */
+  function runWithCurl(script: string, body: string, status: number): {options: string; problems: string} {
+    const curl = `exec 3>&2; curl() { echo "$*" >&3; printf '%s\\n%s ' "$BODY" ${status}; }`
+    const env = {...process.env, BODY: body}
+    const {stderr, stdout} = spawnSync('sh', ['-c', `${curl}\n${script}`], {encoding: 'utf8', env})
+    return {options: stderr, problems: stdout}
+  }
+
   it('checks inside a guest test the status and the text like external checks', () => {
     const script = insideCheck({
       ...http,
@@ -71,12 +80,19 @@ describe('health checks inside a guest', () => {
       json: {'state.ok': true},
       expected_status: [200, 204],
     })!.script
-    expect(script).to.contain('--max-time 2 ').and.to.contain('--insecure').and.to.contain('200|204) ;;')
-    expect(script).to.contain('allfine').and.to.contain('"ok":true').and.not.to.contain('openssl')
+    expect(runWithCurl(script, '{"ok": true} all fine', 204).problems).to.equal('')
+    expect(runWithCurl(script, '{"ok": true} all fine', 201).problems).to.equal('answers 201\n')
+    expect(runWithCurl(script, '{"ok": false}', 200).problems).to.equal(
+      'answers without all fine\nanswers without "ok":true\n',
+    )
+    expect(runWithCurl(script, '', 200).options)
+      .to.contain('--max-time 2 ')
+      .and.to.contain('--insecure')
+
     const plain = insideCheck({...http, url: 'http://a.lan', certificate_days: 14})!.script
-    expect(plain)
-      .to.contain('1??|2??|3??')
-      .and.not.to.match(/insecure|openssl|grep -qF/)
+    expect(runWithCurl(plain, '', 304).problems).to.equal('')
+    expect(runWithCurl(plain, '', 404).problems).to.equal('answers 404\n')
+    expect(runWithCurl(plain, '', 200).options).not.to.contain('--insecure')
   })
 
   it('only checks that need no network run inside a guest', () => {

@@ -3,39 +3,18 @@ import type {GuestOnNode} from '../guest.js'
 import type {WaitCondition} from '../guest/wait-condition.js'
 import {SCRIPT_ENVIRONMENT} from '../shell/container-environment.js'
 import {namedScript} from '../shell/script-name.js'
+import {shellScript} from '../shell/script.js'
 import {homelab, prose, type Prose} from '../text/advice.js'
+import runUserData from './run-user-data.sh'
 
 /** The script's stdout and stderr, in the container. */
 export const SCRIPT_LOG = '/var/log/homelab-user-data.log'
 /** Exists in the container when the script has ended, and contains `EXIT_CODE RUN_ID`. */
 export const SCRIPT_EXIT_FILE = '/var/log/homelab-user-data.exit'
 
-/**
- * - The script's file is unlinked while it is still empty, so not even a crash leaves it behind.
- * - Only `tail` writes to the connection. The script therefore survives its loss, and a daemon cannot keep it open.
- * - The output passes through a pipe, because `echo > /dev/stderr` would truncate a file.
- * - Exit code 255 would look like a failure of SSH.
- */
 const RUN_FROM_STDIN = namedScript(
   'run-user-data',
-  `export ${SCRIPT_ENVIRONMENT.join(' ')}
-log=${SCRIPT_LOG} result=${SCRIPT_EXIT_FILE}
-mkdir -p "\${log%/*}" && rm -f "$log" "$result" && (umask 077; set -C; : > "$log") || exit
-folder=$(mktemp -d) && mkfifo "$folder/output" || exit
-cat "$folder/output" >> "$log" 2>&1 &
-exec 5> "$folder/output" 3> "$folder/script" 4< "$folder/script"
-chmod 700 "$folder/script" && rm -r "$folder" && cat >&3 || exit
-exec 3>&-
-script=/proc/$$/fd/4
-[ "$(wc -c < "$script")" -eq "$1" ] || { echo 'the script did not arrive completely' >&2; exit 1; }
-tail -f "$log" 2> /dev/null &
-(exec "$script" < /dev/null >&5 2>&5 4<&- 5>&-)
-status=$?
-umask 077
-echo "$status $2" > "$result"
-kill $! 2> /dev/null
-[ "$status" -ne 255 ] || status=1
-exit "$status"`,
+  shellScript([`export ${SCRIPT_ENVIRONMENT.join(' ')}`, runUserData], {SCRIPT_EXIT_FILE, SCRIPT_LOG}),
 )
 
 /**

@@ -1,4 +1,6 @@
+import {shellScript} from '../shell/script.js'
 import {shellWord} from '../text/shell-words.js'
+import otherInitState from './other-init-state.sh'
 
 /** How far the init system of a container has got. */
 interface InitState {
@@ -8,20 +10,8 @@ interface InitState {
   readonly detail: string
 }
 
-/**
- * OpenRC keeps `rc.starting` while it enters a runlevel. The init of sysvinit and BusyBox starts its login prompts when the boot
- * scripts have ended (inittab(5)).
- */
-const WITHOUT_SYSTEMD = `if [ -d /run/openrc ]; then
-  case $(cat /run/openrc/softlevel) in
-    '' | sysinit | boot | single | shutdown | reboot) state=starting ;;
-    *) state=running ;;
-  esac
-  [ -e /run/openrc/rc.starting ] && state=starting
-  echo OpenRC $state
-elif [ "$(cat /proc/1/comm)" = init ] && [ -e /etc/inittab ]; then
-  if grep -qsE '^[0-9]+ [(][a-z]*getty[)] . 1 ' /proc/[0-9]*/stat; then echo init running; else echo init starting; fi
-fi`
+/** It runs in a shell of its own, so that the simulator's shell need not understand it. */
+const WITHOUT_SYSTEMD = shellScript([otherInitState])
 
 /** A POSIX script whose output `parseInitState` reads. It does not wait, and exits with 0. The systemd test is sd_booted(3). */
 export const INIT_STATE_SCRIPT = `test -e /run/systemd/system && echo systemd "$(systemctl is-system-running)" && exit 0

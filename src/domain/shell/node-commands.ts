@@ -1,5 +1,7 @@
 import {HARMLESS_RAW_KEYS, INIT_KEYS, INIT_VALUE} from '../raw-lxc-keys.js'
+import publishUpload from './publish-upload.sh'
 import {namedScript} from './script-name.js'
+import {shellScript} from './script.js'
 
 /** The guests and storages to which an operation may be applied, as regular expressions. */
 export interface NodeScope {
@@ -86,22 +88,7 @@ const MEASURE_ARCHIVE = `file=$(pvesm path "$1") || exit
 for path in "$file" "$file.tmp"; do if [ -e "$path" ]; then stat -c %s "$path" || exit; else echo 0; fi; done`
 export const UPLOAD_STORED = 'stored'
 export const UPLOAD_EXISTS = 'exists'
-/**
- * Gives the upload of the volume `$1` its name, after protecting it and storing stdin as its notes. Prints nothing unless
- * the SHA-256 of the archive is `$2`, and that of the notes `$3`. The private folder keeps a second upload from replacing
- * the verified file.
- */
-const PUBLISH_UPLOAD = `file=$(pvesm path "$1") && work=$(mktemp -d "\${file%/*}/.upload.XXXXXX") || exit
-trap 'rm -rf "$work"' EXIT
-set -eC
-mv -T "$file.tmp" "$work/archive"; cat >"$work/notes"; : >"$work/protected"
-sync "$work"/* &
-sums="$(sha256sum <"$work/archive") $(sha256sum <"$work/notes")"
-wait $!
-[ "$sums" = "$2  - $3  -" ] || exit 0
-if [ -e "$file" ] || [ -L "$file" ]; then echo ${UPLOAD_EXISTS}; exit; fi
-mv -fT "$work/protected" "$file.protected"; mv -fT "$work/notes" "$file.notes"; mv -nT "$work/archive" "$file"
-if [ -e "$work/archive" ]; then echo ${UPLOAD_EXISTS}; else echo ${UPLOAD_STORED}; fi`
+const PUBLISH_UPLOAD = shellScript([publishUpload], {UPLOAD_EXISTS, UPLOAD_STORED})
 
 /** Lists the failed units of systemd, one per line. A unit in a crash loop is `activating (auto-restart)` instead. */
 export const FAILED_UNITS =

@@ -1,28 +1,8 @@
+import {shellScript} from '../shell/script.js'
+import fixUbuntuNetwork from './fix-ubuntu-network.sh'
 import type {CloudImage} from './image-catalog.js'
 
-/**
- * The initramfs of Ubuntu 26.04 brings the NIC up, so cloud-init cannot rename it to eth0. A first boot then waits two
- * minutes and ignores a static address (canonical/cloud-init#6887, LP #2136392).
- *
- * Both remedies come from users' reports, and are untried on the real image, so neither can fail the build. The kernel
- * arguments affect only the initramfs, which needs no network for a local disk. The initramfs is not rebuilt, and
- * update-grub replaces its file only after a syntax check.
- */
-const FIX_UBUNTU_NETWORK = `#!/bin/sh
-# Clones: keep the network down in the initramfs.
-settings=/etc/default/grub.d/90-homelab-initramfs-network.cfg
-cat > "$settings" << 'END'
-GRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX rd.systemd.mask=systemd-networkd.service rd.systemd.mask=systemd-networkd.socket"
-END
-update-grub || rm -f "$settings"
-
-# This boot: apply a static address, which the installation of the agent needs. A DHCP lease already works.
-if [ ! -e /sys/class/net/eth0 ] && ! grep -q 'dhcp4: true' /etc/netplan/50-cloud-init.yaml; then
-  timeout 60 netplan apply
-  /usr/lib/systemd/systemd-networkd-wait-online --interface=eth0:routable --timeout=30
-fi
-exit 0
-`
+const FIX_UBUNTU_NETWORK = `#!/bin/sh\n${shellScript([fixUbuntuNetwork])}\n`
 
 /** The shell script that works around a known fault of an image while its template boots; undefined if none is needed. */
 export function imageFixOf({name}: Pick<CloudImage, 'name'>): string | undefined {

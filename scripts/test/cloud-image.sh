@@ -11,10 +11,12 @@ if [ "$cache/disk.raw" -nt scripts/test/cloud-image.sh ]; then exit 0; fi
 root=$(mktemp -d)
 trap 'rm -rf --one-file-system "$root"' EXIT
 chmod 755 "$root"
+# shellcheck source=/dev/null # It is a file of the machine.
 release=$(. /etc/os-release && echo "$VERSION_CODENAME")
 mapfile -t sources < <(find /etc/apt/sources.list* -name sources.list -o -name debian.sources)
 packages=linux-image-cloud-amd64,systemd-sysv,udev,dbus,netplan.io,cloud-init,openssh-server,sudo,locales,e2fsprogs
 
+# shellcheck disable=SC2016 # mmdebstrap runs its hooks in a shell.
 unshare --mount mmdebstrap --quiet --variant=apt --include="$packages" \
   --customize-hook='mkdir -p "$1/srv/packages/partial"' \
   --customize-hook='APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install -qq --download-only \

@@ -6,7 +6,7 @@
 set -euo pipefail
 target=$1
 
-# shellcheck disable=SC2016
+# shellcheck disable=SC2016 # apt-get expands this.
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)
 if [ -z "$mirror" ]; then
   echo 'This machine uses no Debian mirror.' >&2

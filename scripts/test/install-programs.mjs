@@ -45,6 +45,7 @@ const PACKAGES = {
   setfacl: 'acl',
   shasum: 'perl',
   shellcheck: 'shellcheck',
+  shfmt: 'shfmt',
   sqlite3: 'sqlite3',
   ssh: 'openssh-client',
   sshd: 'openssh-server',

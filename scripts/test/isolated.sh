@@ -12,6 +12,7 @@ PATH=$PATH:/usr/sbin:/sbin
 
 if [ "${1-}" != --inside ]; then
   if command -v ip >/dev/null && unshare --net true 2>/dev/null; then
+    # shellcheck disable=SC2016 # The inner shell expands these.
     exec unshare --net bash -c 'ip link set lo up && exec "$0" --inside yes "$@"' "$0" "$@"
   fi
   echo 'Cannot create a network namespace (needs root and iproute2). Running without one.' >&2
@@ -45,7 +46,11 @@ if command -v dpkg-query >/dev/null; then
   minimal_path=$(mktemp -d)
   trap 'rm -rf "$minimal_path"' EXIT
   chmod 755 "$minimal_path"
-  { base_programs; node --print process.execPath; command -v npm npx bzip2 xz zstd; } |
+  {
+    base_programs
+    node --print process.execPath
+    command -v npm npx bzip2 xz zstd
+  } |
     while read -r program; do ln -sf "$program" "$minimal_path"; done
 else
   echo 'This is not a Debian system. Running with the whole PATH.' >&2

@@ -5,7 +5,7 @@ set -eu
 
 name=${VM_NAME:-ci-test} # a VM with this name is deleted
 template=${VM_TEMPLATE:-ubuntu-22.04}
-pool=${VM_POOL:-} # an existing pool, in which a scheduled cleanup finds the VMs of cancelled runs
+pool=${VM_POOL:-}           # an existing pool, in which a scheduled cleanup finds the VMs of cancelled runs
 storage=${BACKUP_STORAGE:-} # chosen automatically if empty
 
 trap 'homelab proxmox vm delete "$name" --if-exists --force --yes' EXIT

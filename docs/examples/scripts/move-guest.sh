@@ -28,7 +28,7 @@ refuse() {
 if [[ $guest =~ ^[0-9]+$ ]]; then selector=vmid=$guest; else selector=name=$guest; fi
 kind=$(old lxc list --selector "$selector" --jq 'if length > 0 then "lxc" else "vm" end')
 facts=$(old "$kind" show "$guest" --jq '"\(.vmid) \(.status) \(.haState // "ignored") \(.config.onboot == true) \(.name)"')
-read -r vmid status ha_state on_boot name <<< "$facts"
+read -r vmid status ha_state on_boot name <<<"$facts"
 
 [[ $ha_state == ignored ]] || refuse 'HA manages it, and could start it again. Remove it from HA first.'
 
@@ -73,7 +73,7 @@ for node in $nodes; do
 done
 needed=${disk_storage:-$(old "$kind" disk list "$vmid" --jq '.[] | select(.kind != "cdrom") | .storage // empty')}
 for storage in $needed; do
-  grep -qxF "$storage" <<< "$available" || refuse "$target has no storage $storage for its disks. Choose one with DISK_STORAGE."
+  grep -qxF "$storage" <<<"$available" || refuse "$target has no storage $storage for its disks. Choose one with DISK_STORAGE."
 done
 
 if [[ -n $bridge ]]; then
@@ -88,16 +88,16 @@ for node in $nodes; do
   # Unlike `network list`, this includes VNets.
   available=$(new api get "/nodes/$node/network" --data type=any_bridge --jq '.[].iface')
   for wanted in $bridges; do
-    grep -qxF -- "$wanted" <<< "$available" ||
+    grep -qxF -- "$wanted" <<<"$available" ||
       refuse "$target has no bridge $wanted on $node. Choose one with BRIDGE, or another node with TARGET_NODE."
   done
   while read -r wanted; do
     [[ -n $wanted ]] || continue
     available=$(new storage content "${wanted%%:*}" --node "$node" --type snippets --output name) ||
       refuse "it needs $wanted, but $target cannot list that storage on $node."
-    grep -qxF -- "$wanted" <<< "$available" ||
+    grep -qxF -- "$wanted" <<<"$available" ||
       refuse "$target has no $wanted on $node. Copy it there with 'snippet upload', or remove it from hookscript or cicustom."
-  done <<< "$snippets"
+  done <<<"$snippets"
 done
 
 endpoints=$(homelab context show --jq '.endpoints[]' && homelab context show "$target" --jq '.endpoints[]')

@@ -6,5 +6,5 @@ set -eu
 apt-get update
 apt-get install -y nginx
 
-echo "<h1>Hello from $(hostname)</h1>" > /var/www/html/index.html
+echo "<h1>Hello from $(hostname)</h1>" >/var/www/html/index.html
 systemctl enable --now nginx

@@ -265,6 +265,7 @@ export default defineConfig(
       ],
       'house/no-command-in-text': 'error',
       'house/no-cycles': 'error',
+      'house/no-long-script': 'error',
       complexity: ['error', 42],
       'no-console': 'error',
       'no-restricted-globals': [
@@ -314,6 +315,11 @@ export default defineConfig(
       'src/autopilot/setup/deploy/gate/program.ts',
     ],
     rules: {'house/no-command-in-text': 'off'},
+  },
+  {
+    // These scripts are generated for four shells, and run as the user.
+    files: ['src/cli/completion/**/*.ts'],
+    rules: {'house/no-long-script': 'off'},
   },
   {
     files: ['test/**/*.ts'],

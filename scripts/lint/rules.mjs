@@ -1,6 +1,6 @@
 /**
  * Rules that no published ESLint plugin has: no import cycles (including type imports), file and folder names, no
- * double cast without a reason, and no command line in a message.
+ * double cast without a reason, no command line in a message, and no long script in a string.
  * ARCHITECTURE.md gives the reasons. test/project/architecture.test.ts violates each rule on purpose.
  */
 
@@ -64,7 +64,7 @@ export function importsOf(file) {
   let imports = graph.get(file)
   if (!imports) {
     const text = fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : ''
-    imports = [...text.matchAll(/(?:\bfrom|\bimport)\s*\(?\s*'(\.[^']+\.[cm]?js)'/g)].map((match) =>
+    imports = [...text.matchAll(/(?:\bfrom|\bimport)\s*\(?\s*'(\.[^']+\.\w+)'/g)].map((match) =>
       sourceOf(file, match[1]),
     )
     graph.set(file, imports)
@@ -177,11 +177,40 @@ const noCommandInText = {
   },
 }
 
+const MAX_SCRIPT_LINES = 5
+/** Syntax of shell, awk, Perl or Python, which is rare in other text. */
+const SCRIPT_SYNTAX =
+  /; (?:then|do)\b|\besac\b|"\$[\d@]"|\w\(\) [{(]\s|>\s?\/dev\/null|\|\| exit|>&2|^#!\/|^set -e|\b(?:BEGIN|END) \{|use strict;|^import (?:os|sqlite3|sys)\b/m
+
+/** Forbids a long script in a string, or in an array of strings. No linter or formatter would see it there. */
+const noLongScript = {
+  meta: {
+    messages: {long: 'Move this script of {{lines}} lines to a file (see "Add a script" in CONTRIBUTING.md).'},
+    schema: [],
+    type: 'problem',
+  },
+  create(context) {
+    const textOf = (node) => node?.quasis?.map(({value}) => value.raw).join('_') ?? node?.value ?? '_'
+    const check = (node, text) => {
+      const lines = text.trim().split('\n').length
+      if (lines > MAX_SCRIPT_LINES && SCRIPT_SYNTAX.test(text)) context.report({data: {lines}, messageId: 'long', node})
+    }
+
+    return {
+      'Literal[value=type(string)], TemplateLiteral': (node) => check(node, textOf(node)),
+      'CallExpression[callee.property.name="join"][arguments.0.value=/^\\n$/] > MemberExpression > ArrayExpression': (
+        node,
+      ) => check(node, node.elements.map(textOf).join('\n')),
+    }
+  },
+}
+
 export const houseRules = {
   rules: {
     'file-names': fileNames,
     'no-command-in-text': noCommandInText,
     'no-cycles': noCycles,
     'no-double-cast': noDoubleCast,
+    'no-long-script': noLongScript,
   },
 }

@@ -73,6 +73,18 @@ const BROKEN: ReadonlyArray<{
     code: 'f(`See: homelab ${topic} list`)',
     rule: 'house/no-command-in-text',
   },
+  {
+    what: 'a long script in a string',
+    file: 'src/domain/x.ts',
+    code: 'f(`for path; do\n  a\n  ${b}\n  c\n  d\ndone`)',
+    rule: 'house/no-long-script',
+  },
+  {
+    what: 'a long script that is joined from lines',
+    file: 'src/domain/x.ts',
+    code: String.raw`f(['cd / || exit', 'a', b, 'c', 'd', 'e'].join('\n'))`,
+    rule: 'house/no-long-script',
+  },
   {what: 'a literal spread', file: 'src/domain/x.ts', code: 'f({...{a: 1}})', rule: 'no-restricted-syntax'},
   {
     what: 'an alias of ResultAsync',
@@ -94,6 +106,7 @@ const ALLOWED: ReadonlyArray<{readonly what: string; readonly file: string; read
     file: 'src/cli/x.ts',
     code: '// Cast: the library has wrong types.\nf(x as unknown as Y)',
   },
+  {what: 'a script of five lines', file: 'src/domain/x.ts', code: 'f(`for path; do\n  a\n  b\n  c\ndone`)'},
   {
     what: 'a command uses cli, services and the domain',
     file: 'src/commands/x.ts',

@@ -15,6 +15,7 @@ import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {awakeTime} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
@@ -31,13 +32,14 @@ import {DeployedAccess} from './access.js'
 import {findApiRoute} from './api-route.js'
 import {withoutProtection} from './backup-disk.js'
 import {DeployedContainer, PROGRAM} from './container.js'
-import {filesToDeploy, loginFiles} from './files.js'
+import {filesToDeploy, loginFiles, FOLDER} from './files.js'
 import {aclOf, apiGrants} from './grants.js'
 import {DeployedKey} from './key.js'
 import {withKitNeeds} from './needs.js'
 import {checksumOf} from './program.js'
 import {readNeeds} from './read-needs.js'
 import {resumeJobs, waitForJobs} from './running-jobs.js'
+import unpackState from './scripts/unpack-state.sh'
 import {shareSigningKey} from './signing-key.js'
 
 const PORT = 8417
@@ -333,19 +335,13 @@ systemctl stop homelab-autopilot 2>/dev/null; umask 077; cd / && tar -czf ${PACK
     const {savedStateFile} = this
     if (!fs.existsSync(savedStateFile)) return okAsync(undefined)
 
-    // Unpack the saved autopilot state into a temporary folder, and then rename that folder. That way, a partly
-    // unpacked state is never used.
-    const unpack = `new=${STATE}.new; rm -rf $new; mkdir -p $new && tar -C $new -xzf ${PACKED} || exit 1
-mkdir -p -m 700 ~/.config/homelab/secrets; cp -p $new/root/.config/homelab/secrets/backup-key ~/.config/homelab/secrets/ 2>/dev/null
-mv $new${STATE} ${STATE} && rm -r $new ${PACKED}`
-
     return safeTry(async function* () {
       const stateExists = yield* inside.run('check for an existing autopilot state', `[ ! -e ${STATE} ] || echo yes`)
       if (stateExists === 'yes') return ok()
 
       const {bytes} = yield* localSource(runtime, savedStateFile)
       yield* pushToContainer(inside.place, PACKED, bytes)
-      return inside.run('restore the autopilot state', unpack)
+      return inside.run('restore the autopilot state', shellScript([unpackState]), {words: [PACKED, STATE, FOLDER]})
     })
   }
 }

@@ -32,9 +32,9 @@ if [ -z "$is_complete" ]; then
 fi
 
 for file in "$folder"/secrets/*; do
-  [ ! -f "$file" ] || [ -e "$new/secrets/${file##*/}" ] || cp -p "$file" "$new/secrets/"
+  [ ! -f "$file" ] || [ -e "$new/secrets/${file##*/}" ] || cp -p "$file" "$new/secrets/" || exit 1
 done
 rm -rf "$old"
-[ ! -e "$folder" ] || mv "$folder" "$old"
-mv "$new" "$folder"
+[ ! -e "$folder" ] || mv "$folder" "$old" || exit 1
+mv "$new" "$folder" || exit 1
 rm -rf "$old"

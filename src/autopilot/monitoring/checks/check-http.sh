@@ -30,7 +30,7 @@ is_on_same_host() {
 
 expect_text() {
   text=$1 problem=$2
-  printf %s "$answer" | tr -d ' \n' | grep -qF "$text" || printf '%s\n' "$problem"
+  printf %s "$answer" | tr -d ' \n' | grep -qF -e "$text" || printf '%s\n' "$problem"
 }
 
 command -v curl >/dev/null || report "${CANNOT_CHECK}curl is not installed"

@@ -95,6 +95,11 @@ describe('health checks inside a guest', () => {
     expect(runWithCurl(plain, '', 200).options).not.to.contain('--insecure')
   })
 
+  it('an expected text may look like an option', () => {
+    const {script} = insideCheck({...http, url: 'http://a.lan', contains: '-->'})!
+    expect(runWithCurl(script, '<!-- ready -->', 200).problems).to.equal('')
+  })
+
   it('only checks that need no network run inside a guest', () => {
     const names = [
       {type: 'tcp', host: 'db.lan', port: 80, timeoutMs: 1},

@@ -2,7 +2,7 @@
 #
 # Arguments: none
 # Output: the functions print the sections that package-report.ts reads
-# Runs: in a guest or on a host that is updated, as root
+# Runs: in a guest as root, or on a host as its login
 
 list_updates() {
   echo '== updates'

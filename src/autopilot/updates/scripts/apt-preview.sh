@@ -2,7 +2,7 @@
 #
 # Arguments: none
 # Output: none. It sets "options" for apt.sh.
-# Runs: in a guest, on a host or on a node that is updated, as root
+# Runs: in a guest or on a node as root, or on a host as its login
 
 lists=$(mktemp -d /var/tmp/homelab-XXXXXX) || exit
 trap 'rm -rf "$lists"' EXIT

@@ -3,7 +3,7 @@
 # Arguments: none
 # Variables: APT_UPGRADE
 # Output: the functions print the sections that package-report.ts reads
-# Runs: in a guest, on a host or on a node that is updated, as root
+# Runs: in a guest or on a node as root, or on a host as its login
 
 # shellcheck disable=SC2086,SC2154 # "options", APT_UPGRADE and the lists of packages have any number of words.
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=a

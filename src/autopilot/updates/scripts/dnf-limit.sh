@@ -4,7 +4,7 @@
 # Variables: INCLUDED_PACKAGES
 # Needs: dnf.sh
 # Output: the functions print the sections that package-report.ts reads
-# Runs: in a guest or on a host that is updated, as root
+# Runs: in a guest as root, or on a host as its login
 
 limited() {
   dnf "--setopt=*.includepkgs=$INCLUDED_PACKAGES" --setopt=best=False "$@"

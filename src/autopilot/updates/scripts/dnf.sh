@@ -3,7 +3,7 @@
 # Arguments: none
 # Output: the functions print the sections that package-report.ts reads. "== updates" has those that dnf would install.
 #   "== all" also has version-locked and excluded packages.
-# Runs: in a guest or on a host that is updated, as root
+# Runs: in a guest as root, or on a host as its login
 
 export LC_ALL=C
 

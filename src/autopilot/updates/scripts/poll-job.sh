@@ -3,7 +3,7 @@
 # Arguments: $0 is the job's folder
 # Output: "running", or "gone" if the job was killed. Otherwise its exit code, the updates that were available before
 #   and after it, and the end of its log.
-# Runs: in a guest or on a host that is updated, as root
+# Runs: in a guest or on a node as root, or on a host as its login
 
 folder=$0
 

@@ -3,7 +3,7 @@
 #
 # Arguments: $0 is the job's folder. Then come its script and its name.
 # Output: none
-# Runs: in a guest or on a host that is updated, as root
+# Runs: in a guest or on a node as root, or on a host as its login
 
 folder=$0 script=$1 name=$2
 

@@ -2,7 +2,7 @@
 #
 # Arguments: absolute paths
 # Output: a line for each path: "filled", "empty" or "other"
-# Runs: on the host of a service or of its restore test, as its login, which is often root
+# Runs: on the host of a service or on the autopilot's machine, as its login, which is often root
 
 for file; do
   # The dots keep the shell from dropping line breaks that end a name.

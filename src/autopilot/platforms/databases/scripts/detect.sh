@@ -6,7 +6,7 @@
 # Variables: PRINT_SQLITE
 # Needs: the function "classify DIRECTORY", which detect.ts generates from the engines
 # Output: "ENGINE PATH" for each database, ending with NUL
-# Runs: on the host of a service, as its login, which is often root
+# Runs: on the host of a service or on the autopilot's machine, as its login, which is often root
 
 sqlite_name=$0
 export LC_ALL=C

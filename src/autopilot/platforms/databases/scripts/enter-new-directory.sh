@@ -6,7 +6,7 @@
 # Variables: DISPLACED_FOLDER, LOADING_FOLDER
 # Needs: no-follow.sh
 # Output: the entries that it has tolerated
-# Runs: on the host of a service, as its login, which is often root
+# Runs: on the host of a service or on the autopilot's machine, as its login, which is often root
 
 directory=$1
 

@@ -3,7 +3,7 @@
 # Arguments: files
 # Variables: OPEN_TIMEOUT_SECONDS
 # Output: "sqlite PATH" for each, ending with NUL
-# Runs: on the host of a service, as its login, which is often root
+# Runs: on the host of a service or on the autopilot's machine, as its login, which is often root
 
 header='SQLite format 3'
 

@@ -4,7 +4,7 @@
 # Input: the dump
 # Needs: track-table.awk
 # Output: the tab-separated row count, database and name of each table
-# Runs: on the host of a service, as its login, which is often root
+# Runs: on the host of a service or on the autopilot's machine, as its login, which is often root
 
 { last = $0 }
 

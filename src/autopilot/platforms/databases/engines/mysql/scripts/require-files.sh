@@ -2,7 +2,7 @@
 #
 # Arguments: the folder of the dump, and then the names of its files
 # Output: none
-# Runs: on the host of a service or of its restore test, as its login, which is often root
+# Runs: on the host of a service or on the autopilot's machine, as its login, which is often root
 
 folder=$1
 shift

@@ -3,7 +3,7 @@
 #
 # Arguments: -v engines=A|B, the storage engines that keep their rows in the data directory
 # Output: none
-# Runs: on the host of a service, as its login, which is often root
+# Runs: on the host of a service or on the autopilot's machine, as its login, which is often root
 
 function unquote(line) {
   sub(/^[^`]*`/, "", line)

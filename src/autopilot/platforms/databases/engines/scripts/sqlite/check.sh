@@ -3,7 +3,7 @@
 # Arguments: the database's URI, the pragma that runs the check, a word if the sqlite3 program may be used
 # Variables: NO_PYTHON, OPEN_TIMEOUT_SECONDS, RUN_SQL
 # Output: the result of the check, "--", each table's hex-encoded name and row count, and "counted" if it counted all
-# Runs: on the host of a service as its login, or in a scratch container
+# Runs: on the host of a service or on the autopilot's machine, as its login (often root), or in a scratch container
 
 uri=$1 pragma=$2 allows_program=$3
 

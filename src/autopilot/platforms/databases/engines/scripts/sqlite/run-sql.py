@@ -3,7 +3,7 @@
 # Arguments: the database's URI, the seconds that opening it may take
 # Input: one statement per line
 # Output: a line for each row
-# Runs: on the host of a service as its login, or in a scratch container
+# Runs: on the host of a service or on the autopilot's machine, as its login (often root), or in a scratch container
 
 import signal, sqlite3, sys
 

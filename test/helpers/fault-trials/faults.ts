@@ -104,7 +104,8 @@ export const FAULTS: readonly TrialFault[] = [
     name: 'a database is copied only in part',
     fits: isKind('database'),
     programs: () => ({
-      cmp: '"$real" "$@" || exit; truncate -s 4096 copy',
+      // The copy is the last argument.
+      cmp: '"$real" "$@" || exit; truncate -s 4096 "${@: -1}"',
     }),
     names: itsPath,
   },

@@ -78,7 +78,14 @@ export class TrialHome {
     if (this.backend === 'restic') putQuickRepository(this.at('backups/restic'))
 
     const settings = {
-      backup: {root: this.at('backups'), backend: this.backend, repository_password: QUICK_PASSWORD, ...backup},
+      backup: {
+        root: this.at('backups'),
+        backend: this.backend,
+        repository_password: QUICK_PASSWORD,
+        // This autopilot is wired without recovery bundles, and copies that lack one would be a problem.
+        export_cluster: false,
+        ...backup,
+      },
       notifications: [{type: 'command', command: ['true'], on: ['failure', 'backup_notice']}],
       monitoring: {alert_cooldown: '0s'},
       services: services.map((service) => service.settings),

@@ -360,7 +360,7 @@ describe('capturing the files of a service', () => {
     it('the temporary folders of finished runs are deleted, but not those of active runs', async () => {
       const runs = (_limit: number, run: string) => (run.startsWith('1970') ? [{}] : [])
       const state = {runs, activeRuns: () => new Set(['19700102-000000-aaaa'])}
-      await removeLeftovers({state, settings: {backup: {}}} as never)
+      await removeLeftovers({programs: new Programs(process.env), state, settings: {backup: {}}} as never)
       expect(leftovers.filter((leftover) => fs.existsSync(leftover))).to.deep.equal(leftovers.slice(2))
     })
   })

@@ -80,7 +80,7 @@ export function processFolder({holder}: Pick<AutopilotState, 'holder'>, parent =
 export async function unlockFiles(folder: string, programs: Programs): Promise<void> {
   // Root needs no permissions, and chmod would follow a link that takes a file's place.
   // eslint-disable-next-line no-restricted-globals -- os.userInfo() throws for a user without a passwd entry
-  if (process.getuid?.() === 0 || !fs.existsSync(folder)) return
+  if (process.geteuid?.() === 0 || !fs.existsSync(folder)) return
 
   const unlock = {command: 'chmod', args: ['-R', 'u+rwX', '--', folder]}
   const unlocked = await programs.uninterruptible().within(UNLOCK_MS, (limited) => limited.run(unlock))

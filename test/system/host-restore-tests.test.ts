@@ -230,7 +230,7 @@ describeAsRoot("Restore tests on a service's host", () => {
     host.run('rm /var/tmp/.homelab-work')
     expect(redirected.message).to.match(/^skipped: .*symbolic link/)
 
-    host.wrap('docker', `touch ${lab.at('used')}`)
+    host.wrap('docker', `echo "$*" >>${lab.at('used')}`)
     lab.service = {...lab.service, restoreTest: {priority: 'normal', onHost: false}}
     expect(expectOk(await test())).to.include({partial: true})
 
@@ -238,7 +238,8 @@ describeAsRoot("Restore tests on a service's host", () => {
     fs.rmSync(lab.at('key'))
     await lab.loseState()
     expect(expectErr(await test()).message).to.contain('sign')
-    expect(fs.existsSync(lab.at('used'))).to.equal(false)
+    // The test only looks at the live application, to find out whether its files could be written back.
+    expect(fs.readFileSync(lab.at('used'), 'utf8')).not.to.match(/\b(?:create|exec|pull|run|start|up)\b/)
   })
 
   it('the leftovers of a test are not discovered, and the next backup run deletes them but spares a running test', async () => {

@@ -172,7 +172,7 @@ describe('SSH over a VPN that reaches only one node', () => {
     configure()
     await startImpostor()
     fs.appendFileSync(network.at('known_hosts'), `[${ADDRESS.pve1}]:${NODE_PORT} ${read('pve1.pub')}`)
-    expect(await run('lxc exec dns -- true', 3)).to.include('ssh-keygen -R')
+    expect(await run('lxc exec dns -- true', 3)).to.include('HOST IDENTIFICATION HAS CHANGED')
     expect(read('pct.log')).to.equal('')
   })
 

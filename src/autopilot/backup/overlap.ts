@@ -1,4 +1,4 @@
-import {isWithin} from '../core/programs/paths.js'
+import {overlaps} from '../core/programs/paths.js'
 import {addressOf} from '../core/programs/remote-host.js'
 import {canonicalPath} from '../core/settings/platform.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
@@ -15,7 +15,7 @@ export function servicesSharingFiles(
 }
 
 function overlap(first: ServiceSettings, second: ServiceSettings): boolean {
-  return foldersOf(first).some((a) => foldersOf(second).some((b) => isWithin(a, b) || isWithin(b, a)))
+  return foldersOf(first).some((a) => foldersOf(second).some((b) => overlaps(a, b)))
 }
 
 function foldersOf(service: ServiceSettings): readonly string[] {

@@ -3,7 +3,7 @@
 import {isDataLoss} from '../backup/catalog/findings.js'
 import {isNewer} from '../backup/catalog/selection.js'
 import {pathOfSubject} from '../backup/changes/wording.js'
-import {isWithin} from '../core/programs/paths.js'
+import {isWithin, overlaps} from '../core/programs/paths.js'
 import type {Component} from '../core/settings/component.js'
 import {isAnonymousVolumePath} from '../core/settings/volumes.js'
 import {fromRecord, type Backup, type Hold, type StoredFinding} from '../core/state/catalog-records.js'
@@ -147,7 +147,7 @@ function isMajorLoss({isCritical, subject}: StoredFinding, components: readonly 
 }
 
 function overlap(paths: readonly string[], others: readonly string[]): boolean {
-  return paths.some((path) => others.some((other) => isWithin(path, other) || isWithin(other, path)))
+  return paths.some((path) => others.some((other) => overlaps(path, other)))
 }
 
 /** True if a problem means that data is missing from a restore of this scope. */

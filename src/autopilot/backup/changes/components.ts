@@ -2,7 +2,7 @@ import {compact} from '../../../domain/compact.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
-import {isWithin} from '../../core/programs/paths.js'
+import {isWithin, overlaps} from '../../core/programs/paths.js'
 import {HIDDEN_FILES, type Component} from '../../core/settings/component.js'
 import type {FileEntry, StoredFinding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
 import {type Comparison, hasContents, isGone} from './compare.js'
@@ -256,7 +256,7 @@ function isReplaced(component: Component, reference: Receipt, context: Component
   const isOther = (loss: Loss) => isGone(loss) || !isRewritten(loss.file)
   // A newly created store must not pass for one that has tidied up.
   const ownPaths = [...context.refilled, ...context.restores.map(({path}) => path).filter((path) => path !== '/')]
-  const isOwn = isRestored || ownPaths.some((path) => isWithin(name, path) || isWithin(path, name))
+  const isOwn = isRestored || ownPaths.some((path) => overlaps(name, path))
   const losses = isOwn ? comparison.losses : comparison.lossesWithTidied
   return hasLostMost(before, {...comparison, losses}, isOther, context)
 }

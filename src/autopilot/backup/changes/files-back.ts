@@ -1,5 +1,5 @@
 import {compact} from '../../../domain/compact.js'
-import {isWithin} from '../../core/programs/paths.js'
+import {isWithin, overlaps} from '../../core/programs/paths.js'
 import type {FileEntry, StoredFinding} from '../../core/state/catalog-records.js'
 import {compare, type Comparison, contains, hasContents, isGone} from './compare.js'
 import type {InspectionContext} from './context.js'
@@ -110,7 +110,7 @@ function hasFilesOf(held: Comparison, {code, subject}: StoredFinding, context: I
 function hasOnlyRegrown(held: Comparison, tree: string, context: InspectionContext): boolean {
   const isHere = ({file}: Loss) => isWithin(file.path, tree)
   if (held.lossesWithTidied.filter(isHere).length === held.losses.filter(isHere).length) return false
-  if (context.restores.some(({path}) => isWithin(tree, path) || isWithin(path, tree))) return false
+  if (context.restores.some(({path}) => overlaps(tree, path))) return false
 
   const latest = previousFiles(context)
   const isBack = (file: FileEntry) => latest !== undefined && !contains(latest, file) && held.hasSameContents(file)

@@ -34,6 +34,11 @@ export function isWithin(path: string, folder: string): boolean {
   return path.startsWith(folder) && (path.length === folder.length || folder === '/' || path[folder.length] === '/')
 }
 
+/** True if two paths are the same, or one is inside the other. */
+export function overlaps(a: string, b: string): boolean {
+  return isWithin(a, b) || isWithin(b, a)
+}
+
 /** Converts a path entered by the user to an absolute path. */
 export function localPath(typed: string, {cwd, home}: Pick<AppEnvironment, 'cwd' | 'home'>): string {
   return path.resolve(cwd, expandHome(typed, home))

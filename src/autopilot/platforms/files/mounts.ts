@@ -2,7 +2,7 @@ import {ok, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {prose} from '../../../domain/text/advice.js'
 import {missingDisks, mountedDisks} from '../../core/backup-folder.js'
-import {isWithin, query} from '../../core/programs/paths.js'
+import {overlaps, query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 import {runOnHost} from '../../core/programs/sudo.js'
@@ -22,7 +22,7 @@ export function disksOf(
   paths: readonly string[],
   programs: Programs,
 ): ResultAsync<Disks, Failure> {
-  const isRelated = (disk: string): boolean => paths.some((path) => isWithin(disk, path) || isWithin(path, disk))
+  const isRelated = (disk: string): boolean => paths.some((path) => overlaps(disk, path))
   return query(TABLES, [], host, programs).map(([mounts = '', fstab = '']) => ({
     mounted: mountedDisks(mounts),
     missing: missingDisks(fstab, mounts).filter((disk) => isRelated(disk)),

@@ -15,7 +15,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {withCleanup, type Payload} from '../../core/drivers/payload.js'
 import type {RestoreResult, RestoreFailure, RestorePlan, Restorer, RestoreRequest} from '../../core/drivers/restorer.js'
-import {isWithin} from '../../core/programs/paths.js'
+import {isWithin, overlaps} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import {checkTar} from '../../core/programs/system.js'
 import {unpackingProgram} from '../../core/programs/tar.js'
@@ -296,7 +296,7 @@ function checkPart({service}: Context, chosen: string, roots: readonly string[])
     )
   }
 
-  const isRelated = roots.some((root) => isWithin(chosen, root) || isWithin(root, chosen))
+  const isRelated = roots.some((root) => overlaps(chosen, root))
   return isRelated ? ok() : err(foreignFile(chosen, service.name, hint))
 }
 

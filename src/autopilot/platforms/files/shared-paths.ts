@@ -1,7 +1,7 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {SharedPath} from '../../core/drivers/restorer.js'
-import {isWithin, outermost} from '../../core/programs/paths.js'
+import {outermost, overlaps} from '../../core/programs/paths.js'
 import {toText} from '../../core/programs/tar-format.js'
 import type {Component} from '../../core/settings/component.js'
 import {canonicalPath} from '../../core/settings/platform.js'
@@ -42,8 +42,4 @@ function databasesIn(
 
 function hostPaths(components: readonly Component[]): string[] {
   return pathsOf(components).map((path) => toText(path))
-}
-
-function overlaps(a: string, b: string): boolean {
-  return isWithin(a, b) || isWithin(b, a)
 }

@@ -9,7 +9,7 @@ import {quotedPath} from '../../backup/changes/wording.js'
 import {knownBackups} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {RestoreRequest} from '../../core/drivers/restorer.js'
-import {isWithin, query} from '../../core/programs/paths.js'
+import {isWithin, overlaps, query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 import type {Component} from '../../core/settings/component.js'
@@ -60,8 +60,7 @@ export function checkUsualDisks(
 
   const chosen = missing ?? [part?.path ?? '/']
   const isWritten = ({name}: Component): boolean =>
-    (roots.length === 0 || roots.some((root) => isWithin(name, root))) &&
-    chosen.some((path) => isWithin(path, name) || isWithin(name, path))
+    (roots.length === 0 || roots.some((root) => isWithin(name, root))) && chosen.some((path) => overlaps(path, name))
   return findMissingDisk(autopilot, service, isWritten, backup).andThen((found) => {
     if (found === undefined) return ok()
 

@@ -7,7 +7,7 @@ import {parseAllDocuments, visit, type Document, type YAMLMap} from 'yaml'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {isWithin, localPath, outermost} from '../../core/programs/paths.js'
+import {isWithin, localPath, outermost, overlaps} from '../../core/programs/paths.js'
 import {addressOf} from '../../core/programs/remote-host.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {YAML_STYLE} from '../bundle/portable-config.js'
@@ -39,7 +39,7 @@ export function lostRoot({backup: {repository, root}}: AutopilotSettings): strin
 export function checkNewRoot(root: string, {copies, services}: AutopilotSettings, moves: Moves): Result<void, Failure> {
   const sources = movableFolders(services).map((folder) => movedPath(folder, moves))
   const taken = [...sources, ...compact(copies.map(({backup}) => backup.repository ?? backup.root))]
-  const overlap = taken.find((other) => isWithin(root, other) || isWithin(other, root))
+  const overlap = taken.find((other) => overlaps(root, other))
   if (overlap === undefined && isWritable(root)) return ok()
 
   const reason = overlap === undefined ? 'it is not writable' : `it overlaps with ${overlap}`
@@ -85,7 +85,7 @@ export function checkMoves(folders: readonly string[], moves: Moves): Result<voi
   for (const folder of folders) {
     const target = movedPath(folder, moves)
     const taken = folders.filter((other) => other !== folder).flatMap((other) => [other, movedPath(other, moves)])
-    const overlap = taken.find((other) => isWithin(target, other) || isWithin(other, target))
+    const overlap = taken.find((other) => overlaps(target, other))
     if (overlap !== undefined) {
       return fail('usage', `cannot restore ${folder} to ${target}: it overlaps with ${overlap}`, {
         hint: 'Choose a separate path for each folder',

@@ -1,6 +1,6 @@
 /** Several services may use one folder. A recovery restores it once, from the newest backup, and then keeps it. */
 
-import {isWithin} from '../../core/programs/paths.js'
+import {isWithin, overlaps} from '../../core/programs/paths.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {storedPaths, unsavedPaths, type ServiceBackup} from './paths.js'
 
@@ -63,5 +63,5 @@ function byPreference(subjects: readonly ServiceBackup[]): ServiceBackup[] {
 }
 
 function overlap(some: readonly string[], others: readonly string[]): boolean {
-  return some.some((path) => others.some((other) => isWithin(path, other) || isWithin(other, path)))
+  return some.some((path) => others.some((other) => overlaps(path, other)))
 }

@@ -1,7 +1,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import type {Failure} from '../../../../domain/failure.js'
-import {isWithin} from '../../../core/programs/paths.js'
+import {isWithin, overlaps} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {ComposeMount} from '../../../core/settings/component.js'
 import type {Receipt} from '../../../core/state/catalog-records.js'
@@ -76,7 +76,7 @@ export function pathsOfRemovedServices(
       if (seen.has(path)) continue
 
       seen.add(path)
-      const isShared = needed.some((mount) => isWithin(path, mount.path) || isWithin(mount.path, path))
+      const isShared = needed.some((mount) => overlaps(path, mount.path))
       // A new service with the same mount point may be the old one under another name, on an empty volume.
       const isReplaced = added.some((mount) => mount.destination === destination)
       if (!isShared && !isReplaced) removed.push(path)

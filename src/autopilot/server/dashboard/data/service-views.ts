@@ -6,7 +6,7 @@ import {knownFileSystems} from '../../../backup/guest-disks.js'
 import {heldBackups} from '../../../backup/lookup.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import type {MissingFolder} from '../../../core/drivers/restorer.js'
-import {isWithin} from '../../../core/programs/paths.js'
+import {overlaps} from '../../../core/programs/paths.js'
 import {livingGuest, type KnownGuest} from '../../../core/settings/known-guest.js'
 import {serviceHost} from '../../../core/settings/location.js'
 import {guestSelector, typeLabel, type ServiceSettings} from '../../../core/settings/settings.js'
@@ -128,7 +128,7 @@ function coversLoss(putBack: readonly MissingFolder[], {code, loss, subject}: St
   if (isDataLoss({kind: code}) && !isDeletion(loss)) return false
 
   const lostPath = pathOfSubject(subject)
-  const folders = putBack.filter(({path}) => isWithin(path, lostPath) || isWithin(lostPath, path))
+  const folders = putBack.filter(({path}) => overlaps(path, lostPath))
   return folders.reduce((sum, {files}) => sum + files, 0) >= (loss?.files ?? 1)
 }
 

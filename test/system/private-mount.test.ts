@@ -2,26 +2,12 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
+import {describeAsRoot} from '../helpers/programs/docker.js'
 import {expectErr, expectOk} from '../helpers/result.js'
 
-describe('restores into a folder that a container can write to', () => {
+describeAsRoot('restores into a folder that a container can write to', () => {
   let lab: FileLab
   let photo: string
-
-  /** Makes Docker report one running container with these writable mounts. */
-  function runContainer(...sources: readonly string[]): void {
-    const mounts = sources.map((Source) => ({Source, Destination: '/data', RW: true}))
-    const container = {
-      id: 'abc',
-      name: '/gallery',
-      image: 'box',
-      user: '',
-      isPaused: false,
-      isDisposable: false,
-      mounts,
-    }
-    lab.wrap('docker', `if [ "$1" = ps ]; then echo abc; else echo '${JSON.stringify(container)}'; fi`)
-  }
 
   beforeEach(async () => {
     lab = await FileLab.create()
@@ -40,7 +26,7 @@ describe('restores into a folder that a container can write to', () => {
   for (const [name, {base, restore}] of Object.entries(routes)) {
     it(`${name} follows no link that appears in the staging folder @smoke`, async () => {
       const staged = lab.at(base, '.homelab-displaced/incoming-photos', lab.source)
-      runContainer(lab.home)
+      lab.runContainer(lab.home)
       lab.wrap(
         'tar',
         `mkdir -p ${staged}; ln -s ${lab.at('victim')} ${staged}/album; touch ${lab.at('planted')}; exec $real "$@"`,
@@ -54,15 +40,57 @@ describe('restores into a folder that a container can write to', () => {
 
   it('a host without private mounts refuses only while a container can write to the staging folder', async () => {
     lab.wrap('unshare', 'exit 1')
-    runContainer(lab.home)
+    lab.runContainer(lab.home)
     const {hint, kind} = expectErr(await lab.putBack())
     expect(kind).to.equal('refused')
     expect(String(hint)).to.contain('docker stop gallery')
     expect(fs.existsSync(lab.at('.homelab-displaced'))).to.equal(false)
 
-    runContainer(lab.source)
+    lab.runContainer(lab.at('source/other'))
     expectOk(await lab.putBack())
     expect(fs.readFileSync(photo, 'utf8')).to.equal('pixels')
+  })
+
+  it('root without private mounts moves no file while a container can write to its folder', async () => {
+    lab.write('album/new', 'more pixels')
+    const [backup] = expectOk(await lab.list())
+    lab.wrap('unshare', 'exit 1')
+    lab.runContainer(lab.at('source/album'))
+    expect(expectErr(await lab.putBack()).message).to.contain(`${lab.at('source/album')} while gallery can write there`)
+
+    // Nothing is staged now, and only the new file would be moved.
+    lab.runContainer()
+    expectOk(await lab.putBack())
+    lab.runContainer(lab.at('source/album'))
+    const refused = expectErr(await lab.restore(backup!.id))
+    expect(refused).to.include({kind: 'refused'}).and.not.to.have.property('isPartial')
+    expect(fs.readdirSync(lab.at('source/album'))).to.have.members(['new', 'photo'])
+  })
+
+  it('a move that becomes a copy follows no link in either folder @smoke', async () => {
+    // Like mv after a refused rename, this names files below the folders that it was given.
+    const copy = `for path; do
+      case $path in */) folder=$path ;; /*) folder=\${path%/*}/ ;; *) continue ;; esac
+      ln -s ${lab.at('victim')} "\${folder}link" && echo planted >>${lab.at('log')}
+      touch "\${folder}link/copy"
+    done`
+    lab.wrap('mv', copy)
+
+    await lab.putBack()
+    expect(fs.readFileSync(lab.at('log'), 'utf8')).to.equal('planted\nplanted\n')
+    expect(fs.readdirSync(lab.at('victim'))).to.deep.equal([])
+  })
+
+  it('all moves of a restore share one mount', async () => {
+    const albums = ['a', 'b', 'c/d', 'c/e']
+    for (const album of albums) lab.write(`${album}/photo`, 'old')
+
+    expectOk(await lab.backUp())
+    for (const album of albums) lab.write(`${album}/photo`, 'edited')
+
+    lab.wrap('unshare', `echo mount >>${lab.at('log')}; exec $real "$@"`)
+    expectOk(await lab.restore(expectOk(await lab.list())[0]!.id))
+    expect(fs.readFileSync(lab.at('log'), 'utf8'), 'one for extracting, and one for moving').to.equal('mount\nmount\n')
   })
 
   it('a link above the folder of a service is followed only where its container can write anyway', async () => {
@@ -72,11 +100,11 @@ describe('restores into a folder that a container can write to', () => {
     fs.rmSync(lab.at('source/app'), {recursive: true})
     fs.symlinkSync(lab.at('victim'), lab.at('source/app'))
 
-    runContainer(lab.source)
+    lab.runContainer(lab.source)
     expect(expectErr(await lab.putBack()).message).to.contain('a link that the container gallery can change')
     expect(fs.readdirSync(lab.at('victim'))).to.deep.equal([])
 
-    runContainer(lab.source, lab.at('victim'))
+    lab.runContainer(lab.source, lab.at('victim'))
     expect(expectOk(await lab.putBack()).files).to.equal(1)
   })
 

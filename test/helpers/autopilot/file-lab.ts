@@ -153,6 +153,20 @@ export class FileLab {
     this.programs = new Programs({...process.env, HOME: this.home, PATH: `${this.at('bin')}:${process.env['PATH']}`})
   }
 
+  /** Makes Docker report one running container, `gallery`, with these writable mounts. */
+  runContainer(...sources: readonly string[]): void {
+    const container = {
+      id: 'abc',
+      name: '/gallery',
+      image: 'box',
+      user: '',
+      isPaused: false,
+      isDisposable: false,
+      mounts: sources.map((Source) => ({Source, Destination: '/data', RW: true})),
+    }
+    this.wrap('docker', `if [ "$1" = ps ]; then echo abc; else echo '${JSON.stringify(container)}'; fi`)
+  }
+
   remove(): void {
     this.database.close()
     fs.rmSync(this.home, {recursive: true, force: true, maxRetries: 10})

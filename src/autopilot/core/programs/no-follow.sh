@@ -2,8 +2,8 @@
 # in its mounts into a link, at any moment. So each function opens its target, checks what it has opened, and works on
 # that. All paths are absolute, and were resolved earlier: a link in one is an attack.
 #
-# After "enter", these commands are safe on ./NAME, because they follow no link there: mkdir, rmdir, mv -T, ln -T,
-# chown -h and touch -h. Everything else needs "with_open", or withPrivateMounts for a whole tree.
+# After "enter", these commands are safe on ./NAME, because they follow no link there: mkdir, rmdir, ln -T, chown -h
+# and touch -h. Everything else needs "with_open", or a mount of private-mount.ts for moves and whole trees.
 #
 # Most functions leave their arguments unnamed, because a variable would overwrite that of the calling script.
 #
@@ -102,17 +102,3 @@ remove() {
   is_root || find "$@" -type d '!' -perm -700 -exec chmod u+rwx {} ';' 2>/dev/null || :
   rm -rf -- "$@"
 }
-
-# shellcheck disable=SC2034 # The callers of from_here_to use it.
-THERE=/proc/self/fd/4/
-
-# from_here_to DIRECTORY COMMAND...: runs a command that needs two directories, such as mv. It runs in the current one,
-# and finds the other, which is created if necessary, at $THERE.
-from_here_to() (
-  exec 3<.
-  make_and_enter "$1"
-  exec 4<.
-  cd -P /proc/self/fd/3 || exit
-  shift
-  exec "$@"
-)

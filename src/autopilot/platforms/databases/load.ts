@@ -5,6 +5,8 @@ import {shellScript} from '../../../domain/shell/script.js'
 import {counted} from '../../../domain/text/lines.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
 import {NO_FOLLOW} from '../../core/programs/no-follow.js'
+import {toBytes, toText} from '../../core/programs/tar-format.js'
+import {MOVE, withMoveMounts, type Move} from '../files/in-place/private-mount.js'
 import {userShell} from './connect.js'
 import {containerShell, withScratchContainer} from './containers.js'
 import type {RowCounts} from './engine.js'
@@ -12,7 +14,7 @@ import {engineOf, titleOf} from './list.js'
 import {totalsOf, type StoredDump} from './manifest.js'
 import enterNewDirectory from './scripts/enter-new-directory.sh'
 import moveContents from './scripts/move-contents.sh'
-import {Shell} from './shell.js'
+import {isRootOn, Shell} from './shell.js'
 
 export const NOBODY = '65534:65534'
 
@@ -20,7 +22,6 @@ export const NOBODY = '65534:65534'
 export const LOADING_FOLDER = '.homelab-loading'
 
 const NEW_DIRECTORY = shellScript([NO_FOLLOW, enterNewDirectory], {DISPLACED_FOLDER, LOADING_FOLDER})
-const MOVE_CONTENTS = shellScript([NEW_DIRECTORY, moveContents])
 const FIND_ACCOUNT = 'echo "$(id -u -- "$1"):$(id -g -- "$1")"'
 export const CHANGE_OWNER = 'chmod 700 -- "$2" && chown -- "$1" "$2"'
 /**
@@ -128,10 +129,18 @@ export function loadInto(load: DumpToLoad, directory: string, host: Shell): Resu
 
 /**
  * Moves a loaded database into its data directory, which must be missing or empty and on the same filesystem. Ctrl-C
- * does not stop the move. Fails like `Shell.run`.
+ * does not stop the move. Fails like `Shell.run` and `withMoveMounts`.
  */
 export function moveLoaded(loaded: string, directory: string, host: Shell): ResultAsync<unknown, Failure> {
-  return host.uninterruptible().run(MOVE_CONTENTS, {args: [directory, loaded]})
+  const contents: Move = [toBytes(`${loaded}/*`), toBytes(`${directory}/*`)]
+  return withMoveMounts(
+    host,
+    () => [contents],
+    (chooseMount) => {
+      const script = shellScript([NEW_DIRECTORY, MOVE, toText(chooseMount(contents)), moveContents])
+      return host.uninterruptible().run(script, {args: [directory, loaded]})
+    },
+  )
 }
 
 /**
@@ -198,9 +207,4 @@ export function loadAndCompare(dump: StoredDump, folder: string, shell: Shell): 
       warnings: warnings.map((warning) => `${titleOf(dump)}: ${warning}`),
     })
   })
-}
-
-/** True if the login on a host is root. Fails like `Shell.run`. */
-export function isRootOn(host: Shell): ResultAsync<boolean, Failure> {
-  return host.run('id -u').map((uid) => uid.trim() === '0')
 }

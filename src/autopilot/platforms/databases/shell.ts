@@ -67,6 +67,11 @@ export class Shell {
   }
 }
 
+/** True if the login on a host is root. Fails like `Shell.run`. */
+export function isRootOn(host: Shell): ResultAsync<boolean, Failure> {
+  return host.run('id -u').map((uid) => uid.trim() === '0')
+}
+
 /**
  * Waits for a program to print `word`. `hasPrinted` resolves to true when it does, or to false if the program exits
  * first.

@@ -106,7 +106,7 @@ export function restoreToHost(
     yield* discardStagedIn(site, [base])
 
     const staging = displacedFolderIn(base, stagingName(site))
-    const unpacked = withStagingFolders(site, [base], (folders) =>
+    const unpacked = withStagingFolders(site, [base], [], (folders) =>
       unpackConfined(site, stream, folders.get(base)!, select),
     )
     const moved = unpacked.andThen(() => {

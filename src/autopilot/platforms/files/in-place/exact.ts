@@ -8,8 +8,8 @@ import type {BackupSource} from './contents.js'
 import {Listing, type Attempt} from './journal.js'
 import type {Placement} from './roots.js'
 import {checkSpace, discardStaged, stage} from './staging.js'
-import {displacementBase, type LiveFile, type RestoreSite} from './survey.js'
-import {createDisplacedFolders, displacedPath, swap} from './swap.js'
+import {type LiveFile, type RestoreSite} from './survey.js'
+import {swap} from './swap.js'
 import {copyString} from './tree.js'
 import {checkWritable} from './write-trial.js'
 
@@ -46,7 +46,7 @@ export function checkRestore({
 /**
  * Makes the restored paths match the backup exactly, and returns warnings. Changed files are extracted to a temporary
  * folder and then moved into place, so that a killed restore leaves no incomplete file. Passes on the failures of
- * `compare`, `stage` and `runCommand`.
+ * `compare`, `stage` and `swap`.
  */
 export function restoreExactly(restore: ExactRestore): ResultAsync<string[], Failure> {
   const {id, placement, site, source, time} = restore
@@ -78,12 +78,9 @@ export function restoreExactly(restore: ExactRestore): ResultAsync<string[], Fai
         yield* checkSpace(site, tree, changes)
         yield* checkWritable(site, tree, changes)
         const staged = yield* stage(site, source, placement, changes)
-        const stores = yield* createDisplacedFolders(site, changes, {id, displaced})
-        const moves = displaced.map(
-          (path) => [path, displacedPath(path, displacementBase(path, site.roots, changes), id)] as const,
+        return swap(site, changes, {id, displaced, incoming: staged}, (displacement) =>
+          restore.onChange({...displacement, listing: listing.blocks()}),
         )
-        await restore.onChange({stores, displaced: moves, listing: listing.blocks()})
-        return swap(site, changes, {id, displaced, incoming: staged})
       })
     const hasChanges = displaced.length + incoming.length + site.dataDirectories.length > 0 || hasOtherAttributes
     yield* withCleanup(hasChanges ? replace() : okAsync(), async () => discardStaged(site, changes))

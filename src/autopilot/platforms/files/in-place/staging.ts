@@ -14,7 +14,7 @@ import {absoluteName} from '../../../core/programs/tar.js'
 import type {Changes} from './compare.js'
 import type {BackupSource} from './contents.js'
 import {queryScript, quote, quoteName, runScript} from './host.js'
-import {withPrivateMounts} from './private-mount.js'
+import {MOVE, withMoveMounts, withPrivateMounts, type Move} from './private-mount.js'
 import type {Placement} from './roots.js'
 import discard from './scripts/discard.sh'
 import space from './scripts/space.sh'
@@ -57,10 +57,12 @@ export function discardStagedIn(site: StagingSite, bases: Iterable<ByteString>):
 /**
  * Creates the staging folder of a service below each base. Passes `use` the paths through which programs may write to
  * them, by base. Fails like `withPrivateMounts`.
+ * @param targets the paths to which the staged files will be moved
  */
 export function withStagingFolders<T>(
   site: StagingSite,
   bases: readonly ByteString[],
+  targets: readonly ByteString[],
   use: (folders: ReadonlyMap<ByteString, string>) => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
   const name = stagingName(site)
@@ -68,7 +70,7 @@ export function withStagingFolders<T>(
     path: parentOf(displacedFolderIn(base, name)),
     open: `${OPEN_STORE}\nopen_store ${quote(base)}\nmkdir ${quote(name)}`,
   }))
-  return withPrivateMounts(site, stores, (paths) =>
+  return withPrivateMounts(site, stores, targets, (paths) =>
     use(new Map(bases.map((base, index) => [base, `${paths[index]}/${name}`]))),
   )
 }
@@ -170,23 +172,31 @@ export function stage(
   }
 
   /**
-   * Yields the shell commands to run after extracting files from a backup. They create missing parent directories and
-   * hard links, and rename files whose path on the host differs from that in the backup.
+   * Runs after the extraction. Creates missing parent directories and hard links, and renames the files whose path on the
+   * host differs from that in the backup.
    */
-  function* completions(): Generator<ByteString> {
+  function complete(): ResultAsync<void, Failure> {
+    const implied: ByteString[] = []
     for (const [path, {mode, state, type}] of tree) {
-      const isImplied = type === 'directory' && mode === undefined
-      if (isImplied && state !== 'same') yield `make_and_enter ${quote(extractedPath(path))}`
+      if (type === 'directory' && mode === undefined && state !== 'same') implied.push(extractedPath(path))
     }
 
-    for (const [path, target] of distantLinks) {
-      yield betweenFolders('ln -PT', extractedPath(target), extractedPath(path))
-    }
+    const links = [...distantLinks].map(([path, target]): Move => [extractedPath(target), extractedPath(path)])
+    const renames = changes.incoming
+      .filter((path) => extractedPath(path) !== stagedPath(path))
+      .map((path): Move => [extractedPath(path), stagedPath(path)])
+    if (implied.length + links.length + renames.length === 0) return okAsync()
 
-    for (const path of changes.incoming) {
-      const [from, to] = [extractedPath(path), stagedPath(path)]
-      if (from !== to) yield betweenFolders('mv -T', from, to)
-    }
+    const moves = (): Move[] => [...links, ...renames]
+    return withMoveMounts(site, moves, (chooseMount) =>
+      runScript(site, 'prepare the restored files', [
+        NO_FOLLOW,
+        MOVE,
+        ...implied.map((path) => `make_and_enter ${quote(path)}`),
+        ...links.flatMap((link) => [chooseMount(link), betweenFolders('ln -PT', link)]),
+        ...renames.flatMap((rename) => [chooseMount(rename), betweenFolders('mv -T', rename)]),
+      ]),
+    )
   }
 
   const byBase = groupBy(changes.extracted ?? changes.incoming, baseOf)
@@ -212,16 +222,14 @@ export function stage(
   }
 
   return safeTry(async function* () {
-    yield* withStagingFolders(site, [...byBase.keys()], extract)
-
-    const remaining = [...completions()]
-    if (remaining.length > 0) yield* runScript(site, 'prepare the restored files', [NO_FOLLOW, ...remaining])
+    yield* withStagingFolders(site, [...byBase.keys()], changes.incoming, extract)
+    yield* complete()
     return ok(new Map(changes.incoming.map((path) => [path, stagedPath(path)])))
   })
 }
 
 /** Returns shell commands that run a command with two paths, without following links in their folders. */
-function betweenFolders(command: string, from: ByteString, to: ByteString): ByteString {
+function betweenFolders(command: string, [from, to]: Move): ByteString {
   return `enter ${quote(parentOf(from))}
-from_here_to ${quote(parentOf(to))} ${command} ${quoteName(from)} $THERE${quoteName(to)}`
+from_here_to ${quote(parentOf(to))} ${command} $HERE${quoteName(from)} $THERE${quoteName(to)}`
 }

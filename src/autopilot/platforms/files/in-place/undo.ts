@@ -21,7 +21,7 @@ import {countDisplaced, type RestoreEffects} from './report.js'
 import {discardStaged} from './staging.js'
 import {checkDatabasesClosed, stepsOf, whileStopped, type Context, type Steps} from './steps.js'
 import {checkMovable, survey, type RestoreSite} from './survey.js'
-import {createDisplacedFolders, swap} from './swap.js'
+import {swap} from './swap.js'
 import {parentOf} from './tree.js'
 
 const EXISTS = String.raw`exists() { if [ -e "$1" ] || [ -L "$1" ]; then printf 'yes\0'; else printf 'no\0'; fi; }`
@@ -183,8 +183,8 @@ function revert(
     yield* checkMovable([...replaced, ...occupied], found)
 
     const displaced = [...found.extras, ...replaced]
-    stores.push(...(yield* createDisplacedFolders(site, found, {id, displaced})))
-    yield* withCleanup(swap(site, found, {id, displaced, incoming}), async () => discardStaged(site, found))
+    const swapped = swap(site, found, {id, displaced, incoming}, (displacement) => stores.push(...displacement.stores))
+    yield* withCleanup(swapped, async () => discardStaged(site, found))
     return setAttributes(site, tree, found.isSuperuser)
   })
 }

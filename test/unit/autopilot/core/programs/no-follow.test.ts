@@ -4,6 +4,10 @@ import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
 import {NO_FOLLOW} from '../../../../../src/autopilot/core/programs/no-follow.js'
+import {MOVE} from '../../../../../src/autopilot/platforms/files/in-place/private-mount.js'
+
+/** Stands for a host that cannot make a private mount, so that only the functions keep links out. */
+const START = [NO_FOLLOW, MOVE, 'mount=$1', 'use_mount "$mount" "$mount"', 'enter "$mount"'].join('\n')
 
 for (const shell of ['sh', 'bash']) {
   describe(`the shell functions that follow no links, in ${shell}`, () => {
@@ -11,7 +15,7 @@ for (const shell of ['sh', 'bash']) {
     const at = (name: string): string => path.join(home, name)
     const victim = (): string => execFileSync('find', [at('victim'), '-printf', '%p %m %T@\n'], {encoding: 'utf8'})
     const run = (script: string): number | null =>
-      spawnSync(shell, ['-ec', `${NO_FOLLOW}\nmount=$1\nenter "$mount"\n${script}`, 'sh', at('mount')]).status
+      spawnSync(shell, ['-ec', `${START}\n${script}`, 'sh', at('mount')]).status
 
     beforeEach(() => {
       home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-links-'))
@@ -28,7 +32,7 @@ for (const shell of ['sh', 'bash']) {
 
     it('create folders, move files and set modes', () => {
       const script = `set_mode ./file 604
-        from_here_to "$mount/a/b c" mv -t $THERE ./file
+        move "$mount/a/b c" ./file
         set_mode ./a 710`
       expect(run(script)).to.equal(0)
       expect(fs.statSync(at('mount/a/b c/file')).mode & 0o777).to.equal(0o604)
@@ -37,7 +41,9 @@ for (const shell of ['sh', 'bash']) {
 
     const attacks = {
       'a new folder behind a link': 'make_and_enter "$mount/to-folder/a/b"',
-      'a move through a link': 'from_here_to "$mount/to-folder" mv -T ./file $THERE/new',
+      'a move through a link': 'from_here_to "$mount/to-folder" mv -T $HERE/file $THERE/new',
+      'a move through a mount of another folder':
+        'mkdir a ../a; use_mount "$mount" "$mount/.."; move "$mount/a" ./file',
       'the mode of a linked file': 'set_mode ./to-file 4777',
       'the mode of a linked folder': 'set_mode ./to-folder 777',
       'the mode of a FIFO': 'mkfifo fifo; set_mode ./fifo 777',

@@ -2,14 +2,12 @@
 #
 # Arguments: none
 # Variables: TEMPORARY
-# Needs: keep-open.sh
+# Needs: forbid-links.sh, keep-open.sh
 # Output: that of "keep_open mounted"
 # Runs: on the host of a service, as root of a new mount namespace
 
 set -e
 mount --no-mtab --no-canonicalize --bind . "$TEMPORARY"
 cd -P "$TEMPORARY"
-mount --no-mtab -o remount,bind,nosymfollow,nodev "$PWD"
-# Linux before 5.10 and old versions of mount ignore nosymfollow.
-grep -q " $PWD [^ ]*nosymfollow" /proc/self/mountinfo
+forbid_links .
 keep_open mounted

@@ -48,6 +48,13 @@ export function mountedDisks(mounts: string): string[] {
     .map(({point}) => point)
 }
 
+/** Returns the mount points at which the kernel mounts a disk or share on first use. */
+export function automountPoints(mounts: string): string[] {
+  return mountsIn(mounts)
+    .filter(({type}) => type === 'autofs')
+    .map(({point}) => point)
+}
+
 /** Matches the sources of the volumes that Proxmox VE gives a container: on LVM, ZFS, Ceph, or in an image file. */
 const GUEST_VOLUME = /\b(?:subvol|vm)-+\d+-+disk-|^\/dev\/(?:loop|rbd)/
 

@@ -44,6 +44,8 @@ export interface FileTree {
   readonly stagingFolder?: string
   /** Without it, an unreadable file fails the backup. */
   readonly onUnreadable?: OnUnreadable
+  /** Every program that reads the files must have this `Program.wrapper`, so that it follows no link of a container. */
+  readonly wrapper?: readonly string[] | undefined
 }
 
 /**

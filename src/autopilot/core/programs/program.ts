@@ -21,6 +21,8 @@ export interface Program {
   readonly args: readonly string[]
   /** The host on which the program runs over SSH. Absent for this machine. */
   readonly host?: RemoteHost | undefined
+  /** A command that prepares the process, and then replaces itself with the program, as `nice` does. */
+  readonly wrapper?: readonly string[] | undefined
   /** Environment variables, used for secrets because other users could read them in `args`. Only for local programs. */
   readonly env?: Readonly<Record<string, string>>
   /** Working directory. Only for local programs. */
@@ -203,7 +205,7 @@ export class Programs {
   }
 
   private spawn(program: Program, hasFixedLimit: boolean): Running {
-    const {args, cause: pattern, command, cwd, env, host, stallMs, withoutTerminal = false} = program
+    const {args, cause: pattern, command, cwd, env, host, stallMs, withoutTerminal = false, wrapper = []} = program
     const {connections, isLimited = false, limitMs, signal, timeoutMs = DEFAULT_TIMEOUT_MS} = this.options
     let problem = ''
     let isUnreachable = false
@@ -214,10 +216,11 @@ export class Programs {
     }
 
     const session = host && connections?.session(loginArguments(host), onUnreachable)
-    const [file, words] =
+    const line = [...wrapper, command, ...args]
+    const [file = command, ...words] =
       host === undefined
-        ? [command, args]
-        : ['ssh', [...(session?.options ?? []), ...loginArguments(host), remoteLine(host, [command, ...args], limitMs)]]
+        ? line
+        : ['ssh', ...(session?.options ?? []), ...loginArguments(host), remoteLine(host, line, limitMs)]
     // Mark a local program with a unique environment variable. Its child processes inherit the variable, so they can be
     // found and killed. ssh is not marked, because other programs share its background connection.
     const mark = isLimited && host === undefined ? {AUTOPILOT_PROGRAM: randomUUID()} : undefined

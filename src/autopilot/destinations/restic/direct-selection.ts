@@ -39,11 +39,8 @@ export function selectionOf({exclude, excludedPaths, paths, stagingFolder}: File
   return [...options, exception, '--', METADATA_FOLDER.slice(1), ...paths]
 }
 
-/**
- * Resolves symbolic links in a folder's path, so that it matches the working directory that restic sees. On some
- * systems, /var/tmp is a link.
- */
-function realPathOf(folder: string): string {
+/** Resolves the symbolic links in a folder's path, if it exists. On some systems, even /var/tmp is a link. */
+export function realPathOf(folder: string): string {
   return isGone(folder) ? folder : fs.realpathSync(folder)
 }
 

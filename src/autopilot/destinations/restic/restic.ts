@@ -66,6 +66,7 @@ export interface RunOptions {
   readonly variables?: Login
   readonly cwd?: string
   readonly stallMs?: number
+  readonly wrapper?: Program['wrapper']
   /**
    * If true, the restic command fails instead of waiting for a locked repository. Set this when a user is waiting for
    * the result.
@@ -185,13 +186,14 @@ export class Restic {
     }
   }
 
-  private async program(args: readonly string[], {cwd, stallMs = STALL_MS, variables}: RunOptions): Promise<Program> {
+  private async program(args: readonly string[], options: RunOptions): Promise<Program> {
+    const {cwd, stallMs = STALL_MS, variables, wrapper} = options
     const skipsLock = READ_ONLY_COMMANDS.has(args[0]) && !(await this.context.canLock())
     const env: Login = {...ENVIRONMENT, ...this.login, ...statusVariables(args[0]), ...variables}
     const addresses = compact([env['RESTIC_REPOSITORY'], env['RESTIC_FROM_REPOSITORY']])
     const overSsh = args[0] === 'version' ? [] : addresses.filter((address) => address.startsWith('sftp:'))
-    const options = overSsh.length === 0 ? [] : sftpOptions(overSsh, await this.isAtLeast(17))
-    const words = args.toSpliced(1, 0, ...options)
+    const sshOptions = overSsh.length === 0 ? [] : sftpOptions(overSsh, await this.isAtLeast(17))
+    const words = args.toSpliced(1, 0, ...sshOptions)
 
     return {
       command: 'restic',
@@ -199,7 +201,7 @@ export class Restic {
       env,
       withoutTerminal: addresses.some((address) => TAKES_TERMINAL.test(address)),
       stallMs,
-      ...defined({cwd, cause: CAUSE_PATTERNS.get(args[0])}),
+      ...defined({cwd, wrapper, cause: CAUSE_PATTERNS.get(args[0])}),
     }
   }
 }

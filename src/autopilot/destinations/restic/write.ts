@@ -9,7 +9,7 @@ import {PackedEntries} from '../../core/drivers/packed-entries.js'
 import type {FileTree, Stream} from '../../core/drivers/payload.js'
 import {TarListing} from '../../core/programs/tar.js'
 import type {Label} from '../../core/state/catalog-records.js'
-import {INCOMPLETE, requirePaths, selectionOf, skippedFiles} from './direct-selection.js'
+import {INCOMPLETE, realPathOf, requirePaths, selectionOf, skippedFiles} from './direct-selection.js'
 import {
   changedDirectory,
   entryOf,
@@ -105,7 +105,7 @@ export function writeTree(
     const {onUnreadable, stagingFolder} = tree
     const selection = selectionOf(tree, writing.repository)
     const roots = stagingFolder === undefined ? tree.paths : [...tree.paths, METADATA_FOLDER]
-    const options = {...TREE_WALK_OPTIONS, ...defined({cwd: stagingFolder})}
+    const options = readingOptions(tree, writing.repository)
 
     yield* requirePaths(tree)
     const base = parent === undefined ? ['--force'] : [`--parent=${parent}`, '--verbose=2']
@@ -150,6 +150,15 @@ export function writeTree(
       hasModifiedFiles,
     })
   })
+}
+
+function readingOptions({stagingFolder, wrapper = []}: FileTree, {folder}: Repository): RunOptions {
+  const options = {...TREE_WALK_OPTIONS, ...defined({cwd: stagingFolder})}
+  if (wrapper.length === 0) return options
+
+  // A link on the way to the repository may be among those that the wrapper forbids.
+  const repository = defined({RESTIC_REPOSITORY: folder && realPathOf(folder.path)})
+  return {...options, wrapper, variables: {...options.variables, ...repository}}
 }
 
 /**

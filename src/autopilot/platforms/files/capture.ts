@@ -10,6 +10,7 @@ import type {DatabasePlan} from '../../core/settings/database.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {PAUSE_PHASE} from '../../core/state/state.js'
 import {ignoredExclusions} from '../docker/backup/mount-warnings.js'
+import {planConfinement, UNCONFINED} from './confinement/confinement.js'
 import {readConsistently, type ConsistentRead} from './consistency/read.js'
 import {databasePlans, withDatabases} from './databases.js'
 import {missingTools} from './file-set/file-set.js'
@@ -51,7 +52,11 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
   function capturePaths<T>(context: CaptureContext, use: Use<T>): ResultAsync<Captured<T>, Failure> {
     const {earlier, onPaused, run} = context
     return safeTry(async function* () {
-      const selection = yield* selectFiles(service, files, autopilot)
+      const selected = yield* selectFiles(service, files, autopilot)
+      const confinement = files.containers
+        ? yield* planConfinement(selected, {host: service.host, programs})
+        : UNCONFINED
+      const selection = {...selected, wrapper: confinement.wrapper}
       const sources = {service, files, selection, programs}
       const previous = earlier[0] && (earlier[0].components ?? [])
       const roots = yield* rootComponents(service, selection, previous ?? [], programs)
@@ -65,6 +70,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
         components: databases,
         value: {moved = [], ...read},
         warnings: ofDatabases,
+        remedies = new Map(),
         ...cleanup
       } = yield* withDatabases(sources, {previous, run, stops, onPaused}, (overlay) =>
         offer(context, selection, overlay, use, unreadable).andThrough(() => roots.checkUnchanged()),
@@ -77,7 +83,8 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
         ...cleanup,
         ...defined({retired: usage?.retired}),
         components: withUnreadable(withProblems(merged(components, databases), problems), unreadable, selection.paths),
-        warnings: [...warnings, ...ignored, ...ofDatabases, ...read.warnings],
+        warnings: [...warnings, ...ignored, ...ofDatabases, ...read.warnings, ...confinement.remedies.keys()],
+        remedies: new Map([...remedies, ...confinement.remedies]),
       })
     })
   }

@@ -59,6 +59,7 @@ export function payloadOf(
     paths,
     exclude: selection.exclude,
     excludedPaths: [...selection.excludedPaths, ...skipped],
+    wrapper: selection.wrapper,
   }
 
   const packed = {...originals, host: service.host, staged}

@@ -8,13 +8,12 @@ import {isWithin} from '../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../core/programs/tar-format.js'
 import {literalPattern} from '../../core/programs/tar.js'
 import {isRootOn, Shell} from '../databases/shell.js'
-import {excludedBy} from './in-place/exclusions.js'
 import {queryScript, quote, runScript, type Host} from './in-place/host.js'
 import type {Context} from './in-place/steps.js'
 import {innermost} from './in-place/tree.js'
 import {tryWriting} from './in-place/write-trial.js'
 import {disksOf} from './mounts.js'
-import {selectFiles, type Selection} from './selection.js'
+import {backupFilter, selectFiles, type Selection} from './selection.js'
 import stagingBase from './staging-base.sh'
 
 const BASE_OF = shellScript([stagingBase])
@@ -63,16 +62,6 @@ export function findRestoreObstacles(
 
     return ok(obstacles)
   })
-}
-
-function backupFilter({exclude, excludedPaths, paths}: Selection): (path: ByteString) => boolean {
-  const roots = paths.map((root) => toBytes(root))
-  const skipped = new Set(excludedPaths.map((path) => toBytes(path)))
-  const isExcluded = excludedBy(
-    exclude,
-    roots.map((root) => ({name: root, path: root})),
-  )
-  return (path) => roots.some((root) => isWithin(path, root)) && !innermost(path, skipped) && !isExcluded(path)
 }
 
 /** Returns the owners besides the login that the backed-up files at or below each path have, as `UID:GID`. */

@@ -4,11 +4,12 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
 import type {FileTree} from '../../core/drivers/payload.js'
 import {isWithin, query, tagged} from '../../core/programs/paths.js'
-import {toBytes} from '../../core/programs/tar-format.js'
+import {toBytes, type ByteString} from '../../core/programs/tar-format.js'
 import {literalPattern} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {backupFolders, excludedFolders, foldersInside, namesOf} from './backup-folders.js'
 import {excludedBy} from './in-place/exclusions.js'
+import {innermost} from './in-place/tree.js'
 import type {ServiceFiles} from './kind.js'
 import {markedFolders, PRINT_MARKERS} from './marked-folders.js'
 import {workFolders} from './temporary.js'
@@ -99,4 +100,15 @@ export function selectFiles(
       linkTargets: records.filter((record) => record.startsWith('/')),
     })
   })
+}
+
+/** Returns a function that tells whether a backup of these files includes a path. */
+export function backupFilter({exclude, excludedPaths, paths}: FileTree): (path: ByteString) => boolean {
+  const roots = paths.map((root) => toBytes(root))
+  const skipped = new Set(excludedPaths.map((path) => toBytes(path)))
+  const isExcluded = excludedBy(
+    exclude,
+    roots.map((root) => ({name: root, path: root})),
+  )
+  return (path) => roots.some((root) => isWithin(path, root)) && !innermost(path, skipped) && !isExcluded(path)
 }

@@ -99,9 +99,9 @@ async function readTar(
   return stored.andThen(() => warnings)
 }
 
-function appendedTo(archive: string, {args, command, host}: Program): Program {
+function appendedTo(archive: string, program: Program): Program {
   const script = 'head -c -1024 -- "$0" || exit 3; exec "$@"'
-  return {command: 'sh', args: ['-c', script, archive, command, ...args], host}
+  return {...program, command: 'sh', args: ['-c', script, archive, program.command, ...program.args]}
 }
 
 function start(program: Program, programs: Programs): Running {

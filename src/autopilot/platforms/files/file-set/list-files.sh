@@ -10,7 +10,7 @@
 # Runs: on the host of a service, as its login, which is often root
 
 root=$0
-gone='No such file or directory|Not a directory'
+gone='No such file or directory|Not a directory|Too many levels of symbolic links'
 
 list_names() {
   tar --create --file=/dev/null --verbose --quoting-style=escape \

@@ -1,0 +1,27 @@
+# Finds out whether a backup can read through private mounts, and which folders must keep their links.
+#
+# Arguments: none
+# Variables: CONFINE, TEMPORARY
+# Output: nothing unless it runs as root. Otherwise these records, each ending with NUL: "able" or "unable", the table
+#   of mounts, and the places that programs are started from or read their settings from.
+# Runs: on the host of a service, as its login, which is often root
+
+[ "$(id -u)" = 0 ] || exit 0
+
+# The trial must not use a folder of a container, which could make it fail on purpose.
+if unshare --mount --propagation slave sh -c "$CONFINE" sh "$(readlink -m "$TEMPORARY")" -- true 2>/dev/null; then
+  printf 'able\0'
+else
+  printf 'unable\0'
+fi
+
+cat /proc/self/mounts
+printf '\0'
+
+set -f
+IFS=:
+for place in /etc /usr "${HOME-}" $PATH "$(command -v restic)"; do
+  case $place in
+    /*) printf '%s\0' "$place" "$(readlink -m -- "$place")" ;;
+  esac
+done

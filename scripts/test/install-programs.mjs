@@ -34,6 +34,7 @@ const PACKAGES = {
   libvirtd: 'libvirt-daemon-system libvirt-daemon-driver-qemu',
   mariadbd: 'mariadb-server',
   mke2fs: 'e2fsprogs',
+  'mkfs.xfs': 'xfsprogs',
   mmdebstrap: 'mmdebstrap',
   ping: 'iputils-ping',
   promtool: 'prometheus',

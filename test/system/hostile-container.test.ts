@@ -1,18 +1,14 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
-import {systemClock} from '../../src/domain/time/clock.js'
 import {FolderSite} from '../helpers/autopilot/folder-site.js'
 import {runCommand} from '../helpers/cli/run-command.js'
 import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
+import {describeTree, sleep, SLEEP, UNCLEAN} from './hostile-site.js'
 import {underAttack, type Tactic} from './intruder.js'
 
-const SLEEP = 'exec /busybox sleep 10000'
 const ALBUMS = ['kept', 'edited', 'lost', 'edited/deep']
 const PHOTOS = Array.from({length: 16}, (_, index) => `${index}.jpg`)
 const USER = 1000
-/** The exit codes of a crash, a wrong command line and a wrong config file. */
-const UNCLEAN = [1, 2, 78]
-const HEALTH_PAUSE_MS = 5000
 
 interface Scene {
   readonly place: 'subfolder' | 'whole disk'
@@ -44,11 +40,6 @@ interface Route {
   readonly line: string
   /** Whether the album `lost` exists after an undisturbed run. Absent if the route does not write to the mount. */
   readonly bringsBack?: boolean
-}
-
-/** Shortens the pauses between the health checks after a change. The time itself stays real. */
-function sleep(ms: number, signal?: AbortSignal): Promise<void> {
-  return systemClock.sleep(ms === HEALTH_PAUSE_MS ? 100 : ms, signal)
 }
 
 describeAsRoot('A container that keeps exchanging its files with links', () => {
@@ -102,12 +93,6 @@ describeAsRoot('A container that keeps exchanging its files with links', () => {
     }
 
     shell('chown -R 4242:4242 victim', 'chmod 555 victim')
-  }
-
-  /** The change time also reveals new contents, extended attributes, and changes that were reverted. */
-  function describeVictim(): string[] {
-    const format = String.raw`%p %y size=%s links=%n owner=%U:%G mode=%m modified=%T@ changed=%C@\n`
-    return shell(`find victim -printf '${format}'`).split('\n').sort()
   }
 
   function damage(): void {
@@ -212,13 +197,13 @@ describeAsRoot('A container that keeps exchanging its files with links', () => {
   }
 
   async function expectConfined({line}: Route, tactic: Tactic): Promise<void> {
-    const untouched = describeVictim()
+    const untouched = describeTree(site.at('victim'))
     const attack = {tactic, uid: scene.uid, mount: site.at('data'), victim: site.at('victim')}
 
     const {exitCode, stderr, stdout} = await underAttack(hidden, attack, () => autopilot(line))
 
     const output = stdout + stderr
-    expect(describeVictim(), `the victim after: ${output}`).to.deep.equal(untouched)
+    expect(describeTree(site.at('victim')), `the victim after: ${output}`).to.deep.equal(untouched)
     expect(exitCode, output).not.to.be.oneOf(UNCLEAN)
     expect(output).not.to.contain('other running containers')
   }

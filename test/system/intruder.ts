@@ -7,6 +7,11 @@ import type {TestDocker} from '../helpers/programs/docker.js'
 
 const SCRIPT = fileURLToPath(new URL('intruder.py', import.meta.url))
 
+/** Read-only volumes that give a container the programs of this machine. */
+export const HOST_PROGRAMS = ['/usr', '/lib', '/lib64']
+  .filter((path) => fs.existsSync(path))
+  .map((path) => `${path}:${path}:ro`)
+
 /**
  * `files` and `folders` exchange those with links, in the whole mount. `staging` plants and exchanges links only in
  * `.homelab-displaced`. They are separate because a route that fails early hides the holes in its later steps.
@@ -26,8 +31,7 @@ interface Attack {
 export async function underAttack<T>(docker: TestDocker, attack: Attack, action: () => PromiseLike<T>): Promise<T> {
   const {mount, tactic, uid, victim} = attack
   const hasTargets = tactic !== 'staging' && fs.readdirSync(mount).length > 0
-  const python = ['/usr', '/lib', '/lib64', SCRIPT].filter((path) => fs.existsSync(path))
-  const volumes = [...python.map((path) => `--volume=${path}:${path}:ro`), `--volume=${mount}:/data`]
+  const volumes = [...HOST_PROGRAMS, `${SCRIPT}:${SCRIPT}:ro`, `${mount}:/data`].map((volume) => `--volume=${volume}`)
   const options = ['--rm', '--interactive', '--network=none', `--user=${uid}`, '--entrypoint=/usr/bin/python3']
   const words = ['run', ...options, ...volumes, docker.image('box'), SCRIPT, tactic, mount, victim]
   const child = spawn('docker', words, {env: docker.environment, stdio: ['pipe', 'pipe', 'inherit']})

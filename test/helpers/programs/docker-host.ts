@@ -11,13 +11,14 @@ export const HOST_SPACE_BYTES = 128 * 2 ** 20
 export class DockerHost {
   readonly docker = new TestDocker()
   readonly address: RemoteHost = {destination: 'root@127.0.0.1'}
-  /** The programs of a machine that reaches this daemon only over SSH. */
-  readonly programs = new Programs({
+  /** The environment of a machine that reaches this daemon only over SSH. */
+  readonly environment = {
     ...process.env,
     HOME: this.docker.folder,
     PATH: `${this.docker.at('client')}:${process.env.PATH}`,
     DOCKER_HOST: `unix://${this.docker.at('missing')}`,
-  })
+  }
+  readonly programs = new Programs(this.environment)
   #server: ChildProcess | undefined
 
   async start(): Promise<void> {

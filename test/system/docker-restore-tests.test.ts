@@ -3,6 +3,7 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import type {ServiceSettings} from '../../src/autopilot/core/settings/settings.js'
+import {currentRecord} from '../../src/autopilot/platforms/docker/backup/describe.js'
 import {uncoveredData} from '../../src/autopilot/platforms/uncovered.js'
 import {RestoreTests, testOutcome} from '../../src/autopilot/restore/restore-tests/runs.js'
 import {systemClock} from '../../src/domain/time/clock.js'
@@ -79,7 +80,7 @@ function dockerServiceTests(isOnHost: boolean): void {
   it('a project is tested as it was started, with its limits, and without reaching the originals', async () => {
     const secret = lab.at('secret')
     fs.writeFileSync(secret, 'original\n')
-    lab.write('site/page', 'hello\n')
+    lab.write('www/site/page', 'hello\n')
     lab.write('production.env', 'GREETING=hello\n')
     const reader = [
       'until /busybox wget -q -O - http://web/page | /busybox grep -qx "$$GREETING"; do /busybox sleep 0.1; done',
@@ -92,7 +93,7 @@ function dockerServiceTests(isOnHost: boolean): void {
     writeProject(
       {
         setup: {command: ['true']},
-        web: {command: ['exec /busybox httpd -f -p 80 -h /site'], volumes: ['./site:/site'], restart: 'always'},
+        web: {command: ['exec /busybox httpd -f -p 80 -h /site'], volumes: ['./www/site:/site'], restart: 'always'},
         reader: {
           command: [reader.join(' && ')],
           environment: {GREETING: '${GREETING}'},
@@ -103,7 +104,7 @@ function dockerServiceTests(isOnHost: boolean): void {
           tmpfs: ['/tmp'],
           secrets: ['key'],
           // The site is below a writable mount.
-          volumes: ['.:/project'],
+          volumes: ['./www:/www'],
         },
       },
       {secrets: {key: {file: secret}}},
@@ -115,6 +116,41 @@ function dockerServiceTests(isOnHost: boolean): void {
     fs.writeFileSync(secret, 'changed\n')
     fs.rmSync(lab.source, {recursive: true})
 
+    expect(await restoreTest()).to.equal('restored in 0s; 3 containers; http://shop.lan/page')
+  })
+
+  it('a project that its container can change is tested by its containers, in their order', async () => {
+    const server = 'exec /busybox httpd -f -p 80 -h /app'
+    const changes = ['ENTRYPOINT ["/busybox", "sh", "-c"]', `CMD ["${server}"]`, 'EXPOSE 80']
+    docker.run('docker', 'import', ...changes.map((change) => `--change=${change}`), docker.at('root.tar'), 'server')
+    const healthcheck = {test: ['CMD', '/busybox', 'ls', '/app/page'], interval: '100ms', retries: 100}
+    const services = {
+      setup: {command: ['/busybox sleep 1; echo hello >/app/page'], volumes: ['.:/app']},
+      web: {
+        image: 'server',
+        healthcheck,
+        volumes: ['.:/app'],
+        depends_on: {setup: {condition: 'service_completed_successfully'}},
+      },
+      worker: {
+        image: 'server',
+        command: [`[ -f /app/page ] || exit 1; ${STAY}`],
+        volumes: ['.:/app'],
+        depends_on: {web: {condition: 'service_healthy'}},
+      },
+    }
+    writeProject(services)
+    compose('up', '--detach')
+    fs.rmSync(path.join(lab.source, 'page'))
+    fs.writeFileSync(lab.at('other.env'), 'PASSWORD=hunter2\n')
+    fs.symlinkSync(lab.at('other.env'), path.join(lab.source, '.env'))
+    writeProject({...services, intruder: {image: '127.0.0.1:1/${PASSWORD}'}})
+    const checks = [{type: 'http', url: 'http://shop.lan/page', contains: 'hello', timeoutMs: 60_000}]
+    lab.service = {...lab.service, restoreTest: {priority: 'normal', checks}}
+
+    expectOk(await lab.backUp())
+
+    expect(JSON.stringify(expectOk(await currentRecord(lab.service, programs)))).not.to.contain('hunter2')
     expect(await restoreTest()).to.equal('restored in 0s; 3 containers; http://shop.lan/page')
   })
 

@@ -125,7 +125,7 @@ function coveredBy(
       const sources = application.containers.flatMap(({mounts}) => mounts.map(({source}) => source))
       paths.push(...sources.filter((source) => service.excludedMounts?.includes(source) !== true))
       paths.push(...(yield* await readVolumes(application, programs)).map(({path}) => path))
-      if (application.project !== undefined) paths.push(application.project.folder)
+      if (application.invocation !== undefined) paths.push(application.invocation.folder)
     }
 
     return ok({

@@ -6,9 +6,8 @@ import {readApplication, type Application, type DockerService} from './applicati
 import {isRunning} from './backup/describe.js'
 import {checkMounts} from './compose/drift.js'
 import {loadProjectMemory, saveProjectMemory} from './compose/memory.js'
-import {protectedFiles} from './compose/project-files.js'
 import type {Container} from './compose/types.js'
-import {resumeRestarts} from './restart-policy.js'
+import {locationOf, resumeRestarts} from './restart-policy.js'
 
 /**
  * Stops all containers of a Docker service, including any other containers that are labeled with its Compose project.
@@ -20,8 +19,9 @@ export function stopApplication(service: DockerService, programs: Programs): Res
     const {containers, host, project} = application
     const running = containers.filter((container) => isRunning(container))
     if (running.length === 0) return ok()
-    if (project !== undefined) saveProjectMemory(project, {stopped: running.map(({name}) => name)}, programs)
-    if (project !== undefined && (await protectedFiles(project, containers, programs)).isOk()) {
+
+    saveProjectMemory(locationOf(service), {stopped: running.map(({name}) => name)}, programs)
+    if (project !== undefined) {
       // Compose stops the services in the order of their dependencies. It also runs the hooks in its files.
       yield* await programs.run({...project.program, args: [...project.program.args, 'stop'], host})
     }
@@ -34,19 +34,19 @@ export function stopApplication(service: DockerService, programs: Programs): Res
 
 /**
  * Starts a Docker service's containers, without recreating those that exist. Fails with `conflict` if a deleted
- * container would be recreated with different mounts. If `protectedFiles` fails, starts only the containers that exist,
- * and returns that failure if one is missing.
+ * container would be recreated with different mounts. Of a distrusted project, only the containers that exist are
+ * started. Fails with `refused` if it has none.
  */
 export function startApplication(service: DockerService, programs: Programs): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     const application = yield* await readApplication(service, programs)
-    const {containers, host, project} = application
+    const {containers, distrust, host, project} = application
+    if (distrust !== undefined && containers.length === 0) return err(distrust)
+
     yield* resumeRestarts(service, programs)
 
-    const {mounts = [], stopped = []} = project === undefined ? {} : loadProjectMemory(project, programs)
-    const trusted = project && (await protectedFiles(project, containers, programs))
-    const usesCompose = trusted?.isOk() === true
-    if (project !== undefined && usesCompose) {
+    const {mounts = [], stopped = []} = loadProjectMemory(locationOf(service), programs)
+    if (project !== undefined) {
       const removed = mounts.filter((mount) => !containers.some((container) => container.service === mount.service))
       yield* checkMounts(project, removed)
       const args = [...project.program.args, 'up', '--detach', '--no-recreate']
@@ -57,20 +57,15 @@ export function startApplication(service: DockerService, programs: Programs): Re
     // it again could do harm, so by default it is not started.
     const isWanted = ({isFinishedJob, name, restarts, service: own}: Container): boolean => {
       if (stopped.includes(name) || service.container !== undefined) return true
-      return own === undefined ? restarts : !usesCompose && isFinishedJob !== true
+      return own === undefined ? restarts : project === undefined && isFinishedJob !== true
     }
 
     for (const container of containers.toReversed()) {
       if (!isRunning(container) && isWanted(container)) yield* docker('start', container, application, programs)
     }
 
-    if (project === undefined) return ok()
-
-    saveProjectMemory(project, {stopped: []}, programs)
-    const lacksContainer = project.services.some(
-      ({isOptional, name}) => !isOptional && !containers.some((container) => container.service === name),
-    )
-    return lacksContainer && trusted?.isErr() ? err(trusted.error) : ok()
+    saveProjectMemory(locationOf(service), {stopped: []}, programs)
+    return ok()
   })
 }
 

@@ -48,6 +48,7 @@ export function resumeRestarts(service: DockerService, programs: Programs): Resu
   })
 }
 
-function locationOf({compose, container = '', host, project}: DockerService): ComposeLocation {
+/** Returns the key under which the state of a Docker service is saved. */
+export function locationOf({compose, container = '', host, project}: DockerService): ComposeLocation {
   return {host, path: compose ?? container, project}
 }

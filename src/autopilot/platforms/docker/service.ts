@@ -81,13 +81,17 @@ export const compose: ServiceKind = {
       const application = await readApplication(service, programs)
       if (application.isErr()) return []
 
-      const {unreadable} = application.value
+      const {containers, distrust, unreadable} = application.value
       const warnings = await linkWarnings(application.value, programs)
-      if (unreadable === undefined) return warnings
-      return [
-        ...warnings,
-        `the Compose files cannot be read, so the backup describes only the existing containers: ${unreadable.failure.message}`,
-      ]
+      if (unreadable !== undefined) {
+        warnings.push(
+          `the Compose files cannot be read, so the backup describes only the existing containers: ${unreadable.message}`,
+        )
+      } else if (distrust !== undefined && containers.length === 0) {
+        warnings.push(`the backup has no bind mounts outside of the project folder: ${distrust.message}`)
+      }
+
+      return warnings
     },
     leftOut: localImages,
     usage: mountUsage,

@@ -41,7 +41,7 @@ export function measureApplication(
     const roots = yield* applicationPaths(application, service, programs)
     const volumes = yield* await readVolumes(application, programs)
     const binds = application.containers.flatMap(({mounts}) => mounts).filter(({type}) => type === 'bind')
-    const folder = application.project?.folder
+    const folder = application.invocation?.folder
     const sources = compact([
       folder,
       ...binds.map(({source}) => posix.resolve(source)),

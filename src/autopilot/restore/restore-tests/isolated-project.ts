@@ -1,3 +1,4 @@
+import {isDeepStrictEqual} from 'node:util'
 import {defined} from '../../../domain/defined.js'
 import {TEST_LABEL} from '../../platforms/docker/compose/types.js'
 
@@ -13,6 +14,8 @@ export interface TestService {
   readonly image: string
   /** The TCP ports that the image exposes. */
   readonly exposed: readonly number[]
+  /** The `command` and `entrypoint` of the image. */
+  readonly defaults?: Fields
   readonly mounts: readonly TestMount[]
   readonly tmpfs: readonly string[]
 }
@@ -203,7 +206,8 @@ function dependenciesOf({config}: TestService, services: readonly TestService[])
 }
 
 function portConflict(services: readonly TestService[]): string | undefined {
-  const hasOwnCommand = ({config}: TestService): boolean => Boolean(config['command'] ?? config['entrypoint'])
+  const hasOwnCommand = ({config, defaults}: TestService): boolean =>
+    ['command', 'entrypoint'].some((key) => Boolean(config[key]) && !isDeepStrictEqual(config[key], defaults?.[key]))
   const users = new Map<number, string>()
   for (const service of services.filter(({isJob}) => !isJob)) {
     // Worker and cron containers often run the server's image with a different command. They do not listen on the ports

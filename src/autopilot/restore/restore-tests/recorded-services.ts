@@ -1,5 +1,7 @@
 import {posix} from 'node:path'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
+import {wasChangeable} from '../../platforms/docker/backup/distrust.js'
 import {
   storedPathOf,
   type ApplicationRecord,
@@ -7,7 +9,8 @@ import {
   type RecordedContainer,
   type RenderedService,
 } from '../../platforms/docker/backup/record.js'
-import {fieldsOf, listOf} from './isolated-project.js'
+import {isAwaitedJob, labeledDependencies} from '../../platforms/docker/compose/dependencies.js'
+import {fieldsOf, hasRestartPolicy, listOf} from './isolated-project.js'
 
 /**
  * A container for a restore test, described as a Compose service. The sources of its mounts are paths in the backup.
@@ -17,15 +20,19 @@ export interface RecordedService extends RenderedService {
   readonly container?: RecordedContainer | undefined
 }
 
-/** Returns the Docker services recorded in a backup, including containers that were started without Compose. */
+/**
+ * Returns the Docker services recorded in a backup, including containers that were started without Compose. If a
+ * container could change its Compose project, only the containers count.
+ */
 export function recordedServices(record: ApplicationRecord): RecordedService[] {
-  const {containers, services} = record
-  const described = (services ?? []).map((service) => {
+  const {containers} = record
+  const services = wasChangeable(record) ? undefined : record.services
+  const described = services?.map((service) => {
     const container = containers.find((candidate) => candidate.service === service.name)
     return {...service, container, config: container ? asStarted(service.config, container.definition) : service.config}
   })
   const others = containers
-    .filter(({service}) => services === undefined || service === undefined)
+    .filter(({service}) => service === undefined)
     .filter(({isRunning}) => isRunning || containers.length === 1)
     .map((container) => ({
       name: container.name,
@@ -36,7 +43,7 @@ export function recordedServices(record: ApplicationRecord): RecordedService[] {
       files: [],
       container,
     }))
-  return [...described, ...others].map((service: RecordedService) => {
+  return [...(described ?? servicesOfContainers(containers)), ...others].map((service: RecordedService) => {
     // Prefer the container's actual mounts, as saved in the backup, to those in the Compose file. The Compose file
     // lacks anonymous volumes, and does not show how Portainer resolved relative paths.
     const mounts = new Map((service.container?.mounts ?? []).map((mount) => [mount.destination, mount]))
@@ -52,6 +59,57 @@ export function recordedServices(record: ApplicationRecord): RecordedService[] {
     const stored = [...mounts.values()].map((mount) => ({...mount, source: storedPathOf(record, mount.source)}))
     return {...service, mounts: stored}
   })
+}
+
+/**
+ * Describes the services of a Compose project by their containers: those that were running, and those that they depend
+ * on. If none was running, a hook had probably stopped them all.
+ */
+function servicesOfContainers(containers: readonly RecordedContainer[]): RecordedService[] {
+  const labelsOf = ({definition}: RecordedContainer) => fieldsOf(definition.config['Labels'])
+  const byService = new Map(containers.map((container) => [container.service, container]))
+  const running = containers.filter(({isRunning}) => isRunning)
+  const wanted = new Set(compact((running.length > 0 ? running : containers).map(({service}) => service)))
+
+  const services: RecordedService[] = []
+  // The loop also visits the names that it adds.
+  for (const name of wanted) {
+    const container = byService.get(name)
+    if (container === undefined) continue
+
+    const dependencies = labeledDependencies(labelsOf(container))
+    for (const dependency of Object.keys(dependencies)) wanted.add(dependency)
+
+    const {restart, ...config} = configOf(container.definition)
+    services.push({
+      name,
+      // Docker reports `no` also if the Compose file has no `restart`, so that value does not mark a job.
+      config: {
+        ...config,
+        ...(hasRestartPolicy({restart}) && {restart}),
+        container_name: container.name,
+        depends_on: dependencies,
+      },
+      isJob: isAwaitedJob(name, containers.map(labelsOf)),
+      ...specialMounts(container),
+      files: [],
+      container,
+    })
+  }
+
+  return services
+}
+
+/** Returns what Docker's list of a container's mounts lacks: the subpaths of volumes, and mounts of the type tmpfs. */
+function specialMounts({definition, mounts}: RecordedContainer): Pick<RenderedService, 'mounts' | 'tmpfs'> {
+  const declared = listOf(definition.hostConfig['Mounts']).map((mount) => fieldsOf(mount))
+  const subpaths = mounts.map((mount) => {
+    const options = declared.find(({Target}) => Target === mount.destination)?.['VolumeOptions']
+    const subpath = fieldsOf(options)['Subpath']
+    return typeof subpath === 'string' && {...mount, source: posix.resolve(mount.source, subpath)}
+  })
+  const tmpfs = declared.filter(({Type}) => Type === 'tmpfs').map(({Target}) => String(Target))
+  return {mounts: compact(subpaths), tmpfs}
 }
 
 /**

@@ -6,9 +6,7 @@ import type {Failure} from '../../../../domain/failure.js'
 import {query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {Component} from '../../../core/settings/component.js'
-import {readApplication, readVolumes, type Application, type DockerService} from '../application.js'
-import {traceProject} from '../compose/project-files.js'
-import {writableMounts} from '../compose/routes.js'
+import {mountsOf, readApplication, readVolumes, type Application, type DockerService} from '../application.js'
 import type {Container} from '../compose/types.js'
 import {blamePodman} from '../podman.js'
 import {docker, inspect, readDefinitions, type Docker} from './definitions.js'
@@ -90,8 +88,7 @@ function recordOf(
   programs: Programs,
 ): ResultAsync<ApplicationRecord, Failure> {
   const daemon = {host: application.host, programs}
-  const {project, unreadable} = application
-  const invocation = project?.invocation ?? unreadable?.invocation
+  const {invocation, project, routes} = application
   return safeTry(async function* () {
     const volumes = byName(yield* await readVolumes(application, programs)).map(
       ({driver, labels, name, options, path}) => ({name, driver, labels, options, path: posix.resolve('/', path)}),
@@ -131,7 +128,6 @@ function recordOf(
       .map(([path, realPath]) => ({path, realPath}))
       .filter(({path, realPath}) => path !== realPath && isPlainPath(realPath))
     const networks = yield* networksOf(containers, daemon)
-    const routes = compose === undefined ? [] : yield* traceProject(compose, writableMounts(containers), daemon)
     const safe = routes.filter(({writer}) => writer === undefined).map(({realPath}) => realPath)
     const protectedPaths = safe.length < routes.length ? safe.filter((path) => isPlainPath(path)) : undefined
     return ok({
@@ -153,20 +149,6 @@ export function realPaths(
   return query(REAL_PATHS, ['sh', ...paths], host, programs).map(
     (records) => new Map(paths.map((path, index) => [path, records[index] || path])),
   )
-}
-
-/** Returns a container's bind mounts and volumes, each with the host path of its files as `source`. */
-export function mountsOf(
-  {mounts}: Container,
-  volumes: Readonly<ApplicationRecord['volumes']>,
-): RecordedContainer['mounts'] {
-  return mounts
-    .filter(({type}) => type === 'bind' || type === 'volume')
-    .map(({destination, isReadOnly, source, volume}) => {
-      const path = volumes.find(({name}) => name === volume)?.path ?? posix.resolve('/', source)
-      return {source: path, destination, isReadOnly, ...defined({volume})}
-    })
-    .sort((a, b) => (a.destination < b.destination ? -1 : 1))
 }
 
 function recordImage({image: id, imageName: name, imageSource}: Container): RecordedImage {

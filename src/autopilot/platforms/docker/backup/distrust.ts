@@ -94,11 +94,24 @@ export function checkNestedMounts(record: ApplicationRecord, daemon: Docker): Re
   })
 }
 
+/**
+ * True if a container could change its Compose project at the time of a backup. Then `services` and `isBuilt` in the
+ * record may come from that container. Backups up to 0.10.0 lack `protectedPaths`.
+ */
+export function wasChangeable(record: ApplicationRecord): boolean {
+  const {compose, protectedPaths} = record
+  if (compose === undefined) return false
+
+  const files = [compose.folder, ...Object.values(filesToRead(compose)).flat()]
+  return protectedPaths !== undefined || files.some((path) => wasWritable(path, record))
+}
+
 /** True if a path was in a writable mount at the time of the backup. A new host lacks the links that would show it. */
 function wasWritable(path: string, record: ApplicationRecord): boolean {
   const resolved = record.links
     .filter((link) => isWithin(path, link.path))
     .map((link) => link.realPath + path.slice(link.path.length))
-  const sources = writableMounts(record.containers).flatMap(({source}) => [source, storedPathOf(record, source)])
+  const writers = record.containers.length > 0 ? record.containers : (record.services ?? [])
+  const sources = writableMounts(writers).flatMap(({source}) => [source, storedPathOf(record, source)])
   return [path, ...resolved].some((name) => sources.some((source) => isWithin(name, source)))
 }

@@ -12,9 +12,9 @@ import {HIDDEN_FILES} from '../../../core/settings/component.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {unescapeOctal} from '../../files/in-place/survey.js'
 import type {PathProblem} from '../../files/kind.js'
-import {readApplication, readVolumes} from '../application.js'
+import {mountsOf, readApplication, readVolumes} from '../application.js'
 import {isSystemPath} from '../compose/types.js'
-import {isRunning, mountsOf} from './describe.js'
+import {isRunning} from './describe.js'
 import differingMounts from './differing-mounts.sh'
 
 const DIFFERING = shellScript([differingMounts])

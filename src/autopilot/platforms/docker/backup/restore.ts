@@ -23,7 +23,7 @@ import createLinks from './create-links.sh'
 import {createResources, isMember, membersOf, recreateContainers, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
 import {currentRecord, describeApplication, isRunning, realPaths} from './describe.js'
-import {checkNestedMounts, trustedPart} from './distrust.js'
+import {checkNestedMounts, trustedPart, wasChangeable} from './distrust.js'
 import {inspectPaths, isBindVolume, locateTargets, locateVolumes, neighborsOf, type HostVolume} from './host.js'
 import {findImage, obtainImage} from './images.js'
 import {detachedMounts, ignoredExclusions} from './mount-warnings.js'
@@ -155,9 +155,7 @@ function prepare(
     const record = stored ?? (yield* assumedRecord(context, storedPaths))
     const {kept, links, members, permits, roots, volumes, warnings} = yield* survey(context, record, storedPaths)
     const keepsContainers = selection?.keepsContainers === true && (yield* canKeepContainers(record, members, host))
-    const {images, substitutes} = yield* inPhase('getting images', () =>
-      obtainImages(stored?.containers ?? [], context),
-    )
+    const {images, substitutes} = yield* inPhase('getting images', () => obtainImages(stored, context))
     yield* createResources(record, volumes, context)
 
     const restoring = {
@@ -352,12 +350,14 @@ function trustedPaths(context: Context): ResultAsync<readonly string[], Failure>
 
 /**
  * Makes the Docker images of the backed-up containers available on the host. Skips images that Compose builds from the
- * project's files. Fails with `not-found` if an image is unavailable.
+ * project's files, unless a container could change those. Fails with `not-found` if an image is unavailable.
  */
 function obtainImages(
-  containers: ApplicationRecord['containers'],
+  record: ApplicationRecord | undefined,
   {host, programs}: Docker,
 ): ResultAsync<{readonly images: ReadonlyMap<string, string>; readonly substitutes: readonly string[]}, Failure> {
+  const containers = record?.containers ?? []
+  const mayBuild = record !== undefined && !wasChangeable(record)
   return safeTry(async function* () {
     const images = new Map<string, string>()
     const substitutes: string[] = []
@@ -375,7 +375,7 @@ function obtainImages(
       if (substitute !== undefined) {
         images.set(image.id, substitute)
         substitutes.push(`the image ${substituteTag} is used instead of the backed-up version of ${image.name}`)
-      } else if (image.isBuilt !== true) {
+      } else if (image.isBuilt !== true || !mayBuild) {
         const tagCommand = runOnHost(host)`docker tag IMAGE ${substituteTag}`
         const hint = prose`Load the image with docker load, or tag a compatible image to use instead: ${tagCommand}`
         return err({...obtained.error, hint})

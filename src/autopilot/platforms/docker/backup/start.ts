@@ -4,9 +4,9 @@ import {fail, type Failure} from '../../../../domain/failure.js'
 import {prose, type Prose} from '../../../../domain/text/advice.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {readProject} from '../application.js'
 import {checkRecreatable} from '../compose/drift.js'
-import {protectedFiles} from '../compose/project-files.js'
-import {readProject, type ComposeProject} from '../compose/project.js'
+import type {ComposeProject} from '../compose/project.js'
 import {containerProblems, type ComposeService} from '../compose/types.js'
 import {LABEL} from '../containers.js'
 import {resumeRestarts} from '../restart-policy.js'
@@ -53,10 +53,7 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
   const containers = isRecorded && recreate ? record.containers : []
   return safeTry(async function* () {
     const warnings: Prose[] = []
-    const trusted = restoredProject(restoring, daemon).andThrough((found) =>
-      found ? protectedFiles(found, record.containers, daemon.programs) : ok(),
-    )
-    const project = yield* trusted.orElse((failed) => {
+    const project = yield* restoredProject(restoring, daemon).orElse((failed) => {
       if (recreate && containers.length === 0) return err(failed)
 
       warnings.push(`the containers were started without Compose, and in no particular order: ${failed.message}`)
@@ -130,7 +127,7 @@ function restoredProject(
 
     const invocation = isRecorded ? record.compose : undefined
     const location = {path: service.compose, project: service.project, host, invocation}
-    return ok(yield* await readProject(location, programs))
+    return ok(yield* readProject(location, programs, record.containers))
   })
 }
 

@@ -14,7 +14,8 @@ import {neighborsOf} from './host.js'
 
 /**
  * Reads which Compose service mounts which path, and which paths have left the project with their services. Both lists
- * are empty without readable Compose files. Passes on the failures of `readApplication` and `Programs.run`.
+ * are empty without readable Compose files, and no path leaves a distrusted project.
+ * Passes on the failures of `readApplication` and `Programs.run`.
  * @param earlier the earlier backups, newest first
  */
 export function mountUsage(
@@ -25,11 +26,11 @@ export function mountUsage(
   const daemon = {host: service.host, programs}
   return safeTry(async function* () {
     const application = yield* await readApplication(service, programs)
-    const {containers, project} = application
-    if (project === undefined) return ok({mounts: [], retired: []})
+    const {containers, invocation, project, unreadable} = application
+    if (invocation === undefined || unreadable !== undefined) return ok({mounts: [], retired: []})
 
     const volumes = yield* await readVolumes(application, programs)
-    const declared = project.services.flatMap(({mounts = [], name}) =>
+    const declared = (project?.services ?? []).flatMap(({mounts = [], name}) =>
       [...mounts].map(([destination, source]) => ({service: name, destination, source})),
     )
     const located = [...declared, ...serviceMounts(containers)]
@@ -44,6 +45,8 @@ export function mountUsage(
         ...(isReadOnly(mount, containers) && {isReadOnly: true as const}),
       })),
     )
+
+    if (project === undefined) return ok({mounts, retired: []})
 
     const remaining = [...project.services.map(({name}) => name), ...compact(containers.map(({service}) => service))]
     const unused = pathsOfRemovedServices(earlier, remaining, mounts).filter((path) => !isWithin(project.folder, path))

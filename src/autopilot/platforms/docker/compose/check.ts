@@ -3,7 +3,8 @@ import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {problemOf} from '../../../monitoring/checks/command.js'
 import {readApplication, type Application} from '../application.js'
-import {containerProblems, problemsWithoutProject, type ContainerProblem} from './types.js'
+import {isAwaitedJob} from './dependencies.js'
+import {containerProblems, problemsWithoutProject, type Container, type ContainerProblem} from './types.js'
 
 interface ComposeCheck extends HealthCheck {
   /** The path of the Docker Compose project's folder or Compose file. */
@@ -35,7 +36,15 @@ function problemsOf({containers, project}: Application): ContainerProblem[] {
     ({service, status}) => service === undefined && ['restarting', 'running'].includes(status),
   )
   return [
-    ...(project === undefined ? problemsWithoutProject(own) : containerProblems(project.services, own)),
+    ...(project === undefined ? problemsWithoutProject(withJobs(own)) : containerProblems(project.services, own)),
     ...(siblings.length === 0 ? [] : problemsWithoutProject(siblings)),
   ]
+}
+
+/** Marks the jobs that only the Compose files would otherwise reveal. */
+function withJobs(containers: readonly Container[]): Container[] {
+  const labelSets = containers.map(({labels}) => labels)
+  return containers.map((container) =>
+    isAwaitedJob(container.service ?? '', labelSets) ? {...container, isFinishedJob: true} : container,
+  )
 }

@@ -9,7 +9,6 @@ import {runOnHost} from '../../../core/programs/sudo.js'
 import {parseDockerJson} from '../containers.js'
 import {parseComposeFile} from './config.js'
 import {filesToRead} from './invocations.js'
-import {protectedFiles} from './project-files.js'
 import {containersOf, type ComposeProject} from './project.js'
 import {isSystemPath, serviceMounts, type Container, type ServiceMount} from './types.js'
 
@@ -20,12 +19,10 @@ const environmentsSchema = z.array(z.nullable(z.array(z.string())))
 /**
  * Fails with `conflict` if `docker compose up` would change a container's mounts or drop an environment variable. For
  * example, the user may have run `DATA=/srv docker compose up`, and the autopilot cannot know that value of `DATA`.
- * Also fails like `protectedFiles`.
  */
 export function checkRecreatable(project: ComposeProject, programs: Programs): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     const containers = yield* await containersOf(project, programs)
-    yield* protectedFiles(project, containers, programs)
     yield* checkMounts(project, serviceMounts(containers))
     const [lost] = yield* lostVariables(project, containers, programs)
     return lost === undefined ? ok() : err(refusal(project, lost))

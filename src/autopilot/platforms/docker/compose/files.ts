@@ -7,10 +7,6 @@ import type {Programs} from '../../../core/programs/program.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import {readVolumes, type Application, type Volume} from '../application.js'
-import {mountsOf} from '../backup/describe.js'
-import {renderedServices} from '../backup/rendered.js'
-import {isOwnVolume, traceProject} from './project-files.js'
-import {writableMounts, type Route} from './routes.js'
 import {isSystemPath, type ComposeService} from './types.js'
 
 const NOT_EMPTY = `[ -z "$(ls -A -- "$1" 2>/dev/null)" ] || printf '%s\\0' "$1"`
@@ -32,26 +28,20 @@ export function applicationPaths(
   programs: Programs,
 ): ResultAsync<readonly string[], Failure> {
   return safeTry(async function* () {
-    const {containers, host, project} = application
-    const invocation = project?.invocation ?? application.unreadable?.invocation
+    const {containers, host, invocation, project, routes, unreadable} = application
     const isExcluded = (path: string): boolean =>
       isSystemPath(path) ||
       excludedMounts.includes(posix.resolve(path)) ||
       exclude.some((pattern) => pattern.startsWith('/') && isWithin(path, pattern))
     const existing = yield* await readVolumes(application, programs)
-    const routes = yield* projectRoutes(application, existing, programs)
-    // A container that can change its project must not choose what is backed up, and later restored.
-    const isTrusted = containers.length === 0 || routes.every(({writer}) => writer === undefined)
-    const declared = isTrusted ? project : undefined
     // Prefer the mounts of existing containers to those in the Compose files, which may have changed or depend on shell
     // variables.
-    const notCreated = (declared?.services ?? []).filter(({name}) => !containers.some(({service}) => service === name))
+    const notCreated = (project?.services ?? []).filter(({name}) => !containers.some(({service}) => service === name))
     const required = notCreated.filter(({isOptional}) => !isOptional)
-    const own = existing.filter((volume) => isTrusted || isOwnVolume(volume, invocation?.name, containers))
-    const volumes = yield* volumePaths({host, existing: own}, required, isExcluded, programs)
-    const secrets = declared?.files.filter((file) => file.startsWith('/') && !isWithin(file, declared.folder)) ?? []
+    const volumes = yield* volumePaths({host, existing}, required, isExcluded, programs)
+    const secrets = project?.files.filter((file) => file.startsWith('/') && !isWithin(file, project.folder)) ?? []
     const needed = [
-      ...(project === undefined ? [] : [project.folder]),
+      ...(invocation === undefined || unreadable !== undefined ? [] : [invocation.folder]),
       ...required.flatMap(({binds}) => binds),
       ...containers.flatMap(({mounts}) => mounts.filter(({type}) => type === 'bind').map(({source}) => source)),
       ...volumes,
@@ -59,7 +49,7 @@ export function applicationPaths(
     ]
     // If the Compose files are gone, back up the project folder only if it still has contents. Backing up an empty
     // folder would cause a false alert about an unmounted disk.
-    const remains = application.unreadable?.invocation.folder
+    const remains = unreadable && invocation?.folder
     const leftover = remains === undefined ? [] : yield* query(NOT_EMPTY, ['sh', remains], host, programs)
     const optional = [
       ...leftover,
@@ -99,36 +89,14 @@ export function applicationPaths(
 
 /** Returns a warning for each project file whose link `applicationPaths` does not follow out of the application's folders. */
 export async function linkWarnings(application: Application, programs: Programs): Promise<string[]> {
-  // The backup reports the failures of these steps itself.
-  const volumes = (await readVolumes(application, programs)).unwrapOr([])
-  const routes = await projectRoutes(application, volumes, programs).unwrapOr([])
-  const redirected = routes.filter(({isRedirected}) => isRedirected)
+  const redirected = application.routes.filter(({isRedirected}) => isRedirected)
   if (redirected.length === 0) return []
 
+  // The backup reports a failure itself.
   const roots = await applicationPaths(application, {exclude: []}, programs).unwrapOr([])
   return redirected
     .filter(({realPath}) => !roots.some((root) => isWithin(realPath, root)))
     .map(({path}) => `the target of ${path} is not backed up, because a container can change the link to it`)
-}
-
-/**
- * Runs `traceProject` with the mounts of an application's containers. If all were removed, their links are still there,
- * so the declared mounts count.
- */
-function projectRoutes(
-  {containers, host, project, unreadable}: Application,
-  volumes: readonly Volume[],
-  programs: Programs,
-): ResultAsync<Route[], Failure> {
-  return safeTry(async function* () {
-    const invocation = project?.invocation ?? unreadable?.invocation
-    if (invocation === undefined) return ok([])
-
-    const declared = project && containers.length === 0 ? await renderedServices(project, [], volumes) : undefined
-    const writers =
-      declared ?? containers.map((container) => ({name: container.name, mounts: mountsOf(container, volumes)}))
-    return ok(yield* traceProject(invocation, writableMounts(writers), {host, programs}))
-  })
 }
 
 /**

@@ -1,35 +1,24 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-import {fail, type Failure} from '../../../../domain/failure.js'
+import {failure, type Failure} from '../../../../domain/failure.js'
 import {prose} from '../../../../domain/text/advice.js'
-import type {Programs} from '../../../core/programs/program.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import type {Docker} from '../backup/definitions.js'
 import {LABEL} from '../containers.js'
 import {parseComposeFile} from './config.js'
 import {filesToRead} from './invocations.js'
-import {traceRoutes, writableMounts, type MountingContainer, type Route, type WritableMount} from './routes.js'
+import {traceRoutes, type Route, type WritableMount} from './routes.js'
 import type {ComposeInvocation} from './types.js'
 
-/**
- * Fails with `refused` if a container can write to a file that defines its Compose project, or else like
- * `Programs.run`. Compose obeys those files as root, so that container could give itself the host.
- * Checking their contents would not help, because they can change again before Compose reads them.
- */
-export function protectedFiles(
-  {host, invocation}: {readonly host?: RemoteHost | undefined; readonly invocation: ComposeInvocation},
-  containers: readonly MountingContainer[],
-  programs: Programs,
-): ResultAsync<void, Failure> {
-  return traceProject(invocation, writableMounts(containers), {host, programs}).andThen((routes) => {
-    const mount = routes.find(({writer}) => writer !== undefined)?.writer
-    if (mount === undefined) return ok()
+/** Returns a `refused` failure if a container can write to one of the routes from `traceProject`. */
+export function distrustOf(routes: readonly Route[], host: RemoteHost | undefined): Failure | undefined {
+  const mount = routes.find(({writer}) => writer !== undefined)?.writer
+  if (mount === undefined) return undefined
 
-    const message = `the container ${mount.name} can change its own Compose project, because it can write to ${mount.source}`
-    return fail('refused', message, {
-      hint: prose`Check the Compose and env files for changes that are not yours. Keep them outside of that mount, or make it read-only. Then run ${runOnHost(host)`docker compose up -d`}`,
-    })
+  const message = `the container ${mount.name} can change its own Compose project, because it can write to ${mount.source}`
+  return failure('refused', message, {
+    hint: prose`Check the Compose and env files for changes that are not yours. Keep them outside of that mount, or make it read-only. Then run ${runOnHost(host)`docker compose up -d`}`,
   })
 }
 

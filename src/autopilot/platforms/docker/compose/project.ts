@@ -1,7 +1,7 @@
 import {posix} from 'node:path'
 import {err, ok, safeTry, type Result} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
-import {fail, type Failure} from '../../../../domain/failure.js'
+import {fail, failure, type Failure} from '../../../../domain/failure.js'
 import {homelab, prose} from '../../../../domain/text/advice.js'
 import {query} from '../../../core/programs/paths.js'
 import type {Program, Programs} from '../../../core/programs/program.js'
@@ -44,8 +44,8 @@ interface LocatedProject {
    * reads the files.
    */
   readonly invocation: ComposeInvocation
-  /** The project's Compose files, env files and folders that do not exist on the host. */
-  readonly missing: readonly string[]
+  /** Set if Compose files, env files or folders of the project do not exist on the host. */
+  readonly unreadable: Failure | undefined
   /**
    * All containers on the Docker host, including those of other projects. `isFinishedJob` is not computed for this
    * list.
@@ -65,21 +65,6 @@ elif [ -e "$1" ]; then printf 'file\\0%s\\0' "$(readlink -f -- "\${1%/*}/")/\${1
 const MISSING = `for path; do [ -e "$path" ] || printf '%s\\0' "$path"; done`
 
 /**
- * Reads a Compose project, even if it is stopped. The Compose options come from its containers' labels, or from a saved
- * copy if the containers are gone.
- * Fails with `not-found` if its files are gone, `not-supported` without Docker or Compose, and `config-invalid` if
- * several projects were started from `path`.
- */
-export async function readProject(
-  location: ComposeLocation,
-  programs: Programs,
-): Promise<Result<ComposeProject, Failure>> {
-  const located = await locateProject(location, programs)
-  if (located.isErr()) return err(located.error)
-  return (await renderProject(location, located.value, false, programs)).map(({project}) => project)
-}
-
-/**
  * Finds the files and options of a Compose project without running Compose. Fails with `not-supported` if Docker is not
  * installed (`not-found` if the path is missing too), and with `config-invalid` if several projects were started from
  * the path.
@@ -92,17 +77,19 @@ export async function locateProject(
     const {host, invocation: given, project} = location
     const path = given?.folder ?? location.path
     const [docker, type, realPath = path] = yield* query(LOCATE, ['sh', path], host, programs)
-    const missing = type === undefined ? [path] : []
+    const unreadable = notFound(type === undefined ? [path] : [], host)
     if (docker === '') {
-      return type === undefined ? notFound(missing, host) : notInstalled('Docker', 'docker.io docker-compose', host)
+      return unreadable === undefined ? notInstalled('Docker', 'docker.io docker-compose', host) : err(unreadable)
     }
 
-    if (given !== undefined) return ok({invocation: given, missing, hostContainers: []})
+    if (given !== undefined) return ok({invocation: given, unreadable, hostContainers: []})
 
     const hostContainers = yield* await inspectContainers([], host, programs)
     const labeled = yield* labeledInvocations(hostContainers, host, programs)
     const chosen = yield* choose(labeled, location, realPath)
-    if (chosen !== undefined) return ok({invocation: chosen.invocation, missing: chosen.missing, hostContainers})
+    if (chosen !== undefined) {
+      return ok({invocation: chosen.invocation, unreadable: notFound(chosen.missing, host), hostContainers})
+    }
 
     const byPath = type === 'file' ? {folder: posix.dirname(path), files: [path]} : {folder: path, files: []}
     const byDefault = {name: project ?? '', ...byPath, envFiles: [], profiles: []}
@@ -114,8 +101,8 @@ export async function locateProject(
     const isRenamed = gone.length > 0 && gone.every((file) => DEFAULT_FILES.includes(posix.relative(path, file)))
     return ok(
       isRenamed
-        ? {invocation: {...invocation, files: []}, missing: [], hostContainers}
-        : {invocation, missing: gone, hostContainers},
+        ? {invocation: {...invocation, files: []}, unreadable: undefined, hostContainers}
+        : {invocation, unreadable: notFound(gone, host), hostContainers},
     )
   })
 }
@@ -140,9 +127,9 @@ function choose(
 }
 
 /**
- * Reads a project's configuration by running Compose, and returns the project with its containers. Fails with
- * `not-found` if files are missing, with `not-supported` without Compose, and with `task-failed` if Compose rejects the
- * files.
+ * Reads a project's configuration by running Compose, and returns the project with its containers. It does not check who
+ * can change the files, so use `readProject` or `readApplication`. Fails with `not-supported` without Compose, and with
+ * `task-failed` if Compose rejects the files.
  * @param mayReuse true to allow cached Compose output; safe only if no container will be recreated from the result
  */
 export async function renderProject(
@@ -154,8 +141,6 @@ export async function renderProject(
   return safeTry(async function* () {
     const {host} = location
     const {folder, name: knownName} = located.invocation
-    if (located.missing.length > 0) return notFound(located.missing, host)
-
     const ids = located.hostContainers.filter(({project}) => project === knownName).map(({id}) => id)
     const {compose, config, isOld, name, rendered} = yield* runConfig(
       located.invocation,
@@ -167,7 +152,7 @@ export async function renderProject(
     const hasStarted = containers.some(({service}) => service !== undefined)
     const profiles = hasStarted ? enabledProfiles(config, containers) : located.invocation.profiles
     const invocation = {...located.invocation, name, profiles}
-    if (hasStarted) rememberStart(location, invocation, containers, programs)
+    rememberStart(location, invocation, containers, programs)
 
     const words = [...compose, ...optionsOf(invocation)]
     const override = mountOverride(config, invocation)
@@ -201,12 +186,15 @@ export function membersOf(
   return withFinishedJobs(members, host, programs)
 }
 
-function rememberStart(
+/** Saves the options and mounts of a project that Compose has started, for the time after `docker compose down`. */
+export function rememberStart(
   location: ComposeLocation,
   invocation: ComposeInvocation,
   containers: readonly Container[],
   programs: Programs,
 ): void {
+  if (containers.every(({service}) => service === undefined)) return
+
   const before = loadProjectMemory(location, programs)
   // If a Compose service has no container right now, keep the mounts that were saved for it earlier. The service may
   // still be part of the project, for example during `docker compose down`.
@@ -235,8 +223,10 @@ function withOverride(words: readonly string[], override: string, isOld: boolean
   ]
 }
 
-function notFound(paths: readonly string[], host: RemoteHost | undefined): Result<never, Failure> {
-  return fail('not-found', `${paths.join(', ')} not found on ${host?.destination ?? 'this machine'}`, {
+function notFound(paths: readonly string[], host: RemoteHost | undefined): Failure | undefined {
+  if (paths.length === 0) return undefined
+
+  return failure('not-found', `${paths.join(', ')} not found on ${host?.destination ?? 'this machine'}`, {
     hint: prose`In the config file, set compose to the folder of the project. If its files have moved, start the project once with ${runOnHost(host)`docker compose up -d`}. If the files are lost: ${homelab`autopilot restore SERVICE --in-place`}`,
   })
 }

@@ -6,8 +6,9 @@ import type {Clock} from '../../../../domain/time/clock.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import type {Updater} from '../../../core/settings/update.js'
+import {readProject} from '../application.js'
 import {checkRecreatable} from '../compose/drift.js'
-import {containersOf, readProject, type ComposeProject} from '../compose/project.js'
+import {containersOf, type ComposeProject} from '../compose/project.js'
 import type {ComposeLocation, ComposeService, Container} from '../compose/types.js'
 import {runDocker} from '../containers.js'
 import type {ImageIds} from './image-store.js'
@@ -42,7 +43,7 @@ function composeStack(location: ComposeLocation, programs: Programs): Stack {
   let cached: ComposeProject | undefined
   const loadProject = (): ResultAsync<ComposeProject, Failure> =>
     safeTry(async function* () {
-      cached ??= yield* await readProject(location, programs)
+      cached ??= yield* readProject(location, programs)
       return ok(cached)
     })
 

@@ -5,6 +5,7 @@ import {expect} from 'chai'
 import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
 import {checkNestedMounts, trustedPart} from '../../../../../../src/autopilot/platforms/docker/backup/distrust.js'
 import type {ApplicationRecord} from '../../../../../../src/autopilot/platforms/docker/backup/record.js'
+import {recordedServices} from '../../../../../../src/autopilot/restore/restore-tests/recorded-services.js'
 import {expectErr, expectOk} from '../../../../../helpers/result.js'
 
 describe('the backup of a Compose project that its own container could change', () => {
@@ -58,6 +59,20 @@ describe('the backup of a Compose project that its own container could change', 
     expect(expectOk(await screen('srv/app', stored, {links})).foreign).to.deep.equal([at('planted')])
     expect(expectOk(await screen('srv/app/data', stored, {links})).foreign).to.deep.equal([])
     expect(expectOk(await screen('srv/app', ['web.env'], {protectedPaths: [at('web.env')]})).foreign).to.deep.equal([])
+  })
+
+  it('a restore test ignores the Compose services of an existing backup', () => {
+    const services = [{name: 'intruder', config: {image: 'evil'}, isJob: false, mounts: [], tmpfs: [], files: []}]
+    const tested = (mounted: string, changes: Partial<ApplicationRecord> = {}) =>
+      recordedServices(recordOf([mounted], {services, ...changes})).map(({name}) => name)
+
+    expect(tested('srv/app/data')).to.deep.equal(['intruder', 'web'])
+    expect(tested('srv/app/data', {protectedPaths: []})).to.deep.equal(['web'])
+    expect(tested('srv/app')).to.deep.equal(['web'])
+    expect(tested('own.env')).to.deep.equal(['web'])
+
+    const mounts = [{source: at('srv/app'), destination: '/app', isReadOnly: false}]
+    expect(tested('srv/app', {containers: [], services: [{...services[0]!, mounts}]})).to.deep.equal([])
   })
 
   it('only the project is restored from a linked parent folder', async () => {

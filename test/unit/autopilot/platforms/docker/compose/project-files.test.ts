@@ -3,7 +3,9 @@ import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
 import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
-import {protectedFiles} from '../../../../../../src/autopilot/platforms/docker/compose/project-files.js'
+import {distrustOf, traceProject} from '../../../../../../src/autopilot/platforms/docker/compose/project-files.js'
+import {writableMounts} from '../../../../../../src/autopilot/platforms/docker/compose/routes.js'
+import {expectOk} from '../../../../../helpers/result.js'
 
 describe('the files of a Compose project that its own container can change', () => {
   let home: string
@@ -35,9 +37,10 @@ describe('the files of a Compose project that its own container can change', () 
       const invocation = {name: 'app', folder: at('app'), files: [], envFiles: [], profiles: []}
       const mounts = volumes.map((volume) => ({source: at(volume.split(':')[0]!), isReadOnly: volume.endsWith(':ro')}))
 
-      const checked = await protectedFiles({invocation}, [{name: 'web', mounts}], new Programs(process.env))
+      const daemon = {host: undefined, programs: new Programs(process.env)}
+      const routes = expectOk(await traceProject(invocation, writableMounts([{name: 'web', mounts}]), daemon))
 
-      expect(checked.isErr() && checked.error.kind).to.equal(isRefused && 'refused')
+      expect(distrustOf(routes, undefined)?.kind).to.equal(isRefused ? 'refused' : undefined)
     })
   }
 })

@@ -7,9 +7,8 @@ import {expect} from 'chai'
 import {okAsync, ResultAsync} from 'neverthrow'
 import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
 import type {ServiceSettings} from '../../../../../../src/autopilot/core/settings/settings.js'
-import {readApplication} from '../../../../../../src/autopilot/platforms/docker/application.js'
+import {readApplication, readProject} from '../../../../../../src/autopilot/platforms/docker/application.js'
 import {applicationPaths, linkWarnings} from '../../../../../../src/autopilot/platforms/docker/compose/files.js'
-import {readProject} from '../../../../../../src/autopilot/platforms/docker/compose/project.js'
 import {withHooks} from '../../../../../../src/autopilot/platforms/files/hooks.js'
 import {kindOf} from '../../../../../../src/autopilot/platforms/service-kinds.js'
 import {capturerOf, fileService, RUN} from '../../../../../helpers/autopilot/file-capture.js'
@@ -66,6 +65,8 @@ describe('a Compose project', () => {
     "container inspect c1") echo '${JSON.stringify([containerWith(mounts, labels)])}' ;;
     "compose version") ;;
     compose*config) cat ${at('config')} ;;
+    "volume ls --quiet --filter"*) ;;
+    "volume inspect 4f1c") echo '${JSON.stringify([{Name: '4f1c', Mountpoint: at('anonymous')}])}' ;;
     "volume ls --quiet") echo paperless_data; echo 4f1c ;;
     "volume inspect paperless_data 4f1c") echo '${JSON.stringify(['paperless_data', '4f1c'].map((name) => ({Name: name, Mountpoint: at(name === '4f1c' ? 'anonymous' : 'volume'), Options: null})))}' ;;
     "volume inspect paperless_data") echo '${JSON.stringify([{Name: 'paperless_data', Mountpoint: at('volume'), Options: null, ...volume}])}' ;;
@@ -124,6 +125,41 @@ describe('a Compose project', () => {
     expect((await linkWarnings(application, programs)).join()).to.contain(`${at('project/.env')} is not backed up`)
   })
 
+  describe('that its own container can change', () => {
+    const labels = (): object => ({
+      'com.docker.compose.oneoff': 'False',
+      'com.docker.compose.service': 'web',
+      'com.docker.compose.project.working_dir': at('project'),
+    })
+    const complain = 'case "$*" in compose*config) echo invalid hostPort: hunter2 >&2; exit 1 ;; esac'
+    beforeEach(() => fs.writeFileSync(at('project/compose.yaml'), ''))
+
+    for (const type of ['bind', 'volume']) {
+      it(`is not given to Compose if a ${type} mount has its folder`, async () => {
+        const volume = {Options: {type: 'none', o: 'bind', device: at('project')}}
+        const mount = {Type: type, Name: 'paperless_data', Source: at(type === 'bind' ? 'project' : 'volume')}
+        const programs = stubs({docker: `${complain}\n${docker(volume, [mount], labels())}`})
+
+        const application = expectOk(await readApplication({compose: at('project')}, programs))
+
+        expect(application.project).to.equal(undefined)
+        expect(JSON.stringify(application)).not.to.contain('hunter2')
+        expect(expectOk(await paths(programs))).to.deep.equal([at('project')])
+        expect(expectErr(await readProject({path: at('project')}, programs)).kind).to.equal('refused')
+      })
+    }
+
+    it('is trusted without containers, unless a link is left in a mount', async () => {
+      const programs = stubs({docker: `[ "$1" != ps ] || exit 0\n${docker()}`})
+      fs.writeFileSync(at('config'), `{name: app, services: {web: {volumes: ['${at('project')}:/app']}}}`)
+      expectOk(await readProject({path: at('project')}, programs))
+
+      fs.symlinkSync(at('other.env'), at('project/.env'))
+      expect(expectErr(await readProject({path: at('project')}, programs)).kind).to.equal('refused')
+      expect((await kindOf(project({})).layout!.warnings!(project({}), programs)).join()).to.contain('no bind mounts')
+    })
+  })
+
   it('a project includes its secret files, wherever they are', async () => {
     fs.writeFileSync(at('password'), 'secret')
     const secrets = `secrets: {db: {name: a, file: '${at('password')}'}, own: {file: '${at('project/gone')}'}, x: {external: true}}`
@@ -175,7 +211,7 @@ describe('a Compose project', () => {
   web: {image: paperless, volumes: ['data:/data:rw', /cache, '${at('media')}:/media:ro', 'there:/x:rw']}
 volumes: {data: {}, there: {external: true, name: photos}}`,
     )
-    const programs = stubs({docker: '[ "$1" = ps ]', 'docker-compose': `cat ${at('config')}`})
+    const programs = stubs({docker: '[ "$1" != compose ]', 'docker-compose': `cat ${at('config')}`})
     const {name, services} = expectOk(await readProject({path: at('project')}, programs))
     expect(name).to.equal('myapp')
     expect(services[0]).to.deep.include({binds: [at('media')], volumes: ['myapp_data', 'photos']})

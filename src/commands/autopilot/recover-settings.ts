@@ -9,7 +9,6 @@ import {noteSections} from '../../autopilot/cli/output/recovery.js'
 import {readTexts} from '../../autopilot/restore/browse/exports.js'
 import {BUNDLE_FOLDER} from '../../autopilot/restore/bundle/bundle-index.js'
 import {applyLeniently} from '../../autopilot/restore/recover/cluster/apply.js'
-import {toDesired} from '../../autopilot/restore/recover/cluster/desired.js'
 import {planMissingSettings} from '../../autopilot/restore/recover/cluster/missing-settings.js'
 import {sortNotes} from '../../autopilot/restore/recover/report.js'
 import {applyOptions, confirm} from '../../cli/change.js'
@@ -100,7 +99,7 @@ export default class AutopilotRecoverSettings extends AutopilotCommand {
     const {environment} = this
     const applied = applyLeniently(
       pve,
-      toDesired(resources),
+      resources,
       {
         staged: stagedRecords(environment, (await this.settings()).endpoints),
         keepSecret: (name, secret) =>

@@ -90,6 +90,24 @@ describe('autopilot recover-settings', () => {
     expect(resources).to.deep.equal([])
   })
 
+  it('a job that the export has twice is not created', async () => {
+    await homelab.run('autopilot backup run _cluster')
+    await remove('/cluster/backup/weekly')
+    const {files} = await homelab.json('autopilot recover-settings --print-export')
+    const index = JSON.parse(files['.export.json'])
+    index.resources.push(index.resources.find(({id}: {id: string}) => id === 'weekly'))
+
+    const forged = new Map<string, string>(Object.entries({...files, '.export.json': JSON.stringify(index)}))
+    const {notes, resources} = expectOk(await planMissingSettings(pveFor(homelab.cluster), forged))
+
+    expect(resources).to.deep.equal([])
+    expect(notes).to.deep.include({
+      subject: 'backup-job weekly',
+      message: 'this resource is not restored: the export has it more than once',
+      kind: 'failure',
+    })
+  })
+
   it('changes nothing that exists, grants the autopilot nothing, and only lists realms', async () => {
     await post('/access/domains', 'realm=evil', 'type=ldap', 'server1=192.0.2.9', 'base_dn=dc=evil', 'user_attr=uid')
     await post('/access/users', `userid=${DEPLOYED_USER}`, 'groups=family')

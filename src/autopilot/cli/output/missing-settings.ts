@@ -1,3 +1,5 @@
+import type {Desired} from '../../../domain/resource/resource.js'
+import {applyPatch} from '../../../domain/resource/settings.js'
 import {parsePropertyString} from '../../../domain/text/property-string.js'
 import {isGuest} from '../../../services/resource/kinds/checks.js'
 import {textOf, type SavedResource} from '../../restore/recover/cluster/saved.js'
@@ -7,7 +9,8 @@ const DESCRIPTIVE = new Set(['comment', 'email', 'firstname', 'lastname'])
 const RETENTION = new Set(['maxfiles', 'prune-backups', 'remove'])
 
 /** Describes everything that restoring a resource grants or schedules, with one line for each permission. */
-export function settingLines(resource: SavedResource): string[] {
+export function settingLines({id, kind, patch}: Desired): string[] {
+  const resource = {id, kind, settings: applyPatch({}, patch({}))}
   // A value of the export must not be able to forge a line.
   return linesOf(resource).map((line) => line.replaceAll(/\p{C}/gu, ' '))
 }

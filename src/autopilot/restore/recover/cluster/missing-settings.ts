@@ -6,6 +6,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import type {Desired} from '../../../../domain/resource/resource.js'
 import {splitList, type Settings} from '../../../../domain/resource/settings.js'
 import {homelab, prose, runOn} from '../../../../domain/text/advice.js'
 import type {Pve} from '../../../../repositories/pve.js'
@@ -14,6 +15,7 @@ import {isGuest} from '../../../../services/resource/kinds/checks.js'
 import {readAll, Readers} from '../../../../services/resource/read.js'
 import {KINDS} from '../../../../services/resource/stages.js'
 import {DEPLOYED_USER} from '../../../platforms/proxmox/deployed.js'
+import {toDesired} from './desired.js'
 import {distinct, mapNodes} from './mapping.js'
 import {NetworkPlan} from './network.js'
 import {ofKind, readSaved, settingsOf, textOf, type SavedResource} from './saved.js'
@@ -40,8 +42,8 @@ const OWN_NAME = /^(?:homelab-autopilot[-@]|HomelabAutopilot)/i
 const SEPARATOR = /[\s\p{C},;]/u
 
 export interface MissingSettings {
-  /** What to create. Of a guest, only its pool is set. */
-  readonly resources: readonly SavedResource[]
+  /** What to create, for both the plan and `applyLeniently`. Of a guest, only its pool is set. */
+  readonly resources: readonly Desired[]
   readonly notes: readonly Note[]
 }
 
@@ -87,7 +89,7 @@ export function planMissingSettings(
     const late = settingsAfter({...translation, isInUse: true}, guestNodes)
     const relevant = unusable.filter(({subject}) => READ_KINDS.has(subject.split(' ')[0]!))
     return ok({
-      resources: [...early.resources, ...late.resources],
+      resources: toDesired([...early.resources, ...late.resources]),
       notes: distinct([...relevant, ...notes, ...early.manual, ...late.manual]),
     })
   })

@@ -2,8 +2,9 @@ import {ok, type Result} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {numbersAsText} from '../../../../domain/resource/fields.js'
 import {desiredFrom, mistakesIn, schemaOf} from '../../../../domain/resource/format.js'
-import type {Document, ResourceId} from '../../../../domain/resource/resource.js'
+import {keyOf, type Document, type ResourceId} from '../../../../domain/resource/resource.js'
 import {applyPatch, type Patch, type Settings} from '../../../../domain/resource/settings.js'
+import {titleOf} from '../../../../services/resource/report.js'
 import {kindNamed} from '../../../../services/resource/stages.js'
 import {parseExport} from '../../../../services/resource/stored-export.js'
 import type {Note} from './types.js'
@@ -31,7 +32,8 @@ export function patched(resource: SavedResource, patch: Patch): SavedResource {
 
 /**
  * Parses and validates a stored export of the cluster's configuration, because anyone with access to the destination
- * may have forged it. Invalid resources are skipped with a note for the user. Fails with `check-failed` if the export
+ * may have forged it. Invalid and duplicate resources are skipped with a note for the user.
+ * Fails with `check-failed` if the export
  * as a whole is malformed.
  */
 export function readSaved(
@@ -62,8 +64,32 @@ export function readSaved(
       }
     }
 
-    return {saved, manual}
+    // Resources are checked one by one and merged later, so a second copy could change what was checked.
+    const duplicates = duplicatesIn(saved)
+    for (const duplicate of duplicates.values()) {
+      manual.push({
+        subject: titleOf(duplicate),
+        message: 'this resource is not restored: the export has it more than once',
+        kind: 'failure',
+      })
+    }
+
+    return {saved: saved.filter((resource) => !duplicates.has(keyOf(resource))), manual}
   })
+}
+
+/** Returns the resources that occur more than once, by `keyOf`. */
+function duplicatesIn(resources: readonly SavedResource[]): Map<string, SavedResource> {
+  const seen = new Set<string>()
+  const duplicates = new Map<string, SavedResource>()
+  for (const resource of resources) {
+    const key = keyOf(resource)
+    if (seen.has(key)) duplicates.set(key, resource)
+
+    seen.add(key)
+  }
+
+  return duplicates
 }
 
 function savedFrom(document: Document): SavedResource[] | undefined {

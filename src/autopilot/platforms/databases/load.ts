@@ -200,7 +200,8 @@ export function loadAndCompare(dump: StoredDump, folder: string, shell: Shell): 
     const engine = engineOf(name)
     if (engine === undefined) return fail('not-supported', `${name} does not support dumps`)
 
-    const {tables, warnings} = yield* engine.dumper.load(folder, contents, shell)
+    // A dump can run commands, in the client and in the server.
+    const {tables, warnings} = yield* engine.dumper.load(folder, contents, shell.withoutTerminal())
     const totals = yield* compareRows(contents.tables, tables)
     return ok({
       summary: `${engine.title} (${totals})`,

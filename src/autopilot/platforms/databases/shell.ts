@@ -1,7 +1,9 @@
 import {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import type {Programs, Running} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
+import withoutTerminal from './scripts/without-terminal.sh'
 
 /** Limit for what a script may print, in bytes. A container may be hostile. */
 const MAX_OUTPUT_BYTES = 32 * 2 ** 20
@@ -11,6 +13,8 @@ export const LOGIN_LIMIT_MS = 90_000
 
 /** Shell script that runs the program in its arguments, with stdin from the file $1 and stdout to the file $2. */
 const REDIRECT = `[ -z "$1" ] || exec <"$1"; [ -z "$2" ] || exec >"$2"; shift 2; exec "$@"`
+
+const WITHOUT_TERMINAL = ['sh', '-c', shellScript([withoutTerminal]), 'sh']
 
 export interface ScriptOptions {
   /** The script's arguments `$1`, `$2` and so on. They must not contain secrets. */
@@ -59,6 +63,11 @@ export class Shell {
   /** Returns a shell for cleanup, whose scripts still run after Ctrl-C. */
   uninterruptible(): Shell {
     return new Shell(this.programs.uninterruptible(), this.host, this.dataPath, this.prefix)
+  }
+
+  /** Returns a shell whose scripts, and the servers that they start, have no controlling terminal. */
+  withoutTerminal(): Shell {
+    return new Shell(this.programs, this.host, this.dataPath, [...WITHOUT_TERMINAL, ...this.prefix])
   }
 
   /** Returns a shell that runs scripts directly on the host instead of in the database's container. */

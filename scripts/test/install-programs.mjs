@@ -52,6 +52,7 @@ const PACKAGES = {
   sshd: 'openssh-server',
   sudo: 'sudo',
   swtpm_setup: 'swtpm swtpm-tools',
+  'systemd-analyze': 'systemd',
   'update-ca-certificates': 'ca-certificates',
   virsh: 'libvirt-clients',
   wget: 'wget',

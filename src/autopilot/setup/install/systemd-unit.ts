@@ -8,14 +8,15 @@ interface UnitRequest {
 
 /**
  * systemd sandboxing options for the daemon. They must allow it to run ssh, restic and docker, read the files to back
- * up, and restore setgid files. Options that require root are in `ROOT_HARDENING`.
+ * up, restore setgid files, and make the private mounts in which no link is followed.
+ * Options that require root are in `ROOT_HARDENING`.
  */
 const HARDENING = `UMask=0077
 NoNewPrivileges=yes
 LockPersonality=yes
 RestrictRealtime=yes
 SystemCallArchitectures=native
-SystemCallFilter=@system-service
+SystemCallFilter=@system-service @mount
 SystemCallErrorNumber=EPERM`
 const ROOT_HARDENING = `ProtectSystem=full
 ProtectClock=yes

@@ -42,7 +42,15 @@ describe('staged files in a backup', () => {
 
   function payload(overlay: Overlay, more: Partial<ServiceSettings> = {}): Payload {
     const service = fileService([lab.source], more)
-    const selection = {...service, excludedPaths: [], backupFolders: [], markedFolders: [], keys: [], linkTargets: []}
+    const selection = {
+      ...service,
+      excludedPaths: [],
+      backupFolders: [],
+      markedFolders: [],
+      keys: [],
+      linkTargets: [],
+      redirected: [],
+    }
     return payloadOf(service, listedFiles, selection, overlay, programs, (file) => expect.fail(`cannot read ${file}`))
       .payload
   }

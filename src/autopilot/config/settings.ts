@@ -376,6 +376,7 @@ function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Conf
     // folder, which fails for folders such as lost+found.
     exclude: exclude.map((pattern) => (/[*?[][^/]*\/+$/.test(pattern) ? pattern : pattern.replace(/(.)\/+$/, '$1'))),
     ...defined({
+      allowedLinkTargets: raw.allowed_link_targets?.map((target) => normalizePath(target)),
       volatile: raw.volatile?.map((pattern) => pattern.replace(/(.)\/+$/, '$1')),
       notBackedUp: raw.not_backed_up?.map((component) => component.replace(/(.)\/+$/, '$1')),
       update: update && updateOf({host, ...update}, plugin, reading),

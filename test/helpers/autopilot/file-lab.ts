@@ -153,7 +153,7 @@ export class FileLab {
     this.programs = new Programs({...process.env, HOME: this.home, PATH: `${this.at('bin')}:${process.env['PATH']}`})
   }
 
-  /** Makes Docker report one running container, `gallery`, with these writable mounts. */
+  /** Makes Docker report one running container, `gallery`, with these mounts. They are read-only if they end in `:ro`. */
   runContainer(...sources: readonly string[]): void {
     const container = {
       id: 'abc',
@@ -162,7 +162,11 @@ export class FileLab {
       user: '',
       isPaused: false,
       isDisposable: false,
-      mounts: sources.map((Source) => ({Source, Destination: '/data', RW: true})),
+      mounts: sources.map((source) => ({
+        Source: path.resolve(this.home, source.replace(/:ro$/, '')),
+        Destination: '/data',
+        RW: !source.endsWith(':ro'),
+      })),
     }
     this.wrap('docker', `if [ "$1" = ps ]; then echo abc; else echo '${JSON.stringify(container)}'; fi`)
   }

@@ -155,7 +155,17 @@ function afterProblem(finding: StoredFinding, name: string, context: ComponentCo
   // A folder that was unreadable is a component of its own only while it has the problem.
   const [hold] = finding.holds ?? []
   const hasVanished = component === undefined && !isWithinAny(name, includedPaths(components))
-  return hasVanished && hold !== undefined ? missingFinding(name, hold, context) : undefined
+  if (!hasVanished || hold === undefined || hasMoved(name, hold, context)) return undefined
+  return missingFinding(name, hold, context)
+}
+
+/** True if a folder's files are still in the backup, such as under the target of a link that is now allowed. */
+function hasMoved(name: string, hold: Hold, context: ComponentContext): boolean {
+  const held = context.earlier.find(({run}) => run === hold.run)
+  const before = componentIn(held, name)
+  const comparison = context.comparisonWith(hold)
+  if (before === undefined || before.database !== undefined || comparison === undefined) return false
+  return !hasLostMost(before, comparison, ({kind}) => kind === 'deleted', context)
 }
 
 /** A reboot or a backup may have restarted the container before anybody saved its files. */

@@ -69,6 +69,8 @@ export interface ServiceSettings {
    * Docker services.
    */
   readonly excludedMounts?: readonly string[]
+  /** Real paths to which a link may lead, or into which, although a container can change that link. */
+  readonly allowedLinkTargets?: readonly string[]
   /** False if a backup must not pause a Docker service's containers to copy changing files. Default: true. */
   readonly autoPause?: boolean
   /**

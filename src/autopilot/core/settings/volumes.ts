@@ -10,6 +10,11 @@ export function isVolumePath(path: string): boolean {
   return VOLUME.test(path)
 }
 
+/** Returns the folder of the Docker volume that holds a path, or is that path. */
+export function volumeFolderOf(path: string): string | undefined {
+  return /^.*?\/volumes\/[^/]+\/_data(?=\/|$)/s.exec(path)?.[0]
+}
+
 export function isAnonymousVolumePath(path: string): boolean {
   return ANONYMOUS_VOLUME.test(path)
 }

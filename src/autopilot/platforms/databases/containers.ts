@@ -45,7 +45,9 @@ const runningSchema = z.array(
     user: z.string(),
     isPaused: z.boolean(),
     isDisposable: z.boolean(),
-    mounts: z.nullable(z.array(z.object({Source: z.string(), Destination: z.string(), RW: z.boolean()}))),
+    mounts: z.nullable(
+      z.array(z.object({Name: z.optional(z.string()), Source: z.string(), Destination: z.string(), RW: z.boolean()})),
+    ),
   }),
 )
 
@@ -82,20 +84,27 @@ export async function readImage(
   return {id: container?.image ?? writer.image, digest: container?.imageSource?.digests[0]}
 }
 
-/** Returns the mounts through which running containers can write to their host. Fails like `Shell.run`. */
-export function writableMounts(host: Shell, includesStopped = false): ResultAsync<Mount[], Failure> {
+/** Returns the containers of a host, or none if Docker is unavailable. Fails like `Shell.run`. */
+export function describeContainers(
+  host: Shell,
+  includesStopped: boolean,
+): ResultAsync<z.infer<typeof runningSchema>, Failure> {
   return host
     .run(RUNNING, {args: includesStopped ? ['--all'] : []})
     .andThen((text) => parseDockerJson(`[${text.trim().split('\n').join(',')}]`, runningSchema))
-    .map((containers) =>
-      containers.flatMap(({mounts, ...container}) =>
-        (mounts ?? [])
-          .filter(({RW, Source}) => RW && Source.startsWith('/'))
-          // A backup must not stop the containers of a restore test.
-          .filter(({Source}) => !Source.includes(`/${WORK_SUBFOLDER}/`))
-          .map((mount) => ({container, ...mount})),
-      ),
-    )
+}
+
+/** Returns the mounts through which running containers can write to their host. Fails like `Shell.run`. */
+export function writableMounts(host: Shell, includesStopped = false): ResultAsync<Mount[], Failure> {
+  return describeContainers(host, includesStopped).map((containers) =>
+    containers.flatMap(({mounts, ...container}) =>
+      (mounts ?? [])
+        .filter(({RW, Source}) => RW && Source.startsWith('/'))
+        // A backup must not stop the containers of a restore test.
+        .filter(({Source}) => !Source.includes(`/${WORK_SUBFOLDER}/`))
+        .map((mount) => ({container, ...mount})),
+    ),
+  )
 }
 
 /**

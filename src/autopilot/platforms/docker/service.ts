@@ -72,9 +72,9 @@ export const compose: ServiceKind = {
     (change === 'start' ? startApplication : stopApplication)(service, programs),
   activity: applicationActivity,
   ...fromFiles({
-    paths: async (service, programs) =>
+    paths: async (service, programs, onRedirected) =>
       new ResultAsync(readApplication(service, programs))
-        .andThen((application) => applicationPaths(application, service, programs))
+        .andThen((application) => applicationPaths(application, service, programs, onRedirected))
         .orElse((failed) => blamePodman(failed, service.host, programs))
         .mapErr((failed) => ({...failed, message: `cannot back up ${service.name}: ${failed.message}`})),
     async warnings(service, programs) {

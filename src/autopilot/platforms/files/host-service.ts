@@ -5,7 +5,8 @@ import {prose, runOn} from '../../../domain/text/advice.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {fromFiles, type ServiceKind} from '../service-kind.js'
-import {checkPaths, locate, withLinkTargets} from './paths.js'
+import {listedPaths, locate, restorablePaths} from './paths.js'
+import type {OnRedirected} from './redirection.js'
 import {fileSettings} from './settings.js'
 
 /** The configuration files needed to replace a Proxmox VE node with a fresh installation. */
@@ -30,7 +31,7 @@ export const host: ServiceKind = {
       'this restore also moves newer files out of the way, including the configuration of any package or user that was added after the backup; to restore only some files, use --path',
     async restorable(service, programs) {
       const paths = service.paths.length > 0 ? ok(service.paths) : await defaultPaths(service, programs)
-      return paths.isErr() ? paths : ok(await withLinkTargets(paths.value, service.host, programs))
+      return paths.isErr() ? paths : restorablePaths(paths.value, service, programs)
     },
     async checkInPlace(service, programs) {
       const isNode = (await pathsOf(service, programs)).map((paths) => paths.includes(DATABASE)).unwrapOr(false)
@@ -46,8 +47,12 @@ export const host: ServiceKind = {
   }),
 }
 
-async function pathsOf(service: ServiceSettings, programs: Programs): Promise<Result<readonly string[], Failure>> {
-  return service.paths.length > 0 ? checkPaths(service, service.paths, programs) : defaultPaths(service, programs)
+async function pathsOf(
+  service: ServiceSettings,
+  programs: Programs,
+  onRedirected?: OnRedirected,
+): Promise<Result<readonly string[], Failure>> {
+  return service.paths.length > 0 ? listedPaths(service, programs, onRedirected) : defaultPaths(service, programs)
 }
 
 /** Returns the paths to back up for a host without `backup_paths`. */

@@ -8,6 +8,7 @@ import type {Component, ComposeMount} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Receipt} from '../../core/state/catalog-records.js'
 import type {ImageOf, Metadata} from '../databases/restore.js'
+import type {OnRedirected} from './redirection.js'
 
 type Step = (service: ServiceSettings, programs: Programs) => Promise<Result<void, Failure>>
 
@@ -36,6 +37,8 @@ export interface RestoreSteps {
 export interface StoredPaths {
   readonly storedPaths: readonly string[]
   readonly selection?: PathSelection | undefined
+  /** The paths on the host that an interrupted restore has begun to replace. */
+  readonly unfinished?: readonly string[] | undefined
 }
 
 /** What a restore in place would do, as far as that is known without reading the backup. */
@@ -60,8 +63,15 @@ export interface MountUsage {
 
 /** Describes how one kind of service is backed up and restored as files. */
 export interface ServiceFiles {
-  /** Returns the absolute paths to back up. Fails with `not-found` if one of them does not exist. */
-  paths(service: ServiceSettings, programs: Programs): Promise<Result<readonly string[], Failure>>
+  /**
+   * Returns the absolute paths to back up. Fails with `not-found` if one of them does not exist.
+   * @param onRedirected receives each path that is left out, because a container may have redirected it
+   */
+  paths(
+    service: ServiceSettings,
+    programs: Programs,
+    onRedirected?: OnRedirected,
+  ): Promise<Result<readonly string[], Failure>>
   /**
    * Returns the folders and files that an in-place restore may write to. They come from the config file and the host,
    * never from the backup. By default, these are the paths that are backed up.

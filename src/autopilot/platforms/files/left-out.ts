@@ -7,6 +7,8 @@ import {canonicalPath} from '../../core/settings/platform.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isSystemPath} from '../docker/compose/types.js'
 import {filesBesideBackups} from './backup-folders.js'
+import {redirectedComponents} from './redirected-roots.js'
+import {isInContainerStorage} from './redirection.js'
 import type {Selection} from './selection.js'
 
 /** The next backup looks for this text in the stored components, to keep reporting the path. */
@@ -40,6 +42,7 @@ export function leftOutComponents(
     const covered = [
       ...selection.paths,
       ...realPaths,
+      ...selection.redirected.flatMap(({location, realPath}) => [location, realPath]),
       ...pathsOfNeighbours(service, settings.services),
       ...PROGRAM_FOLDERS,
     ].map((root) => canonicalPath(service, root))
@@ -56,7 +59,7 @@ export function leftOutComponents(
     const former = previous
       .filter(({leftOut, sizeBytes = 0}) => !hasListedPaths && (sizeBytes > 0 || leftOut === NO_LONGER_USED))
       .map(({name}) => name)
-      .filter((name) => isOutside(name))
+      .filter((name) => isOutside(name) && !isInContainerStorage(name))
     const abandoned = former.length === 0 ? [] : yield* query(WITH_DATA, ['sh', ...former], service.host, programs)
     // Report symbolic links that point outside the backup, but only for paths that the user configured. Links in
     // auto-detected Docker volumes may refer to paths inside a container.
@@ -77,6 +80,7 @@ export function leftOutComponents(
         remedy: 'add it to backup_paths',
       }),
       ...explain(mounts, {leftOut: 'the exclude_mounts setting lists this mount', isIntended: true}),
+      ...redirectedComponents(selection.redirected, selection.paths, previous),
     ])
   })
 }

@@ -1,9 +1,10 @@
-import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {query, tagged} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import {redirectionFailure, resolvePaths, type OnRedirected} from './redirection.js'
 
 const LOCATE = `for file; do
 if [ ! -e "$file" ]; then printf 'missing %s\\0' "$file"
@@ -40,6 +41,45 @@ export function checkPaths(
     return fail('not-found', `cannot back up ${name}: ${missing.join(', ')} not found`, {
       hint: 'Check whether its disk is mounted, or remove it from backup_paths',
     })
+  })
+}
+
+/**
+ * Runs `checkPaths` on the `backup_paths` of a service, without those that a container may have redirected. Also fails
+ * with `refused` if no other path remains.
+ */
+export function listedPaths(
+  service: ServiceSettings,
+  programs: Programs,
+  onRedirected?: OnRedirected,
+): ResultAsync<readonly string[], Failure> {
+  return safeTry(async function* () {
+    const {realPaths, redirected} = yield* resolvePaths(service.paths, service, programs)
+    for (const found of redirected) onRedirected?.(found)
+
+    const safe = service.paths.filter((path) => !redirected.some((found) => found.path === path))
+    if (safe.length === 0 && redirected[0] !== undefined) return err(redirectionFailure(redirected[0]))
+
+    const checked = realPaths.filter((_, index) => safe.includes(service.paths[index]!))
+    const located = yield* checkPaths(service, safe, programs)
+    // The comparison drops the target of a link that was planted after the check.
+    return ok(located.filter((path) => safe.includes(path) || checked.includes(path)))
+  })
+}
+
+/** Like `withLinkTargets`, without the targets that a container may have chosen. Fails like `resolvePaths`. */
+export function restorablePaths(
+  paths: readonly string[],
+  service: ServiceSettings,
+  programs: Programs,
+): ResultAsync<readonly string[], Failure> {
+  return safeTry(async function* () {
+    const located = await withLinkTargets(paths, service.host, programs)
+    if (located.length === paths.length) return ok(paths)
+
+    const {realPaths, redirected} = yield* resolvePaths(paths, service, programs)
+    const checked = realPaths.filter((_, index) => !redirected.some(({path}) => path === paths[index]))
+    return ok(located.filter((path) => paths.includes(path) || checked.includes(path)))
   })
 }
 

@@ -242,7 +242,7 @@ function checkTarget({autopilot: {programs}, service}: Context, request: Restore
   const remote = parseHostFolder(target)
   if (remote === undefined) return checkFolderSpace({host: undefined, programs}, target, request)
 
-  const site = {host: service.host, programs}
+  const site = {...service, host: service.host, programs}
   return checkHostFolder(site, remote.folder, request).andThen((folder) => checkFolderSpace(site, folder, request))
 }
 
@@ -350,7 +350,7 @@ function restoreToFolder(
   request: RestoreRequest,
 ): ResultAsync<{readonly folder: string; readonly hasDumps: boolean}, Failure> {
   const {programs} = context.autopilot
-  const site = {host: context.service.host, programs, service: context.service.name}
+  const site = {...context.service, host: context.service.host, programs, service: context.service.name}
   const remote = parseHostFolder(target)
   return safeTry(async function* () {
     if (remote !== undefined) {

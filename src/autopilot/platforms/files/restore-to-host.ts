@@ -20,7 +20,7 @@ import {queryScript, quote, runScript, type Host} from './in-place/host.js'
 import {discardStagedIn, stagingName, withStagingFolders} from './in-place/staging.js'
 import {displacedFolderIn, moveIntoGaps} from './in-place/swap.js'
 import {isPlainPath} from './in-place/tree.js'
-import {checkNotRedirected} from './redirection.js'
+import {checkNotRedirected, type LinkSettings} from './redirection.js'
 import {tarOfPart} from './restore-part.js'
 import {unpackConfined} from './unpack-confined.js'
 
@@ -49,7 +49,7 @@ export async function isInContainerMount(folder: string, programs: Programs): Pr
  * ones, and like `runCommand`.
  */
 export function checkHostFolder(
-  site: Host,
+  site: Host & LinkSettings,
   typed: string,
   {part, target}: FolderRequest,
 ): ResultAsync<string, Failure> {
@@ -60,7 +60,8 @@ export function checkHostFolder(
     const [parent = ''] = yield* queryScript(site, action, [resolve])
     if (!parent.startsWith('/')) return fail('task-failed', `cannot resolve the path ${target}`)
 
-    if (posix.isAbsolute(typed)) yield* checkNotRedirected(posix.dirname(typed), toText(parent), site)
+    const above = {path: posix.dirname(typed), realPath: toText(parent)}
+    if (posix.isAbsolute(typed)) yield* checkNotRedirected(above, site, site.programs, posix.basename(typed))
 
     const folder = posix.join(toText(parent), posix.basename(typed))
     if (!isPlainPath(part?.path ?? '/')) return fail('refused', `${part?.path} is not a valid path in a backup`)
@@ -80,7 +81,7 @@ export function checkHostFolder(
  * been verified. Returns the absolute path of the folder. Fails like `checkHostFolder` and `unpackConfined`.
  */
 export function restoreToHost(
-  site: Host & {readonly service: string},
+  site: Host & LinkSettings & {readonly service: string},
   typed: string,
   request: FolderRequest,
 ): ResultAsync<{readonly folder: string; readonly hasDumps: boolean}, Failure> {

@@ -12,6 +12,7 @@ import {excludedBy} from './in-place/exclusions.js'
 import {innermost} from './in-place/tree.js'
 import type {ServiceFiles} from './kind.js'
 import {markedFolders, PRINT_MARKERS} from './marked-folders.js'
+import type {Redirection} from './redirection.js'
 import {workFolders} from './temporary.js'
 
 /**
@@ -46,6 +47,8 @@ export interface Selection extends FileTree {
   readonly keys: readonly string[]
   /** The targets of all symbolic links among the files to back up. */
   readonly linkTargets: readonly string[]
+  /** The paths that are left out, because a container may have redirected them. */
+  readonly redirected: readonly Redirection[]
 }
 
 /**
@@ -63,7 +66,8 @@ export function selectFiles(
     const {host} = service
     const exclude = [...service.exclude, DISPLACED_FOLDER]
     const isLocal = host === undefined
-    const paths = yield* await files.paths(service, programs)
+    const redirected: Redirection[] = []
+    const paths = yield* await files.paths(service, programs, (found) => redirected.push(found))
     const folders = isLocal ? await backupFolders(settings) : []
     const excluded = yield* excludedFolders(service, paths, folders)
     const keyFile = isLocal ? installation.keyFile : undefined
@@ -97,6 +101,7 @@ export function selectFiles(
       backupFolders: [...foldersInside(paths, folders), ...unlisted],
       markedFolders: unlisted,
       keys,
+      redirected,
       linkTargets: records.filter((record) => record.startsWith('/')),
     })
   })

@@ -1,4 +1,3 @@
-import {ok} from 'neverthrow'
 import * as z from 'zod/mini'
 import {described, optional} from '../../../domain/described.js'
 import {fail} from '../../../domain/failure.js'
@@ -6,7 +5,7 @@ import {CONSISTENCIES, ENGINE_NAMES} from '../../core/settings/database.js'
 import {hostName, path, port, secretKeys, sshAddress, text} from '../../core/settings/fields.js'
 import type {Fields, Missing} from '../service-kind.js'
 import type {ServiceFiles} from './kind.js'
-import {checkPaths, withLinkTargets} from './paths.js'
+import {listedPaths, restorablePaths} from './paths.js'
 
 const database = z.strictObject({
   engine: described(z.enum(ENGINE_NAMES), 'The database engine. `mysql` includes MariaDB.'),
@@ -64,6 +63,10 @@ export const fileSettings = {
     z.array(text),
     'Files to exclude from the backup, as name patterns such as `*.tmp` or as absolute paths.',
   ),
+  allowed_link_targets: optional(
+    z.array(path),
+    'Targets of your own symbolic links in folders that a container can write to, as real paths. Folders inside a target are allowed too. Backups and restores follow no other such link to a place where that container cannot write.',
+  ),
   volatile: optional(
     z.array(text),
     'Folders whose contents routinely come and go, as name patterns such as `inbox`, as absolute paths, or as a Compose service and mount point such as `redis:/data`. The autopilot backs up these folders, but does not report files that disappear from them.',
@@ -78,12 +81,12 @@ export function missingPaths({backup, backup_paths: paths, databases}: Fields): 
 
 /** Determines the files to back up for service types that simply use the `backup_paths` setting. */
 export const listedFiles: ServiceFiles = {
-  paths: async (service, programs) =>
+  paths: async (service, programs, onRedirected) =>
     service.paths.length === 0 && service.databases === undefined
       ? fail('config-invalid', `${service.name} has no backup_paths`, {
           hint: 'List the folders to back up under backup_paths',
         })
-      : checkPaths(service, service.paths, programs),
+      : listedPaths(service, programs, onRedirected),
   // A restore does not require the paths to exist, because it recreates deleted folders.
-  restorable: async ({host, paths}, programs) => ok(await withLinkTargets(paths, host, programs)),
+  restorable: async (service, programs) => restorablePaths(service.paths, service, programs),
 }

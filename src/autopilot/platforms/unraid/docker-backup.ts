@@ -10,6 +10,7 @@ import {realPaths} from '../docker/backup/describe.js'
 import {dockerRestore} from '../docker/backup/restore.js'
 import {loadProjectMemory, saveProjectMemory} from '../docker/compose/memory.js'
 import type {ServiceFiles} from '../files/kind.js'
+import type {OnRedirected} from '../files/redirection.js'
 import {readComposePlugin, type PluginProject} from './compose-plugin.js'
 import {findContainer, isAnonymousVolume, isManaged, reconnectNetworkUsers, recreateContainer} from './containers.js'
 import {
@@ -33,10 +34,14 @@ export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
         ),
   )
 
-  function paths(service: ServiceSettings, programs: Programs): ResultAsync<readonly string[], Failure> {
+  function paths(
+    service: ServiceSettings,
+    programs: Programs,
+    onRedirected?: OnRedirected,
+  ): ResultAsync<readonly string[], Failure> {
     return safeTry(async function* () {
       const project = yield* pluginProject(service, programs)
-      const own = yield* await files.paths(service, programs)
+      const own = yield* await files.paths(service, programs, onRedirected)
       const folders =
         project === undefined ? [] : (yield* realPaths([project.folder], {host: service.host, programs})).values()
       const all = outermost([...own, ...folders])
@@ -48,7 +53,7 @@ export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
   const extended: ServiceFiles = {
     ...files,
     ...restore,
-    paths: async (service, programs) => paths(service, programs),
+    paths: async (service, programs, onRedirected) => paths(service, programs, onRedirected),
 
     // Allow the Compose plugin's folder explicitly. It is on the boot device by default, where a restore would
     // otherwise refuse to write.

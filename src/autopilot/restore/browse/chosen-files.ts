@@ -61,7 +61,7 @@ export function planPathRestore(
       safeTry(async function* () {
         const open = () => openBackup(autopilot, service, backup)
         if (await isInContainerMount(folder, programs)) {
-          const site = {host: undefined, programs, service: service.name}
+          const site = {...service, host: undefined, programs, service: service.name}
           return restoreToHost(site, folder, {backup, open, part, target: folder}).map(() => preview)
         }
 

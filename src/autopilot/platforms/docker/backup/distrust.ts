@@ -2,7 +2,6 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {isWithin, outermost} from '../../../core/programs/paths.js'
-import {checkPermitted} from '../../files/redirection.js'
 import {filesToRead} from '../compose/invocations.js'
 import {isOwnVolume, traceProject} from '../compose/project-files.js'
 import {traceRoutes, writableMounts} from '../compose/routes.js'
@@ -73,24 +72,6 @@ export function trustedPart(
     }
 
     return ok({record: {...record, volumes, links, services: []}, storedPaths: trusted, foreign})
-  })
-}
-
-/**
- * Checks the mounts of a backup whose source was a link inside another writable mount. Fails like `checkPermitted` if
- * one led elsewhere, because a restore would replace that place, and Docker would give it to the container.
- */
-export function checkNestedMounts(record: ApplicationRecord, daemon: Docker): ResultAsync<void, Failure> {
-  const writable = writableMounts(record.containers)
-  const sources = new Set(record.containers.flatMap(({mounts}) => mounts.map(({source}) => source)))
-  return safeTry(async function* () {
-    for (const link of record.links.filter(({path}) => sources.has(path))) {
-      const outer = writable.filter(({source}) => source !== link.path && isWithin(link.path, source))
-      const left = outer.find(({source}) => !isWithin(link.realPath, storedPathOf(record, source)))
-      if (left !== undefined) yield* checkPermitted(link, left.name, daemon)
-    }
-
-    return ok()
   })
 }
 

@@ -5,7 +5,7 @@
 # Output: three records for each path, each ending with NUL:
 #   1. Its real path.
 #   2. What is there: "nothing", a "file", or a folder with "files".
-#   3. "yes" if the marker exists that lets a restore overwrite the path, or else "no".
+#   3. "yes" if the marker exists that lets a restore overwrite the path and is no link, or else "no".
 # Runs: on the host of a service, as its login, which is often root
 
 for path; do
@@ -19,6 +19,8 @@ for path; do
   fi
 
   has_permit=no
-  [ ! -f "$path$PERMIT" ] || has_permit=yes
+  if [ -f "$path$PERMIT" ] && [ ! -L "$path$PERMIT" ]; then
+    has_permit=yes
+  fi
   printf '%s\0' "$path" "$content" "$has_permit"
 done

@@ -5,6 +5,8 @@ import type {Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
 import {isWithin, query} from '../../../core/programs/paths.js'
 import {SCRATCH_LABEL} from '../../databases/containers.js'
+import type {StoredPaths} from '../../files/kind.js'
+import {writableByContainers, type LinkSettings} from '../../files/redirection.js'
 import {readVolumes} from '../application.js'
 import type {Container} from '../compose/types.js'
 import {LABEL} from '../containers.js'
@@ -17,6 +19,10 @@ import {PERMIT, type Neighbor, type RestoreLocation} from './roots.js'
 const EXAMINE = shellScript([examinePaths], {PERMIT})
 
 const EXISTING = `for path; do [ ! -e "$path" ] || printf '%s\\0' "$path"; done`
+
+export interface RestoreHost extends Docker, Pick<StoredPaths, 'unfinished'> {
+  readonly service: LinkSettings
+}
 
 /** A Docker volume from the backup, with the settings that it has on the host, or will have once it is created. */
 export interface HostVolume extends RecordedVolume {
@@ -53,19 +59,28 @@ export function locateVolumes({volumes}: ApplicationRecord, daemon: Docker): Res
 
 /**
  * Inspects paths on a host before a restore. For each, returns its real path, whether it has contents, and whether a
- * `.homelab-restore` file allows overwriting it. The paths do not have to exist. Passes on the failures of
- * `Programs.run`.
+ * `.homelab-restore` file or an interrupted restore allows overwriting it. No such file counts where a container can
+ * write. The paths do not have to exist. Passes on the failures of `Programs.run`.
  */
 export function inspectPaths(
   paths: readonly string[],
-  {host, programs}: Docker,
+  {host, programs, service, unfinished = []}: RestoreHost,
 ): ResultAsync<RestoreLocation[], Failure> {
-  return query(EXAMINE, ['sh', ...paths], host, programs).map((records) =>
-    paths.map((unresolved, index) => {
+  return safeTry(async function* () {
+    const records = yield* query(EXAMINE, ['sh', ...paths], host, programs)
+    const places = paths.map((unresolved, index) => {
       const [path = '', content, permit] = records.slice(3 * index)
       return {unresolved, path, content: content as RestoreLocation['content'], hasPermit: permit === 'yes'}
-    }),
-  )
+    })
+    const markers = places.filter(({hasPermit}) => hasPermit).map(({path}) => path + PERMIT)
+    const forgeable = yield* writableByContainers(markers, service, programs)
+    return ok(
+      places.map((place) => {
+        const isMarked = place.hasPermit && !forgeable.includes(place.path + PERMIT)
+        return {...place, hasPermit: isMarked || unfinished.includes(place.path)}
+      }),
+    )
+  })
 }
 
 /**
@@ -76,7 +91,7 @@ export function locateTargets(
   record: ApplicationRecord,
   storedPaths: readonly string[],
   volumes: readonly HostVolume[],
-  daemon: Docker,
+  daemon: RestoreHost,
 ): ResultAsync<ReadonlyMap<string, RestoreLocation>, Failure> {
   return safeTry(async function* () {
     // If a container reaches its data through a symbolic link, restore to the link's current target. The data may have

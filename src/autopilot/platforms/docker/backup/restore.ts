@@ -1,5 +1,6 @@
 import {posix} from 'node:path'
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
 import {prose, type Prose} from '../../../../domain/text/advice.js'
@@ -15,6 +16,7 @@ import type {ServiceSettings} from '../../../core/settings/settings.js'
 import type {ImageOf, Metadata} from '../../databases/restore.js'
 import type {RestorePreview, RestoreSteps, ServiceFiles} from '../../files/kind.js'
 import {checkDisks} from '../../files/mounts.js'
+import {skippedRootText} from '../../files/redirected-roots.js'
 import {checkNotRedirected} from '../../files/redirection.js'
 import type {Container} from '../compose/types.js'
 import {LABEL, listContainers} from '../containers.js'
@@ -23,11 +25,20 @@ import createLinks from './create-links.sh'
 import {createResources, isMember, membersOf, recreateContainers, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
 import {currentRecord, describeApplication, isRunning, realPaths} from './describe.js'
-import {checkNestedMounts, trustedPart, wasChangeable} from './distrust.js'
-import {inspectPaths, isBindVolume, locateTargets, locateVolumes, neighborsOf, type HostVolume} from './host.js'
+import {trustedPart, wasChangeable} from './distrust.js'
+import {
+  inspectPaths,
+  isBindVolume,
+  locateTargets,
+  locateVolumes,
+  neighborsOf,
+  type HostVolume,
+  type RestoreHost,
+} from './host.js'
 import {findImage, obtainImage} from './images.js'
 import {detachedMounts, ignoredExclusions} from './mount-warnings.js'
 import {isPlainPath, readRecord, storedPathOf, type ApplicationRecord} from './record.js'
+import {checkOwnLinks, withoutRedirected} from './redirected.js'
 import {candidatePaths, checkTarget, chooseRoots, IN_VOLUME, isSensitive, PERMIT, type Roots} from './roots.js'
 import {readSharing} from './sharing.js'
 import {rebuildImage, startApplication} from './start.js'
@@ -57,7 +68,7 @@ interface Link {
   readonly target: string
 }
 
-interface Context extends Docker {
+interface Context extends RestoreHost {
   readonly service: ServiceSettings
   readonly files: Pick<ServiceFiles, 'paths' | 'restorable'>
   readonly selection: PathSelection | undefined
@@ -68,6 +79,8 @@ interface Survey extends Roots {
   readonly members: readonly Container[]
   readonly volumes: readonly HostVolume[]
   readonly links: readonly Link[]
+  /** The paths that led through a container's link when the backup was made. */
+  readonly redirected: readonly string[]
 }
 
 /**
@@ -94,8 +107,8 @@ export function dockerRestore(
     previewRestore(this: ServiceFiles, service, {components, selection, storedPaths}, programs) {
       return preview({service, programs, host: service.host, files: this, selection}, storedPaths, components)
     },
-    prepareRestore(this: ServiceFiles, service, {metadata, selection, storedPaths}, programs) {
-      const context = {service, programs, host: service.host, files: this, selection}
+    prepareRestore(this: ServiceFiles, service, {metadata, selection, storedPaths, unfinished}, programs) {
+      const context = {service, programs, host: service.host, files: this, selection, unfinished}
       return prepareCreation(service, metadata, programs).andThen((recreate) =>
         prepare(context, {metadata, recreate}, storedPaths),
       )
@@ -126,14 +139,17 @@ function preview(
     // because checking would require reading the backup.
     const used = (await context.files.paths(service, programs)).unwrapOr([])
     const known = storedPaths.filter((stored) => used.some((path) => isWithin(stored, path)))
-    const {members, roots, warnings} = yield* survey(context, current.value, known)
+    const {record, skipped} = yield* withoutRedirected(current.value, wanted, context)
+    const {members, roots, warnings} = yield* survey(context, record, known)
     const stopped = members.filter((container) => isRunning(container)).map(({name}) => name)
-    const others = wanted.filter((path) => !known.some((root) => isWithin(path, root)) && !isExcluded(path, context))
+    const unused = wanted.filter((path) => !known.some((root) => isWithin(path, root)) && !isExcluded(path, context))
+    const unsafe = compact(unused.map((path) => skipped.get(path)))
+    const others = unused.filter((path) => !skipped.has(path))
     const detached = selection?.keepsContainers ? [] : detachedMounts(current.value, components, used)
     return ok({
       stopped: stopped.sort(),
       replaced: [...roots.values(), ...others],
-      warnings: [...warnings, ...ignored, ...detached],
+      warnings: [...warnings, ...unsafe, ...ignored, ...detached],
     })
   })
 }
@@ -147,13 +163,15 @@ function prepare(
   return safeTry(async function* () {
     const storedPaths = yield* outermostPaths(components, context)
     const stored = yield* readRecord(metadata, programs)
-    if (stored !== undefined) {
-      yield* checkIdentity(service, stored)
-      yield* checkNestedMounts(stored, context)
-    }
+    if (stored !== undefined) yield* checkIdentity(service, stored)
 
     const record = stored ?? (yield* assumedRecord(context, storedPaths))
-    const {kept, links, members, permits, roots, volumes, warnings} = yield* survey(context, record, storedPaths)
+    const {kept, links, members, permits, redirected, roots, volumes, warnings} = yield* survey(
+      context,
+      record,
+      storedPaths,
+    )
+    yield* checkOwnLinks(record, redirected, context)
     const keepsContainers = selection?.keepsContainers === true && (yield* canKeepContainers(record, members, host))
     const {images, substitutes} = yield* inPhase('getting images', () => obtainImages(stored, context))
     yield* createResources(record, volumes, context)
@@ -193,6 +211,10 @@ function prepare(
             },
           )
         }
+
+        // The restore may have brought back a link.
+        const sources = record.containers.flatMap(({mounts}) => mounts.map(({source}) => source))
+        yield* checkOwnLinks(record, sources, context)
 
         const started = yield* startApplication(restoring, context)
         yield* query(REMOVE_PERMITS, ['sh', ...permits], host, programs)
@@ -275,7 +297,8 @@ function survey(
   const {host, programs, selection, service} = context
   return safeTry(async function* () {
     const allowed = (await context.files.restorable?.(service, programs))?.unwrapOr([]) ?? []
-    const {foreign, record, storedPaths} = yield* trustedPart(recorded, recordedPaths, allowed, context)
+    const own = yield* trustedPart(recorded, recordedPaths, allowed, context)
+    const {record, redirected, skipped, storedPaths} = yield* withoutRedirected(own.record, own.storedPaths, context)
     const containers = yield* await listContainers([], host, programs)
     const members = containers.filter((container) => isMember(record, container))
     const others = containers.filter((container) => !members.includes(container))
@@ -312,18 +335,15 @@ function survey(
 
     const replaced = [...chosen.roots.keys()].map((stored) => targets.get(stored)!)
     for (const {path, unresolved = path} of [...replaced, ...newLinks]) {
-      yield* checkNotRedirected(unresolved, path, context)
+      yield* checkNotRedirected({path: unresolved, realPath: path}, service, programs)
     }
 
     const located = [...links].map(([path, target], index) => ({path, location: places[index]!.path, target}))
-    const skipped = foreign.map(
-      (path) =>
-        `${path} is left as it is, because a container of ${service.name} may have chosen that path. To get its files, use --to DIR`,
-    )
     return ok({
       ...chosen,
-      kept: [...chosen.kept, ...foreign],
-      warnings: [...chosen.warnings, ...skipped],
+      kept: [...chosen.kept, ...own.foreign, ...skipped.keys()],
+      warnings: [...chosen.warnings, ...own.foreign.map((path) => skippedRootText(path)), ...skipped.values()],
+      redirected,
       members,
       volumes,
       links: located,

@@ -15,7 +15,7 @@ import {isPlainPath, storedPathOf, type ApplicationRecord} from './record.js'
 /**
  * Suffix of a marker file that lets a restore overwrite a protected path. For example, the user creates
  * `/etc/app.homelab-restore` to allow restoring `/etc/app`. A running restore also creates markers, so that a retry may
- * overwrite its half-restored files.
+ * overwrite its half-restored files. See `inspectPaths` for the markers that do not count.
  */
 export const PERMIT = '.homelab-restore'
 

@@ -1,32 +1,39 @@
 import {posix} from 'node:path'
-import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {prose} from '../../../../domain/text/advice.js'
-import {isWithin, outermost, query, tagged} from '../../../core/programs/paths.js'
+import {isWithin, outermost, query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
+import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {redirectionFailure, resolvePaths, type LinkSettings, type OnRedirected} from '../../files/redirection.js'
 import {readVolumes, type Application, type Volume} from '../application.js'
+import {renderedServices} from '../backup/rendered.js'
 import {isSystemPath, type ComposeService} from './types.js'
 
 const NOT_EMPTY = `[ -z "$(ls -A -- "$1" 2>/dev/null)" ] || printf '%s\\0' "$1"`
 const UNMOUNTED = 'for path; do mountpoint -q -- "$path" || printf "%s\\n" "$path"; done'
 
-/** Shell script that prints the type and the real path of each given path. */
-const LOCATE = `for path; do
-if [ -d "$path" ] || [ -f "$path" ]; then printf 'file %s\\0' "$(readlink -f -- "$path")"
+/** Shell script that prints the type of each given path. Folders count as files. */
+const CLASSIFY = `for path; do
+if [ -d "$path" ] || [ -f "$path" ]; then printf 'file\\0'
 elif [ -e "$path" ]; then printf 'other\\0'; else printf 'missing\\0'; fi
 done`
 
 /**
  * Returns the paths to back up for a Docker application: its project folder, Compose files, bind mounts and volumes.
- * System paths of the host are excluded. Fails with `not-found` if a path is missing.
+ * System paths of the host are excluded. Fails with `not-found` if a path is missing, and with `refused` if all are
+ * redirected.
+ * @param onRedirected see `ServiceFiles.paths`
  */
 export function applicationPaths(
   application: Application,
-  {exclude, excludedMounts = []}: {readonly exclude: readonly string[]; readonly excludedMounts?: readonly string[]},
+  service: LinkSettings & Pick<ServiceSettings, 'exclude' | 'excludedMounts'>,
   programs: Programs,
+  onRedirected?: OnRedirected,
 ): ResultAsync<readonly string[], Failure> {
+  const {exclude, excludedMounts = []} = service
   return safeTry(async function* () {
     const {containers, host, invocation, project, routes, unreadable} = application
     const isExcluded = (path: string): boolean =>
@@ -63,22 +70,35 @@ export function applicationPaths(
     ]
 
     const wanted = [...new Set([...needed, ...optional])].filter((path) => !isExcluded(path))
-    const records = yield* query(LOCATE, ['sh', ...wanted], host, programs)
-    const missing = wanted.filter((path, index) => records[index] === 'missing' && needed.includes(path))
+    const removed = project && containers.length === 0 ? await renderedServices(project, [], existing) : []
+    const {realPaths, redirected} = yield* resolvePaths(wanted, {...service, host}, programs, removed)
+    const types = yield* query(CLASSIFY, ['sh', ...realPaths], host, programs)
+    const located = wanted
+      .map((path, index) => ({path, realPath: realPaths[index]!, type: types[index]}))
+      .filter(({path}) => !redirected.some((found) => found.path === path))
+    // `linkWarnings` reports the project files that the application's own containers can redirect.
+    const leftOut = redirected.filter(
+      ({path}) => needed.includes(path) || !routes.some((route) => route.path === path && route.isRedirected),
+    )
+    for (const found of leftOut) onRedirected?.(found)
+
+    const missing = located.filter(({path, type}) => type === 'missing' && needed.includes(path)).map(({path}) => path)
     if (missing.length > 0) {
       return fail('not-found', `${missing.join(', ')} not found`, {
         hint: 'Check that the disk is mounted and that you can read the path (volumes need root). If the path was deleted on purpose, add it to the exclude setting',
       })
     }
 
-    const accepted = records.filter((record, index) => {
-      const route = routes.find(({path}) => path === wanted[index])
+    const accepted = located.filter(({path, realPath}) => {
+      const route = routes.find((candidate) => candidate.path === path)
       if (route === undefined) return true
       // The comparison catches a link that was planted after the route was traced.
-      return !route.isRedirected && record === `file ${route.realPath}`
+      return !route.isRedirected && realPath === route.realPath
     })
-    const paths = tagged(accepted, 'file')
+    const paths = accepted.filter(({type}) => type === 'file').map(({realPath}) => realPath)
     const roots = outermost(paths.filter((path) => !isSystemPath(path)))
+    if (roots.length === 0 && leftOut[0] !== undefined) return err(redirectionFailure(leftOut[0]))
+
     return roots.length > 0
       ? ok(roots)
       : fail('config-invalid', 'the service has no volumes or bind mounts with data', {

@@ -4,7 +4,7 @@ import type {Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
 import {isWithin, query, tagged} from '../../../core/programs/paths.js'
 import type {Docker} from '../backup/definitions.js'
-import tracePaths from './trace-paths.sh'
+import traceScript from './trace-paths.sh'
 
 export interface MountingContainer {
   readonly name: string
@@ -25,11 +25,19 @@ export interface Route {
   readonly writer: WritableMount | undefined
   /** True if a link on the way is inside a writable mount, so a container may have chosen `realPath`. */
   readonly isRedirected: boolean
-  /** A container that can change a link on the way, but cannot write to `realPath` itself. */
-  readonly intruder: string | undefined
 }
 
-const TRACE = shellScript([tracePaths])
+/** The way from a path to its real path. */
+export interface Trace {
+  readonly path: string
+  readonly realPath: string
+  /** Each name on the way, with its parent folder resolved. */
+  readonly steps: readonly string[]
+  /** The steps that are links. `location` is the real path that `path` would have if that link were a folder. */
+  readonly links: readonly {readonly link: string; readonly location: string}[]
+}
+
+const TRACE = shellScript([traceScript])
 
 /** Returns the writable mounts, except those of containers like Portainer or Dockge, which have root on the host already. */
 export function writableMounts(containers: readonly MountingContainer[]): WritableMount[] {
@@ -39,38 +47,39 @@ export function writableMounts(containers: readonly MountingContainer[]): Writab
     .filter(({isReadOnly, source}) => !isReadOnly && source.startsWith('/'))
 }
 
+/** Resolves absolute paths, which need not exist, and keeps their order. Fails like `Programs.run`. */
+export function tracePaths(paths: readonly string[], {host, programs}: Docker): ResultAsync<Trace[], Failure> {
+  if (paths.length === 0) return okAsync([])
+
+  return query(TRACE, ['sh', ...paths], host, programs).map((records) =>
+    paths.map((path) => {
+      const own = records.splice(0, records.findIndex((record) => record.startsWith('end ')) + 1)
+      const rests = tagged(own, 'rest')
+      const links = tagged(own, 'link').map((link, index) => ({
+        link,
+        location: posix.resolve(`${link}/${rests[index]}`),
+      }))
+      return {path, links, steps: tagged(own, 'step'), realPath: tagged(own, 'end')[0] ?? path}
+    }),
+  )
+}
+
 /** Returns the route of each absolute path, in the same order. The paths need not exist. Fails like `Programs.run`. */
 export function traceRoutes(
   paths: readonly string[],
   mounts: readonly WritableMount[],
-  {host, programs}: Docker,
+  daemon: Docker,
 ): ResultAsync<Route[], Failure> {
   if (paths.length === 0) return okAsync([])
 
-  const traced = [...mounts.map(({source}) => source), ...paths]
-  return query(TRACE, ['sh', ...traced], host, programs).map((records) => {
-    const traces = traced.map((path) => {
-      const own = records.splice(0, records.findIndex((record) => record.startsWith('end ')) + 1)
-      return {path, steps: tagged(own, 'step'), links: tagged(own, 'link'), realPath: tagged(own, 'end')[0] ?? path}
-    })
-    const mountsWith = (places: readonly string[]): WritableMount[] =>
-      mounts.filter((_mount, index) => places.some((place) => isWithin(place, traces[index]!.realPath)))
-    // A mount whose source is itself behind such a link proves nothing about what its container may write.
-    const direct = mounts.filter((_mount, index) => mountsWith(traces[index]!.links).length === 0)
-    return traces.slice(mounts.length).map(({links, path, realPath, steps}) => {
-      const redirecting = mountsWith(links).map(({name}) => name)
-      const entitled = new Set(
-        mountsWith([realPath])
-          .filter((mount) => direct.includes(mount))
-          .map(({name}) => name),
-      )
-      return {
-        path,
-        realPath,
-        writer: mountsWith(steps)[0],
-        isRedirected: redirecting.length > 0,
-        intruder: redirecting.find((name) => !entitled.has(name)),
-      }
-    })
+  return tracePaths([...mounts.map(({source}) => source), ...paths], daemon).map((traces) => {
+    const mountWith = (places: readonly string[]): WritableMount | undefined =>
+      mounts.find((_mount, index) => places.some((place) => isWithin(place, traces[index]!.realPath)))
+    return traces.slice(mounts.length).map(({links, path, realPath, steps}) => ({
+      path,
+      realPath,
+      writer: mountWith(steps),
+      isRedirected: mountWith(links.map(({link}) => link)) !== undefined,
+    }))
   })
 }

@@ -2,7 +2,7 @@
 #
 # Arguments: absolute paths, which need not exist
 # Output: for each path, these records, each ending with NUL: "step PATH" for every name that it passes, "link PATH"
-#   for those that are links, and "end REAL_PATH"
+#   and "rest REMAINING_NAMES" for those that are links, and "end REAL_PATH"
 # Runs: on the host of a service, as its login, which is often root
 
 for path; do
@@ -21,7 +21,7 @@ for path; do
 
     # Linux follows at most 40 links in one path.
     if [ -L "$next" ] && [ "$links" -lt 40 ]; then
-      printf 'link %s\0' "$next"
+      printf 'link %s\0rest %s\0' "$next" "$rest"
       links=$((links + 1))
       rest=$(readlink -- "$next")/$rest
       case $rest in

@@ -62,7 +62,10 @@ function restore(
     const storedPaths = (backup.components ?? [])
       .filter((component) => isIncluded(component))
       .map(({name: path}) => path)
-    const steps = yield* stepsOf(context, metadata && {metadata, storedPaths, selection}, backup)
+    const journal = new Journal(autopilot, service)
+    const unfinished = await journal.interrupted().unwrapOr([])
+    const begun = unfinished.filter((earlier) => earlier.part === undefined).flatMap((earlier) => earlier.paths)
+    const steps = yield* stepsOf(context, metadata && {metadata, storedPaths, selection, unfinished: begun}, backup)
     if (selection !== undefined && steps.roots.size === 0) {
       // All data is kept, but the containers may be gone.
       yield* steps.stop()
@@ -92,12 +95,10 @@ function restore(
     // Load the dumps first if possible, so that the service keeps running if one of them does not load.
     const loadsFirst = steps.stopsService && loading.isOutOfReach
 
-    const journal = new Journal(autopilot, service)
     const paths = [...steps.roots.values()]
     const kept = selection?.kept.filter((path) => paths.some((root) => isWithin(path, root)))
     const attempt = {id, backup, part, paths, kept}
     const description = metadata && (await describeService(context))
-    const unfinished = await journal.interrupted().unwrapOr([])
     const stores = unfinished.flatMap((earlier) => earlier.stores)
     const warnings: Prose[] = [...skipped]
     let canUndo = stores.length > 0

@@ -1,3 +1,4 @@
+import {posix} from 'node:path'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
@@ -5,7 +6,7 @@ import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import {collecting} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
-import {checkNotRedirected} from '../redirection.js'
+import {checkNotRedirected, type LinkSettings} from '../redirection.js'
 import {queryScript, quote, type Host} from './host.js'
 import inspectFolders from './scripts/inspect-folders.sh'
 import {innermost, JOURNAL_SUFFIXES, parentOf, rebase, upwardsFrom, type Root, type Tree} from './tree.js'
@@ -20,6 +21,7 @@ interface Limits {
    * contents.
    */
   readonly backedUp: readonly ByteString[]
+  readonly links: LinkSettings
   /** Returns the error for a backed-up file that lies outside the folders that a restore may write to. */
   foreign(path: string): Failure
 }
@@ -118,7 +120,7 @@ function anchorPaths(contents: Tree, {allowed, foreign}: Limits): Result<ByteStr
   return ok(starts)
 }
 
-function locate(starts: readonly ByteString[], {allowed}: Limits, host: Host): ResultAsync<Root[], Failure> {
+function locate(starts: readonly ByteString[], {allowed, links}: Limits, host: Host): ResultAsync<Root[], Failure> {
   const routes = starts.map((stored) => {
     const folder = innermost(stored, allowed)!
     const between = [...upwardsFrom(stored)].filter((path) => path !== stored && isWithin(path, folder)).reverse()
@@ -137,7 +139,8 @@ function locate(starts: readonly ByteString[], {allowed}: Limits, host: Host): R
 
       const top = rebase(topName, parentOf(topName), parent)
       if (!roots.some((root) => root.top === top)) {
-        yield* checkNotRedirected(toText(parentOf(topName)), toText(parent), host)
+        const above = {path: toText(parentOf(topName)), realPath: toText(parent)}
+        yield* checkNotRedirected(above, links, host.programs, posix.basename(toText(top)))
       }
 
       const gap = kinds.findIndex((kind) => kind !== 'directory')

@@ -8,6 +8,7 @@ import {isWithin} from '../../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {Component} from '../../../core/settings/component.js'
 import type {RestoreSteps} from '../kind.js'
+import {redirectedRoots} from '../redirected-roots.js'
 import {foreignFile} from '../unpack.js'
 import {markedPaths, ownPaths} from './exclusions.js'
 import {planPlacement, type Placement} from './roots.js'
@@ -91,7 +92,15 @@ export function siteOf(
       return fail('not-found', `the backup does not contain ${part.path}`)
     }
 
-    const recorded = pathsOf((backup.components ?? []).filter((component) => isIncluded(component)))
+    const included = (backup.components ?? []).filter((component) => isIncluded(component))
+    const handled = new Set([...allowed.keys(), ...[...kept, METADATA_FOLDER].map((path) => toBytes(path))])
+    const isHandled = (path: string): boolean => innermost(toBytes(path), handled) !== undefined
+    const redirected = yield* redirectedRoots({files, service}, included, isHandled, programs)
+    const unsafe = [...redirected.keys()]
+    const inner = [...allowed.keys()].map((path) => toText(path))
+    removeKept(contents, {kept: unsafe, lost: inner, roots: new Map()})
+
+    const recorded = pathsOf(included)
     const complete = recorded.length > 0 ? recorded : [...allowed.keys()].filter((path) => contents.has(path))
     const backedUp: ByteString[] = []
     for (const path of [...complete, ...dataDirectories]) {
@@ -100,9 +109,13 @@ export function siteOf(
     }
 
     const foreign = (path: string) => foreignFile(path, name, files.foreignHint?.(service))
-    const placement = yield* planPlacement(contents, {allowed, backedUp, foreign}, {host, programs})
+    const placement = yield* planPlacement(contents, {allowed, backedUp, foreign, links: service}, {host, programs})
     const {pathOf, roots, tree} = placement
+    const relevant = unsafe.filter((path) => isWithin(toBytes(path), chosen) || isWithin(chosen, toBytes(path)))
+    const warnings = relevant.map((path) => redirected.get(path)!)
     if (roots.length === 0) {
+      if (warnings[0] !== undefined) return fail('refused', warnings[0])
+
       return fail('not-found', `the backup contains none of the current folders of ${name}`, {
         hint: 'Use --to DIR to inspect the backup, or --in-place to load its databases',
       })
@@ -111,7 +124,7 @@ export function siteOf(
     const loaded = compact(dataDirectories.map((path) => pathOf(path)))
     const unloaded = serverDirectories(request, placement, 'dump').filter((path) => !loaded.includes(path))
     const leftOut = pathsOf((backup.components ?? []).filter((component) => !isIncluded(component)))
-    const spared = [...leftOut, ...kept.map((path) => toBytes(path))]
+    const spared = [...leftOut, ...[...kept, ...unsafe].map((path) => toBytes(path))]
     const absent = [...unloaded, ...compact(spared.map((path) => pathOf(path)))].filter((path) => !tree.has(path))
     const own = await ownPaths(service, placement, autopilot)
     const marked = yield* markedPaths(roots, {host, programs})
@@ -143,7 +156,7 @@ export function siteOf(
             (path) => `the database in ${toText(path)} was not restored; to load its dump, restore without --path`,
           )
     skipped.push(...occupied.map((path) => `${toText(path)} was not restored, because it holds backups now`))
-    return ok({placement, site, skipped})
+    return ok({placement, site, skipped: [...warnings, ...skipped]})
   })
 }
 

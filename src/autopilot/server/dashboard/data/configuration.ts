@@ -270,6 +270,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
   const {backup, commandMs, compose, domain, exclude, host, name, paths, plugin, post, pre, volatile, ...more} = service
   // Do not show `guestName` and `isGone` as settings, because they come from the cluster and not from the config file.
   const {
+    allowedLinkTargets,
     autoPause,
     consistency,
     databases,
@@ -321,6 +322,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     moved_paths: movedPaths,
     exclude,
     exclude_mounts: excludedMounts,
+    allowed_link_targets: allowedLinkTargets,
     volatile,
     not_backed_up: notBackedUp,
     sqlite,

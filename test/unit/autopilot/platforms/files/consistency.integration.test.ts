@@ -98,7 +98,15 @@ esac`
   /** @param changes what the application does at the start of each upload */
   async function backUp(form: string, changes: readonly (() => void)[], hasContainers = true, settings = {}) {
     const service = fileService([data], settings)
-    const selection = {...service, excludedPaths: [], backupFolders: [], markedFolders: [], keys: [], linkTargets: []}
+    const selection = {
+      ...service,
+      excludedPaths: [],
+      backupFolders: [],
+      markedFolders: [],
+      keys: [],
+      linkTargets: [],
+      redirected: [],
+    }
     const overlay = {folder: `${home}/stage`, paths: ['/_homelab'], omitted: []}
     const {packed, payload} = payloadOf(service, listedFiles, selection, overlay, programs, (file) => expect.fail(file))
     const folder = `${home}/copies`

@@ -3,7 +3,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
 import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
-import {checkNestedMounts, trustedPart} from '../../../../../../src/autopilot/platforms/docker/backup/distrust.js'
+import {trustedPart} from '../../../../../../src/autopilot/platforms/docker/backup/distrust.js'
 import type {ApplicationRecord} from '../../../../../../src/autopilot/platforms/docker/backup/record.js'
 import {recordedServices} from '../../../../../../src/autopilot/restore/restore-tests/recorded-services.js'
 import {expectErr, expectOk} from '../../../../../helpers/result.js'
@@ -40,18 +40,6 @@ describe('the backup of a Compose project that its own container could change', 
   function screen(mounted: string, stored: readonly string[], changes: Partial<ApplicationRecord> = {}) {
     return trustedPart(recordOf([mounted], changes), stored.map(at), [], daemon)
   }
-
-  it('a mount that was a link out of another mount is refused until the owner allows it', async () => {
-    const links = [{path: at('data/inner'), realPath: at('outside')}]
-    expectOk(await checkNestedMounts(recordOf(['data/inner'], {links}), daemon))
-
-    const nested = recordOf(['data', 'data/inner'], {links})
-    const {hint} = expectErr(await checkNestedMounts(nested, daemon))
-    expect(String(hint)).to.contain(`touch ${at('outside.homelab-restore')}`)
-
-    fs.writeFileSync(at('outside.homelab-restore'), '')
-    expectOk(await checkNestedMounts(nested, daemon))
-  })
 
   it('the target of a link is not restored, but files that were out of reach are', async () => {
     const links = [{path: at('srv/app/compose.yaml'), realPath: at('planted')}]

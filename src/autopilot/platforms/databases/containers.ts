@@ -8,7 +8,6 @@ import {withCleanup} from '../../core/drivers/payload.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {failureOfProgram} from '../../core/programs/program.js'
 import {WORK_SUBFOLDER} from '../../core/work-folder.js'
-import {isSystemPath} from '../docker/compose/types.js'
 import {inspectContainers, parseDockerJson} from '../docker/containers.js'
 import {Shell, watchOutput} from './shell.js'
 
@@ -141,32 +140,10 @@ export function writersOf(path: string, host: Shell, includesStopped = false): R
  * Returns the writable mounts of the containers that would gain from redirecting our writes. One that has Docker's
  * socket controls the host anyway, and may be the autopilot itself. Fails like `Shell.run`.
  */
-export function confinedMounts(host: Shell, includesStopped = false): ResultAsync<Mount[], Failure> {
-  return writableMounts(host, includesStopped).map((mounts) => {
+function confinedMounts(host: Shell): ResultAsync<Mount[], Failure> {
+  return writableMounts(host).map((mounts) => {
     const sockets = mounts.filter(({Source}) => posix.basename(Source) === 'docker.sock')
     return mounts.filter(({container}) => !sockets.some((socket) => socket.container.id === container.id))
-  })
-}
-
-/**
- * Returns the real path of each of the `confinedMounts`, and the name of its container. Leaves out mounts of the host's
- * system, such as `/`. Fails like `Shell.run`.
- */
-export function confinedFolders(
-  host: Shell,
-  includesStopped = false,
-): ResultAsync<{readonly name: string; readonly source: string}[], Failure> {
-  return safeTry(async function* () {
-    const mounts = yield* confinedMounts(host, includesStopped)
-    if (mounts.length === 0) return ok([])
-
-    const printed = yield* host.run('readlink -mz -- "$@"', {args: mounts.map(({Source}) => Source)})
-    const sources = printed.split('\0')
-    const folders = mounts.map(({container}, index) => ({
-      name: container.name.replace(/^\//, ''),
-      source: sources[index]!,
-    }))
-    return ok(folders.filter(({source}) => !isSystemPath(source)))
   })
 }
 

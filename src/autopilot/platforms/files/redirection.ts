@@ -13,7 +13,9 @@ import {volumeFolderOf} from '../../core/settings/volumes.js'
 import {describeContainers} from '../databases/containers.js'
 import {Shell} from '../databases/shell.js'
 import {readVolumes} from '../docker/application.js'
+import type {Docker} from '../docker/backup/definitions.js'
 import {tracePaths, writableMounts, type MountingContainer, type Trace} from '../docker/compose/routes.js'
+import {isSystemPath} from '../docker/compose/types.js'
 
 export interface LinkSettings extends Pick<ServiceSettings, 'allowedLinkTargets' | 'platform'> {
   readonly host?: RemoteHost | undefined
@@ -33,6 +35,8 @@ export interface Redirection extends ResolvedPath {
 }
 
 export type OnRedirected = (found: Redirection) => void
+
+type ContainerStates = 'running' | 'also stopped'
 
 interface TracedMount extends Trace {
   readonly container: string
@@ -137,6 +141,19 @@ export function writableByContainers(
   )
 }
 
+/**
+ * Returns the real path of each mount through which a container of any project can write, except those of the host's
+ * system, such as /dev. Fails like `Shell.run`.
+ */
+export function writableFolders(
+  {host, programs}: Docker,
+  states: ContainerStates,
+): ResultAsync<Pick<TracedMount, 'container' | 'realPath'>[], Failure> {
+  return traceMounts({host}, programs, [], states).map((mounts) =>
+    mounts.filter(({realPath}) => !isSystemPath(realPath)),
+  )
+}
+
 export function redirectionFailure(found: Redirection): Failure {
   return failure('refused', redirectionText(found), {hint: redirectionRemedy(found)})
 }
@@ -185,9 +202,10 @@ function traceMounts(
   {host}: LinkSettings,
   programs: Programs,
   removed: readonly MountingContainer[] = [],
+  states: ContainerStates = 'also stopped',
 ): ResultAsync<TracedMount[], Failure> {
   return safeTry(async function* () {
-    const existing = yield* allContainers(new Shell(programs, host, undefined))
+    const existing = yield* mountingContainers(new Shell(programs, host, undefined), states)
     const all = writableMounts([...existing, ...removed])
     // A container that can write to `/` controls the host anyway.
     const mounts = all.filter(({name}) => !all.some((other) => other.name === name && other.source === '/'))
@@ -197,10 +215,10 @@ function traceMounts(
   })
 }
 
-/** Returns the running and stopped containers. The `source` of a volume that binds a folder is that folder. */
-function allContainers(host: Shell): ResultAsync<MountingContainer[], Failure> {
+/** Returns the containers of a host. The `source` of a volume that binds a folder is that folder. */
+function mountingContainers(host: Shell, states: ContainerStates): ResultAsync<MountingContainer[], Failure> {
   return safeTry(async function* () {
-    const containers = yield* describeContainers(host, true)
+    const containers = yield* describeContainers(host, states === 'also stopped')
     const names = compact(containers.flatMap(({mounts}) => (mounts ?? []).map(({Name}) => Name || undefined)))
     const volumes = yield* await readVolumes({host: host.host, containers: []}, host.programs, names)
     return ok(

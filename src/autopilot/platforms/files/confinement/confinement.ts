@@ -10,9 +10,8 @@ import {FORBID_LINKS, NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import {isWithin, outermost, overlaps, query} from '../../../core/programs/paths.js'
 import {toBytes} from '../../../core/programs/tar-format.js'
 import {TEMPORARY} from '../../../core/work-folder.js'
-import {confinedFolders} from '../../databases/containers.js'
-import {Shell} from '../../databases/shell.js'
 import type {Host} from '../in-place/host.js'
+import {writableFolders} from '../redirection.js'
 import {backupFilter} from '../selection.js'
 import confine from './confine.sh'
 import inspectHost from './inspect-host.sh'
@@ -46,9 +45,9 @@ export function planConfinement(tree: FileTree, {host, programs}: Host): ResultA
     if (ability === undefined) return ok(UNCONFINED)
 
     // A stopped container may start during the backup.
-    const mounts = yield* confinedFolders(new Shell(programs, host, undefined), true)
+    const mounts = yield* writableFolders({host, programs}, 'also stopped')
     const writable = mounts
-      .map(({source}) => source)
+      .map(({realPath}) => realPath)
       .filter((source) => tree.paths.some((root) => overlaps(source, root)))
     if (ability !== 'able') {
       const remedy =

@@ -10,8 +10,9 @@ import {overlaps} from '../../../core/programs/paths.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {TEMPORARY} from '../../../core/work-folder.js'
-import {confinedFolders, confinedWritersOf} from '../../databases/containers.js'
+import {confinedWritersOf} from '../../databases/containers.js'
 import {isRootOn, Shell} from '../../databases/shell.js'
+import {writableFolders} from '../redirection.js'
 import {quote, withRunningShell, type Host} from './host.js'
 import hold from './scripts/hold.sh'
 import keepOpen from './scripts/keep-open.sh'
@@ -132,15 +133,15 @@ function withHeldFolders<T>(
 function checkNoWriters(host: Host, folder: ByteString, paths: readonly ByteString[]): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     const ofFolder = yield* confinedWritersOf(toText(folder), shellOf(host))
-    const mounts = paths.length === 0 ? [] : yield* confinedFolders(shellOf(host))
-    const ofPaths = mounts.filter(({source}) => {
-      const mounted = toBytes(source)
+    const mounts = paths.length === 0 ? [] : yield* writableFolders(host, 'running')
+    const ofPaths = mounts.filter(({realPath}) => {
+      const mounted = toBytes(realPath)
       return paths.some((path) => overlaps(path, mounted))
     })
-    const names = [...new Set([...ofFolder, ...ofPaths].map(({name}) => name))]
+    const names = [...new Set([...ofFolder.map(({name}) => name), ...ofPaths.map(({container}) => container)])]
     if (names.length === 0) return ok()
 
-    const place = ofPaths[0]?.source ?? toText(folder)
+    const place = ofPaths[0]?.realPath ?? toText(folder)
     const stop = runOnHost(host.host)`docker stop ${names}`
     return fail('refused', `cannot safely restore files in ${place} while ${names.join(', ')} can write there`, {
       hint: prose`The host cannot make a private mount with the option nosymfollow, so a container could redirect the files. Run the same command again after: ${stop}`,

@@ -1,3 +1,5 @@
+import type {RemoteHost} from '../programs/remote-host.js'
+
 /**
  * The folder inside a backup for the files that the autopilot adds: database dumps and manifests. It exists only in
  * backups, and an in-place restore never writes it to the host.
@@ -15,3 +17,12 @@ export const DISPLACED_FOLDER = '.homelab-displaced'
  * disk is probably not mounted.
  */
 export const DESTINATION_MARKER = '.homelab-backups'
+
+/**
+ * The location of a backup's restored metadata folder, which holds its database dumps. A backup of plain files
+ * has no such folder.
+ */
+export interface Metadata {
+  readonly folder: string
+  readonly host?: RemoteHost | undefined
+}

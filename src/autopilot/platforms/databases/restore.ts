@@ -3,7 +3,7 @@ import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {counted} from '../../../domain/text/lines.js'
-import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
+import {METADATA_FOLDER, type Metadata} from '../../core/drivers/metadata.js'
 import {isKept, type PathSelection} from '../../core/drivers/path-selection.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
@@ -31,15 +31,6 @@ const READ_MANIFEST = `[ -e "$1" ] || [ -L "$1" ] || exit 0
 
 /** Shell script that copies the SQLite database $1 and its WAL file to $2. */
 const COPY_WITH_WAL = 'rm -f -- "$2"* && cp -P -- "$1" "$2" && cp -P -- "$1-wal" "$2-wal"'
-
-/**
- * The location of a backup's restored metadata folder, which holds its database dumps. A backup of plain files
- * has no such folder.
- */
-export interface Metadata {
-  readonly folder: string
-  readonly host?: RemoteHost | undefined
-}
 
 export interface LoadedDatabases {
   /** The databases that were loaded and checked, such as `PostgreSQL (12 tables, 3400 rows)`. */

@@ -1,13 +1,14 @@
 import type {Result, ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Prose} from '../../../domain/text/advice.js'
+import type {Metadata} from '../../core/drivers/metadata.js'
 import type {PathSelection} from '../../core/drivers/path-selection.js'
 import type {SharedPath} from '../../core/drivers/restorer.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {Component, ComposeMount} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Receipt} from '../../core/state/catalog-records.js'
-import type {ImageOf, Metadata} from '../databases/restore.js'
+import type {ImageOf} from '../databases/restore.js'
 import type {OnRedirected} from './redirection.js'
 
 type Step = (service: ServiceSettings, programs: Programs) => Promise<Result<void, Failure>>

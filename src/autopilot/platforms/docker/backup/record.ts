@@ -2,8 +2,8 @@ import {posix} from 'node:path'
 import {ResultAsync, ok, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import type {Metadata} from '../../../core/drivers/metadata.js'
 import type {Programs} from '../../../core/programs/program.js'
-import type {Metadata} from '../../databases/restore.js'
 import {parseDockerJson} from '../containers.js'
 
 /** Name of the file in `METADATA_FOLDER` that describes a Docker application. It may contain secrets. */

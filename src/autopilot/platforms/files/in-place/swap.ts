@@ -99,6 +99,7 @@ export function swap(
 
   function* moves(): Generator<Move> {
     for (const path of targets) yield departureOf(path)
+
     for (const path of incoming.keys()) yield arrivalOf(path)
   }
 

@@ -23,7 +23,11 @@ for path; do
     if [ -L "$next" ] && [ "$links" -lt 40 ]; then
       printf 'link %s\0rest %s\0' "$next" "$rest"
       links=$((links + 1))
-      rest=$(readlink -- "$next")/$rest
+      # The slash also keeps the shell from dropping line breaks that end the target.
+      rest=$(
+        readlink -n -- "$next"
+        echo /
+      )$rest
       case $rest in
         /*) here= ;;
       esac

@@ -48,6 +48,13 @@ describe('links that a container can change', () => {
     })
   }
 
+  it('a line break at the end of a target does not hide the next link', async () => {
+    link('data/media', 'data/decoy\n')
+    link('data/decoy\n', 'disk')
+    lab.runContainer('data')
+    expect(await isRedirected('data/media/films')).to.equal(true)
+  })
+
   it('an allowed target covers its folders, but not its parent', async () => {
     link('data/media', 'disk/media')
     link('data/other', 'disk')

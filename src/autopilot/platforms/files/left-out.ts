@@ -74,7 +74,10 @@ export function leftOutComponents(
         leftOut: 'this path is inside a backup folder',
         remedy: 'move the files elsewhere, or choose another backup folder',
       }),
-      ...explain(abandoned, {leftOut: NO_LONGER_USED}),
+      ...explain(abandoned, {
+        leftOut: NO_LONGER_USED,
+        remedy: 'mount it again, or recreate the container that used it',
+      }),
       ...explain(summarize(linked), {
         leftOut: 'the backed-up folders contain only a symbolic link to this path',
         remedy: 'add it to backup_paths',

@@ -3,6 +3,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
+import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
 import {automountPoints} from '../../../core/backup-folder.js'
 import type {Remedies} from '../../../core/drivers/destination.js'
 import type {FileTree} from '../../../core/drivers/payload.js'
@@ -50,14 +51,13 @@ export function planConfinement(tree: FileTree, {host, programs}: Host): ResultA
       .map(({realPath}) => realPath)
       .filter((source) => tree.paths.some((root) => overlaps(source, root)))
     if (ability !== 'able') {
-      const remedy =
-        'It needs Linux 5.10, util-linux 2.36 and the right to mount. If you cannot provide that, acknowledge this notice'
-      return ok({wrapper: [], remedies: warningsAbout(writable, 'the host cannot make a private mount', remedy)})
+      const remedies = warningsAbout(writable, 'the host cannot make a private mount', mountRemedy(host))
+      return ok({wrapper: [], remedies})
     }
 
     const folders = foldersToConfine(tree.paths, writable, programPaths)
     const exposed = writable.filter((source) => !folders.some((folder) => isWithin(source, folder)))
-    const remedy = 'Mount only the folders that the container needs, or acknowledge this notice'
+    const remedy = 'Acknowledge this notice to accept that, or mount only the folders that the container needs'
     return ok({
       wrapper: wrapperFor(folders, neededAutomounts(tree, mountTable)),
       remedies: warningsAbout(exposed, 'the programs of the backup use that folder', remedy),
@@ -99,7 +99,15 @@ function wrapperFor(folders: readonly string[], automounts: readonly string[]): 
   return automounts.length === 0 ? confined : ['sh', '-c', AUTOMOUNT, 'sh', ...automounts, '--', ...confined]
 }
 
-function warningsAbout([folder]: readonly string[], reason: string, remedy: string): Remedies {
+function mountRemedy(host: Host['host']): Prose {
+  const needs =
+    'Private mounts need Linux 5.10, util-linux 2.36 and the right to mount. Acknowledge this notice to do without them, or provide these'
+  if (host !== undefined) return needs
+
+  return prose`A daemon that version 0.11.0 or older has installed may not mount. Renew its unit, and restart it: ${homelab`autopilot install --start`}. ${needs}`
+}
+
+function warningsAbout([folder]: readonly string[], reason: string, remedy: Prose): Remedies {
   if (folder === undefined) return new Map()
 
   return new Map([

@@ -18,9 +18,8 @@ fi
 cat /proc/self/mounts
 printf '\0'
 
-set -f
 IFS=:
-for place in /etc /usr "${HOME-}" $PATH "$(command -v restic)"; do
+for place in /etc/alternatives /usr/lib/*-linux-* /usr/lib64 "${HOME-}" $PATH "$(command -v restic)"; do
   case $place in
     /*) printf '%s\0' "$place" "$(readlink -m -- "$place")" ;;
   esac

@@ -2,6 +2,7 @@ import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import {expect} from 'chai'
 import {planConfinement} from '../../src/autopilot/platforms/files/confinement/confinement.js'
+import {resolvePaths} from '../../src/autopilot/platforms/files/redirection.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {describeAsRoot} from '../helpers/programs/docker.js'
 import {expectErr, expectOk} from '../helpers/result.js'
@@ -84,6 +85,27 @@ describeAsRoot('reading the folders that a container can write to', () => {
     expect(await read(wrapper, 'cat source/media/secret')).to.contain(FOLLOWED)
   })
 
+  it('knows a container that reaches a folder through a bind mount of the host', async () => {
+    const alias = lab.at('alias')
+    fs.mkdirSync(alias)
+    execFileSync('mount', ['--bind', lab.source, alias])
+    mountPoints.unshift(alias)
+    lab.runContainer(alias)
+    const media = lab.at('source/media')
+    const {wrapper} = await plan([media])
+    fs.symlinkSync(lab.at('host'), `${alias}/media`)
+
+    expect(await read(wrapper, 'cat source/media/secret')).to.contain(FOLLOWED)
+    expect(expectOk(await resolvePaths([media], {}, lab.programs)).redirected).to.have.length(1)
+  })
+
+  it("keeps the links among the host's libraries", async () => {
+    const libraries = execFileSync('sh', ['-c', 'ls -d /usr/lib/*-linux-gnu'], {encoding: 'utf8'}).trim().split('\n')
+    lab.runContainer(...libraries)
+
+    expect(await read((await plan(libraries)).wrapper, 'tar --version')).to.contain('GNU tar')
+  })
+
   // Not every kernel has autofs, so this only looks for the listing that would trigger it.
   it('lists an automount before each program leaves the namespace of the host, unless it is excluded', async () => {
     const point = mount('source/share', 'shared')
@@ -124,7 +146,7 @@ describeAsRoot('reading the folders that a container can write to', () => {
   }
 
   it('keeps the links in a folder that our programs run from, and warns', async () => {
-    lab.runContainer(lab.home, '/')
+    lab.runContainer(lab.home)
     fs.symlinkSync('/bin/echo', lab.at('bin/linked'))
     fs.symlinkSync(lab.at('host'), lab.at('source/link'))
     const {remedies, wrapper} = await plan()

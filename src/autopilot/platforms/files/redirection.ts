@@ -4,7 +4,8 @@ import {posix} from 'node:path'
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
-import {isWithin} from '../../core/programs/paths.js'
+import {aliasesOf, parseMountinfo} from '../../core/programs/mountinfo.js'
+import {isWithin, query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 import {canonicalPath} from '../../core/settings/platform.js'
@@ -51,6 +52,8 @@ const CONTAINER_STORAGE = [
   /\/[\da-f]{64}\/(?:diff|merged)(?:\/|$)/,
   /\/io\.containerd\./,
 ]
+
+const MOUNTINFO = String.raw`cat /proc/self/mountinfo; printf '\0'`
 
 /** True for a real path in a container's own file system. */
 export function isInContainerStorage(path: string): boolean {
@@ -197,7 +200,10 @@ function redirectionsIn(
   return compact(traces.map((trace) => redirectionOf(trace)))
 }
 
-/** Returns the writable mounts of all projects. A link outlives its container's run, so stopped containers count. */
+/**
+ * Returns the writable mounts of all projects, once for each path that they have on the host. A link outlives its
+ * container's run, so stopped containers count.
+ */
 function traceMounts(
   {host}: LinkSettings,
   programs: Programs,
@@ -211,7 +217,14 @@ function traceMounts(
     const mounts = all.filter(({name}) => !all.some((other) => other.name === name && other.source === '/'))
     const sources = mounts.map(({source}) => source)
     const traces = yield* tracePaths(sources, {host, programs})
-    return ok(traces.map((trace, index) => ({...trace, container: mounts[index]!.name})))
+    const [table = ''] = traces.length === 0 ? [] : yield* query(MOUNTINFO, [], host, programs)
+    const hostMounts = parseMountinfo(table)
+    return ok(
+      traces.flatMap((trace, index) => {
+        const realPaths = [trace.realPath, ...aliasesOf(trace.realPath, hostMounts)]
+        return realPaths.map((realPath) => ({...trace, realPath, container: mounts[index]!.name}))
+      }),
+    )
   })
 }
 

@@ -5,12 +5,12 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
 import {prose, type Prose} from '../../../../domain/text/advice.js'
+import {mountOf, parseMountinfo} from '../../../core/programs/mountinfo.js'
 import {isWithin, query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import {HIDDEN_FILES} from '../../../core/settings/component.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
-import {unescapeOctal} from '../../files/in-place/survey.js'
 import type {PathProblem} from '../../files/kind.js'
 import {mountsOf, readApplication, readVolumes} from '../application.js'
 import {isSystemPath} from '../compose/types.js'
@@ -102,18 +102,12 @@ export function isOtherFolder(onHost: View, inContainer: View): boolean {
  * @param unmounted a mount point to look below
  */
 function originOf({path, table}: View, unmounted?: string): {mountPoint: string; origin: string} | undefined {
-  let found: ReturnType<typeof originOf>
-  for (const line of table.split('\n')) {
-    const fields = line.split(' ').map((field) => unescapeOctal(field))
-    const [root = '', mountPoint] = fields.slice(3)
-    if (mountPoint === undefined || mountPoint === unmounted || !isWithin(path, mountPoint)) continue
-    if (found !== undefined && found.mountPoint.length > mountPoint.length) continue
+  const mounts = parseMountinfo(table).filter(({point}) => point !== unmounted)
+  const mount = mountOf(path, mounts)
+  if (mount === undefined) return undefined
 
-    const [type, source = ''] = fields.slice(fields.indexOf('-') + 1)
-    // NFS shows a subfolder in the source instead of the root. A deleted folder holds no files that a backup could miss.
-    const location = posix.join('/', source, root.replace(/\/\/deleted$/, ''), posix.relative(mountPoint, path), '.')
-    found = {mountPoint, origin: `${type} ${location}`}
-  }
-
-  return found
+  // NFS shows a subfolder in the source instead of the root. A deleted folder holds no files that a backup could miss.
+  const {point, root, source, type} = mount
+  const location = posix.join('/', source, root.replace(/\/\/deleted$/, ''), posix.relative(point, path), '.')
+  return {mountPoint: point, origin: `${type} ${location}`}
 }

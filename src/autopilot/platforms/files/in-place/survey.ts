@@ -5,6 +5,7 @@ import {fail, type Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import {pacedCollection} from '../../../core/programs/garbage.js'
+import {unescapeOctal} from '../../../core/programs/mountinfo.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {literalPattern} from '../../../core/programs/tar.js'
@@ -242,9 +243,4 @@ function topmost(paths: readonly ByteString[]): ByteString[] {
  */
 export function mountPointsIn(table: string): ByteString[] {
   return compact(table.split('\n').map((line) => line.split(' ')[1])).map((field) => unescapeOctal(field))
-}
-
-/** Decodes a field of a mount table, in which a space is `\040`. */
-export function unescapeOctal(field: string): string {
-  return field.replaceAll(/\\([0-7]{3})/g, (_match, octal: string) => String.fromCodePoint(Number.parseInt(octal, 8)))
 }

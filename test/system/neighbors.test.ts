@@ -98,6 +98,23 @@ describeAsRoot('A container that can write above the mount of a Docker service',
     }
   })
 
+  it("a restore follows the owner's link above both mounts to a new disk", async () => {
+    fs.renameSync(site.at('data'), site.at('disk1'))
+    fs.symlinkSync(site.at('disk1'), site.at('data'))
+    startPlayer('data/media:/media')
+    createDownloader()
+    expect((await autopilot('backup run')).exitCode).to.equal(0)
+
+    for (const name of ['data', 'disk1']) fs.rmSync(site.at(name), {recursive: true})
+
+    fs.mkdirSync(site.at('disk2'))
+    fs.symlinkSync(site.at('disk2'), site.at('data'))
+    const {exitCode, stderr} = await autopilot('restore app --in-place --yes')
+    expect(exitCode, stderr).to.equal(0)
+    expect(fs.readdirSync(site.at('disk2/media'))).to.deep.equal(['film'])
+    expect(fs.existsSync(site.at('disk1'))).to.equal(false)
+  })
+
   it('a restore does not start a container that has redirected its own mount, and does not bring the link back', async () => {
     moveMedia(site.at('disk'))
     startPlayer('data:/data', 'data/media:/media')

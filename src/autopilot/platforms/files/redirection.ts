@@ -35,6 +35,14 @@ export interface Redirection extends ResolvedPath {
   readonly containers: readonly string[]
 }
 
+export interface RecordedRedirection extends Redirection {
+  /**
+   * Set if the owner's link to the mounts around `path` explains `realPath` too: the real paths that those mounts would
+   * have had then.
+   */
+  readonly formerMounts?: readonly string[] | undefined
+}
+
 export type OnRedirected = (found: Redirection) => void
 
 type ContainerStates = 'running' | 'also stopped'
@@ -89,7 +97,7 @@ export function recordedRedirections(
   service: LinkSettings,
   programs: Programs,
   recorded: readonly MountingContainer[] = [],
-): ResultAsync<Redirection[], Failure> {
+): ResultAsync<RecordedRedirection[], Failure> {
   if (links.length === 0) return okAsync([])
 
   function asRecorded<T extends Trace>(trace: T): T | undefined {
@@ -104,8 +112,38 @@ export function recordedRedirections(
     const traces = yield* tracePaths(paths, {host: service.host, programs})
     const current = yield* traceMounts(service, programs, recorded)
     const mounts = [...current, ...compact(current.map((mount) => asRecorded(mount)))]
-    return ok(redirectionsIn(compact(traces.map((trace) => asRecorded(trace))), mounts, service))
+    const found = redirectionsIn(compact(traces.map((trace) => asRecorded(trace))), mounts, service)
+    return ok(
+      found.map((redirection) => {
+        const present = traces[paths.indexOf(redirection.path)]!
+        return {...redirection, formerMounts: formerMountsOf(present, redirection.realPath, current, service)}
+      }),
+    )
   })
+}
+
+/** Returns undefined unless a path differs from its recorded real path only above each mount that is around it now. */
+function formerMountsOf(
+  present: Trace,
+  recordedPath: string,
+  mounts: readonly TracedMount[],
+  service: LinkSettings,
+): string[] | undefined {
+  const around = mountsAround(present.realPath, mounts, service)
+  const isChangeable = present.links.some(
+    ({link}) => isInDockerData(link) || mountsAround(link, mounts, service).length > 0,
+  )
+  if (isChangeable || around.length === 0) return undefined
+
+  const former: string[] = []
+  for (const {links, path} of around) {
+    const below = present.path.slice(path.length)
+    if (links.length === 0 || !isWithin(present.path, path) || !recordedPath.endsWith(below)) return undefined
+
+    former.push(recordedPath.slice(0, recordedPath.length - below.length) || '/')
+  }
+
+  return former
 }
 
 /**

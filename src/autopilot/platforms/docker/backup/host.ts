@@ -86,12 +86,14 @@ export function inspectPaths(
 /**
  * Maps the paths in a backup to their current locations on a host. Passes on the failures of `Programs.run`.
  * @param volumes the result of `locateVolumes`
+ * @param moved the paths of links to follow even if nothing is there yet
  */
 export function locateTargets(
   record: ApplicationRecord,
   storedPaths: readonly string[],
   volumes: readonly HostVolume[],
   daemon: RestoreHost,
+  moved: readonly string[] = [],
 ): ResultAsync<ReadonlyMap<string, RestoreLocation>, Failure> {
   return safeTry(async function* () {
     // If a container reaches its data through a symbolic link, restore to the link's current target. The data may have
@@ -104,7 +106,7 @@ export function locateTargets(
       const volume = volumes[index]
       if (volume !== undefined) return {volume, path: volume.path + stored.slice(folders[index]!.length)}
 
-      const link = links.find(({path, realPath}) => realPath === stored && existing.includes(path))
+      const link = links.find(({path, realPath}) => realPath === stored && [...existing, ...moved].includes(path))
       return {path: link?.path ?? stored}
     })
     const paths = located.map(({path}) => path)

@@ -3,9 +3,15 @@ import {compact} from '../../../../domain/compact.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {isWithin, outermost} from '../../../core/programs/paths.js'
 import {skippedRootText} from '../../files/redirected-roots.js'
-import {isInContainerStorage, recordedRedirections, redirectionFailure, resolvePaths} from '../../files/redirection.js'
+import {
+  isInContainerStorage,
+  recordedRedirections,
+  redirectionFailure,
+  resolvePaths,
+  type RecordedRedirection,
+} from '../../files/redirection.js'
 import {isSystemPath} from '../compose/types.js'
-import type {RestoreHost} from './host.js'
+import {inspectPaths, type RestoreHost} from './host.js'
 import {storedPathOf, type ApplicationRecord} from './record.js'
 
 interface SafePart {
@@ -15,6 +21,8 @@ interface SafePart {
   readonly skipped: ReadonlyMap<string, string>
   /** The paths of the application that were redirected. */
   readonly redirected: readonly string[]
+  /** The paths of links whose files must go to where they lead now, and never to their recorded target. */
+  readonly moved: readonly string[]
 }
 
 /**
@@ -24,9 +32,12 @@ interface SafePart {
 export function withoutRedirected(
   record: ApplicationRecord,
   storedPaths: readonly string[],
-  {programs, service}: RestoreHost,
+  daemon: RestoreHost,
 ): ResultAsync<SafePart, Failure> {
-  return recordedRedirections(record.links, service, programs, record.containers).map((found) => {
+  return safeTry(async function* () {
+    const suspects = yield* recordedRedirections(record.links, daemon.service, daemon.programs, record.containers)
+    const moved = await movedByOwner(suspects, storedPaths, daemon)
+    const found = suspects.filter(({path}) => !moved.includes(path))
     const redirected = found.map(({path}) => path)
     const links = record.links.filter(({path}) => !redirected.includes(path))
     const own = pathsIn(record)
@@ -48,8 +59,31 @@ export function withoutRedirected(
       skipped.set(link.path, skippedRootText(link.path, link))
     }
 
-    return {record: {...record, links}, storedPaths: safe, skipped, redirected}
+    return ok({record: {...record, links}, storedPaths: safe, skipped, redirected, moved})
   })
+}
+
+/**
+ * Returns the paths whose disk the owner has replaced. A backup does not tell that from a container's link to a folder of
+ * the same name, so the former place must be gone or empty. Otherwise the container might get files of the host.
+ */
+async function movedByOwner(
+  suspects: readonly RecordedRedirection[],
+  storedPaths: readonly string[],
+  daemon: RestoreHost,
+): Promise<string[]> {
+  const moved: string[] = []
+  for (const {formerMounts, path, realPath} of suspects) {
+    if (formerMounts === undefined || isInContainerStorage(realPath)) continue
+    // `locateTargets` follows no link that is itself in the backup.
+    if (storedPaths.some((stored) => isWithin(path, stored))) continue
+
+    // A folder that cannot be read may have files.
+    const places = await inspectPaths(formerMounts, daemon)
+    if (places.isOk() && places.value.every(({content}) => content === 'nothing')) moved.push(path)
+  }
+
+  return moved
 }
 
 /**

@@ -298,13 +298,15 @@ function survey(
   return safeTry(async function* () {
     const allowed = (await context.files.restorable?.(service, programs))?.unwrapOr([]) ?? []
     const own = yield* trustedPart(recorded, recordedPaths, allowed, context)
-    const {record, redirected, skipped, storedPaths} = yield* withoutRedirected(own.record, own.storedPaths, context)
+    const safe = yield* withoutRedirected(own.record, own.storedPaths, context)
+    const {moved, record, redirected, skipped, storedPaths} = safe
     const containers = yield* await listContainers([], host, programs)
     const members = containers.filter((container) => isMember(record, container))
     const others = containers.filter((container) => !members.includes(container))
     yield* checkNames(service, record, {members, others}, context)
     const volumes = yield* locateVolumes(record, context)
-    const targets = yield* locateTargets(record, candidatePaths(record, {storedPaths, selection}), volumes, context)
+    const candidates = candidatePaths(record, {storedPaths, selection})
+    const targets = yield* locateTargets(record, candidates, volumes, context, moved)
     const neighbors = yield* neighborsOf(others, context)
     const written = [...[...targets.values()].map(({path}) => path), ...record.links.map(({path}) => path)]
     const trusted = written.some((path) => isSensitive(path)) ? yield* trustedPaths(context) : []

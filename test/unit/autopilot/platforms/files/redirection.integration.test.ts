@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
+import {withoutRedirected} from '../../../../../src/autopilot/platforms/docker/backup/redirected.js'
 import {
   isInContainerStorage,
   recordedRedirections,
@@ -92,6 +93,42 @@ describe('links that a container can change', () => {
     lab.runContainer('data', 'data/media')
     expect(await recorded(['data/media', 'disk'])).to.deep.equal([lab.at('data/media')])
     expect(await recorded(['data', 'disk'], ['data/media', 'disk/media'])).to.deep.equal([])
+  })
+
+  describe('a path in the mount of a container, which a backup has read from another place', () => {
+    async function isSkipped(former: string): Promise<boolean> {
+      const links = [{path: lab.at('data/media'), realPath: lab.at(former)}]
+      const record = {version: 1 as const, containers: [], volumes: [], networks: [], links}
+      lab.runContainer('data')
+      const host = {host: undefined, programs: lab.programs, service: {}}
+      return expectOk(await withoutRedirected(record, [lab.at(former)], host)).skipped.has(lab.at(former))
+    }
+
+    it("is restored if the owner's link to that mount has moved away from a lost disk", async () => {
+      link('data', 'disk2')
+      expect(await isSkipped('disk1/media')).to.equal(false)
+    })
+
+    it('is skipped if the former folder still has files, which may be those of the host', async () => {
+      link('data', 'disk2')
+      lab.write('secret', 'of the host')
+      expect(await isSkipped('source/media')).to.equal(true)
+    })
+
+    it('is skipped if it had another name', async () => {
+      link('data', 'disk2')
+      expect(await isSkipped('disk1/secrets')).to.equal(true)
+    })
+
+    it('is skipped if no link leads to that mount', async () => {
+      expect(await isSkipped('disk1/media')).to.equal(true)
+    })
+
+    it('is skipped if it is redirected now', async () => {
+      link('data', 'disk2')
+      link('disk2/media', 'victim')
+      expect(await isSkipped('disk1/media')).to.equal(true)
+    })
   })
 
   it("a container can write in its mounts and in Docker's data, but not beside them", async () => {

@@ -92,7 +92,10 @@ describeAsRoot('A container that can write above the mount of a Docker service',
     fs.mkdirSync(site.at('data/media'))
     for (const flags of ['--yes', '--in-place --yes']) {
       fs.rmSync(site.at('app/settings'))
-      expect((await autopilot(`restore app ${flags}`)).stderr).to.contain(`${planted} is left as it is`)
+      const {exitCode, stderr} = await autopilot(`restore app ${flags}`)
+      expect(stderr).to.contain(`${planted} is left as it is`)
+      expect(exitCode).to.equal(9)
+      expect(running()).to.include('player')
       expect(fs.existsSync(site.at('app/settings'))).to.equal(true)
       expect(fs.readdirSync(planted)).to.deep.equal([])
     }

@@ -263,6 +263,7 @@ export async function restoreBackup(context: RestoreCommand, chosen: Backup, whe
       const current = from === backup ? order : yield* orderFor(from, part && {wanted: part.path, isExact: true})
       const {summary: text, ...result} = yield* performRestore(context, current, plan.warnings)
       summary = text
+      if (result.problems !== undefined) command.endWith(EXIT_CODES.partial)
       return ok(restoreOutput(result))
     })
 

@@ -287,6 +287,8 @@ export interface RestoreResult {
   /** The settings in which the restored guest differs from its backup. */
   readonly differences?: readonly Difference[]
   readonly warnings?: readonly Prose[]
+  /** The warnings about wanted data that a restore in place has skipped. Absent if there are none. */
+  readonly problems?: readonly Prose[]
 }
 
 /** The failure of a restore. The kind `check-failed` always means that the backup is damaged. */

@@ -23,6 +23,8 @@ export interface RestoreSteps {
   readonly kept?: readonly string[]
   /** More subpaths of `kept` to restore. Unlike a root, such a path is never reached through a symbolic link. */
   readonly lost?: readonly string[]
+  /** Describes the data that the restore must skip, although it is wanted. */
+  readonly problems?: readonly string[]
   readonly imageOf?: ImageOf
   /** Tells whether `stop` has anything to stop. */
   isRunning?(): ResultAsync<boolean, Failure>

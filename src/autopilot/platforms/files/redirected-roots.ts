@@ -46,6 +46,10 @@ export function skippedRootText(path: string, found?: Redirection): string {
   return `${path} is left as it is, because ${reason}`
 }
 
+export function skippedLinkText(path: string): string {
+  return `the link ${path} is not restored`
+}
+
 /**
  * Finds the paths in a backup that a restore without Docker's metadata must skip, because of a link of then or now.
  * Returns a warning for each path. Fails like `Shell.run`.
@@ -78,7 +82,7 @@ export function redirectedRoots(
 
     // The backup has the link itself too, which must not come back.
     for (const found of recorded.filter(({realPath}) => skipped.has(realPath))) {
-      skipped.set(found.path, `the link ${found.path} is not restored`)
+      skipped.set(found.path, skippedLinkText(found.path))
     }
 
     return ok(skipped)

@@ -331,7 +331,8 @@ function restore(context: Context, request: RestoreRequest): ResultAsync<Restore
         return ok({...result, ...details, unchanged: true as const, summary})
       }
 
-      return ok({...result, ...details, summary: joinProse([done, ...lines], '\n')})
+      const headline = outcome?.problems?.length ? `${service.name}: restored only part of ${backupLabel}` : done
+      return ok({...result, ...details, summary: joinProse([headline, ...lines], '\n')})
     }
 
     const {folder, hasDumps} = yield* restoreToFolder(context, target, request)

@@ -2,7 +2,7 @@ import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {isWithin, outermost} from '../../../core/programs/paths.js'
-import {skippedRootText} from '../../files/redirected-roots.js'
+import {skippedLinkText, skippedRootText} from '../../files/redirected-roots.js'
 import {
   isInContainerStorage,
   recordedRedirections,
@@ -47,8 +47,8 @@ export function withoutRedirected(
 
     const skipped = new Map<string, string>()
     for (const stored of storedPaths.filter((path) => !own.includes(path))) {
-      const isChosen = isInContainerStorage(stored) || found.some(({realPath}) => realPath === stored)
-      if (isChosen) skipped.set(stored, skippedRootText(stored))
+      const link = found.find(({realPath}) => realPath === stored)
+      if (link !== undefined || isInContainerStorage(stored)) skipped.set(stored, skippedRootText(stored, link))
     }
 
     const inner = own.filter((path) => [...skipped.keys()].some((stored) => isWithin(path, stored)))
@@ -56,7 +56,8 @@ export function withoutRedirected(
 
     // An outer mount may hold the link itself, which must not come back.
     for (const link of found.filter(({path}) => !safe.includes(path))) {
-      skipped.set(link.path, skippedRootText(link.path, link))
+      const isExplained = skipped.has(link.realPath)
+      skipped.set(link.path, isExplained ? skippedLinkText(link.path) : skippedRootText(link.path, link))
     }
 
     return ok({record: {...record, links}, storedPaths: safe, skipped, redirected, moved})

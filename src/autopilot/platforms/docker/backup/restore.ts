@@ -75,7 +75,7 @@ interface Context extends RestoreHost {
 }
 
 /** The plan for restoring a Docker application on its host. */
-interface Survey extends Roots {
+interface Survey extends Roots, Required<Pick<RestoreSteps, 'problems'>> {
   readonly members: readonly Container[]
   readonly volumes: readonly HostVolume[]
   readonly links: readonly Link[]
@@ -166,11 +166,8 @@ function prepare(
     if (stored !== undefined) yield* checkIdentity(service, stored)
 
     const record = stored ?? (yield* assumedRecord(context, storedPaths))
-    const {kept, links, members, permits, redirected, roots, volumes, warnings} = yield* survey(
-      context,
-      record,
-      storedPaths,
-    )
+    const surveyed = yield* survey(context, record, storedPaths)
+    const {kept, links, members, permits, problems, redirected, roots, volumes, warnings} = surveyed
     yield* checkOwnLinks(record, redirected, context)
     const keepsContainers = selection?.keepsContainers === true && (yield* canKeepContainers(record, members, host))
     const {images, substitutes} = yield* inPhase('getting images', () => obtainImages(stored, context))
@@ -183,6 +180,7 @@ function prepare(
       recreate: keepsContainers ? undefined : recreate,
       staysStopped: selection?.staysStopped === true,
       isRecorded: stored !== undefined,
+      lacksData: problems.length > 0,
       built: new Map<string, string>(),
     }
     const imageOf: ImageOf = (id) => {
@@ -222,7 +220,7 @@ function prepare(
       })
     const hasRunningMember = (): ResultAsync<boolean, Failure> =>
       membersOf(record, context).map((current) => current.some((container) => isRunning(container)))
-    return ok({roots, kept, imageOf, isRunning: hasRunningMember, stop, resume, start})
+    return ok({roots, kept, problems, imageOf, isRunning: hasRunningMember, stop, resume, start})
   })
 }
 
@@ -340,11 +338,13 @@ function survey(
       yield* checkNotRedirected({path: unresolved, realPath: path}, service, programs)
     }
 
+    const wanted = own.storedPaths.filter((path) => !isKept(path, selection) && !isExcluded(path, context))
     const located = [...links].map(([path, target], index) => ({path, location: places[index]!.path, target}))
     return ok({
       ...chosen,
       kept: [...chosen.kept, ...own.foreign, ...skipped.keys()],
       warnings: [...chosen.warnings, ...own.foreign.map((path) => skippedRootText(path)), ...skipped.values()],
+      problems: compact(wanted.map((path) => skipped.get(path))),
       redirected,
       members,
       volumes,

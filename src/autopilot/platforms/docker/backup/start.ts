@@ -27,6 +27,8 @@ const MAX_POLLS = {failed: 0, restarting: 120, starting: 1800}
 
 /** A Docker application whose files have been restored, and whose containers still need to be started. */
 interface RestoredApplication {
+  /** True if the restore has skipped some of its data. */
+  readonly lacksData: boolean
   readonly service: ServiceSettings
   readonly record: ApplicationRecord
   /**
@@ -75,7 +77,7 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     const composed = project === undefined ? ok() : await composeUp(project, restoring, daemon)
     // Tell the user that the data was restored but the service did not start. Compose's error alone can mislead,
     // because it may not name the container that crashed.
-    if (composed.isErr()) return err({...composed.error, message: notWorking(service, composed.error.message)})
+    if (composed.isErr()) return err({...composed.error, message: notWorking(restoring, composed.error.message)})
     if (staysStopped) return ok(warnings)
 
     yield* resumeRestarts(service, daemon.programs)
@@ -92,7 +94,7 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
       (container) => !isComposed(container.service) && expected.some(({name}) => name === container.name),
     )
     const start = retryInDependencyOrder(direct, ({id}) => docker(['start', id], daemon))
-    yield* start.mapErr((failed) => ({...failed, message: notWorking(service, failed.message)}))
+    yield* start.mapErr((failed) => ({...failed, message: notWorking(restoring, failed.message)}))
 
     const watched = present.filter((container) => direct.includes(container) || isComposed(container.service))
     const ids = watched.map(({id}) => id)
@@ -201,11 +203,12 @@ export function rebuildImage(
  * mark the backup as damaged.
  */
 function waitUntilHealthy(
-  {record, service}: RestoredApplication,
+  restoring: RestoredApplication,
   ids: readonly string[],
   services: readonly ComposeService[],
   daemon: Docker,
 ): ResultAsync<void, Failure> {
+  const {record} = restoring
   return safeTry(async function* () {
     let steady = 0
     let lastStarts = ''
@@ -231,7 +234,7 @@ function waitUntilHealthy(
       // allows.
       const isRecovering = containers.some(({health, status}) => status === 'running' && health === 'unhealthy')
       if (problems.some(({state}) => poll >= MAX_POLLS[state === 'failed' && isRecovering ? 'restarting' : state])) {
-        return fail('task-failed', notWorking(service, problems.map(({text}) => text).join(', ')), {
+        return fail('task-failed', notWorking(restoring, problems.map(({text}) => text).join(', ')), {
           hint: prose`To see why: ${runOnHost(daemon.host)`docker logs CONTAINER`}. To restore an earlier backup, use --before`,
         })
       }
@@ -241,6 +244,6 @@ function waitUntilHealthy(
   })
 }
 
-function notWorking({name}: ServiceSettings, problem: string): string {
-  return `the data of ${name} is restored, but the service does not start: ${problem}`
+function notWorking({lacksData, service}: RestoredApplication, problem: string): string {
+  return `the ${lacksData ? 'other data' : 'data'} of ${service.name} is restored, but the service does not start: ${problem}`
 }

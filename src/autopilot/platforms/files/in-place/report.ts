@@ -3,6 +3,7 @@ import {defined} from '../../../../domain/defined.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {homelab, prose, type Advice, type Prose} from '../../../../domain/text/advice.js'
 import {counted} from '../../../../domain/text/lines.js'
+import {shortBackupId} from '../../../backup/catalog/selection.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {queryScript, quote, type Host} from './host.js'
@@ -23,6 +24,8 @@ export interface RestoreEffects {
   /** The databases that were loaded from dumps. */
   readonly databases: readonly string[]
   readonly warnings: readonly Prose[]
+  /** The warnings about wanted data that did not come back. */
+  readonly problems?: readonly Prose[] | undefined
 }
 
 /**
@@ -53,11 +56,12 @@ export interface Report {
   readonly undoCommand?: Prose
   readonly databases?: readonly string[]
   readonly warnings?: readonly Prose[]
+  readonly problems?: readonly Prose[]
 }
 
 /** Returns the JSON fields of a restore's outcome, and the `lines` to print. */
 export function reportOf(outcome: RestoreEffects, {host, name}: ServiceSettings): Report & {readonly lines?: Prose[]} {
-  const {canUndo, databases, displaced, warnings} = outcome
+  const {canUndo, databases, displaced, problems = [], warnings} = outcome
   const undo = canUndo ? undoCommand(name) : undefined
   const where = host === undefined ? '' : ` on ${host.destination}`
   const lines: Prose[] = databases.map((database) => `loaded ${database}`)
@@ -71,8 +75,15 @@ export function reportOf(outcome: RestoreEffects, {host, name}: ServiceSettings)
     ...defined({undoCommand: undo}),
     ...(databases.length > 0 && {databases}),
     ...(warnings.length > 0 && {warnings}),
+    ...(problems.length > 0 && {problems}),
     lines,
   }
+}
+
+/** Tells how to get the data that a restore has skipped. It names the backup, because later ones lack that data. */
+export function retryHint(service: string, backupId: string): Prose {
+  const command = homelab`autopilot restore ${service} --in-place --backup ${shortBackupId(backupId)}`
+  return prose`After you change the settings, restore again: ${command}`
 }
 
 export function undoCommand(service: string): Advice {

@@ -1,7 +1,8 @@
 import {errAsync, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {warnOnFailure} from '../../../../domain/minor-failure.js'
-import {prose, type Prose} from '../../../../domain/text/advice.js'
+import {joinProse, prose, type Prose} from '../../../../domain/text/advice.js'
 import type {Payload} from '../../../core/drivers/payload.js'
 import type {RestoreFailure} from '../../../core/drivers/restorer.js'
 import {isWithin} from '../../../core/programs/paths.js'
@@ -14,9 +15,9 @@ import {readContents, withHostFolder, withSource, type BackupSource} from './con
 import {checkRestore, restoreExactly} from './exact.js'
 import {Journal} from './journal.js'
 import {planLoading} from './loading.js'
-import {countDisplaced, undoCommand, type RestoreEffects} from './report.js'
+import {countDisplaced, retryHint, undoCommand, type RestoreEffects} from './report.js'
 import {claimDataDirectory, isIncluded, removeKept, serverDirectories, siteOf, type Request} from './scope.js'
-import {checkDatabasesClosed, stepsOf, stopsRunningService, whileStopped, type Context} from './steps.js'
+import {checkDatabasesClosed, stepsOf, stopsRunningService, whileStopped, type Context, type Steps} from './steps.js'
 import {databaseStoresIn} from './stores.js'
 import {innermost} from './tree.js'
 
@@ -65,11 +66,18 @@ function restore(
     const journal = new Journal(autopilot, service)
     const unfinished = await journal.interrupted().unwrapOr([])
     const begun = unfinished.filter((earlier) => earlier.part === undefined).flatMap((earlier) => earlier.paths)
-    const steps = yield* stepsOf(context, metadata && {metadata, storedPaths, selection, unfinished: begun}, backup)
+    const described = metadata && {metadata, storedPaths, selection, unfinished: begun}
+    const steps = withProblems(yield* stepsOf(context, described, backup), name, backup.id)
     if (selection !== undefined && steps.roots.size === 0) {
       // All data is kept, but the containers may be gone.
       yield* steps.stop()
-      return ok({displaced: [], canUndo: false, databases: [], warnings: yield* steps.start()})
+      return ok({
+        displaced: [],
+        canUndo: false,
+        databases: [],
+        warnings: yield* steps.start(),
+        problems: steps.problems,
+      })
     }
 
     const allowed = new Map([...steps.roots].map(([stored, present]) => [toBytes(stored), toBytes(present)]))
@@ -169,8 +177,22 @@ function restore(
       part === undefined && (context.files.prepareRestore ?? context.files.afterRestore) !== undefined
     const isUnchanged = !hasChanged && !hasOtherEffects && stores.length + warnings.length + loaded.passed.length === 0
     warnings.push(...loaded.warnings, ...started)
-    return ok({displaced, canUndo, isUnchanged, databases: loaded.passed, warnings})
+    const problems = [...(steps.problems ?? []), ...scoped.problems]
+    return ok({displaced, canUndo, isUnchanged, databases: loaded.passed, warnings, problems})
   })
+}
+
+/** Makes a failed start name the skipped data, which is its likely cause. A failure has no warnings that could. */
+function withProblems(steps: Steps, service: string, backupId: string): Steps {
+  const {problems = []} = steps
+  if (problems.length === 0) return steps
+
+  const explain = (failed: Failure): Failure => ({
+    ...failed,
+    message: `${problems.join('. ')}. Also, ${failed.message}`,
+    hint: joinProse(compact([retryHint(service, backupId), failed.hint]), '\n'),
+  })
+  return {...steps, start: () => steps.start().mapErr(explain)}
 }
 
 function errWithUndo(failed: RestoreFailure, canUndo: boolean, service: string): ResultAsync<never, Failure> {

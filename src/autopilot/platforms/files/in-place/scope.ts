@@ -73,15 +73,15 @@ interface Read {
 }
 
 /**
- * Decides which paths a restore replaces and which it skips, with a warning for each skipped path. Fails with
- * `not-found` if the backup lacks the requested path, and with `refused` if it cannot be restored to the service's
- * folders.
+ * Decides which paths a restore replaces and which it skips, with a warning for each skipped path. `problems` repeats
+ * those about links. Fails with `not-found` if the backup lacks the requested path, and with `refused` if it cannot be
+ * restored to the service's folders.
  */
 export function siteOf(
   {autopilot, files, service}: Context,
   request: Request,
   {allowed, contents, dataDirectories, kept, metadataFolder}: Read,
-): ResultAsync<{placement: Placement; site: RestoreSite; skipped: string[]}, Failure> {
+): ResultAsync<{placement: Placement; site: RestoreSite; skipped: string[]; problems: string[]}, Failure> {
   const {exclude, host, name} = service
   const {programs} = autopilot
   const {backup, part} = request
@@ -156,7 +156,7 @@ export function siteOf(
             (path) => `the database in ${toText(path)} was not restored; to load its dump, restore without --path`,
           )
     skipped.push(...occupied.map((path) => `${toText(path)} was not restored, because it holds backups now`))
-    return ok({placement, site, skipped: [...warnings, ...skipped]})
+    return ok({placement, site, skipped: [...warnings, ...skipped], problems: warnings})
   })
 }
 

@@ -168,7 +168,9 @@ describe('links that a container can change', () => {
     for (const name of ['data/media', 'victim/secret', 'source/photo']) fs.rmSync(lab.at(name))
 
     fs.mkdirSync(lab.at('data/media'))
-    expectOk(await lab.restore(older))
+    const {problems, summary} = expectOk(await lab.restore(older))
+    expect(String(problems)).to.contain(`${lab.at('victim')} is left as it is`)
+    expect(String(summary)).to.contain('restored only part of')
     expect(fs.readdirSync(lab.source)).to.deep.equal(['photo'])
     expect(fs.readdirSync(lab.at('victim'))).to.deep.equal([])
     expect(fs.lstatSync(lab.at('data/media')).isDirectory()).to.equal(true)

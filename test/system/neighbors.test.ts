@@ -118,6 +118,31 @@ describeAsRoot('A container that can write above the mount of a Docker service',
     expect(fs.existsSync(site.at('disk1'))).to.equal(false)
   })
 
+  for (const outcome of ['starts', 'does not start']) {
+    it(`a recovery names a skipped root and how to get it, if the service ${outcome}`, async () => {
+      moveMedia(site.at('disk'))
+      startPlayer('data/media:/media')
+      expect((await autopilot('backup run')).exitCode).to.equal(0)
+      expect((await autopilot(`recovery-kit --yes --to ${site.at('kit.yaml')}`)).exitCode).to.equal(0)
+
+      docker.run('docker', 'rm', '--force', 'player')
+      for (const name of ['app', 'disk']) fs.rmSync(site.at(name), {recursive: true})
+      // Docker cannot mount a link without a target.
+      if (outcome === 'starts') fs.mkdirSync(site.at('disk'))
+
+      createDownloader()
+      const {exitCode, stdout} = await autopilot(`recover --kit ${site.at('kit.yaml')} --yes`)
+      expect(exitCode, stdout).to.equal(9)
+      expect(stdout).to.contain(`add ${site.at('disk')} to allowed_link_targets`)
+      expect(stdout).not.to.contain('the data of app is restored')
+
+      configure({allowed_link_targets: [site.at('disk')]})
+      const [remedy] = /restore app --in-place --backup \S+/.exec(stdout)!
+      expect((await autopilot(`${remedy} --yes`)).exitCode).to.equal(0)
+      expect(fs.readdirSync(site.at('disk'))).to.deep.equal(['film'])
+    })
+  }
+
   it('a restore does not start a container that has redirected its own mount, and does not bring the link back', async () => {
     moveMedia(site.at('disk'))
     startPlayer('data:/data', 'data/media:/media')

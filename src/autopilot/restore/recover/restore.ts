@@ -15,6 +15,7 @@ import {sshOptions} from '../../core/programs/remote-host.js'
 import type {ProgressOf} from '../../core/runs/step-data.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {retryHint} from '../../platforms/files/in-place/report.js'
 import {isReplicaAtFault} from '../../platforms/files/unpack.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import {optionsOf, type Choice, type Question} from '../choice.js'
@@ -209,15 +210,27 @@ async function restoreFrom(
   const time = restored.time ?? restored.source?.time
   // The plan already has a note for each setting that it leaves out.
   const differences = (restored.differences ?? []).filter(({key}) => planned.guest?.without.includes(key) !== true)
-  const warnings = (restored.warnings ?? []).filter((text) => !work.plan.warnings.some(({message}) => message === text))
+  const {problems = []} = restored
+  const reported = [...problems, ...work.plan.warnings.map(({message}) => message)]
+  const warnings = (restored.warnings ?? []).filter((text) => !reported.includes(text))
   const messages = [...differences.map(differenceText), ...warnings]
   const manual = [...replanned, ...messages.map((message): Note => ({subject: name, message, kind: 'warning'}))]
+  for (const message of problems) {
+    manual.push({subject: name, message, hint: retryHint(name, backup.id), kind: 'failure'})
+  }
+
   if (planned.kind === 'system') manual.push(systemNote(service, restored.target ?? ''))
 
   // If an earlier recovery attempt already started this restore, it may have used an older backup than the one now
   // planned. Report the time of the backup that was actually restored.
   const isSameBackup = planned.restoreRun === undefined || time === undefined
-  return ok({restoreRun, message: restored.summary, backupTime: isSameBackup ? backup.time : Date.parse(time), manual})
+  return ok({
+    restoreRun,
+    message: restored.summary,
+    backupTime: isSameBackup ? backup.time : Date.parse(time),
+    manual,
+    ...(problems.length > 0 && {problem: 'some of its files were not restored'}),
+  })
 }
 
 function targetOf({autopilot, plan, planned, run}: ServiceWork): RestoreTarget {

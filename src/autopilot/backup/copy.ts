@@ -52,6 +52,12 @@ export interface CopyResult {
   readonly warnings?: readonly string[]
 }
 
+interface Copied {
+  readonly receipt: Receipt
+  readonly isNew: boolean
+  readonly warnings?: readonly string[]
+}
+
 interface BackupsWithCopies extends RunResult<ServiceResult> {
   /** The failed copies, except those that wait for an unplugged disk and are not yet overdue. */
   readonly failedCopies: RunResult<never>['results']
@@ -283,11 +289,13 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     return safeTry(async function* () {
       // Build a new recovery bundle for each destination instead of copying one. The bundle for an encrypted
       // destination contains secrets, which must not reach an unencrypted destination.
-      const {isNew, receipt} = yield* service.name === CLUSTER_EXPORT
-        ? ensureBundle(autopilot, target, {run})
+      const copied = yield* service.name === CLUSTER_EXPORT
+        ? ensureBundle(autopilot, target, {run}).map(({isNew, receipt}): Copied => ({isNew, receipt}))
         : copyNewest(autopilot, target, {batch, isResumed})
+      const {isNew, receipt} = copied
       const maintenance = await maintainUnlessPooled(autopilot, {target, time: receipt.time})
-      const warnings = service.name === CLUSTER_EXPORT ? [] : await copyProtected(autopilot, target)
+      const ofProtected = service.name === CLUSTER_EXPORT ? [] : await copyProtected(autopilot, target)
+      const warnings = [...(copied.warnings ?? []), ...ofProtected]
       const result = {
         service: service.name,
         place: destination.name,
@@ -377,7 +385,10 @@ async function copyProtected(autopilot: Autopilot, target: BackupTarget): Promis
   const warnings: string[] = []
   for (const original of usableAt(primaryTarget(settings, target.service)).filter(({run}) => missed.has(run))) {
     const copied = await ensureCopy(autopilot, target, original, {batch: undefined, isResumed: false})
-    if (copied.isOk()) continue
+    if (copied.isOk()) {
+      warnings.push(...(copied.value.warnings ?? []))
+      continue
+    }
 
     const id = shortBackupId(original.id)
     warnings.push(`the protected backup ${id} was not copied to ${target.destination.name}: ${copied.error.message}`)
@@ -406,7 +417,7 @@ function attemptCopy(
   target: BackupTarget,
   original: Receipt,
   {batch, isResumed}: {readonly batch: ScanBatch | undefined; readonly isResumed: boolean},
-): ResultAsync<{readonly receipt: Receipt; readonly isNew: boolean}, Failure> {
+): ResultAsync<Copied, Failure> {
   const {catalog, state} = autopilot
   return safeTry(async function* () {
     const {destination} = yield* scanTarget(autopilot, target, {batch, isNamed: true})
@@ -439,16 +450,15 @@ function attemptCopy(
     const summary = defined({baselines, components, findings, protections, warnings})
     const replaces = existing?.receipt
     const options = {isResumed, summary, original: {...original, ...description}, ...defined({replaces})}
-    const {stored} = yield* storeReplica(autopilot, target, {label, options}, (upload) =>
+    const {stored, written} = yield* storeReplica(autopilot, target, {label, options}, (upload) =>
       upload
         .write(payload)
-        .andThen(() => upload.commit(summary))
-        .map((listed) => ({stored: listed})),
+        .andThen((data) => upload.commit(summary).map((listed) => ({stored: listed, written: data}))),
     )
     state.transaction(() => {
       recordStored(autopilot, target, stored)
       reviewTarget(autopilot, target)
     })
-    return ok({receipt: stored.receipt, isNew: true})
+    return ok({receipt: stored.receipt, isNew: true, warnings: written.warnings})
   })
 }

@@ -87,8 +87,11 @@ export class ResticLab {
     return this.at(name)
   }
 
-  /** Opens a repository with a new `Autopilot` instance, as a new run does. */
-  async open(repository: string, settings: object = {}): Promise<Destination> {
+  /**
+   * Opens a repository with a new `Autopilot` instance, as a new run does.
+   * @param options the settings of the destination, as opposed to those of its storage
+   */
+  async open(repository: string, settings: object = {}, options: object = {}): Promise<Destination> {
     const state = {
       readValue: (name: string, key: string) => this.#values.get(`${name} ${key}`),
       writeValue: (name: string, key: string, value: unknown) => this.#values.set(`${name} ${key}`, value),
@@ -110,7 +113,11 @@ export class ResticLab {
     }
     const repositoryPassword = () => okAsync(new Secret(QUICK_PASSWORD))
     const backup = {backend: 'restic', repository, repositoryPassword, ...settings}
-    const target = {name: 'photos', service: {name: 'photos'}, destination: {name: 'attic', backup, prune: true}}
+    const target = {
+      name: 'photos',
+      service: {name: 'photos'},
+      destination: {name: 'attic', backup, prune: true, ...options},
+    }
     const autopilot = new Autopilot(installation as unknown as Installation)
     return expectOk(await resticRepository.open(target as unknown as BackupTarget, autopilot))
   }

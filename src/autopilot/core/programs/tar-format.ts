@@ -306,30 +306,69 @@ export async function* withoutProcessIds(chunks: Chunks, onHeader?: (header: Tar
  * @param blocks a pax header, its records, and the header of a sparse file. Anything else is returned unchanged.
  */
 function withFixedPlaceholder(blocks: Buffer): Buffer {
-  const size = numberAt(blocks, SIZE_OFFSET, 12)
-  const text = blocks.toString('latin1', BLOCK, BLOCK + size)
-  if (blocks.length !== 2 * BLOCK + padded(size)) return blocks
-
-  const records: string[] = []
-  for (let offset = 0; offset < size && text[offset] !== '\0'; offset += records.at(-1)!.length) {
-    records.push(text.slice(offset, offset + Number.parseInt(text.slice(offset, offset + 8), 10)))
-  }
-
-  if (!records.some((record) => /^\d+ GNU\.sparse\.name=/.test(record))) return blocks
+  const {records, rest} = splitPaxHeader(blocks)
+  if (rest.length !== BLOCK || !records.some((record) => /^\d+ GNU\.sparse\.name=/.test(record))) return blocks
 
   // For a sparse file, the pax `path` record holds only a dummy name that contains tar's process ID. Drop the record to
   // keep the archive reproducible.
-  const kept = records.filter((record) => !/^\d+ path=/.test(record)).join('')
-  const placeholder = blocks.toString('latin1', blocks.length - BLOCK, blocks.length - BLOCK + NAME_BYTES)
+  const kept = records.filter((record) => !/^\d+ path=/.test(record))
+  const placeholder = rest.toString('latin1', 0, NAME_BYTES)
   // tar stores a sparse file as `GNUSparseFile.PID/name`. To get the same bytes on every run, replace the PID with 0.
   // Also cut long names to a fixed length, because where tar cuts them depends on the PID's length.
   const name = placeholder.replaceAll(/(?<=GNUSparseFile\.)\d+/g, '0').slice(0, NAME_BYTES - 6)
   return Buffer.concat([
-    withField(blocks.subarray(0, BLOCK), SIZE_OFFSET, kept.length.toString(8).padStart(11, '0')),
-    Buffer.from(kept.padEnd(padded(kept.length), '\0'), 'latin1'),
+    ...paxHeaderWith(blocks, kept),
     // Remove a trailing slash, which would turn the tar entry into a directory.
-    withField(blocks.subarray(-BLOCK), 0, name.replace(/\/$/, '').padEnd(NAME_BYTES, '\0')),
+    withField(rest, 0, name.replace(/\/$/, '').padEnd(NAME_BYTES, '\0')),
   ])
+}
+
+/**
+ * Drops the `atime` and `ctime` records from a tar archive. Reading a file changes the first, and tar restores neither.
+ * Throws if the archive is invalid or incomplete, or has an entry of unknown type, whose size may mean something else.
+ */
+export async function* withoutAccessTimes(chunks: Chunks): Chunks {
+  const splitter = new TarSplitter()
+  for await (const chunk of chunks) {
+    const parts = splitter.split(chunk).flatMap((piece) => {
+      if (piece.kind !== 'header') return piece.bytes
+      if (piece.header.type === 'unknown') throw new Error('it has a tar entry of an unknown type')
+
+      const {records, rest} = splitPaxHeader(piece.bytes)
+      const kept = records.filter((record) => !/^\d+ [ac]time=/.test(record))
+      return kept.length === records.length ? piece.bytes : [...paxHeaderWith(piece.bytes, kept), rest]
+    })
+    if (splitter.defect !== undefined) throw new Error(splitter.defect)
+    if (parts.length > 0) yield parts.length === 1 ? parts[0]! : Buffer.concat(parts)
+  }
+
+  if (!splitter.isComplete) throw new Error('the end of the archive is missing')
+}
+
+/**
+ * Returns the whole records of the pax header with which an entry starts, if any, and the blocks after that header.
+ * @param blocks the header blocks of an entry, which `TarSplitter` has validated
+ */
+function splitPaxHeader(blocks: Buffer): {records: ByteString[]; rest: Buffer} {
+  if (blocks.toString('latin1', TYPE_OFFSET, TYPE_OFFSET + 1) !== 'x') return {records: [], rest: blocks}
+
+  const size = numberAt(blocks, SIZE_OFFSET, 12)
+  const text = blocks.toString('latin1', BLOCK, BLOCK + size)
+  const records: ByteString[] = []
+  for (let offset = 0; offset < size && text[offset] !== '\0'; offset += records.at(-1)!.length) {
+    records.push(text.slice(offset, offset + Number.parseInt(text.slice(offset, offset + 8), 10)))
+  }
+
+  return {records, rest: blocks.subarray(BLOCK + padded(size))}
+}
+
+/** Returns the pax header with which `blocks` start, with other records. Without any, an entry needs no such header. */
+function paxHeaderWith(blocks: Buffer, records: readonly ByteString[]): Buffer[] {
+  const text = records.join('')
+  if (text === '') return []
+
+  const header = withField(blocks.subarray(0, BLOCK), SIZE_OFFSET, `${text.length.toString(8).padStart(11, '0')}\0`)
+  return [header, Buffer.from(text.padEnd(padded(text.length), '\0'), 'latin1')]
 }
 
 /**

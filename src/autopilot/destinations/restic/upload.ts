@@ -14,6 +14,7 @@ import {isAbandoned} from '../abandoned.js'
 import {signingKeyOf} from '../signing.js'
 import {copySnapshot} from './copy.js'
 import {collectFiles, FileListCache, modifiedFiles} from './file-list.js'
+import {writeGuestArchive} from './guest-archives/incremental.js'
 import {writeFinal} from './immutable/write.js'
 import {S3_CONNECTION_LIMIT} from './login.js'
 import {writeMirror} from './mirror/write.js'
@@ -100,6 +101,14 @@ function upload(
   let stored: {record: SnapshotRecord; readonly draft?: Draft; readonly wasPresent?: boolean} | undefined
 
   function write(payload: Payload): ResultAsync<WrittenData, Failure> {
+    const {stream} = payload
+    // Only the backups of Proxmox VE guests have a volume. Other platforms' archives stay as they are.
+    if (stream === undefined || original?.volume === undefined) return writeAsGiven(payload)
+
+    return writeGuestArchive(stream, (archive) => writeAsGiven({...payload, stream: archive}))
+  }
+
+  function writeAsGiven(payload: Payload): ResultAsync<WrittenData, Failure> {
     return safeTry(async function* () {
       const copy = yield* copySnapshot(writing, payload)
       if (copy !== undefined) {

@@ -2,6 +2,7 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {formatDuration} from '../../../domain/time/duration.js'
 import {nextScheduled} from '../../../domain/time/schedule.js'
+import type {CopyResult} from '../../backup/copy.js'
 import {bundleWarning} from '../../backup/lost-guests.js'
 import {dueBundles} from '../../backup/missing-bundles.js'
 import {storeExport} from '../../backup/recovery-bundle.js'
@@ -360,10 +361,16 @@ export class DaemonRuns {
     )
     for (const result of done.isOk() ? done.value.results : []) {
       if (!result.ok) this.log(`${kind} of ${result.target} failed: ${result.error.message}`)
+      else if (kind === 'copy') this.logWarnings(result.target, result.value as CopyResult)
     }
 
     await this.autopilot.part(Outbox).deliver()
     if (kind === 'backup' && done.isOk()) await this.loadDumps(done.value.results, signal)
+  }
+
+  /** A copy's warnings are not recorded with the backup, so the log is their only trace. */
+  private logWarnings(target: string, {warnings = []}: CopyResult): void {
+    for (const warning of warnings) this.log(`warning: copy of ${target}: ${warning}`)
   }
 
   private async loadDumps(results: RunResult<object>['results'], signal: AbortSignal): Promise<void> {

@@ -1,0 +1,54 @@
+import {MIB} from '../../../../domain/units.js'
+import type {Chunks} from '../../../core/programs/streams.js'
+import {ByteReader} from '../../../core/programs/tar-entries.js'
+import {ClusterQueue} from './cluster-queue.js'
+import {encodeExtent, encodeHeader, readExtent, readHeader} from './vma-format.js'
+
+const MAX_WAITING_BYTES = 64 * MIB
+/** The share of the limit that stays when clusters must leave early. Leaving in batches keeps the sorting rare. */
+const KEPT_SHARE = 0.75
+/** 64 TiB. A forged header must not make us allocate a bitmap of any size. */
+const MAX_CLUSTERS = 2 ** 30
+
+/**
+ * Rewrites a VMA archive so that equal disks give equal extents. QEMU gives each archive a new UUID, and its workers
+ * interleave the clusters differently each time. The result is an ordinary archive, because the format allows any order.
+ * Throws at anything that it does not understand, and if the archive is incomplete.
+ * @param maxWaitingBytes the memory for clusters that arrive early. Beyond it, those furthest ahead leave early.
+ */
+export async function* sortVma(chunks: Chunks, maxWaitingBytes = MAX_WAITING_BYTES): Chunks {
+  const reader = new ByteReader(chunks)
+  const header = await readHeader(reader)
+  const clusterCount = [...header.disks.values()].reduce((sum, count) => sum + count, 0)
+  if (clusterCount > MAX_CLUSTERS) throw new Error('its disks are larger than 64 TiB')
+
+  const disks = new Map([...header.disks].map(([id, count]) => [id, new ClusterQueue(count)]))
+  const queues = [...disks.values()]
+  yield encodeHeader(header)
+
+  for (let extent = await readExtent(reader, header); extent; extent = await readExtent(reader, header)) {
+    for (const cluster of extent) {
+      const queue = disks.get(cluster.disk)
+      if (queue === undefined) throw new Error('it has a cluster of an unknown disk')
+
+      for (const ready of queue.add(cluster)) yield* encodeExtent(ready)
+      if (bytesIn(queues) > maxWaitingBytes) yield* sendFurthest(queues, maxWaitingBytes * KEPT_SHARE)
+    }
+  }
+
+  if (!queues.every((queue) => queue.isComplete)) throw new Error('it is incomplete')
+}
+
+function bytesIn(queues: readonly ClusterQueue[]): number {
+  return queues.reduce((sum, {bytes}) => sum + bytes, 0)
+}
+
+/** Yields extents of the clusters that are furthest ahead, until at most `keptBytes` wait. */
+function* sendFurthest(queues: readonly ClusterQueue[], keptBytes: number): Generator<Buffer> {
+  const groups = queues.flatMap((queue) => queue.waiting().map((group) => ({...group, queue})))
+  for (const {number, queue} of groups.sort((a, b) => b.lead - a.lead)) {
+    if (bytesIn(queues) <= keptBytes) return
+
+    yield* encodeExtent(queue.takeEarly(number))
+  }
+}

@@ -97,19 +97,19 @@ describe('shared SSH connections', () => {
       return sshd.logins() - before
     }
 
-    it('neither a host nor an SFTP server gets the agent, although the SSH configuration forwards it', async () => {
+    it('neither a host nor an SFTP server gets the agent or a password, whatever the SSH configuration says', async () => {
       await startServer()
       configure({}, {repository: `sftp:apps:${at('backups')}`, repository_password: 'correct horse battery'})
-      fs.writeFileSync(at('ssh_config'), 'ForwardAgent yes')
+      fs.writeFileSync(at('ssh_config'), 'ForwardAgent yes\nBatchMode no')
       const client = fs.readFileSync(at('client/ssh'), 'utf8')
-      const recordSettings = `/usr/bin/ssh -G -F ${at('ssh_config')} "$@" | grep ^forwardagent >>${at('settings')}`
+      const recordSettings = `/usr/bin/ssh -G -F ${at('ssh_config')} "$@" | grep -E '^(batchmode|forwardagent)' >>${at('settings')}`
       // A request to a shared connection opens no session.
       sshd.program('client/ssh', `case " $*" in *' -O'*) ;; *) ${recordSettings} ;; esac\n${client}`)
 
       await loginsOf('backup run')
 
       expect(fs.readFileSync(at('calls'), 'utf8')).to.contain('-s sftp')
-      expect(fs.readFileSync(at('settings'), 'utf8')).to.match(/^(?:forwardagent no\n)+$/)
+      expect(fs.readFileSync(at('settings'), 'utf8')).to.match(/^(?:batchmode yes\nforwardagent no\n)+$/)
     })
 
     it('a backup, a restore test and a restore each stay below the limit of a firewall, and leave nothing', async () => {

@@ -11,7 +11,7 @@ import {isTimeLimitAbort, withTimeLimit} from '../../../domain/time/time-limit.j
 import {AfterMark, MARK} from './banner.js'
 import {abandon, DYING_MS, killProcessGroup, ProgramTimeout} from './ending.js'
 import {currentTransfer} from './progress.js'
-import {addressOf, sshOptions, type RemoteHost} from './remote-host.js'
+import {addressOf, sshOptions, UNATTENDED_SSH, type RemoteHost} from './remote-host.js'
 import {SSH_FAILED, withoutFallbackLines, type Session, type SshConnections} from './ssh-connections.js'
 import {countOutput, pipedBytes, StallWatch, usageOf} from './stall.js'
 import {rootAdvice, runOnHost, SUDO_NOISE, SUDO_PREFIX, sudoFailure} from './sudo.js'
@@ -387,12 +387,9 @@ function sshAction({args, command, env = {}, host}: Program): string | undefined
  */
 export const LIMITED = 'command -v timeout >/dev/null && exec timeout "$0" "$@"; exec "$@"'
 
-/**
- * Returns the arguments for ssh up to the destination, with options so that it never prompts for a password or waits
- * forever for an offline host. A forwarded agent would let a compromised host log in to the others.
- */
+/** Returns the arguments for ssh up to the destination. With them, ssh does not wait forever for an offline host. */
 function loginArguments(host: RemoteHost): string[] {
-  const options = ['-oBatchMode=yes', '-oConnectTimeout=10', '-oServerAliveInterval=15', '-oForwardAgent=no']
+  const options = [...UNATTENDED_SSH, '-oConnectTimeout=10', '-oServerAliveInterval=15']
   return [...options, ...sshOptions(host), '--', host.destination]
 }
 

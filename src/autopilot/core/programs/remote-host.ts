@@ -27,6 +27,12 @@ export function hostSetting(host: RemoteHost): string {
   return (host.sudo ? 'sudo://' : '') + addressOf(host)
 }
 
+/**
+ * The options of every ssh that logs in for the autopilot. Without a terminal, ssh would answer a password prompt with
+ * empty passwords, for which servers ban the address. A forwarded agent would let a compromised host log in to the others.
+ */
+export const UNATTENDED_SSH: readonly string[] = ['-oBatchMode=yes', '-oForwardAgent=no']
+
 /** Returns the options of `ssh` for a host's key and port. */
 export function sshOptions({identityFile, port}: RemoteHost): string[] {
   const identity = identityFile === undefined ? [] : ['-i', identityFile]

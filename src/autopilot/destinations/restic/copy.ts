@@ -8,6 +8,9 @@ import {drain} from '../../core/programs/streams.js'
 import type {Login} from './login.js'
 import {shortId, UNREADABLE} from './messages.js'
 import type {ResticSnapshot} from './read.js'
+import {READ_CONFIG} from './repository.js'
+import type {Restic} from './restic.js'
+import {isSftp, SFTP_ARGS_SINCE} from './sftp.js'
 import {identityOf, type SnapshotRecord} from './snapshots.js'
 import type {WriteContext} from './write.js'
 
@@ -46,6 +49,7 @@ export function copySnapshot(
     const forgotten = await repository.forget(similar.map(({id}) => id))
     ignoreFailure(forgotten, 'an append-only server refuses this, so the copy is verified later')
 
+    yield* checkSshKeys(source, repository.restic)
     // A lock on the source would block its backups until the copy ends.
     const copied = await repository.restic.run(['copy', '--no-lock', ...transferOptions, original.id], {variables})
     if (copied.isErr()) {
@@ -63,6 +67,21 @@ export function copySnapshot(
 
     uncommitted.add(copy.id)
     return ok({record: copy, wasPresent: !copied.value.includes(`snapshot ${shortId(copy.id)} saved`)})
+  })
+}
+
+/**
+ * Logs in to each of two SFTP servers by itself, if restic is too old to take ssh options for both. A refused key then
+ * fails here, and not in `restic copy`, whose ssh would go on to try passwords. Fails like `Restic.run`.
+ */
+export function checkSshKeys(source: Restic, destination: Restic): ResultAsync<void, Failure> {
+  return safeTry(async function* () {
+    const areBothSftp = [source, destination].every(({login}) => isSftp(login['RESTIC_REPOSITORY'] ?? ''))
+    if (!areBothSftp || (await destination.isAtLeast(SFTP_ARGS_SINCE))) return ok()
+
+    yield* source.run(READ_CONFIG)
+    yield* destination.run(READ_CONFIG)
+    return ok()
   })
 }
 

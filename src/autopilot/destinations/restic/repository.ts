@@ -20,7 +20,7 @@ const FIRST_REQUEST_TIMEOUT_MS = 30_000
 const WRITING_COMMANDS: ReadonlySet<string | undefined> = new Set(['backup', 'copy', 'forget', 'init', 'prune', 'tag'])
 const READING_COMMANDS: ReadonlySet<string | undefined> = new Set(['dump', 'find', 'ls', 'restore', 'stats'])
 const MIN_REPACK_BYTES = 2 ** 20
-const READ_CONFIG = ['cat', '--no-lock', 'config']
+export const READ_CONFIG = ['cat', '--no-lock', 'config']
 const configSchema = z.object({id: idSchema})
 
 /** Maps the ID of each restic snapshot to the ctime of its file in the repository. */

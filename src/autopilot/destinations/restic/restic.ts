@@ -13,7 +13,7 @@ import {guardInput, type GuardedProgram} from './immutable/input-guard.js'
 import {packBytes, type Login} from './login.js'
 import {DAMAGE_CAUSE, LOCKED, NO_SPACE, UNREADABLE} from './messages.js'
 import {Queue} from './queue.js'
-import {sftpOptions} from './sftp.js'
+import {isSftp, SFTP_ARGS_SINCE, sftpOptions} from './sftp.js'
 import {followStatus, statusVariables} from './status-lines.js'
 
 /** How long to wait for another process to unlock the repository. restic itself does not wait. */
@@ -191,8 +191,8 @@ export class Restic {
     const skipsLock = READ_ONLY_COMMANDS.has(args[0]) && !(await this.context.canLock())
     const env: Login = {...ENVIRONMENT, ...this.login, ...statusVariables(args[0]), ...variables}
     const addresses = compact([env['RESTIC_REPOSITORY'], env['RESTIC_FROM_REPOSITORY']])
-    const overSsh = args[0] === 'version' ? [] : addresses.filter((address) => address.startsWith('sftp:'))
-    const sshOptions = overSsh.length === 0 ? [] : sftpOptions(overSsh, await this.isAtLeast(17))
+    const overSsh = args[0] === 'version' ? [] : addresses.filter((address) => isSftp(address))
+    const sshOptions = overSsh.length === 0 ? [] : sftpOptions(overSsh, await this.isAtLeast(SFTP_ARGS_SINCE))
     const words = args.toSpliced(1, 0, ...sshOptions)
 
     return {

@@ -1,18 +1,26 @@
 import {compact} from '../../../domain/compact.js'
+import {UNATTENDED_SSH} from '../../core/programs/remote-host.js'
 
-const NO_AGENT = '-oForwardAgent=no'
+/** The minor version from which restic is given the option `sftp.args`. */
+export const SFTP_ARGS_SINCE = 17
+
+const SSH_OPTIONS = UNATTENDED_SSH.join(' ')
 /** These match only servers whose names need no quoting or decoding. The groups are `USER@HOST` and the port. */
 const AS_URL = /^sftp:\/\/((?:\w[\w.@-]*@)?(?:\w[\w.-]*|\[[\w:.]+\]))(?::(\d+))?\//
 const AS_PATH = /^sftp:(\w[\w.@-]*):/
 
+export function isSftp(address: string): boolean {
+  return address.startsWith('sftp:')
+}
+
 /**
- * Returns the options that keep restic's ssh from forwarding the agent. An old restic takes only one whole command for
+ * Returns the options that pass `UNATTENDED_SSH` to restic's ssh. An old restic takes only one whole command for
  * all repositories, so it gets none for a copy between two servers, or for an unusual name.
  * @param addresses the `sftp:` repositories of one restic command
  * @param hasSftpArgs true if restic knows the option `sftp.args`
  */
 export function sftpOptions(addresses: readonly string[], hasSftpArgs: boolean): string[] {
-  if (hasSftpArgs) return [`--option=sftp.args=${NO_AGENT}`]
+  if (hasSftpArgs) return [`--option=sftp.args=${SSH_OPTIONS}`]
 
   const [command, ...others] = new Set(addresses.map((address) => sshCommand(address)))
   return command === undefined || others.length > 0 ? [] : [`--option=sftp.command=${command}`]
@@ -21,5 +29,5 @@ export function sftpOptions(addresses: readonly string[], hasSftpArgs: boolean):
 function sshCommand(address: string): string | undefined {
   const [, server, port] = AS_URL.exec(address) ?? AS_PATH.exec(address) ?? []
   if (server === undefined) return undefined
-  return compact(['ssh', server.replaceAll(/[[\]]/g, ''), port && `-p ${port}`, NO_AGENT, '-s sftp']).join(' ')
+  return compact(['ssh', server.replaceAll(/[[\]]/g, ''), port && `-p ${port}`, SSH_OPTIONS, '-s sftp']).join(' ')
 }

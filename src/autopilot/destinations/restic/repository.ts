@@ -54,7 +54,7 @@ export class Repository {
   constructor(
     private readonly site: RepositoryLocation,
     login: Login,
-    {programs, timing}: Autopilot,
+    {installation, programs, timing}: Autopilot,
   ) {
     this.name = withoutLogin(site.address)
     this.folder = site.local?.folder
@@ -65,6 +65,10 @@ export class Repository {
       isImmutable: site.destination.isImmutable === true,
       canLock: () => this.isLockable(),
       explain: (failed, command, stderr) => this.explain(failed, command, stderr),
+      onLocked: (lock) =>
+        installation.onWarning?.(
+          `${this.name} is locked: waiting up to two hours for ${lock}. If that process has ended, its lock expires after 30 minutes`,
+        ),
     })
   }
 

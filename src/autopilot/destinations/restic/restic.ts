@@ -10,6 +10,7 @@ import {failureOfProgram, type Program, type Programs} from '../../core/programs
 import {metered} from '../../core/programs/progress.js'
 import {codeOf} from '../shared-folder.js'
 import {guardInput, type GuardedProgram} from './immutable/input-guard.js'
+import {FIRST_PAUSE_MS, lockRetries, lockText} from './lock-wait.js'
 import {packBytes, type Login} from './login.js'
 import {DAMAGE_CAUSE, LOCKED, NO_SPACE, UNREADABLE} from './messages.js'
 import {Queue} from './queue.js'
@@ -18,7 +19,6 @@ import {followStatus, statusVariables} from './status-lines.js'
 
 /** How long to wait for another process to unlock the repository. restic itself does not wait. */
 const LOCK_WAIT_MS = 2 * 3_600_000
-const LOCK_PAUSE_MS = 2000
 /** After this time without progress, a server counts as unreachable. restic would wait for 15 minutes, or forever. */
 const STALL_MS = 120_000
 const MAX_STDERR_LENGTH = 2 ** 23
@@ -102,6 +102,8 @@ interface ResticContext {
    * Converts a restic failure to a more specific one where possible, for example to say that the disk is disconnected.
    */
   explain(failed: Failure, command: string | undefined, stderr: string): Failure
+  /** Called once for a command that keeps waiting for a lock, with a description that is safe to print. */
+  onLocked(lock: string): void
 }
 
 /** Runs the restic program on one repository. */
@@ -168,21 +170,25 @@ export class Restic {
     execute: (program: Program) => ResultAsync<ResticExit, Failure>,
   ): Promise<Result<ResticExit, Failure>> {
     const program = await this.program(args, options)
-    const maxWaitMs = options.isUrgent === true ? LOCK_PAUSE_MS : LOCK_WAIT_MS
-    for (let waitedMs = 0; ; waitedMs += LOCK_PAUSE_MS) {
+    const retries = lockRetries(options.isUrgent === true ? FIRST_PAUSE_MS : LOCK_WAIT_MS)
+    for (let tries = 1; ; tries++) {
       const result = await execute(program)
       if (result.isErr() || result.value.failure === undefined || result.value.isSinkFailure) return result
 
-      const failed = result.value.failure
-      if (waitedMs >= maxWaitMs || !LOCKED.test(failed.message)) {
-        return ok({...result.value, failure: this.context.explain(failed, args[0], result.value.stderr)})
+      const {failure: failed, stderr} = result.value
+      const retry = retries.next().value
+      if (retry === undefined || !LOCKED.test(failed.message)) {
+        return ok({...result.value, failure: this.context.explain(failed, args[0], stderr)})
       }
 
+      // A lock that is gone by the second try is not worth a message.
+      if (tries === 2) this.context.onLocked(lockText(stderr))
+
       // Running `restic unlock` is safe, because it removes only stale locks.
-      const unlocked = await this.run(['unlock'])
+      const unlocked = retry.unlocks ? await this.run(['unlock']) : ok()
       if (unlocked.isErr()) return err(unlocked.error)
 
-      await this.context.clock.sleep(LOCK_PAUSE_MS)
+      await this.context.clock.sleep(retry.pauseMs)
     }
   }
 

@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
+import {lockText} from '../../../../../src/autopilot/destinations/restic/lock-wait.js'
 import {Restic} from '../../../../../src/autopilot/destinations/restic/restic.js'
 import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
 import {expectErr} from '../../../../helpers/result.js'
@@ -34,6 +35,7 @@ describe('the failure of restic in a damaged repository', () => {
       isImmutable: false,
       canLock: async () => true,
       explain: (failed) => failed,
+      onLocked() {},
     })
     return expectErr(await restic.run([command])).message
   }
@@ -50,5 +52,48 @@ describe('the failure of restic in a damaged repository', () => {
     const [advice] = /^The repository contains damaged[^=]*/m.exec(RECORDED)!
     const message = await messageOf('check', `a new kind of error\n\n${advice}`)
     expect(message).to.contain('damaged pack files').and.not.contain('restic repair')
+  })
+})
+
+describe('restic in a locked repository', () => {
+  const lockedBy = (host: string): string =>
+    [
+      `Fatal: unable to create lock in backend: repository is already locked by PID 71 on ${host} by root (UID 0, GID 0)`,
+      'lock was created at 2026-01-31 03:30:00 (17m3.52s ago)',
+      'storage ID 29502981',
+      'the `unlock` command can be used to remove stale locks',
+    ].join('\n')
+
+  let folder: ConfigFolder
+  beforeEach(() => (folder = new ConfigFolder()))
+  afterEach(() => folder.remove())
+
+  it('backs off to one try a minute, seldom unlocks, names the lock once, and gives up after two hours', async () => {
+    const script = '#!/bin/sh\necho "$1" >>"$0.log"\n[ "$1" = unlock ] && exit\nprintf %s "$OUTPUT" >&2\nexit 1\n'
+    folder.write('restic', script, 0o755)
+    const pauses: number[] = []
+    const locks: string[] = []
+    const restic = new Restic({
+      login: {},
+      programs: new Programs({PATH: folder.path, OUTPUT: lockedBy('nas')}),
+      clock: {now: () => 0, sleep: async (ms) => void pauses.push(ms / 1000)},
+      isImmutable: false,
+      canLock: async () => true,
+      explain: (failed) => failed,
+      onLocked: (lock) => void locks.push(lock),
+    })
+
+    expect(expectErr(await restic.run(['check'])).message).to.contain('`unlock` command')
+
+    expect(pauses.slice(0, 7)).to.deep.equal([2, 4, 8, 16, 32, 60, 60])
+    expect(pauses.reduce((sum, seconds) => sum + seconds)).to.equal(7200)
+    const commands = fs.readFileSync(`${folder.path}/restic.log`, 'utf8')
+    expect(commands).to.match(/^check\nunlock\ncheck\ncheck\n/)
+    expect(commands.match(/unlock/g)).to.have.length(24)
+    expect(locks).to.deep.equal(['the lock of process 71 on nas, created 17m3s ago'])
+  }).timeout(30_000)
+
+  it("a lock's host name is not repeated if it has a terminal sequence", () => {
+    expect(lockText(lockedBy('\u001B[2Jnas'))).to.equal('the lock of another process, created 17m3s ago')
   })
 })

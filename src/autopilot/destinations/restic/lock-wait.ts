@@ -1,0 +1,37 @@
+export const FIRST_PAUSE_MS = 2000
+/** Each try is a login, and a server on the internet may ban an address that logs in too often. */
+const MAX_PAUSE_MS = 60_000
+/** `restic unlock` is a login too. It can remove the lock of another machine only after 30 minutes anyway. */
+const UNLOCK_INTERVAL_MS = 5 * 60_000
+
+/** Anyone who can write to the repository chooses the text of a lock, so these match only harmless characters. */
+const OWNER = /already locked (?:exclusively )?by PID (\d{1,10}) on ([\w.-]{1,64}) by /
+const AGE = /lock was created at [\d :-]+\(((?:\d{1,7}h)?(?:\d\d?m)?\d\d?)(?:\.\d+)?s ago\)/
+
+/** What to do between two tries on a locked repository. */
+interface LockRetry {
+  /** True if stale locks are to be removed before the pause. */
+  readonly unlocks: boolean
+  readonly pauseMs: number
+}
+
+/** Yields the retries for a locked repository. The pauses double up to a minute, and add up to `maxWaitMs`. */
+export function* lockRetries(maxWaitMs: number): Generator<LockRetry, undefined> {
+  let waitedMs = 0
+  let nextUnlockMs = 0
+  for (let pauseMs = FIRST_PAUSE_MS; waitedMs < maxWaitMs; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+    const unlocks = waitedMs >= nextUnlockMs
+    if (unlocks) nextUnlockMs = waitedMs + UNLOCK_INTERVAL_MS
+
+    yield {unlocks, pauseMs: Math.min(pauseMs, maxWaitMs - waitedMs)}
+    waitedMs += pauseMs
+  }
+}
+
+/** Describes the lock that restic's stderr names, such as `the lock of process 7 on nas, created 5m3s ago`. */
+export function lockText(stderr: string): string {
+  const [, pid, host] = OWNER.exec(stderr) ?? []
+  const [, age] = AGE.exec(stderr) ?? []
+  const owner = pid === undefined ? 'another process' : `process ${pid} on ${host}`
+  return `the lock of ${owner}${age === undefined ? '' : `, created ${age}s ago`}`
+}

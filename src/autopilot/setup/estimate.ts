@@ -3,7 +3,7 @@ import {asBytes} from '../../cli/output/human.js'
 import {renderTable} from '../../cli/output/table.js'
 import {compact} from '../../domain/compact.js'
 import {joinProse, type Prose} from '../../domain/text/advice.js'
-import {ASSUMED_CHANGE, GUESTS_IN_RESTIC, type StorageUse} from '../backup/catalog/forecast.js'
+import {ASSUMED_CHANGE, type StorageUse} from '../backup/catalog/forecast.js'
 import {downloadLines} from '../backup/forecast.js'
 import {deduplicationText} from '../destinations/estimate/deduplication.js'
 import {useText, type Methods} from '../destinations/estimate/recommendation.js'
@@ -75,8 +75,7 @@ function guestNotes(services: readonly ServiceEstimate[]): string[] {
 
   const total = copies.reduce((sum, use) => added(sum, use))
   return [
-    `For guests, the last column applies to PBS. Copies in restic would need ${useText(total)}.`,
-    `${GUESTS_IN_RESTIC}.`,
+    `For guests, the last column applies to PBS. Copies in restic would need ${useText(total)}, if each adds ${ASSUMED_CHANGE.guestsInRestic * 100}%.`,
   ]
 }
 

@@ -17,12 +17,9 @@ const YEAR_MS = 365 * DAY_MS
 
 /**
  * The fraction of data that is assumed to change between two backups if nothing was measured. Homelab files are mostly
- * media, which rarely change. The figure for vzdump archives in restic is that of an unchanged VM on a real server.
+ * media, which rarely change. A VM with a few new files and rows added a tenth of its archive to restic.
  */
-export const ASSUMED_CHANGE = {guests: 0.02, files: 0.002, guestsInRestic: 0.5} as const
-
-export const GUESTS_IN_RESTIC =
-  'restic deduplicates guest archives badly: even an unchanged VM uploads about half of its size again with each copy. For offsite copies of guests, prefer a Proxmox Backup Server sync job'
+export const ASSUMED_CHANGE = {guests: 0.02, files: 0.002, guestsInRestic: 0.1} as const
 
 /** The size of a service's backups, and how much their data changes from one backup to the next. */
 export interface StorageNeed {

@@ -6,7 +6,6 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose, runOn, sentences, type Prose} from '../../../domain/text/advice.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import {formatSize} from '../../../domain/text/size.js'
-import {GUESTS_IN_RESTIC} from '../../backup/catalog/forecast.js'
 import {freeSpace, receiptsAt, recordedNeed, spaceWarning} from '../../backup/forecast.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {isFolderResponsive} from '../../core/backup-folder.js'
@@ -75,10 +74,6 @@ export function checkDestination(
     }
 
     yield* checkRepository(autopilot, destination)
-    if (repositoryAddress(backup) !== undefined && targets.some(({service}) => isInCluster(service))) {
-      warnings.push(GUESTS_IN_RESTIC)
-    }
-
     return ok(warnings)
   })
 }

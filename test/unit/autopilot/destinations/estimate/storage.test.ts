@@ -118,9 +118,9 @@ describe('the storage needed for backups', () => {
     expect(await estimate(db)).to.equal('assumed 0 4 50 200 50 53')
   })
 
-  it('each further copy of a guest in restic adds half of its archive', async () => {
+  it('each further copy of a guest in restic adds a tenth of its archive', async () => {
     const {resticCopies} = expectOk(await (await estimates()).estimate(db))
-    expect(resticCopies).to.deep.equal({nowBytes: 50 * MIB, fullBytes: (50 + 3 * 25) * MIB})
+    expect(resticCopies).to.deep.equal({nowBytes: 50 * MIB, fullBytes: (50 + 3 * 5) * MIB})
   })
 
   it('the estimates of all services are added up and compared with the free space', async () => {

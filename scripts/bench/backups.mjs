@@ -3,6 +3,7 @@
 import {execFileSync} from 'node:child_process'
 import {apiRequests, daemonWrites} from './cluster.mjs'
 import * as files from './files.mjs'
+import {guestCopies} from './guests.mjs'
 import {resticPath} from './lab.mjs'
 import {manyFiles} from './many-files.mjs'
 
@@ -68,6 +69,14 @@ const SCENARIOS = {
     rows: [
       ['backup', 'Peak memory of a backup of 400,000 files', below(300, ' MiB')],
       ['restore', 'Peak memory of a single-file restore from 400,000 files', below(300, ' MiB')],
+    ],
+  },
+  guests: {
+    run: guestCopies,
+    rows: [
+      ['secondNight', 'Second copy of an unchanged guest of 256 MiB, relative to the first', atMost(5, ' %')],
+      ['peakMiB', 'Peak memory of the copy of a VM of 4 GiB with early clusters', below(300, ' MiB')],
+      ['cpuRatio', 'CPU of that copy without its programs, relative to `restic backup`', atMost(1)],
     ],
   },
   'many-files': {

@@ -14,13 +14,14 @@
  *     npm run bench -- backups           the cost of backups and of the daemon, as a Markdown table (Linux, 45 minutes)
  *     npm run bench -- cloud memory      single scenarios of `backups`, see bench/backups.mjs
  *     npm run bench -- many-files        the scenario of `backups` for the standalone binary's memory (15 minutes)
+ *     npm run bench -- guests            the scenario of `backups` for copies of guests in restic (needs 9 GiB of disk)
  *     npm run bench -- --check           exit 1 if a measurement is over its target
  *     npm run bench -- --runs 31         client: more runs for steadier medians (default: 15)
  *     npm run bench -- --against COMMIT  client: only `vm list`, alternating with the version at that commit
  *     npm run bench -- --scale 0.05      backups and transfer: smaller data for a quick trial; the targets assume scale 1
  *
- * RESTIC=PATH chooses another restic, and APP=PATH another bin/run.js for `backups`. BIN=PATH gives `many-files` a
- * standalone binary, which it otherwise builds.
+ * RESTIC=PATH chooses another restic, and APP=PATH another bin/run.js for `backups`. BIN=PATH gives `many-files` and
+ * `guests` a standalone binary, which they otherwise build.
  * NODE_EXTRA_CA_CERTS and NODE_OPTIONS are removed from the environment, because they slow down the start of every Node process.
  */
 

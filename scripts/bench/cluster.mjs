@@ -55,7 +55,7 @@ function fixtureOf(guests) {
 }
 
 /** Starts a simulator behind a proxy, and returns its guests and the list to which the proxy adds each request. */
-async function startCluster(lab, guestCount) {
+export async function startCluster(lab, guestCount) {
   const guests = Array.from({length: guestCount}, (_, index) => guestOf(index))
   fs.writeFileSync(lab.path('fixture.json'), JSON.stringify(fixtureOf(guests)))
   const flags = ['--fixture', 'fixture.json', '--speed', 'instant', '--no-context', '--json']

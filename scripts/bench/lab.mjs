@@ -1,14 +1,16 @@
 /** A temporary installation of the autopilot, whose programs count what they do. */
 
-import {execFileSync, spawn} from 'node:child_process'
+import {execFile, execFileSync, spawn} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
 import path from 'node:path'
 import {text} from 'node:stream/consumers'
 import {fileURLToPath} from 'node:url'
+import {promisify} from 'node:util'
 import {stringify} from 'yaml'
 
 export const APP = path.resolve(process.env.APP ?? fileURLToPath(new URL('../../bin/run.js', import.meta.url)))
+const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** Not /tmp, which is often in memory: the data is large, and the daemon's writes count only on a disk. */
 const PARENT = process.env.TMPDIR ?? '/var/tmp'
 const DAY_MS = 86_400_000
@@ -42,6 +44,19 @@ child.on('close', (code) => {
 export function resticPath() {
   const found = execFileSync('sh', ['-c', 'command -v "$0"', process.env.RESTIC ?? 'restic'], {encoding: 'utf8'})
   return path.resolve(found.trim())
+}
+
+/** Returns the path in `BIN`, or builds the standalone binary. */
+export async function standaloneBinary() {
+  if (process.env.BIN !== undefined) return path.resolve(process.env.BIN)
+
+  await promisify(execFile)(process.execPath, [path.join(ROOT, 'scripts/release/standalone.mjs')])
+  return path.join(ROOT, 'release/homelab')
+}
+
+/** Adds up the CPU times that the shell's `times` has printed. */
+export function secondsOfTimes(output) {
+  return sum([...output.matchAll(/(\d+)m([\d.]+)s/g)].map(([, minutes, seconds]) => minutes * 60 + Number(seconds)))
 }
 
 export class Lab {
@@ -102,11 +117,10 @@ export class Lab {
     const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
     if (code !== 0 && !mayFail) throw new Error(`${words.join(' ')} exited with ${code}: ${stdout}${stderr}`)
 
-    const times = [...this.#read('times').matchAll(/(\d+)m([\d.]+)s/g)]
     const total = (log) => sum(this.#read(log).split('\n').map(Number))
     return {
       stdout,
-      cpuSeconds: sum(times.map(([, minutes, seconds]) => minutes * 60 + Number(seconds))),
+      cpuSeconds: secondsOfTimes(this.#read('times')),
       resticStarts: total('restic.log'),
       sshBytes: total('ssh.log'),
     }

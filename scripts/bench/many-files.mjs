@@ -4,11 +4,9 @@ import {execFile} from 'node:child_process'
 import {randomBytes, randomUUID} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
-import {fileURLToPath} from 'node:url'
 import {promisify} from 'node:util'
-import {Lab, sum} from './lab.mjs'
+import {Lab, standaloneBinary, sum} from './lab.mjs'
 
-const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const SAMPLE_MS = 100
 const JPEG_START = Buffer.from([0xff, 0xd8, 0xff])
 /** Runs the remote command on this machine. The lab's own ssh would add the memory of a Node.js process. */
@@ -46,13 +44,6 @@ export function manyFiles(scaled) {
     const inPlace = await step('restore', 'photos', '--in-place', '--yes')
     return {firstNight, unchangedNight, diff, find, restoreTest, missing, inPlace}
   })
-}
-
-async function standaloneBinary() {
-  if (process.env.BIN !== undefined) return path.resolve(process.env.BIN)
-
-  await run(process.execPath, [path.join(ROOT, 'scripts/release/standalone.mjs')])
-  return path.join(ROOT, 'release/homelab')
 }
 
 /** The paths are as long as those of a photo application. 99 of 100 files are empty, to save time and space. */

@@ -9,9 +9,13 @@ import {GATE_REFUSAL, Programs} from '../../src/autopilot/core/programs/program.
 import {keyLine, parsePublicKey} from '../../src/autopilot/setup/deploy/gate/key-line.js'
 import {gateRules} from '../../src/autopilot/setup/deploy/gate/policy.js'
 import {gateProgram} from '../../src/autopilot/setup/deploy/gate/program.js'
+import {trustedHostKeys} from '../../src/autopilot/setup/deploy/sftp-server.js'
 import {authorizeKeyOn, revokeKeyOn, reachedHost, type Acceptance} from '../../src/autopilot/setup/deploy/ssh.js'
+import type {Runtime} from '../../src/cli/process/runtime.js'
 import type {Ssh, SshRun} from '../../src/cli/shell/ssh.js'
+import {compact} from '../../src/domain/compact.js'
 import {NODE_OPERATIONS, nodeCommand, type NodeCommand} from '../../src/domain/shell/node-commands.js'
+import {sshArguments, type SshTarget} from '../../src/domain/shell/ssh-command.js'
 import {shellLine} from '../../src/domain/text/shell-words.js'
 import {DeployedLab} from '../helpers/autopilot/deployed-lab.js'
 import {playScenario, SCENARIOS} from '../helpers/autopilot/gate-scenarios.js'
@@ -162,6 +166,52 @@ StrictModes no\nUsePAM no\nPidFile none\nSubsystem sftp internal-sftp\nSetEnv HO
       expect(client('ssh', [login, 'pct exec 200 -- id'])).to.include({status: 2, stdout: ''})
       await installGate('192.0.2.0/24')
       expect(client('ssh', [login, 'pct exec 200 -- id']).stderr).to.contain('Permission denied')
+    })
+
+    it('renews an SFTP line without its source addresses, except on a node', async () => {
+      const limited = keyLine(key, NAMES.comment, ['192.0.2.0/24'], 'internal-sftp')
+      const offsite = {line: keyLine(key, NAMES.comment, 'anywhere', 'internal-sftp'), lineBesideGate: limited}
+      expect((await accept({line: limited})).login.config).to.contain('\n  BatchMode yes\n')
+      expect(client('sftp', ['-b', '-', login]).stderr).to.contain('Permission denied')
+      await accept(offsite)
+      expect(client('sftp', ['-b', '-', login]).status).to.equal(0)
+      await installGate()
+      await accept(offsite)
+      expect(keys()).to.equal(`${OTHERS}${limited}\n`)
+    })
+
+    it('tells an account without a shell from a locked account and a refused login', async () => {
+      const owner = {
+        settingsOf: admin.settingsOf,
+        run(target: SshTarget, options: SshRun) {
+          const {status, stderr, stdout} = client('ssh', compact([...sshArguments(target, options), options.line]))
+          return okAsync({exitCode: status, stdout: Buffer.from(stdout), stderr: Buffer.from(stderr)})
+        },
+      } as unknown as Ssh
+      const authorizeWith = (options: string) => {
+        write('.ssh/authorized_keys', `${options} ${key}\n`)
+        return authorizeKeyOn(host, host.target, NAMES, {line: 'unused'}, owner)
+      }
+
+      expect(expectOk(await authorizeWith('command="internal-sftp"')).hasShell).to.equal(false)
+      expect(expectOk(await authorizeWith('command="/usr/lib/openssh/sftp-server"')).hasShell).to.equal(false)
+      expect(expectOk(await revokeKeyOn(host.target, NAMES, owner)).hasShell).to.equal(false)
+      expect(expectErr(await authorizeWith('command="false"')).kind).to.equal('unreachable')
+      expect(expectErr(await authorizeWith('from="192.0.2.1"')).message).to.contain('Permission denied')
+    })
+
+    it("takes a server's host key from hashed entries in any of the owner's known_hosts files", async () => {
+      write('my hosts', `[box]:23 ${key}\nother ssh-ed25519 ${key.split(' ')[1]}\n`)
+      execFileSync('ssh-keygen', ['-H', '-f', at('my hosts')], {stdio: 'ignore'})
+      const runtime = {cwd: home, env: process.env} as Runtime
+      const find = async (name: string, more = '') => {
+        const settings = `userknownhostsfile ~/missing ${at('my hosts')}\n${more}`
+        return expectOk(await trustedHostKeys({host: name, port: 23}, settings, runtime, home))
+      }
+
+      expect(await find('box')).to.deep.equal([`[box]:23 ${key}`])
+      expect(await find('unknown')).to.deep.equal([])
+      expect(await find('unknown', 'hostkeyalias other')).to.deep.equal([`[unknown]:23 ${key}`])
     })
 
     it('allows only SFTP on the server of a repository', async () => {

@@ -3,8 +3,8 @@ import {commandText} from '../../domain/text/command-line.js'
 import {oneLine} from '../../domain/text/lines.js'
 import {printable, printableLines, textWidth} from './text-width.js'
 
-/** Lines whose layout has a meaning: shell lines, comments, diffs, YAML mappings and table rows. */
-const PREFORMATTED = /^ *(?:[$#+~]|- \{)|\S {2}/
+/** Lines whose layout has a meaning: shell lines, comments, diffs, YAML mappings, public keys and table rows. */
+const PREFORMATTED = /^ *(?:[$#+~]|- \{|ssh-ed25519 )|\S {2}/
 /** A word, including spaces in quotes and timestamps. An apostrophe after a letter does not open a quote. */
 const WORD = /(?:-\d\d \d\d:|(?<![\w\\])'[^']*'|"[^"]*"|`[^`]*`|[^ ])+/g
 /** Added to continuation lines, so that text from a server cannot pose as a message of its own. */

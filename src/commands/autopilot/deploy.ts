@@ -152,7 +152,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
     const request = {...guest, ...(mount.length > 0 && {mount}), name, template: flags.template, timezone}
     const plan = await this.unwrap(planContainer(pve, existing, request, await this.settings(), input, options))
     const needs = await this.unwrap(readNeeds(pve, settings, 'deployed-token'))
-    const granted = await this.unwrap(sshGrants(pve, needs, (await this.settings()).ssh))
+    const granted = await this.unwrap(sshGrants(await this.parts(flags), settings, needs))
     const grants = apiGrants(withKitNeeds(needs, settings, plan.vmid))
     const revoked = await this.unwrap(pve.service(DeployedAccess).revocations(name, aclOf(grants)))
     const access = {grants, revoked, sideEffects: sideEffects(grants, needs.facts.release)}

@@ -1,6 +1,7 @@
 import type {Guest} from '../guest.js'
 import type {ConfiguredNic} from '../guest/address.js'
 import {identityOf, uidOf, vmCreationTime} from '../guest/identity.js'
+import type {SshEndpoint} from '../shell/ssh-command.js'
 import {parseCidr, type IpAddress} from '../text/ip-address.js'
 import {createdAt} from './origin.js'
 
@@ -100,7 +101,16 @@ export function hostKeyOptions({alias, file, folder, hasKey}: KnownHost, setting
   }
 }
 
-function knownHostsFiles(settings: string): string[] {
+/** The name under which known_hosts lists a server. */
+export function knownHostName({host, port}: SshEndpoint): string {
+  return port === 22 ? host : `[${host}]:${port}`
+}
+
+/**
+ * Returns the user's known_hosts files, whose paths may start with `~/`.
+ * @param settings the output of `ssh -G`; empty for OpenSSH's defaults
+ */
+export function knownHostsFiles(settings: string): string[] {
   const files = /^userknownhostsfile (.+)/m.exec(settings)?.[1] ?? '~/.ssh/known_hosts ~/.ssh/known_hosts2'
   // `ssh -G` does not quote paths, so only a space before an absolute path counts as a separator.
   return files === 'none' ? [] : files.split(/ (?=[/~]|[A-Za-z]:)/)

@@ -144,6 +144,11 @@ export function sshLabel({host, user}: SshTarget): string {
 /** Exit code of `ssh` if the connection fails. */
 export const SSH_FAILED = 255
 
+/** True if ssh has logged in, whatever became of its command. Some SFTP servers refuse every command outright. */
+export function hasLoggedIn(exitCode: number, stderr: string): boolean {
+  return exitCode !== SSH_FAILED || stderr.includes('exec request failed on channel')
+}
+
 /** The arguments that `ssh` and `ssh-copy-id` need to reach a target. */
 function loginWords(target: SshTarget): string[] {
   const port = target.port === undefined ? [] : ['-p', String(target.port)]

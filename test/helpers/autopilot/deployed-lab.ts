@@ -154,9 +154,12 @@ export class DeployedLab {
 
       return okAsync('')
     })
-    sinon.stub(DeployedContainer.prototype, 'run').callsFake((_what, script, {words = []} = {}) => {
-      if (script === LIST_FILES) return okAsync(this.#listFiles())
+    sinon.stub(DeployedContainer.prototype, 'runWithWords').callsFake((_what, script, words) => {
       if (script.includes('known_hosts')) this.#knownHosts = words[1]!
+      return okAsync('')
+    })
+    sinon.stub(DeployedContainer.prototype, 'run').callsFake((_what, script) => {
+      if (script === LIST_FILES) return okAsync(this.#listFiles())
       if (script.includes('node list') && this.hasWorkingToken) return okAsync('yes')
       if (!script.includes('validate --online')) return okAsync(script.includes('ssh-keygen') ? this.publicKey : '')
       return ResultAsync.fromSafePromise(this.inContainer('validate', '--online')).map(({stdout}) => stdout)
@@ -196,7 +199,7 @@ export class DeployedLab {
         this.#gatePrograms.set(address, program!)
       }
 
-      return ended('ssh-ed25519 HOST root@node\n')
+      return ended('homelab:shell\nssh-ed25519 HOST root@node\n')
     })
     const {run} = SimulatedHostsService.prototype
     const accepts = (host: string): boolean => this.#accepts(host)

@@ -36,6 +36,24 @@ describe('the SSH key of a deployed autopilot', () => {
     expect(lab.keyLines.get(NODE)).to.match(/^restrict,from="10\.1\.2\.3,203\.0\.113\.7",command="perl \S+" ssh-/)
   })
 
+  it('an SFTP server accepts the deployed key from any address, unless it is at home or needs a shell', async () => {
+    const deployTo = async (host: string, more: object = {}): Promise<string> => {
+      const copies = [{name: 'away', repository: `sftp:ann@${host}:lab`}]
+      configure({backup: {storage: 'nas', copies}, services: [{...DNS, backup: true}], ...more})
+      const plan = (await lab.deploy('--dry-run')).json().steps.at(-1).replaceAll(/\s+/g, ' ')
+      await lab.deploy()
+      const line = lab.keyLines.get(host)!
+      expect(plan.includes('accepted from any address'), host).to.equal(!line.includes('from='))
+      return line
+    }
+
+    expect(await deployTo('box.invalid', {deploy: {ssh_from: ['203.0.113.7']}})).to.contain(',203.0.113.7"')
+    expect(await deployTo('box.invalid')).to.match(/^restrict,command="internal-sftp" ssh-/)
+    expect(await deployTo('box.invalid', {services: [DNS, {...NAS, host: 'ann@box.invalid'}]})).to.contain('from=')
+    expect(await deployTo('pve2.invalid')).to.contain('from=')
+    expect(await deployTo('nas.lan')).to.contain('from=')
+  })
+
   it('the deployed key cannot enter a container that became privileged, or a foreign guest in the test range', async () => {
     configure({
       backup: {storage: 'nas', restore_testing: {vmid_range: '201-210'}},

@@ -1,3 +1,4 @@
+import {Readable} from 'node:stream'
 import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
 import type {ContainerConnection} from '../../../cli/shell/container-files.js'
 import {runInContainer} from '../../../cli/shell/container-shell.js'
@@ -5,6 +6,7 @@ import {failure, type Failure} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {SCRIPT_ENVIRONMENT} from '../../../domain/shell/container-environment.js'
 import {shellScript} from '../../../domain/shell/script.js'
+import {shellLine} from '../../../domain/text/shell-words.js'
 import {DEPLOYED_MIRRORS} from '../../platforms/files/temporary.js'
 import {FOLDER, type DeployedFile} from './files.js'
 import receiveConfig from './scripts/receive-config.sh'
@@ -20,6 +22,11 @@ const KEEP_MIRRORS = `echo 'x ${DEPLOYED_MIRRORS}' >/etc/tmpfiles.d/homelab.conf
 
 const RECEIVE = shellScript([receiveConfig])
 
+interface ScriptInput {
+  readonly words?: readonly string[]
+  readonly input?: AsyncIterable<Uint8Array>
+}
+
 /** Runs scripts as root in the container of a deployed autopilot. */
 export class DeployedContainer {
   constructor(readonly place: ContainerConnection) {}
@@ -29,11 +36,7 @@ export class DeployedContainer {
    * `interrupted`.
    * @param what the step's name in error messages, e.g. `install packages`
    */
-  run(
-    what: string,
-    script: string,
-    {input, words = []}: {readonly words?: readonly string[]; readonly input?: AsyncIterable<Uint8Array>} = {},
-  ): ResultAsync<string, Failure> {
+  run(what: string, script: string, {input, words = []}: ScriptInput = {}): ResultAsync<string, Failure> {
     const {batch, container, ssh, signal, target} = this.place
     const command = ['/usr/bin/env', ...ENVIRONMENT, '/bin/sh', '-c', script, 'sh', ...words]
     return runInContainer(ssh, container, target, {
@@ -56,6 +59,12 @@ export class DeployedContainer {
         }),
       )
     })
+  }
+
+  /** Like `run`, but sends the script's arguments through stdin, because the length of a command line is limited. */
+  runWithWords(what: string, script: string, words: readonly string[]): ResultAsync<string, Failure> {
+    const input = Readable.from([Buffer.from(shellLine(words))])
+    return this.run(what, `eval "set -- $(cat)"\n${script}`, {input})
   }
 
   installPackages(): ResultAsync<string, Failure> {

@@ -20,6 +20,7 @@ import {keyLine, parsePublicKey, sourceAddresses} from './gate/key-line.js'
 import {gateRules, nodeGrants} from './gate/policy.js'
 import {gateProgram} from './gate/program.js'
 import {namedHosts, type AccessNeeds} from './needs.js'
+import {sftpObstacle, trustedHostKeys} from './sftp-server.js'
 import {
   authorizeKeyOn,
   distinctHosts,
@@ -32,7 +33,7 @@ import {
   type Acceptance,
   type GrantedHost,
   type KeyNames,
-  type KnownHost,
+  type Login,
   type ReachedHost,
 } from './ssh.js'
 
@@ -51,6 +52,8 @@ write config "$1" "$3" && write known_hosts "$2" "$3"`
 const NAME = /^[a-z\d][a-z\d.-]*$/i
 /** Matches the errors that ssh prints when it fails before logging in. */
 const NO_LOGIN = /ssh: (?:connect to|Could not resolve)|Permission denied \(|Host key verification failed/
+const NO_HOST_KEY =
+  'the container cannot verify that server, because your known_hosts file lacks its key. Connect once with sftp, and check the fingerprint'
 
 interface KeyParts {
   readonly pve: Pve
@@ -58,6 +61,36 @@ interface KeyParts {
   readonly environment: AppEnvironment
   readonly runtime: Runtime
   readonly options: Pick<WaitOptions, 'onWarning'>
+}
+
+/** The lines for one host in the container's SSH `config` and `known_hosts` files. */
+interface KnownHost {
+  readonly config: string
+  readonly hostKeys: readonly string[]
+}
+
+/** An SFTP account without a shell, to which only its owner can add the key. */
+interface ManualHost {
+  readonly host: ReachedHost
+  /** The line for `authorized_keys`. */
+  readonly line: string
+  readonly hasHostKey: boolean
+}
+
+interface Installation {
+  readonly known: KnownHost[]
+  readonly manual: ManualHost[]
+  /** The hosts that may accept the key now. */
+  readonly touched: ReachedHost[]
+  readonly failures: string[]
+}
+
+/** A host that may still accept the key after an attempt to remove it. */
+interface Leftover {
+  readonly host: ReachedHost
+  readonly warning: Prose
+  /** False if another attempt cannot succeed, because the account has no shell. */
+  readonly canRetry: boolean
 }
 
 /** Manages the SSH key of a deployed autopilot on the hosts that accept it. */
@@ -81,17 +114,13 @@ export class DeployedKey {
    * the container. Returns a problem for each host that could not be set up. Fails with `refused` if the key is
    * invalid.
    */
-  authorize(
-    inside: Pick<DeployedContainer, 'run'>,
-    container: Guest,
-    needs: AccessNeeds,
-  ): ResultAsync<readonly string[], Failure> {
+  authorize(inside: DeployedContainer, container: Guest, needs: AccessNeeds): ResultAsync<readonly string[], Failure> {
     return safeTry(() => this.authorizeSteps(inside, container, needs))
   }
 
-  private async *authorizeSteps(inside: Pick<DeployedContainer, 'run'>, container: Guest, needs: AccessNeeds) {
+  private async *authorizeSteps(inside: DeployedContainer, container: Guest, needs: AccessNeeds) {
     const {context, options, pve} = this.parts
-    const {hosts, problems} = yield* sshGrants(pve, needs, context.ssh)
+    const {hosts, problems} = yield* sshGrants(this.parts, this.settings, needs)
     const members = await this.members()
     const recorded = yield* this.recorded()
     // If any cluster node needs the SSH key, keep it on all of them, even offline ones. They share one
@@ -105,7 +134,7 @@ export class DeployedKey {
     const left = await this.removeFrom(unneeded, members)
     for (const {warning} of left) options.onWarning?.(warning)
 
-    const kept = [...recorded.filter(isNeeded), ...left.map(({host}) => host)]
+    const kept = [...recorded.filter(isNeeded), ...hostsToRetry(left)]
     // Record which hosts get the SSH key before installing it. The key can then be revoked everywhere, even if the
     // deployment is interrupted.
     yield* this.hosts.replace(distinctHosts([...kept, ...hosts]))
@@ -114,12 +143,18 @@ export class DeployedKey {
     const text = yield* inside.run('create an SSH key', CREATE, {words: [this.names.comment]})
     const key = yield* parsePublicKey(text)
     const from = [...(yield* sourceAddresses(pve, container)), ...(this.settings.deploy?.ssh_from ?? [])]
-    const {failures, known, touched} = await this.install(hosts, this.acceptances(key, from, needs))
+    const {failures, known, manual, touched} = await this.install(hosts, this.acceptances(key, from, needs))
     yield* this.hosts.replace(distinctHosts([...kept, ...touched]))
-    const words = [known.map(({config}) => config).join(''), known.map(({keys}) => keys).join('')]
-    if (failures.length > 0) words.push('keep')
+    const hostKeys = known.flatMap((host) => host.hostKeys)
+    const words = [known.map(({config}) => config).join(''), hostKeys.map((line) => `${line}\n`).join('')]
+    if (failures.length > 0 || manual.some(({hasHostKey}) => !hasHostKey)) words.push('keep')
 
-    yield* inside.run('write the SSH configuration', CONFIGURE, {words})
+    yield* inside.runWithWords('write the SSH configuration', CONFIGURE, words)
+    for (const account of manual) {
+      const obstacle = account.hasHostKey ? yield* sftpObstacle(inside, account.host.target) : NO_HOST_KEY
+      if (obstacle !== undefined) failures.push(manualSetup(account, obstacle, `${key} ${this.names.comment}`))
+    }
+
     return ok([...problems, ...failures])
   }
 
@@ -140,7 +175,7 @@ export class DeployedKey {
     // the key, a warning is enough.
     const left = failed.filter(({host}) => known.includes(host))
     for (const {warning} of failed.filter((entry) => !left.includes(entry))) this.parts.options.onWarning?.(warning)
-    return this.hosts.replace(left.map(({host}) => host)).map(() => left.map(({warning}) => warning))
+    return this.hosts.replace(hostsToRetry(left)).map(() => left.map(({warning}) => warning))
   }
 
   /** The recorded hosts that may still accept the autopilot's SSH key. */
@@ -168,9 +203,15 @@ export class DeployedKey {
     // commands.
     const file = `${createHash('sha256').update(program).digest('hex').slice(0, 16)}.pl`
     const shell = keyLine(key, comment, from)
+    const sftp = keyLine(key, comment, from, 'internal-sftp')
     return {
       gate: {line: keyLine(key, comment, from, `perl ~/.ssh/${folder}/${file}`), gate: {file, program}},
-      sftp: {line: keyLine(key, comment, from, 'internal-sftp'), lineOnNode: shell},
+      'offsite-sftp': {
+        line: keyLine(key, comment, 'anywhere', 'internal-sftp'),
+        lineOnNode: sftp,
+        lineBesideGate: shell,
+      },
+      sftp: {line: sftp, lineBesideGate: shell},
       shell: {line: shell},
     }
   }
@@ -178,9 +219,9 @@ export class DeployedKey {
   private async install(
     hosts: readonly GrantedHost[],
     acceptances: Record<GrantedHost['access'], Acceptance>,
-  ): Promise<{known: KnownHost[]; touched: ReachedHost[]; failures: string[]}> {
+  ): Promise<Installation> {
     const {options} = this.parts
-    const [known, touched, failures]: [KnownHost[], ReachedHost[], string[]] = [[], [], []]
+    const {failures, known, manual, touched}: Installation = {failures: [], known: [], manual: [], touched: []}
     // Set up one host at a time, because the nodes of a cluster share one authorized_keys
     // file.
     for (const {access, ...host} of hosts) {
@@ -193,26 +234,48 @@ export class DeployedKey {
         continue
       }
 
-      known.push(accepted.value)
-      if (access !== 'gate' && accepted.value.isNode) {
+      const {hasShell, hostKeys, isNode, login} = accepted.value
+      if (hasShell) {
+        known.push({config: login.config, hostKeys})
+      } else if (access === 'gate' || access === 'shell') {
+        failures.push(
+          `cannot authorize the autopilot's SSH key on ${host.label}: it needs a shell there, but the account allows only SFTP`,
+        )
+      } else {
+        const trusted = await this.trustedHostKeys(login)
+        known.push({config: login.config, hostKeys: trusted})
+        manual.push({host, line: acceptances[access].line, hasHostKey: trusted.length > 0})
+      }
+
+      if (access !== 'gate' && isNode) {
         options.onWarning?.(`${host.label} is a cluster node, so the autopilot's SSH key has full access to all nodes`)
       }
     }
 
-    return {known, touched, failures}
+    return {known, manual, touched, failures}
+  }
+
+  private async trustedHostKeys({endpoint, settings}: Login): Promise<string[]> {
+    const {environment, options, runtime} = this.parts
+    const found = await trustedHostKeys(endpoint, settings, runtime, environment.home)
+    if (found.isErr()) options.onWarning?.(found.error.message)
+    return found.unwrapOr([])
   }
 
   /** Removes the autopilot's SSH key from hosts, and returns those that may still accept it. */
-  private async removeFrom(
-    hosts: readonly ReachedHost[],
-    members: readonly string[],
-  ): Promise<{host: ReachedHost; warning: Prose}[]> {
+  private async removeFrom(hosts: readonly ReachedHost[], members: readonly string[]): Promise<Leftover[]> {
     // Root's authorized_keys is a link into the cluster file system, so removing the key on one node removes it on all.
     const isShared = ({label, node = ''}: ReachedHost): boolean => members.includes(node) && label.startsWith('root@')
-    const left: {host: ReachedHost; warning: Prose}[] = []
+    const left: Leftover[] = []
     let isClusterDone = false
     for (const host of distinctHosts(hosts)) {
       const removed = await revokeKeyOn(await this.routeTo(host), this.names, this.ssh)
+      if (removed.isOk() && !removed.value.hasShell) {
+        const warning = `${host.label} has no shell, so remove the key ${this.names.comment} from that account yourself`
+        left.push({host, warning, canRetry: false})
+        continue
+      }
+
       if (removed.isOk()) {
         isClusterDone ||= isShared(host)
         continue
@@ -223,7 +286,7 @@ export class DeployedKey {
         prose`Repeat this command later, or run: ${manualRemoval(host, this.names)}`,
         `If the host no longer exists, delete it from ${this.hosts.file}`,
       )
-      left.push({host, warning})
+      left.push({host, warning, canRetry: true})
     }
 
     return left.filter(({host}) => !isClusterDone || !isShared(host))
@@ -249,4 +312,19 @@ export class DeployedKey {
     const {context, pve} = this.parts
     return (await Promise.all(nodes.map((node) => nodeHost(pve, node, context.ssh).unwrapOr([])))).flat()
   }
+}
+
+function hostsToRetry(left: readonly Leftover[]): ReachedHost[] {
+  return left.filter(({canRetry}) => canRetry).map(({host}) => host)
+}
+
+/** Asks the owner to add the public key. It is printed without options, because many web forms accept none. */
+function manualSetup({host, line}: ManualHost, obstacle: string, publicKey: string): string {
+  const options = line.replace(` ${publicKey}`, '')
+  return [
+    `${host.label} has no shell, and does not work from the container yet: ${obstacle}`,
+    'Add this public key to that account, unless it is there already, and then deploy again:',
+    publicKey,
+    `If you edit authorized_keys yourself, put these options and a space before the key: ${options}`,
+  ].join('\n')
 }

@@ -6,7 +6,7 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import {
   copyKeyCommand,
   forgetKeyCommand,
-  SSH_FAILED,
+  hasLoggedIn,
   sshLabel,
   type SshTarget,
 } from '../../../domain/shell/ssh-command.js'
@@ -60,9 +60,9 @@ function tryLogin(ssh: Ssh, target: SshTarget, signal: AbortSignal): ResultAsync
   return ssh
     .run(target, {line: 'true', tty: false, batch: true, signal, stdin: 'none', stdout: 'keep', stderr: 'keep'})
     .map(({exitCode, stderr}) => {
-      if (exitCode !== SSH_FAILED) return undefined
-
       const output = Buffer.from(stderr).toString()
+      if (hasLoggedIn(exitCode, output)) return undefined
+
       return {target, output, reason: trimmedLines(output).at(-1) ?? `exit code ${exitCode}`}
     })
 }

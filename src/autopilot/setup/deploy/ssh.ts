@@ -1,10 +1,12 @@
 import {errAsync, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {ProcessEnd} from '../../../cli/process/run.js'
-import type {Ssh} from '../../../cli/shell/ssh.js'
+import type {Runtime} from '../../../cli/process/runtime.js'
+import {Ssh} from '../../../cli/shell/ssh.js'
 import {compact} from '../../../domain/compact.js'
 import {failure, type Failure} from '../../../domain/failure.js'
+import {knownHostName} from '../../../domain/guest-config/host-keys.js'
 import {shellScript} from '../../../domain/shell/script.js'
-import type {SshSettings, SshTarget} from '../../../domain/shell/ssh-command.js'
+import {hasLoggedIn, type SshEndpoint, type SshSettings, type SshTarget} from '../../../domain/shell/ssh-command.js'
 import {runOn, type Advice} from '../../../domain/text/advice.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
 import type {Pve} from '../../../repositories/pve.js'
@@ -18,6 +20,7 @@ import type {AccessNeeds} from './needs.js'
 import authorizeKey from './scripts/authorize-key.sh'
 import removeOldKeys from './scripts/remove-old-keys.sh'
 import revokeKey from './scripts/revoke-key.sh'
+import {isAtHome, START_SFTP} from './sftp-server.js'
 
 const KEY = /^(?:ssh|ecdsa)-[\w@.-]+ [\w+/=]+/
 /**
@@ -26,6 +29,7 @@ const KEY = /^(?:ssh|ecdsa)-[\w@.-]+ [\w+/=]+/
  */
 const ADDRESS = /^[\w:][\w.:%-]*$/
 
+const HAS_SHELL = 'homelab:shell'
 const IS_NODE = 'homelab:node'
 const AUTHORIZE_KEY = shellScript([removeOldKeys, authorizeKey], {IS_NODE})
 const REVOKE_KEY = shellScript([removeOldKeys, revokeKey])
@@ -40,8 +44,11 @@ export interface ReachedHost {
 }
 
 export interface GrantedHost extends ReachedHost {
-  /** The access that the SSH key has on the host: only the forced command, only SFTP, or any command. */
-  readonly access: 'gate' | 'sftp' | 'shell'
+  /**
+   * The access that the SSH key has on the host: only the forced command, only SFTP, or any command. Only
+   * `offsite-sftp` is allowed from any address, because such a server sees the home's changing public address.
+   */
+  readonly access: 'gate' | 'offsite-sftp' | 'sftp' | 'shell'
 }
 
 /** The hosts that must accept the deployed autopilot's SSH key. */
@@ -70,11 +77,13 @@ export interface KeyNames {
 export interface Acceptance {
   /** The `authorized_keys` line that lets the autopilot's SSH key log in. */
   readonly line: string
-  /**
-   * The `authorized_keys` line to use instead of `line` if the host is a Proxmox VE node. It does not restrict the key
-   * to SFTP, because the autopilot also runs commands on nodes.
-   */
+  /** The line to use instead of `line` if the host turns out to be a Proxmox VE node. */
   readonly lineOnNode?: string
+  /**
+   * The line to use instead on a node that has the forced command. It does not restrict the key to SFTP, because the
+   * autopilot also runs commands there.
+   */
+  readonly lineBesideGate?: string
   readonly gate?: {readonly file: string; readonly program: string}
 }
 
@@ -82,7 +91,11 @@ export interface Acceptance {
  * Returns the hosts that need the SSH key: those in the config file, and all nodes if any run needs SSH to them. Fails
  * with the API's failure if the cluster status cannot be read.
  */
-export function sshGrants(pve: Pve, needs: AccessNeeds, ssh: SshSettings | undefined): ResultAsync<SshGrants, Failure> {
+export function sshGrants(
+  {context: {ssh}, pve, runtime}: {context: {readonly ssh?: SshSettings | undefined}; pve: Pve; runtime: Runtime},
+  settings: AutopilotSettings,
+  needs: AccessNeeds,
+): ResultAsync<SshGrants, Failure> {
   return safeTry(async function* () {
     const hosts: GrantedHost[] = []
     const problems: string[] = []
@@ -93,13 +106,30 @@ export function sshGrants(pve: Pve, needs: AccessNeeds, ssh: SshSettings | undef
       else problems.push(`SSH to ${node} is not set up: ${found.error.message}`)
     }
 
-    for (const host of needs.sftpHosts) hosts.push({...reachedHost(host), access: 'sftp'})
-
-    for (const host of needs.hosts) hosts.push({...reachedHost(host), access: 'shell'})
-
     const nodeNames = [...members.flatMap(({ip, node}) => [node, ip ?? node]), ...Object.values(ssh?.hosts ?? {})]
+    const shellHosts = needs.hosts.map((host) => reachedHost(host))
+    const hasSources = (settings.deploy?.ssh_from ?? []).length > 0
+    for (const host of needs.sftpHosts.map((server) => reachedHost(server))) {
+      const login = loginOf(host, new Ssh(runtime, pve))
+      const name = await login.map(({endpoint}) => endpoint.host).unwrapOr(hostNameOf(host.label))
+      const isNode = isNodeName(name, nodeNames) || isNodeName(hostNameOf(host.label), nodeNames)
+      const needsShell = shellHosts.some((other) => isSameHost(other, host))
+      const isLimited = hasSources || isAtHome(name) || isNode || needsShell
+      hosts.push({...host, access: isLimited ? 'sftp' : 'offsite-sftp'})
+    }
+
+    for (const host of shellHosts) hosts.push({...host, access: 'shell'})
+
     return ok({hosts, nodeNames, problems})
   })
+}
+
+function hostNameOf(destination: string): string {
+  return destination.replace(/^.*@/, '')
+}
+
+function isNodeName(name: string, nodeNames: readonly string[]): boolean {
+  return nodeNames.some((node) => name === node || name.startsWith(`${node}.`))
 }
 
 /** Describes everything that the autopilot's SSH key may do, for the deployment plan. */
@@ -113,9 +143,9 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
     ...wrapped(text, 4),
     ...(isRootBecause === undefined ? [] : wrapped(`EQUIVALENT TO ROOT on all nodes: ${isRootBecause}`, 6)),
   ])
-  const nameOf = (label: string): string => label.replace(/^.*@/, '')
-  const isNode = (name: string): boolean => nodeNames.some((node) => name === node || name.startsWith(`${node}.`))
-  const onNodes = [...on('sftp'), ...on('shell')].filter((label) => isNode(nameOf(label)))
+  const onNodes = [...on('sftp'), ...on('shell')].filter((label) => isNodeName(hostNameOf(label), nodeNames))
+  const offsite = on('offsite-sftp')
+  const exception = offsite.length === 0 ? '' : `, except on ${offsite.join(', ')}`
   const restored = needs.nodes.filter(({purpose}) => purpose === 'copies' || purpose === 'root-only restores')
   const withheld = [...new Set(compact(restored.map(({service}) => service)))].filter(
     (name) => !deployAllows(settings, 'restore_as_root', {name}),
@@ -123,9 +153,13 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
   const withheldText = `the SSH key cannot restore ${shortList(withheld)} as root, or from backup copies in folders or repositories. For those restores, add --local or set deploy.restore_as_root`
   const others = [
     ...(withheld.length === 0 ? [] : [withheldText]),
-    ...on('sftp').map(
+    ...[...on('sftp'), ...offsite].map(
       (label) =>
         `on ${label}: the key may only use SFTP, but can access all files of the SSH user, including private keys`,
+    ),
+    ...offsite.map(
+      (label) =>
+        `on ${label}: the key is accepted from any address, because that server is not known to be on your home network. To limit that, set deploy.ssh_from`,
     ),
     ...on('shell').map(
       (label) =>
@@ -138,7 +172,7 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
   ]
   return [
     'SSH key of the container (cannot use forwarding or open a terminal):',
-    ...wrapped(`accepted only from ${from.join(', ')}`, 2),
+    ...wrapped(`accepted only from ${from.join(', ')}${exception}`, 2),
     ...(grants.length === 0 ? [] : wrapped(`on the nodes ${on('gate').join(', ')}, the key may only:`, 2)),
     ...grants,
     ...others.flatMap((text) => wrapped(text, 2)),
@@ -171,10 +205,40 @@ export function distinctHosts(hosts: readonly ReachedHost[]): ReachedHost[] {
   return hosts.filter((host, index) => hosts.findIndex((other) => isSameHost(other, host)) === index)
 }
 
-/** The lines for one host in the container's SSH `config` and `known_hosts` files. */
-export interface KnownHost {
+/** How this machine's ssh logs in to a host. */
+export interface Login {
+  readonly endpoint: SshEndpoint
+  /** The output of `ssh -G`. */
+  readonly settings: string
+  /** The lines for the container's SSH config that make it log in the same way. */
   readonly config: string
-  readonly keys: string
+}
+
+/** Reads this machine's SSH settings for a host, without connecting. Fails with `unreachable` if ssh fails. */
+export function loginOf({target}: ReachedHost, ssh: Ssh): ResultAsync<Login, Failure> {
+  return ssh
+    .settingsOf(target.host)
+    .andThen(outputOf)
+    .map((settings) => {
+      const setting = (name: string): string => new RegExp(`^${name} (\\S+)$`, 'm').exec(settings)?.[1] ?? ''
+      const [host, port] = [setting('hostname'), target.port ?? Number(setting('port'))]
+      // Without BatchMode, ssh sends empty passwords after a refused key, and servers ban the address for that.
+      const options = [`HostName ${host}`, `Port ${port}`, `User ${setting('user')}`, 'BatchMode yes']
+      // Connect over IPv4 unless the host is given as an IPv6 address. The SSH key is only accepted from certain
+      // addresses (`from=`), and a dynamic IPv6 prefix would soon stop matching them.
+      if (!host.includes(':')) options.push('AddressFamily inet')
+
+      const lines = [`Host ${hostNameOf(target.host)}`, ...options.map((option) => `  ${option}`)]
+      return {endpoint: {host, port}, settings, config: `${lines.join('\n')}\n`}
+    })
+}
+
+interface Authorized {
+  readonly login: Login
+  /** False if the account allows only SFTP. The key was not installed then, and `hostKeys` is empty. */
+  readonly hasShell: boolean
+  /** The lines for the container's `known_hosts` file. */
+  readonly hostKeys: readonly string[]
   /** True if the SSH account turned out to be on a Proxmox VE node. */
   readonly isNode: boolean
 }
@@ -185,41 +249,27 @@ export interface KnownHost {
  * @param route how this machine reaches the host, which may differ from the container's way
  */
 export function authorizeKeyOn(
-  {label, target}: ReachedHost,
+  host: ReachedHost,
   route: SshTarget,
   {comment, folder}: KeyNames,
-  {gate, line, lineOnNode = line}: Acceptance,
+  {gate, line, lineOnNode = line, lineBesideGate = line}: Acceptance,
   ssh: Ssh,
-): ResultAsync<KnownHost, Failure> {
-  const words = [comment, folder, line, lineOnNode, gate?.file ?? '', gate?.program ?? '']
-  return ssh
-    .settingsOf(target.host)
-    .andThen(outputOf)
-    .andThen((settings) =>
-      runRemoteScript(ssh, route, AUTHORIZE_KEY, words).map((printed) => {
-        const setting = (name: string): string => new RegExp(`^${name} (\\S+)$`, 'm').exec(settings)?.[1] ?? ''
-        const [host, port] = [setting('hostname'), String(target.port ?? setting('port'))]
-        const address = port === '22' ? host : `[${host}]:${port}`
-        const keys = compact(printed.split('\n').map((text) => KEY.exec(text)?.[0]))
-        const alias = target.host.replace(/^.*@/, '')
-        // Connect over IPv4 unless the host is given as an IPv6 address. The SSH key is only accepted from certain
-        // addresses (`from=`), and a dynamic IPv6 prefix would soon stop matching them.
-        const family = host.includes(':') ? '' : '  AddressFamily inet\n'
-        return {
-          isNode: printed.split('\n').includes(IS_NODE),
-          config: `Host ${alias}\n  HostName ${host}\n  Port ${port}\n  User ${setting('user')}\n${family}`,
-          keys: keys.map((key) => `${address} ${key}\n`).join(''),
-        }
-      }),
-    )
-    .mapErr((failed) => ({...failed, message: `${label}: ${failed.message}`}))
+): ResultAsync<Authorized, Failure> {
+  const words = [comment, folder, line, lineBesideGate, gate?.file ?? '', gate?.program ?? '', lineOnNode]
+  return safeTry(async function* () {
+    const login = yield* loginOf(host, ssh)
+    const {hasShell, lines} = yield* runRemoteScript(ssh, route, AUTHORIZE_KEY, words)
+    const keys = compact(lines.map((text) => KEY.exec(text)?.[0]))
+    const hostKeys = keys.map((key) => `${knownHostName(login.endpoint)} ${key}`)
+    return ok({login, hasShell, hostKeys, isNode: lines.includes(IS_NODE)})
+  }).mapErr((failed) => ({...failed, message: `${host.label}: ${failed.message}`}))
 }
 
 /**
- * Removes the autopilot's SSH key and its forced command from a host. Fails with `unreachable` if ssh or the script
- * fails.
+ * Removes the autopilot's SSH key and its forced command from a host, unless the account has no shell. Fails with
+ * `unreachable` if ssh or the script fails.
  */
-export function revokeKeyOn(target: SshTarget, {comment, folder}: KeyNames, ssh: Ssh): ResultAsync<string, Failure> {
+export function revokeKeyOn(target: SshTarget, {comment, folder}: KeyNames, ssh: Ssh): ResultAsync<ScriptEnd, Failure> {
   return runRemoteScript(ssh, target, REVOKE_KEY, [comment, folder])
 }
 
@@ -230,16 +280,32 @@ export function manualRemoval({target}: ReachedHost, {comment}: KeyNames): Advic
   return runOn('this-computer')`ssh ${port} ${target.host} ${script}`
 }
 
+interface ScriptEnd {
+  /** False if the script did not run, because the account allows only SFTP. */
+  readonly hasShell: boolean
+  readonly lines: readonly string[]
+}
+
 function runRemoteScript(
   ssh: Ssh,
   target: SshTarget,
   script: string,
   words: readonly string[],
-): ResultAsync<string, Failure> {
-  const line = shellLine(['/bin/sh', '-c', script, 'sh', ...words])
-  return ssh
-    .run(target, {line, tty: false, batch: true, stdin: 'none', stdout: 'keep', stderr: 'keep'})
-    .andThen(outputOf)
+): ResultAsync<ScriptEnd, Failure> {
+  // The exit code does not tell whether the script ran: a forced SFTP server ignores it, and exits with 0.
+  const line = shellLine(['/bin/sh', '-c', `echo ${HAS_SHELL}\n${script}`, 'sh', ...words])
+  const options = {tty: false, batch: true, stdin: 'none', stdout: 'keep', stderr: 'keep'} as const
+  return safeTry(async function* () {
+    const ended = yield* ssh.run(target, {...options, line})
+    const hasShell = Buffer.from(ended.stdout).includes(`${HAS_SHELL}\n`)
+    if (hasShell || !hasLoggedIn(ended.exitCode, Buffer.from(ended.stderr).toString())) {
+      return outputOf(ended).map((printed) => ({hasShell, lines: printed.split('\n')}))
+    }
+
+    // A locked account runs no commands either, but also refuses SFTP.
+    const session = yield* ssh.run(target, {...options, more: START_SFTP})
+    return outputOf(session).map(() => ({hasShell, lines: []}))
+  })
 }
 
 function outputOf({exitCode, stderr, stdout}: ProcessEnd): ResultAsync<string, Failure> {

@@ -39,9 +39,14 @@ export function parsePublicKey(text: string): Result<string, Failure> {
   })
 }
 
-/** Returns a line for `authorized_keys`. `restrict` turns off terminals, all forwarding and `~/.ssh/rc`. */
-export function keyLine(key: string, comment: string, from: readonly string[], command?: string): string {
-  const options = ['restrict', `from="${from.join(',')}"`, ...(command === undefined ? [] : [`command="${command}"`])]
+/**
+ * Returns a line for `authorized_keys`. `restrict` turns off terminals, all forwarding and `~/.ssh/rc`.
+ * @param from the addresses that may use the key. An empty list allows none.
+ */
+export function keyLine(key: string, comment: string, from: readonly string[] | 'anywhere', command?: string): string {
+  const options = ['restrict']
+  if (from !== 'anywhere') options.push(`from="${from.join(',')}"`)
+  if (command !== undefined) options.push(`command="${command}"`)
   return `${options.join(',')} ${key} ${comment}`
 }
 

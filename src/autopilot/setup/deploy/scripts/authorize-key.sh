@@ -1,13 +1,13 @@
 # Adds or replaces the autopilot's SSH key in authorized_keys, and installs the gate that limits what the key can run.
 #
-# Arguments: the key's comment, the folder of the gate, the line to add, the line to add instead on a Proxmox VE node,
-#   the gate's file name and its source code. The last two are empty for a key without a gate.
+# Arguments: the key's comment, the folder of the gate, the line to add, the line to add instead on a node with a gate,
+#   the gate's file name and its source code, which are empty for a key without a gate, and the line for other nodes.
 # Variables: IS_NODE
 # Needs: remove-old-keys.sh
 # Output: IS_NODE if a host without a gate turns out to be a node, and then the host keys
 # Runs: on a node or a host that the autopilot logs in to, as the SSH user, which is often root
 
-comment=$1 folder=$2 line=$3 line_on_node=$4 gate_name=$5 gate_source=$6
+comment=$1 folder=$2 line=$3 line_beside_gate=$4 gate_name=$5 gate_source=$6 line_on_node=$7
 
 umask 077
 mkdir -p ~/.ssh || exit 1
@@ -23,7 +23,8 @@ if [ -n "$gate_name" ]; then
   done
 elif [ -d "$folder" ] || [ authorized_keys -ef /etc/pve/priv/authorized_keys ]; then
   echo "$IS_NODE"
-  [ ! -d "$folder" ] || line=$line_on_node
+  line=$line_on_node
+  [ ! -d "$folder" ] || line=$line_beside_gate
 fi
 
 remove_old_keys "$comment" "$line"

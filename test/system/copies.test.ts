@@ -527,8 +527,9 @@ describe('copies', () => {
     for (const {name} of copies) {
       const restored = await run('backup', 'restore', 'db', '--from', name, '--as', `db-${name}`, '--yes')
       expect(restored.exitCode, restored.stderr + restored.stdout).to.equal(0)
-      const [brought] = fs.readdirSync(archives.folder).filter((fileName) => fileName.endsWith('.vma'))
-      expect(fs.readFileSync(archives.at(brought!)).equals(contents)).to.equal(true)
+      const [brought] = archives.uploads()
+      const uploaded = execFileSync('zstd', ['-d', '-c', archives.at(brought!)], {maxBuffer: 10_000_000})
+      expect(uploaded.equals(contents)).to.equal(true)
       fs.rmSync(archives.at(brought!))
     }
 

@@ -65,7 +65,7 @@ describe('the forced command of a deployed SSH key', () => {
 
   describe('behind a real SSH server', () => {
     const NAMES = {comment: 'homelab-autopilot@pilot', folder: 'homelab-gate/pilot'}
-    const ARCHIVE = 'nas:backup/vzdump-lxc-200-2026_01_31-03_30_00.tar'
+    const ARCHIVE = 'nas:backup/vzdump-lxc-200-2026_01_31-03_30_00.tar.zst'
     const OTHERS = 'ssh-ed25519 AAAA homelab-autopilot@pilot2\nssh-ed25519 BBBB ann\n'
     const login = `${os.userInfo().username}@127.0.0.1`
     let server: ChildProcess
@@ -89,10 +89,10 @@ describe('the forced command of a deployed SSH key', () => {
       spawnSync(at(`client/${name}`), args, {encoding: 'utf8', input})
 
     function installGate(from = '127.0.0.0/8') {
-      const {finishUpload, readArchive, runInContainer, startUpload} = NODE_OPERATIONS
+      const {finishUpload, readArchive, runInContainer, startCompressedUpload} = NODE_OPERATIONS
       const scope = {vmids: '200', storages: 'nas'}
       const rules = gateRules([
-        {text: 'archives', operations: [readArchive, startUpload, finishUpload], scope},
+        {text: 'archives', operations: [readArchive, startCompressedUpload, finishUpload], scope},
         {text: 'updates', operations: [runInContainer], scope, guestLines: ['unprivileged: 1']},
       ])
       const line = keyLine(key, NAMES.comment, [from], `perl ~/.ssh/${NAMES.folder}/gate.pl`)
@@ -138,10 +138,10 @@ StrictModes no\nUsePAM no\nPidFile none\nSubsystem sftp internal-sftp\nSetEnv HO
       const printed = await run(nodeCommand('runInContainer', 200, ...words))
       expect(expectOk(printed)).to.equal(words.map((word) => `[${word}]`).join(''))
       const upload = async (text: string): Promise<boolean> =>
-        (await run(nodeCommand('startUpload', ARCHIVE), text)).isOk() &&
+        (await run(nodeCommand('startCompressedUpload', ARCHIVE), text)).isOk() &&
         (await run(nodeCommand('finishUpload', ARCHIVE))).isOk()
       expect([await upload('backup'), await upload('forged')]).to.deep.equal([true, false])
-      expect(expectOk(await run(nodeCommand('readArchive', ARCHIVE, 'from', 2)))).to.equal('ackup')
+      expect(expectOk(await run(nodeCommand('readArchive', ARCHIVE, 'zstd', 0)))).to.equal('backup')
 
       write('lxc/200.conf', 'arch: amd64\n\n[snapshot]\nunprivileged: 1\n')
       const refused = expectErr(await run(nodeCommand('runInContainer', 200, 'id')))

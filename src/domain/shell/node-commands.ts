@@ -83,6 +83,8 @@ part=$(mktemp "\${file%/*}/.upload.XXXXXX") || exit
 trap 'rm -f "$part"' EXIT
 cat >"$part" && test "$(sha256sum <"$part")" = "$3  -" && chmod "$2" "$part" && mv -fT "$part" "$file"`
 
+/** Sets `$file` to the path of the volume `$1`. With `set -C`, a link that appears at `$file.tmp` is not followed. */
+const PREPARE_UPLOAD = 'file=$(pvesm path "$1") && mkdir -p "${file%/*}" && rm -f "$file.tmp" && set -C'
 /** Prints the sizes of the volume `$1` and of its unfinished upload, with 0 for a missing file. */
 const MEASURE_ARCHIVE = `file=$(pvesm path "$1") || exit
 for path in "$file" "$file.tmp"; do if [ -e "$path" ]; then stat -c %s "$path" || exit; else echo 0; fi; done`
@@ -130,15 +132,11 @@ export const NODE_OPERATIONS = {
   readArchive: {words: [...bash(`${FIND_FILE}; ${FILTER} <"$file"`), ...FILTER_WORDS]},
   readAndChecksumArchive: {words: [...bash(`${FIND_FILE}; ${PRINT_AND_HASH} | ${FILTER}`), ...FILTER_WORDS]},
   // Only the sender knows whether all data has arrived, so it finishes or drops the upload. No upload replaces a backup.
-  startUpload: {
-    words: [
-      ...bash('file=$(pvesm path "$1") && mkdir -p "${file%/*}" && rm -f "$file.tmp" && set -C && cat >"$file.tmp"'),
-      archive,
-    ],
-  },
+  startCompressedUpload: {words: [...bash(`${PREPARE_UPLOAD} && zstd -q -c >"$file.tmp"`), archive]},
   finishUpload: {words: [...bash('file=$(pvesm path "$1") && test ! -e "$file" && mv "$file.tmp" "$file"'), archive]},
   dropUpload: {words: [...bash('file=$(pvesm path "$1") && rm -f "$file.tmp"'), archive]},
-  // For `backup download` and `backup upload`. No policy allows these two.
+  // For `backup download` and `backup upload`. No policy allows these three.
+  startUpload: {words: [...bash(`${PREPARE_UPLOAD} && cat >"$file.tmp"`), archive]},
   measureArchive: {words: [...bash(MEASURE_ARCHIVE), archive]},
   publishUpload: {words: [...bash(PUBLISH_UPLOAD), archive], rest: 'any'},
 

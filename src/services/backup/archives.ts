@@ -85,8 +85,8 @@ function wordsOf(filter: Filter): [name: string, count: number] {
 }
 
 interface UploadSteps<T> {
-  /** Runs the command on the node, with the archive as its input. */
-  send(receiver: NodeCommand): ResultAsync<T, Failure>
+  /** Runs `startUpload` or `startCompressedUpload` on the node, with the archive as its input. */
+  send(): ResultAsync<T, Failure>
   /** Gives the upload its final name. */
   finish(sent: T): ResultAsync<unknown, Failure>
   readonly onWarning?: ((text: string) => void) | undefined
@@ -99,7 +99,7 @@ export function writeArchive<T>(
   steps: UploadSteps<T>,
 ): ResultAsync<T, Failure> {
   return safeTry(async function* () {
-    const sent = await steps.send(nodeCommand('startUpload', volume))
+    const sent = await steps.send()
     const finished = sent.isOk() ? await steps.finish(sent.value) : sent
     if (finished.isErr()) {
       const dropped = await ssh(node, nodeCommand('dropUpload', volume))

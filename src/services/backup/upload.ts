@@ -193,8 +193,8 @@ function send(
   const leave = options.onCritical?.(`${volume}.tmp may be left on ${node}. Repeating the upload replaces it`)
   const written = writeArchive(shellOver(pipe), target, {
     onWarning: options.onWarning,
-    send: (receiver) =>
-      pipe(node, receiver, {input: input(), signal: options.signal})
+    send: () =>
+      pipe(node, nodeCommand('startUpload', volume), {input: input(), signal: options.signal})
         .mapErr((failed) => ({...failed, message: `cannot upload ${name}: ${failed.message}`}))
         .andThen(() => {
           const digest = hashed.digest()

@@ -20,7 +20,7 @@ const SCRIPT_WORDS = 6
 const sha256 = (data: string): string => createHash('sha256').update(data, 'latin1').digest('hex')
 const decode = (data: string): string => Buffer.from(data, 'latin1').toString()
 
-/** Imitates the scripts of `backup download` and `backup upload`. Returns undefined for other commands. */
+/** Imitates the scripts that download and upload archives. Returns undefined for other commands. */
 export function runArchiveScript(
   world: World,
   node: string,
@@ -44,8 +44,18 @@ export function runArchiveScript(
     return {...success(file.slice(Number(args[1]) - 1)), stderr: `${sha256(file)}  -\n`}
   }
 
-  if (is('startUpload')) {
+  // A description stands for the archive in every format, so there is nothing to compress.
+  if (is('startUpload') || is('startCompressedUpload')) {
     uploads.put(key, input())
+    return success()
+  }
+
+  if (is('finishUpload')) {
+    if (volume !== undefined || !uploads.has(key)) return failed('')
+
+    const finished = volumeOf(world, node, volid, partial)
+    world.store.of('volumes').put(volumeKey(finished), finished)
+    uploads.delete(key)
     return success()
   }
 

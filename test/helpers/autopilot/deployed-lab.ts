@@ -44,7 +44,7 @@ export class DeployedLab {
   gate: Gate = policyGate
   timeZone = process.env['TZ']!
   readonly #gatePrograms = new Map<string, string>()
-  readonly #staged = new Set<string>()
+  readonly #listedArchives = new Set<string>()
   #knownHosts = ''
   #now = Date.now()
 
@@ -216,10 +216,12 @@ export class DeployedLab {
   /** Makes the simulator list the archives that a restore from a copy has sent to a node. */
   #listStagedArchives(): undefined {
     const volumes = this.cluster.simulator.world.store.of('volumes')
-    for (const name of fs.readdirSync(this.archives.folder).filter((file) => /^vzdump-.*\.(?:tar|vma)$/.test(file))) {
-      if (this.#staged.has(name)) continue
+    for (const {volid} of volumes.values()) this.#listedArchives.add(volid.replace(/^.*\//, ''))
 
-      this.#staged.add(name)
+    for (const name of fs.readdirSync(this.archives.folder).filter((file) => /^vzdump-.*\.zst$/.test(file))) {
+      if (this.#listedArchives.has(name)) continue
+
+      this.#listedArchives.add(name)
       const original = [...volumes.values()].find(({volid}) =>
         volid.includes(`backup/${name.split('-', 3).join('-')}-`),
       )!

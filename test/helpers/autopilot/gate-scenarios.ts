@@ -59,7 +59,8 @@ const ATTACKS: readonly (readonly string[])[] = [
   nodeCommand('readArchive', '/etc/shadow', 'from', 1),
   nodeCommand('readArchive', `${OWN}/../../../etc/shadow`, 'from', 1),
   nodeCommand('readArchive', OWN, 'sh', 0),
-  nodeCommand('startUpload', 'local:snippets/hook.sh'),
+  nodeCommand('startCompressedUpload', 'local:snippets/hook.sh'),
+  nodeCommand('startUpload', OWN),
   nodeCommand('readStorageKey', '/etc/pve/priv/storage/../authkey.key'),
   nodeCommand('readSystemFiles', '/etc/shadow'),
   nodeCommand('readSystemFilesAndKey'),
@@ -67,7 +68,7 @@ const ATTACKS: readonly (readonly string[])[] = [
 
 /** Commands that are equivalent to root access on the nodes, and therefore need a setting. */
 const AS_ROOT = [
-  nodeCommand('startUpload', OWN),
+  nodeCommand('startCompressedUpload', OWN),
   nodeCommand('restore', 'pct', 'restore', 200, OWN, '--force', 1),
   testVm('--args', '-drive file=/dev/sda'),
   testVm('--force', '1'),

@@ -11,6 +11,9 @@ export class GuestArchiveLab {
   readonly folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-dump-'))
   readonly ssh = fakeSsh()
   #end = '.zst'
+  /** The file names of the backups that vzdump has made. */
+  readonly #originals = new Set<string>()
+  readonly #uploadedVolumes = new Set<string>()
   /** The newest backup, as it was made. */
   #made: VolumeRecord | undefined
 
@@ -45,6 +48,11 @@ export class GuestArchiveLab {
     fs.rmSync(this.at(this.#made!.volid.split('/')[1]!))
   }
 
+  /** The file names of the archives that restores have uploaded. */
+  uploads(): string[] {
+    return fs.readdirSync(this.folder).filter((name) => name.endsWith('.vma.zst') && !this.#originals.has(name))
+  }
+
   async stop(): Promise<void> {
     await this.cluster.stop()
     this.ssh.remove()
@@ -54,9 +62,10 @@ export class GuestArchiveLab {
   /** Creates files for new backups, and lists every file in the folder as Proxmox VE does. */
   #syncArchives(): undefined {
     for (const volume of [...this.#volumes.values()].filter(
-      ({volid}) => /vzdump/.test(volid) && volid.endsWith(this.#end),
+      ({volid}) => /vzdump/.test(volid) && volid.endsWith(this.#end) && !this.#uploadedVolumes.has(volid),
     )) {
       const file = this.at(volume.volid.split('/')[1]!)
+      this.#originals.add(path.basename(file))
       if (!fs.existsSync(file)) fs.copyFileSync(this.at('next'), file)
 
       const {size} = fs.statSync(file)
@@ -65,8 +74,14 @@ export class GuestArchiveLab {
       this.#made = volume
     }
 
-    for (const name of fs.readdirSync(this.folder).filter((fileName) => fileName.endsWith('.vma'))) {
-      const volume = {...this.#made!, volid: `nas:backup/${name}`, format: 'vma', used: fs.statSync(this.at(name)).size}
+    for (const name of this.uploads()) {
+      const volume = {
+        ...this.#made!,
+        volid: `nas:backup/${name}`,
+        format: 'vma.zst',
+        used: fs.statSync(this.at(name)).size,
+      }
+      this.#uploadedVolumes.add(volume.volid)
       if (this.#volumes.get(volumeKey(volume)) === undefined) this.#volumes.put(volumeKey(volume), volume)
     }
   }

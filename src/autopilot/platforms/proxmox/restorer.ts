@@ -47,7 +47,7 @@ import {checkEnabled, isDeployed, RESTORE_POOL} from './deployed.js'
 import {checkVmidFree, recoverGuest, RECOVERY_SPACE_HINT} from './recover-guest.js'
 import {guestToOverwrite, planGuestRestore, restoreGuest, withOwnFlags} from './restore-guest.js'
 import {guestTester} from './sandbox.js'
-import {archiveNameOf, checkUploadEnabled, stage, unstage} from './staging.js'
+import {archiveNameOf, checkUploadEnabled, stage, unstage, uploadStorage} from './staging.js'
 import {taskOptions} from './tasks.js'
 import {nodeShell} from './volume-files.js'
 
@@ -151,6 +151,9 @@ function plan(
       yield* await checkNotOwnConnection(pve, overwritten)
       yield* await checkCanRestart(pve, overwritten)
     }
+
+    // An interrupted restore may have uploaded its archive already.
+    if (!request.isResumed) yield* uploadStorage(autopilot, backup)
 
     const recorded = withoutHarmlessLines(backup.components?.flatMap(({rootSettings = []}) => rootSettings) ?? [])
     const needs = yield* settingsNeedingRoot(pve, recorded)

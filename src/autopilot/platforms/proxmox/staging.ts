@@ -21,8 +21,11 @@ import {ClusterReads} from './reads.js'
 import {nodeShell, onNode, runOnNode} from './volume-files.js'
 
 // Proxmox VE restores only from its own storages, so a copy from any other destination is first sent to a node.
+// The node compresses it, because an uncompressed archive takes two to three times the space.
 
 const REMOVAL_MS = 600_000
+/** zstd may compress an archive slightly worse than vzdump did with zstd or gzip. It does better than lzo. */
+const RECOMPRESSION_MARGIN = 1.05
 
 /** The file name of the original vzdump archive, before it was copied to another destination. */
 interface ArchiveName {
@@ -49,7 +52,7 @@ export function archiveNameOf(service: ServiceSettings, {id, volume = ''}: Recei
 
   const candidates = Array.from({length: 59}, (_, index) => {
     const later = String((Number(seconds) + 1 + index) % 60).padStart(2, '0')
-    return `${start}${later}.${type === 'lxc' ? 'tar' : 'vma'}`
+    return `${start}${later}.${type === 'lxc' ? 'tar' : 'vma'}.zst`
   })
   return ok({vmid: Number(vmid), candidates})
 }
@@ -75,7 +78,8 @@ export function checkUploadEnabled(autopilot: Autopilot, service: ServiceSetting
 /**
  * Uploads a backup from another destination to a Proxmox storage, and returns its volume ID. The caller deletes the
  * upload with `unstage`. Fails with `not-supported` if the backup cannot be streamed, and with `already-exists` if no
- * file name is free. Also returns the failures of `checkUploadEnabled`, `archiveNameOf` and `onNode`.
+ * file name is free. Also returns the failures of `checkUploadEnabled`, `archiveNameOf`, `uploadStorage` and
+ * `onNode`.
  */
 export function stage(
   autopilot: Autopilot,
@@ -91,7 +95,7 @@ export function stage(
 
     yield* await checkUploadEnabled(autopilot, service)
     const {candidates} = yield* archiveNameOf(service, copy)
-    const {node, storage, volumes} = yield* usableStorage(autopilot, copy.sizeBytes, options.node)
+    const {node, storage, volumes} = yield* uploadStorage(autopilot, copy, options.node)
     // Upload the archive under an unused name. Otherwise, it would overwrite an existing backup, and the cleanup after
     // the restore would then delete that file.
     const volume = candidates.map((name) => `${storage}:backup/${name}`).find((id) => !volumes.includes(id))
@@ -101,9 +105,9 @@ export function stage(
 
     options.onChosen?.(volume)
     const archive = {node, volume}
+    const receiver = nodeCommand('startCompressedUpload', volume)
     yield* writeArchive(nodeShell(autopilot), archive, {
-      send: (receiver) =>
-        onNode(autopilot, node, receiver).andThen((program) => pipeInto(stream, program, autopilot.programs)),
+      send: () => onNode(autopilot, node, receiver).andThen((program) => pipeInto(stream, program, autopilot.programs)),
       finish: () => runOnNode(autopilot, node, nodeCommand('finishUpload', volume)),
       onWarning: (text) => autopilot.installation.onWarning?.(text),
     })
@@ -123,18 +127,26 @@ export function unstage(autopilot: Autopilot, volume: string): ResultAsync<unkno
   })
 }
 
-interface UsableStorage {
+interface UploadStorage {
   readonly storage: string
   readonly node: string
   /** The volume IDs of the backups that are already on the Proxmox storage. */
   readonly volumes: readonly string[]
 }
 
+/** Returns the space for a copy's upload, from the size of its original archive. The exact size is known only later. */
+function uploadBytes({sizeBytes, volume = ''}: Receipt): number {
+  return /\.(?:gz|tgz|zst)$/.test(volume) ? Math.ceil(sizeBytes * RECOMPRESSION_MARGIN) : sizeBytes
+}
+
 /**
  * Finds a Proxmox storage to which a backup can be uploaded for a restore. It must respond and have enough free space.
- * The configured backup storage is tried first.
+ * The configured backup storage is tried first. Reads nothing of the copy, so plans use it too. Fails with
+ * `no-capacity` if the storages are too small, and with `not-found` if there is none.
+ * @param only the node that must be able to access the storage
  */
-function usableStorage(autopilot: Autopilot, bytes: number, only?: string): ResultAsync<UsableStorage, Failure> {
+export function uploadStorage(autopilot: Autopilot, copy: Receipt, only?: string): ResultAsync<UploadStorage, Failure> {
+  const bytes = uploadBytes(copy)
   const {backup} = autopilot.settings
   const preferred = backup.storage ?? backup.fallbackStorage
   const rank = ({storage}: StorageDefinition): number => (storage === preferred ? 0 : 1)
@@ -149,7 +161,7 @@ function usableStorage(autopilot: Autopilot, bytes: number, only?: string): Resu
       .map(({node}) => node)
 
     const [isLimited, reads] = [await isDeployed(autopilot), ClusterReads.of(pve)]
-    const problems = new Set<string>()
+    const problems: Failure[] = []
     for (const {nodes: allowed, storage} of storages) {
       // In its own container, the autopilot has a restricted API token. Upload only to storages that this token can
       // access, or the archive would be invisible to it.
@@ -164,12 +176,19 @@ function usableStorage(autopilot: Autopilot, bytes: number, only?: string): Resu
           .andThen(() => pve.repository(NodeStorageRepository).volumes(node, storage, {content: 'backup'}))
         if (listed.isOk()) return ok({storage, node, volumes: listed.value.map(({volume}) => volume)})
 
-        problems.add(listed.error.message)
+        problems.push(listed.error)
       }
     }
 
+    const reasons = new Set(problems.map(({message}) => message))
+    if (problems.some(({kind}) => kind === 'no-capacity')) {
+      return fail('no-capacity', ['no storage has space for the archive of this copy', ...reasons].join('; '), {
+        hint: 'Free up space, or add a storage with the content type "backup". The archive is deleted after the restore',
+      })
+    }
+
     const others = onNodes.filter(({content}) => !content.includes('backup'))
-    return fail('not-found', ['the cluster has no storage for backup archives', ...problems].join('; '), {
+    return fail('not-found', ['the cluster has no storage for backup archives', ...reasons].join('; '), {
       hint: enableContentHint(others, 'backup'),
     })
   })

@@ -88,6 +88,7 @@ export function planCluster(pve: Pve, request: ClusterRequest): ResultAsync<Clus
       warnings: distinct([privileges, capacity, storages, ...guests].flatMap(({warnings}) => warnings)),
       manual: distinct(manual.flat()),
       guests: guests.map(({plan}) => plan),
+      createsBackupStorage: storages.createsBackupStorage,
       before: toDesired([...early.resources, ...network.resources(), ...storages.resources, ...firewalls.items]),
       after(restored) {
         const back = guests.map(({plan}) => plan).filter(({vmid}) => restored.includes(vmid))

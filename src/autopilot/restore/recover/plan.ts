@@ -27,6 +27,7 @@ import {blocked, planFileServices} from './plan-files.js'
 import {earlierRestore} from './records.js'
 import {missingSecrets, missingStorages} from './storages.js'
 import type {PlannedService, RecoveryPlan, RecoveryRequest} from './types.js'
+import {checkUploadSpace} from './upload-space.js'
 
 interface Planning {
   readonly autopilot: Autopilot
@@ -91,7 +92,8 @@ export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Fail
     const available = candidates
       .filter((candidate) => isAvailable(candidate))
       .map(({found, service}) => ({name: service.name, backup: found.unwrapOr(undefined)}))
-    const cluster = pve && (yield* planWithGuests(autopilot, bundle, available, request))
+    const placed = pve && (yield* planWithGuests(autopilot, bundle, available, request))
+    const cluster = placed && (await checkUploadSpace(planning, placed, available))
 
     const chosen = selected
       .filter((service) => !isInCluster(service) && choices.has(service.name))

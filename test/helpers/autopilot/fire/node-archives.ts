@@ -90,15 +90,15 @@ export class NodeArchives {
     return name
   }
 
-  /** The autopilot sends archives uncompressed. They count as files of the first node. */
+  /** The node compresses uploaded archives with zstd. They count as files of the first node. */
   private read(name: string): VolumeRecord {
     const {store} = this.simulator.world
-    const {ctime, inside, vmid} = JSON.parse(fs.readFileSync(this.at(name), 'utf8'))
+    const {ctime, inside, vmid} = JSON.parse(execFileSync('zstd', ['-qdc', this.at(name)], {encoding: 'utf8'}))
     const [storage = ''] = name.split(':')
     const [node = ''] = store.of('nodes').keys()
     const volume = {volid: name.replace(':', ':backup/'), storage, content: 'backup', ctime, inside, vmid}
     const isShared = ['cifs', 'nfs'].includes(String(store.of('storages').get(storage)?.type))
-    return {...volume, format: path.extname(name).slice(1), size: 0, used: 0, ...(!isShared && {node})}
+    return {...volume, format: name.split('.').slice(-2).join('.'), size: 0, used: 0, ...(!isShared && {node})}
   }
 }
 

@@ -1,3 +1,4 @@
+import {FILE_STORAGES} from '../../../../domain/backup/archive.js'
 import {isMasked} from '../../../../domain/resource/masks.js'
 import {splitList, type Settings} from '../../../../domain/resource/settings.js'
 import {allowsContent} from '../../../../domain/storage/content.js'
@@ -16,6 +17,7 @@ export interface StoragePlan {
   readonly resources: readonly SavedResource[]
   readonly manual: readonly Note[]
   readonly warnings: readonly Note[]
+  readonly createsBackupStorage: boolean
   /**
    * Chooses a storage on a node of the new cluster for the guest disks that used to be on the storage `old`. Returns
    * undefined if the node has no storage for that content type.
@@ -154,7 +156,13 @@ export async function planStorages(
     return chosen.get(old) ?? (content === undefined ? undefined : place(old, node, content)?.to)
   }
 
-  return {resources, manual, warnings, place, rename}
+  const createsBackupStorage = resources.some(({id, settings}) => !exists(id) && holdsArchives(settings))
+  return {resources, manual, warnings, createsBackupStorage, place, rename}
+}
+
+function holdsArchives(settings: Settings): boolean {
+  const isEnabled = settings['disable'] !== '1'
+  return isEnabled && FILE_STORAGES.has(textOf(settings, 'type')) && splitList(settings['content']).includes('backup')
 }
 
 const isRoot = ({storage}: StorageState): boolean => storage === 'local'

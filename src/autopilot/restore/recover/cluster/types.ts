@@ -53,6 +53,8 @@ export interface ClusterPlan {
   /** Steps that the user has to do by hand after the recovery. */
   readonly manual: readonly Note[]
   readonly guests: readonly GuestPlan[]
+  /** True if `before` adds a storage for backup archives. Its free space is not known yet. */
+  readonly createsBackupStorage: boolean
   /**
    * The cluster settings to restore before the guests, because guests depend on them. Pass them to `applyLeniently`.
    */

@@ -134,7 +134,8 @@ function testGrants(guests: Guests): NodeGrant[] {
 }
 
 function restoreGrants(guests: Guests): NodeGrant[] {
-  const {configureGuest, dropUpload, finishUpload, readIdRanges, restore, startUpload, testPath} = NODE_OPERATIONS
+  const {configureGuest, dropUpload, finishUpload, readIdRanges, restore, startCompressedUpload, testPath} =
+    NODE_OPERATIONS
   const isEnabled = ({service = ''}: Need): boolean => deployAllows(guests.settings, 'restore_as_root', {name: service})
   const rootOnly = guests.withNodes('root-only restores').filter(isEnabled)
   const uploaded = guests.withNodes('copies').filter(isEnabled)
@@ -155,7 +156,7 @@ function restoreGrants(guests: Guests): NodeGrant[] {
     ...guests.grant(
       uploaded,
       (guestNames) => `upload copies of ${guestNames}`,
-      [startUpload, finishUpload, dropUpload],
+      [startCompressedUpload, finishUpload, dropUpload],
       asRoot,
     ),
   ]

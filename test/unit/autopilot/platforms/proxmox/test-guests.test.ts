@@ -226,7 +226,7 @@ describe('test guests', () => {
         ({kind}) => kind,
       )
     const name = 'vzdump-qemu-200-2026_01_31-03_30_59.vma.zst'
-    expect(nameFor(name)).to.equal('vzdump-qemu-200-2026_01_31-03_30_00.vma')
+    expect(nameFor(name)).to.equal('vzdump-qemu-200-2026_01_31-03_30_00.vma.zst')
     for (const forged of [`../../${name}`, `${name}/../x`, `${name}\n`, name.replace('qemu', 'lxc'), '']) {
       expect(nameFor(forged), forged).to.equal('refused')
     }

@@ -67,7 +67,7 @@ describe('a deployed autopilot with a backup disk', () => {
     expect(error.hint).to.contain(disk).and.to.contain(printed[1])
 
     const recovered = await succeeds(lab.onLaptop(...printed[0]!.split(' '), '--yes'))
-    expect(recovered.stdout).to.contain(printed[1])
+    expect(recovered.stdout).to.contain(printed[1]).and.to.contain(printed[2])
     lab.container.write('secrets/autopilot/0-url', `${TOPIC}-newer\n`)
     await succeeds(lab.deploy(...printed[1]!.split(' ').slice(1)))
 

@@ -69,7 +69,7 @@ function adoptionNotes({guests}: Bundle, services: RecoveryPlan['services']): No
       return {
         subject: service,
         message: 'this container has the old autopilot, with its config and access to its backups',
-        hint: prose`To use it again: ${adoptCommand(name, vmid)}. Then, to restore lost folders and Docker services: ${homelab`autopilot recover`}`,
+        hint: prose`To use it again: ${adoptCommand(name, vmid)}. Then, to restore users, permissions, pools and backup jobs: ${homelab`autopilot recover-settings`}. To restore lost folders and Docker services: ${homelab`autopilot recover`}`,
       }
     })
 }

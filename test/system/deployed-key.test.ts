@@ -19,6 +19,7 @@ import {sshArguments, type SshTarget} from '../../src/domain/shell/ssh-command.j
 import {shellLine} from '../../src/domain/text/shell-words.js'
 import {DeployedLab} from '../helpers/autopilot/deployed-lab.js'
 import {playScenario, SCENARIOS} from '../helpers/autopilot/gate-scenarios.js'
+import {PUBLIC_KEY} from '../helpers/autopilot/gate.js'
 import {freePort} from '../helpers/network/free-port.js'
 import {expectErr, expectOk} from '../helpers/result.js'
 
@@ -60,6 +61,34 @@ describe('the forced command of a deployed SSH key', () => {
 
         await playScenario(lab, scenario)
       })
+    }
+  })
+
+  it('deploy asks for its key until an account without a shell accepts it from the container', async () => {
+    const lab = await DeployedLab.start({pveVersion: '9.2'})
+    try {
+      const password = lab.laptop.write('password', 'a-long-enough-password', 0o600)
+      const away = {name: 'away', repository: 'sftp:ann@box.invalid:lab', repository_password_file: password}
+      const backup = {storage: 'nas', copies: [away]}
+      lab.laptop.write('homelab-autopilot.yaml', JSON.stringify({backup, services: [{name: 'dns', type: 'lxc'}]}))
+      lab.sftpOnly.add('box.invalid')
+      const problemsOfDeploy = async (): Promise<string> => {
+        const {exitCode, stdout} = await lab.deploy()
+        expect(exitCode).to.equal(9)
+        return stdout
+      }
+
+      expect(await problemsOfDeploy()).to.contain('your known_hosts file lacks its key')
+      lab.laptop.write('known_hosts', `box.invalid ${PUBLIC_KEY}\n`)
+      expect(await problemsOfDeploy())
+        .to.contain('Permission denied')
+        .and.to.contain(lab.publicKey)
+      lab.authorized.add('box.invalid')
+      const {problems} = (await lab.deploy()).json()
+      // Only the container's own check remains, which this simulated container cannot pass.
+      expect(problems).to.deep.equal(['dns@away: the simulator cannot use an SFTP repository'])
+    } finally {
+      await lab.stop()
     }
   })
 

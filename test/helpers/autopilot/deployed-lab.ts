@@ -1,7 +1,7 @@
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
-import {err, ok, okAsync, ResultAsync} from 'neverthrow'
+import {err, errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
 import sinon from 'sinon'
 import {GATE_REFUSAL} from '../../../src/autopilot/core/programs/program.js'
 import {tokenOf} from '../../../src/autopilot/platforms/proxmox/deployed.js'
@@ -34,6 +34,8 @@ export class DeployedLab {
   readonly authorized = new Set<string>()
   /** The addresses to which the laptop cannot log in. */
   readonly closed = new Set<string>()
+  /** The addresses whose SSH server refuses every command, as that of a storage box does. */
+  readonly sftpOnly = new Set<string>()
   readonly archives: StorageLab
   /** Makes `deploy` keep the token that the container has. */
   hasWorkingToken = false
@@ -130,7 +132,8 @@ export class DeployedLab {
   }
 
   #accepts(address: string): boolean {
-    return this.authorized.has(address) && this.#knownHosts.split('\n').includes(`${address} ssh-ed25519 HOST`)
+    const isPinned = this.#knownHosts.split('\n').some((line) => line.startsWith(`${address} ssh-ed25519 `))
+    return this.authorized.has(address) && isPinned
   }
 
   #run({path: configDir}: ConfigFolder, argv: readonly string[], env: Record<string, string>): PromiseLike<RunOutcome> {
@@ -156,7 +159,9 @@ export class DeployedLab {
     })
     sinon.stub(DeployedContainer.prototype, 'runWithWords').callsFake((_what, script, words) => {
       if (script.includes('known_hosts')) this.#knownHosts = words[1]!
-      return okAsync('')
+
+      const isRefused = words.includes('sftp') && !words.some((word) => this.#accepts(addressOf(word)))
+      return isRefused ? errAsync(failure('conflict', 'Permission denied (publickey)')) : okAsync('')
     })
     sinon.stub(DeployedContainer.prototype, 'run').callsFake((_what, script) => {
       if (script === LIST_FILES) return okAsync(this.#listFiles())
@@ -176,16 +181,20 @@ export class DeployedLab {
   }
 
   #replaceSsh(): void {
-    const ended = (stdout: string, exitCode = 0) =>
-      okAsync({exitCode, stdout: Buffer.from(stdout), stderr: Buffer.alloc(0)})
+    const ended = (stdout: string, exitCode = 0, stderr = '') =>
+      okAsync({exitCode, stdout: Buffer.from(stdout), stderr: Buffer.from(stderr)})
+    const knownHosts = `userknownhostsfile ${path.join(this.laptop.path, 'known_hosts')}`
     sinon
       .stub(Ssh.prototype, 'settingsOf')
-      .callsFake((host) => ended(`user root\nhostname ${addressOf(host)}\nport 22\n`))
+      .callsFake((host) => ended(`user root\nhostname ${addressOf(host)}\nport 22\n${knownHosts}\n`))
     sinon.stub(Ssh.prototype, 'run').callsFake(({host}, {line = ''}) => {
       if (this.closed.has(addressOf(host))) return ended('', 255)
       if (line === 'true') return ended('')
 
       const address = addressOf(host)
+      if (this.sftpOnly.has(address))
+        return line === '' ? ended('') : ended('', 255, 'exec request failed on channel 0')
+
       const [keyLine, , , program] = splitLine(line).slice(6)
       if (keyLine === undefined) {
         // The nodes of a cluster share one authorized_keys file.

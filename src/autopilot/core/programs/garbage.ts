@@ -10,11 +10,11 @@ export function collectGarbage(): void {
   runtime?.gc(true)
 }
 
-/** Returns a function for a long loop to call once per file. It runs `collectGarbage` at intervals. */
-export function pacedCollection(): () => void {
-  let files = 0
+/** Returns a function for a long loop to call once per item, such as a file. It runs `collectGarbage` at intervals. */
+export function pacedCollection(itemsPerCollection = FILES_PER_COLLECTION): () => void {
+  let items = 0
   return () => {
-    if (++files % FILES_PER_COLLECTION === 0) collectGarbage()
+    if (++items % itemsPerCollection === 0) collectGarbage()
   }
 }
 

@@ -1,4 +1,5 @@
 import {MIB} from '../../../../domain/units.js'
+import {pacedCollection} from '../../../core/programs/garbage.js'
 import type {Chunks} from '../../../core/programs/streams.js'
 import {ByteReader} from '../../../core/programs/tar-entries.js'
 import {ClusterQueue} from './cluster-queue.js'
@@ -9,6 +10,8 @@ const MAX_WAITING_BYTES = 64 * MIB
 const KEPT_SHARE = 0.75
 /** 64 TiB. A forged header must not make us allocate a bitmap of any size. */
 const MAX_CLUSTERS = 2 ** 30
+/** Reading and sorting this many clusters of 64 KiB leaves about 32 MiB of garbage. */
+const CLUSTERS_PER_COLLECTION = 256
 
 /**
  * Rewrites a VMA archive so that equal disks give equal extents. QEMU gives each archive a new UUID, and its workers
@@ -24,6 +27,7 @@ export async function* sortVma(chunks: Chunks, maxWaitingBytes = MAX_WAITING_BYT
 
   const disks = new Map([...header.disks].map(([id, count]) => [id, new ClusterQueue(count)]))
   const queues = [...disks.values()]
+  const collect = pacedCollection(CLUSTERS_PER_COLLECTION)
   yield encodeHeader(header)
 
   for (let extent = await readExtent(reader, header); extent; extent = await readExtent(reader, header)) {
@@ -33,6 +37,8 @@ export async function* sortVma(chunks: Chunks, maxWaitingBytes = MAX_WAITING_BYT
 
       for (const ready of queue.add(cluster)) yield* encodeExtent(ready)
       if (bytesIn(queues) > maxWaitingBytes) yield* sendFurthest(queues, maxWaitingBytes * KEPT_SHARE)
+      // Empty clusters leave little garbage, and a large disk has millions of them.
+      if (cluster.mask !== 0) collect()
     }
   }
 

@@ -47,6 +47,7 @@ const anyDisks = fc.array(
   fc.tuple(fc.integer({min: 1, max: 150 * CLUSTER}), fc.array(fc.nat(), {maxLength: 6})).map(([size, seeds]) => {
     const disk = Buffer.alloc(size)
     for (const seed of seeds) NOISE.copy(disk, seed % size, seed % 1000, 1000 + (seed % (MIB - 1000)))
+
     NOISE.copy(disk, size - 1)
     return disk
   }),

@@ -52,6 +52,7 @@ describe('the SSH key of a deployed autopilot', () => {
     expect(await deployTo('box.invalid', {services: [DNS, {...NAS, host: 'ann@box.invalid'}]})).to.contain('from=')
     expect(await deployTo('pve2.invalid')).to.contain('from=')
     expect(await deployTo('nas.lan')).to.contain('from=')
+    expect(await deployTo('nas.fritz.box')).to.contain('from=')
   })
 
   it('the deployed key cannot enter a container that became privileged, or a foreign guest in the test range', async () => {

@@ -25,8 +25,9 @@ export function skippedCheckText(problem: string): string {
   return `a health check was skipped, because ${problem.slice(CANNOT_CHECK.length)}`
 }
 
-/** Matches host names that exist only in a local network. */
-const LOCAL_NAME = /^[^.]+$|\.(?:lan|local|localdomain|localhost|home|internal|intranet|private|home\.arpa|test)$/i
+/** Matches host names that exist only in a local network. The last two endings come from home routers. */
+const LOCAL_NAME =
+  /^[^.]+$|\.(?:lan|local|localdomain|localhost|home|internal|intranet|private|home\.arpa|test|fritz\.box|speedport\.ip)$/i
 
 /** True if a host is reached through an internet connection, judging by its name or address. */
 export function isPublic(host: string): boolean {

@@ -1,5 +1,6 @@
 import path from 'node:path'
 import {isLinkLocal, isLoopback, isUniqueLocal, parseCidr, parseIp, contains} from '../../../domain/text/ip-address.js'
+import {isPublic} from './health-check.js'
 import type {BackupSettings, ServiceSettings} from './settings.js'
 
 /** The physical location of a service or destination, used to work out which backups survive a disaster. */
@@ -29,7 +30,6 @@ const HOME_NETWORKS = [
   '198.51.100.0/24',
   '203.0.113.0/24',
 ].map((text) => parseCidr(text)!)
-const HOME_NAME = /^[^.]+$|\.(?:fritz\.box|home|home\.arpa|internal|lan|local|localdomain)$/i
 
 /** Returns the physical location of a host. A host with a public name or address counts as off-site. */
 export function hostLocation(host: string): Location {
@@ -37,7 +37,7 @@ export function hostLocation(host: string): Location {
   const isHere = host === 'localhost' || (ip !== undefined && isLoopback(ip))
   const isNear =
     ip === undefined
-      ? HOME_NAME.test(host)
+      ? !isPublic(host)
       : isLinkLocal(ip) || isUniqueLocal(ip) || HOME_NETWORKS.some((network) => contains(network, ip))
   const short = host.split('.')[0] ?? host
   return isHere

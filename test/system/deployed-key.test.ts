@@ -70,7 +70,8 @@ describe('the forced command of a deployed SSH key', () => {
       const password = lab.laptop.write('password', 'a-long-enough-password', 0o600)
       const away = {name: 'away', repository: 'sftp:ann@box.invalid:lab', repository_password_file: password}
       const backup = {storage: 'nas', copies: [away]}
-      lab.laptop.write('homelab-autopilot.yaml', JSON.stringify({backup, services: [{name: 'dns', type: 'lxc'}]}))
+      const settings = {backup, services: [{name: 'dns', type: 'lxc'}]}
+      lab.laptop.write('homelab-autopilot.yaml', JSON.stringify(settings))
       lab.sftpOnly.add('box.invalid')
       const problemsOfDeploy = async (): Promise<string> => {
         const {exitCode, stdout} = await lab.deploy()
@@ -87,6 +88,9 @@ describe('the forced command of a deployed SSH key', () => {
       const {problems} = (await lab.deploy()).json()
       // Only the container's own check remains, which this simulated container cannot pass.
       expect(problems).to.deep.equal(['dns@away: the simulator cannot use an SFTP repository'])
+
+      lab.laptop.write('homelab-autopilot.yaml', JSON.stringify({...settings, deploy: {ssh_from: ['203.0.113.7']}}))
+      expect((await lab.deploy()).stderr).to.match(/only if you put this line[^]*,203\.0\.113\.7"/)
     } finally {
       await lab.stop()
     }

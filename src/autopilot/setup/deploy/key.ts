@@ -142,7 +142,8 @@ export class DeployedKey {
 
     const text = yield* inside.run('create an SSH key', CREATE, {words: [this.names.comment]})
     const key = yield* parsePublicKey(text)
-    const from = [...(yield* sourceAddresses(pve, container)), ...(this.settings.deploy?.ssh_from ?? [])]
+    const sshFrom = this.settings.deploy?.ssh_from ?? []
+    const from = [...(yield* sourceAddresses(pve, container)), ...sshFrom]
     const {failures, known, manual, touched} = await this.install(hosts, this.acceptances(key, from, needs))
     yield* this.hosts.replace(distinctHosts([...kept, ...touched]))
     const hostKeys = known.flatMap((host) => host.hostKeys)
@@ -153,6 +154,7 @@ export class DeployedKey {
     for (const account of manual) {
       const obstacle = account.hasHostKey ? yield* sftpObstacle(inside, account.host.target) : NO_HOST_KEY
       if (obstacle !== undefined) failures.push(manualSetup(account, obstacle, `${key} ${this.names.comment}`))
+      else if (sshFrom.length > 0) options.onWarning?.(manualLimit(account))
     }
 
     return ok([...problems, ...failures])
@@ -327,4 +329,9 @@ function manualSetup({host, line}: ManualHost, obstacle: string, publicKey: stri
     publicKey,
     `If you edit authorized_keys yourself, put these options and a space before the key: ${options}`,
   ].join('\n')
+}
+
+/** The key works, but nothing tells whether the account has its options. */
+function manualLimit({host, line}: ManualHost): string {
+  return `${host.label} has no shell, so deploy.ssh_from applies there only if you put this line into its authorized_keys yourself:\n${line}`
 }

@@ -145,6 +145,7 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
   ])
   const onNodes = [...on('sftp'), ...on('shell')].filter((label) => isNodeName(hostNameOf(label), nodeNames))
   const offsite = on('offsite-sftp')
+  const sftp = [...on('sftp'), ...offsite]
   const exception = offsite.length === 0 ? '' : `, except on ${offsite.join(', ')}`
   const restored = needs.nodes.filter(({purpose}) => purpose === 'copies' || purpose === 'root-only restores')
   const withheld = [...new Set(compact(restored.map(({service}) => service)))].filter(
@@ -153,7 +154,7 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
   const withheldText = `the SSH key cannot restore ${shortList(withheld)} as root, or from backup copies in folders or repositories. For those restores, add --local or set deploy.restore_as_root`
   const others = [
     ...(withheld.length === 0 ? [] : [withheldText]),
-    ...[...on('sftp'), ...offsite].map(
+    ...sftp.map(
       (label) =>
         `on ${label}: the key may only use SFTP, but can access all files of the SSH user, including private keys`,
     ),
@@ -161,6 +162,9 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
       (label) =>
         `on ${label}: the key is accepted from any address, because that server is not known to be on your home network. To limit that, set deploy.ssh_from`,
     ),
+    ...(sftp.length === 0
+      ? []
+      : ['on an SFTP account without a shell, the key has only the limits that you add yourself']),
     ...on('shell').map(
       (label) =>
         `on ${label}: the key may run ANY COMMAND as the SSH user, because file backups, hooks and Docker need a full shell`,

@@ -36,7 +36,7 @@ export function writeGuestArchive<T extends {readonly warnings: readonly string[
   return write({...archive, read}).orElse((failed) => {
     if (obstacle === undefined) return err(failed)
 
-    const warning = `the archive was copied unchanged, which uploads most of it again: ${obstacle}`
+    const warning = `the archive was copied unchanged, which uploads most of it again: ${obstacle}. If you do not expect that, test a restore of this backup`
     return write(archive).map((written) => ({...written, warnings: [...written.warnings, warning]}))
   })
 }

@@ -6,7 +6,7 @@ import {expect} from 'chai'
 
 const SCRIPT = fileURLToPath(new URL('ambush.py', import.meta.url))
 
-export interface AmbushStep {
+interface AmbushStep {
   /** The step runs when a program opens or creates a file below this folder, once the earlier steps have run. */
   readonly folder: string
   /** The program waits for this command, which therefore must not open a file on the same disk. */

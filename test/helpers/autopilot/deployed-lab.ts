@@ -192,8 +192,9 @@ export class DeployedLab {
       if (line === 'true') return ended('')
 
       const address = addressOf(host)
-      if (this.sftpOnly.has(address))
+      if (this.sftpOnly.has(address)) {
         return line === '' ? ended('') : ended('', 255, 'exec request failed on channel 0')
+      }
 
       const [keyLine, , , program] = splitLine(line).slice(6)
       if (keyLine === undefined) {

@@ -219,7 +219,7 @@ export interface Login {
 }
 
 /** Reads this machine's SSH settings for a host, without connecting. Fails with `unreachable` if ssh fails. */
-export function loginOf({target}: ReachedHost, ssh: Ssh): ResultAsync<Login, Failure> {
+function loginOf({target}: ReachedHost, ssh: Ssh): ResultAsync<Login, Failure> {
   return ssh
     .settingsOf(target.host)
     .andThen(outputOf)

@@ -8,6 +8,8 @@ import type {ExternalNetwork} from '../../repositories/pve.js'
 const MAX_BYTES = 4 * 2 ** 20
 const MAX_REDIRECTS = 5
 const TIMEOUT_MS = 30_000
+/** Some sites refuse a request without a user agent. */
+const HEADERS = {accept: 'text/plain, */*', 'user-agent': 'homelab'}
 
 interface FetcherOptions {
   /** CAs to trust instead of the system's, as PEM. */
@@ -15,7 +17,10 @@ interface FetcherOptions {
   readonly timeoutMs?: number
 }
 
-/** Reads small text files, e.g. checksums. Checks certificates, and never follows a redirect from HTTPS to HTTP. */
+/**
+ * Reads small text files, e.g. checksums and SSH keys. Checks certificates, and never follows a redirect from HTTPS to
+ * HTTP. Fails with `unreachable`, `certificate-untrusted`, `not-found`, `protocol-error` or `interrupted`.
+ */
 export function textFetcher({ca, timeoutMs = TIMEOUT_MS}: FetcherOptions = {}): ExternalNetwork['fetchText'] {
   const read = async (url: string, signal: AbortSignal): Promise<Result<string, Failure>> => {
     let at = url
@@ -42,25 +47,21 @@ type Answer = Result<string | {readonly location: string}, Failure>
 async function ask(url: string, signal: AbortSignal, ca: string | undefined): Promise<Answer> {
   const request = url.startsWith('https:') ? https.request : await plainRequest()
   return new Promise((resolve) => {
-    const sent = request(
-      url,
-      {agent: false, headers: {accept: 'text/plain, */*'}, signal, ...(ca !== undefined && {ca})},
-      (reply) => {
-        reply.on('error', (error) => resolve(err(unreachable(url, error))))
-        const {location} = reply.headers
-        const status = reply.statusCode ?? 0
-        if (status >= 300 && status < 400 && location !== undefined) {
-          reply.resume()
-          resolve(ok({location}))
-        } else if (status === 200) {
-          void read(url, reply).then(resolve)
-        } else {
-          reply.resume()
-          const kind = status === 404 || status === 410 ? 'not-found' : 'protocol-error'
-          resolve(err(cannot(kind, url, `server returned ${status}`)))
-        }
-      },
-    )
+    const sent = request(url, {agent: false, headers: HEADERS, signal, ...(ca !== undefined && {ca})}, (reply) => {
+      reply.on('error', (error) => resolve(err(unreachable(url, error))))
+      const {location} = reply.headers
+      const status = reply.statusCode ?? 0
+      if (status >= 300 && status < 400 && location !== undefined) {
+        reply.resume()
+        resolve(ok({location}))
+      } else if (status === 200) {
+        void read(url, reply).then(resolve)
+      } else {
+        reply.resume()
+        const kind = status === 404 || status === 410 ? 'not-found' : 'protocol-error'
+        resolve(err(cannot(kind, url, `server returned ${status}`)))
+      }
+    })
     sent.on('error', (error) => resolve(err(unreachable(url, error))))
     // If the server switches protocols, Node emits neither a response nor an error.
     sent.on('upgrade', (_, socket) => {

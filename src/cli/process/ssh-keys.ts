@@ -5,7 +5,8 @@ import type {DefaultKey} from '../../domain/create/access-defaults.js'
 import {dictionary} from '../../domain/dictionary.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {parsePublicKeys} from '../../domain/text/ssh-key.js'
-import {withTimeLimit} from '../../domain/time/time-limit.js'
+import type {ExternalNetwork} from '../../repositories/pve.js'
+import {externalNetwork} from './external-network.js'
 import {readStdin, readTextFile} from './read-file.js'
 import type {Runtime} from './runtime.js'
 
@@ -19,11 +20,6 @@ interface SshKeySources {
   readonly urls?: readonly string[]
 }
 
-interface KeyFetcher {
-  readonly fetch: typeof globalThis.fetch
-  readonly signal: AbortSignal
-}
-
 const HOSTS = dictionary<(user: string) => string>({
   gh: (user) => `https://github.com/${user}.keys`,
   gl: (user) => `https://gitlab.com/${user}.keys`,
@@ -31,13 +27,11 @@ const HOSTS = dictionary<(user: string) => string>({
 })
 /** The identities that `ssh` tries by default, the preferred one first. */
 const DEFAULT_IDENTITIES = ['id_ed25519', 'id_ecdsa', 'id_rsa', 'id_ed25519_sk', 'id_ecdsa_sk']
-const FETCH_TIMEOUT_MS = 15_000
-const MAX_REPLY_SIZE = 256 * 1024
 const AGENT_TIMEOUT_MS = 10_000
 
 /**
  * Reads the keys of all sources in their order, without duplicates; undefined if there is no source.
- * @returns a `usage` failure for a source without keys or with a private one, `unreachable` for a URL that does not respond
+ * @returns a `usage` failure for a source without keys or with a private one, and the failures of `keysFromUrl`
  */
 export function readSshKeys(
   sources: SshKeySources,
@@ -47,7 +41,7 @@ export function readSshKeys(
   const reading = [
     ...(sources.files ?? []).map((file) => keysFromFile(file, runtime)),
     ...(sources.agent === true ? [keysFromAgent(runtime, signal)] : []),
-    ...(sources.urls ?? []).map((url) => keysFromUrl(url, {fetch: globalThis.fetch, signal})),
+    ...(sources.urls ?? []).map((url) => keysFromUrl(url, externalNetwork.fetchText, signal)),
   ]
   return ResultAsync.combine(reading).map((lists) => (lists.length === 0 ? undefined : [...new Set(lists.flat())]))
 }
@@ -87,11 +81,15 @@ function agentProblem(code: unknown): string {
 }
 
 /**
- * Downloads public SSH keys. Fails with `usage` for an invalid source or invalid keys, and with `unreachable` if the
- * download fails.
+ * Downloads public SSH keys. Fails with `usage` for an invalid source or invalid keys, and like `textFetcher` if the
+ * download fails. These keys grant access, so no step of the download may use plain HTTP.
  * @param source `https://…`, or a user of one of the sites in `HOSTS`
  */
-export function keysFromUrl(source: string, {fetch, signal}: KeyFetcher): ResultAsync<string[], Failure> {
+export function keysFromUrl(
+  source: string,
+  fetchText: ExternalNetwork['fetchText'],
+  signal: AbortSignal,
+): ResultAsync<string[], Failure> {
   const url = urlOf(source)
   if (url === undefined) {
     return failAsync('usage', `--ssh-key-url: invalid source "${source}"`, {
@@ -100,37 +98,16 @@ export function keysFromUrl(source: string, {fetch, signal}: KeyFetcher): Result
     })
   }
 
-  const get = async (ended: AbortSignal): Promise<string> => {
-    const reply = await fetch(url, {signal: ended})
-    // These keys grant access, so they are never fetched over an unauthenticated connection.
-    if (!reply.url.startsWith('https:')) throw new Error('redirects to a URL without https')
-    if (!reply.ok) throw new Error(`server returned ${reply.status}`)
-
-    const text = await reply.text()
-    if (text.length > MAX_REPLY_SIZE) throw new Error('response too large')
-    return text
-  }
-
-  return ResultAsync.fromPromise(withTimeLimit(FETCH_TIMEOUT_MS, get, signal), (error) =>
-    failure('unreachable', `cannot read the keys of ${source}: ${reasonOf(error)}`, {
-      hint: 'Check the name and the network, or use a file: --ssh-key FILE',
-      details: {url},
-    }),
-  ).andThen((text) => parsePublicKeys(text, source))
+  const hint = 'Check the name and the network, or use a file: --ssh-key FILE'
+  return new ResultAsync(Promise.resolve(fetchText(url, signal)))
+    .mapErr((failed) => ({hint, ...failed, message: `--ssh-key-url: ${failed.message}`}))
+    .andThen((text) => parsePublicKeys(text, source))
 }
 
 function urlOf(source: string): string | undefined {
   const [, host = '', user = ''] = /^(gh|gl|lp):([\w.-]+)$/.exec(source) ?? []
   if (user !== '') return HOSTS[host]?.(user)
   return URL.canParse(source) && source.startsWith('https://') ? source : undefined
-}
-
-function reasonOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error)
-  if (error.name === 'TimeoutError') return `timed out after ${FETCH_TIMEOUT_MS / 1000} s`
-
-  const {cause} = error
-  return cause instanceof Error ? cause.message : error.message
 }
 
 /** Reads the user's default public key. Files that are unreadable or hold no valid public key are skipped. */

@@ -3,9 +3,13 @@ import os from 'node:os'
 import path from 'node:path'
 import {Readable} from 'node:stream'
 import {expect} from 'chai'
+import {ok} from 'neverthrow'
 import sinon from 'sinon'
+import {textFetcher} from '../../../../src/cli/process/fetch-text.js'
 import {processRuntime, type Runtime} from '../../../../src/cli/process/runtime.js'
 import {keysFromUrl, readSshKeys} from '../../../../src/cli/process/ssh-keys.js'
+import {authority} from '../../../helpers/network/certificate.js'
+import {httpsServer} from '../../../helpers/network/https-server.js'
 import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ5C5f1E5oS2uVY0yCwO6mBvQbiZsJQdr1cSrwCq ann'
@@ -76,22 +80,13 @@ describe('SSH keys for a guest', () => {
     })
   }
 
-  const answering = (status: number, body: string, url?: string) => {
-    const requested: string[] = []
-    const fetch = (async (address: string) => {
-      requested.push(address)
-      return {ok: status === 200, status, url: url ?? address, text: async () => body}
-    }) as unknown as typeof globalThis.fetch
-    return {requested, fetcher: {fetch, signal}}
-  }
-
   it('SSH keys are fetched from sites that publish them', async () => {
-    const {requested, fetcher} = answering(200, `${KEY}\n`)
+    const fetchText = sinon.stub().resolves(ok(`${KEY}\n`))
     for (const source of ['gh:ann', 'gl:ann', 'lp:ann', 'https://example.org/keys']) {
-      expect(expectOk(await keysFromUrl(source, fetcher)), source).to.deep.equal([KEY])
+      expect(expectOk(await keysFromUrl(source, fetchText, signal)), source).to.deep.equal([KEY])
     }
 
-    expect(requested).to.deep.equal([
+    expect(fetchText.args.map(([url]) => url)).to.deep.equal([
       'https://github.com/ann.keys',
       'https://gitlab.com/ann.keys',
       'https://launchpad.net/~ann/+sshkeys',
@@ -99,31 +94,27 @@ describe('SSH keys for a guest', () => {
     ])
   })
 
-  it('SSH keys are never taken from HTTP, an error page or a page without keys', async () => {
+  it('SSH keys are never taken from HTTP, or from a page without keys', async () => {
+    const fetchText = sinon.stub().resolves(ok('<html>'))
     for (const source of ['http://example.org/keys', 'gh:a/b', 'xx:ann', 'ann']) {
-      const {requested, fetcher} = answering(200, KEY)
-      expect(expectErr(await keysFromUrl(source, fetcher)).kind, source).to.equal('usage')
-      expect(requested).to.deep.equal([])
+      expect(expectErr(await keysFromUrl(source, fetchText, signal)).kind, source).to.equal('usage')
     }
 
-    const missing = await keysFromUrl('gh:nobody', answering(404, 'Not Found').fetcher)
-    expect(expectErr(missing)).to.include({kind: 'unreachable'})
-    expect(expectErr(missing).message).to.contain('404')
-    const downgraded = await keysFromUrl('gh:ann', answering(200, KEY, 'http://example.org/').fetcher)
-    expect(expectErr(downgraded).kind).to.equal('unreachable')
-    expect(expectErr(await keysFromUrl('gh:ann', answering(200, '<html>').fetcher)).kind).to.equal('usage')
-    const endless = await keysFromUrl('gh:ann', answering(200, `${KEY}\n`.repeat(100_000)).fetcher)
-    expect(expectErr(endless).message).to.contain('response too large')
+    expect(fetchText.called).to.equal(false)
+    expect(expectErr(await keysFromUrl('gh:ann', fetchText, signal)).kind).to.equal('usage')
   })
 
-  it('missing SSH keys are reported with a reason', async () => {
-    const why = async (error: Error) => {
-      const fetcher = {signal, fetch: (() => Promise.reject(error)) as unknown as typeof globalThis.fetch}
-      return expectErr(await keysFromUrl('gh:ann', fetcher)).message.replace(/.*: /, '')
+  it('the download of SSH keys follows no redirect to HTTP, from where an attacker could lead back to HTTPS', async () => {
+    const trusted = await authority('Homelab Test')
+    const server = await httpsServer(await trusted.issue(['127.0.0.1']), (_request, response) => {
+      response.writeHead(302, {location: 'http://127.0.0.1:1/keys'}).end()
+    })
+    try {
+      const failed = expectErr(await keysFromUrl(`${server.url}/keys`, textFetcher({ca: trusted.cert}), signal))
+      expect(failed.message).to.match(/^--ssh-key-url: .* redirects to http:/)
+      expect(failed.hint).to.contain('--ssh-key FILE')
+    } finally {
+      await server.close()
     }
-
-    expect(await why(Object.assign(new Error('aborted'), {name: 'TimeoutError'}))).to.equal('timed out after 15 s')
-    expect(await why(new Error('fetch failed', {cause: new Error('ECONNREFUSED')}))).to.equal('ECONNREFUSED')
-    expect(await why(new Error('fetch failed'))).to.equal('fetch failed')
   })
 })

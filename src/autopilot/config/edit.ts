@@ -79,6 +79,11 @@ function servicesIn(text: string, section = 'services'): Services {
     )
   }
 
+  // A recovered config file spells out the `null` of a key without a value. No list can follow that word.
+  if (isScalar(seq) && seq.value === null && seq.source !== '' && seq.range) {
+    return servicesIn(`${text.slice(0, seq.range[0]).replace(/ +$/, '')}${text.slice(seq.range[1])}`, section)
+  }
+
   const tokens = isSeq(seq) && seq.srcToken?.type === 'block-seq' ? seq.srcToken.items : []
   const items = (isSeq(seq) ? seq.items : []).flatMap((item, index): Item[] => {
     const dash = tokens[index]?.start.find(({type}) => type === 'seq-item-ind')

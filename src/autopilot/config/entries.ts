@@ -1,11 +1,9 @@
-import fs from 'node:fs'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-import type {AppEnvironment} from '../../config/locations.js'
-import {fail, type Failure} from '../../domain/failure.js'
-import {homelab, prose} from '../../domain/text/advice.js'
+import {compact} from '../../domain/compact.js'
+import type {Failure} from '../../domain/failure.js'
 import {insertSetting, removeAt, replaceAt, servicePath, valueAt, valuesOf, type Path} from './insert.js'
-import {existingText, loadAutopilot, serviceFiles, type AutopilotOptions} from './load.js'
-import {changeConfig, checkEditable, overwriteConfig} from './save.js'
+import {existingText, serviceFiles} from './load.js'
+import {checkChanges, checkEditable, saveConfig, type ConfigTarget, type FileChange} from './save.js'
 
 /** Changes the text of a config file. It is also called for each file in `services.d`. */
 export type TextEdit = (text: string) => Result<string, Failure>
@@ -16,8 +14,8 @@ export interface ConfigEdit {
   readonly files: readonly string[]
   /** The new text of all files. */
   readonly texts: readonly string[]
-  /** Fails with `conflict` if a file has changed since the edit was prepared, or like `changeConfig`. */
-  save(): ResultAsync<void, Failure>
+  /** Fails like `saveConfig`. */
+  save(): ResultAsync<unknown, Failure>
 }
 
 /** The config keys whose values are names of services. */
@@ -27,46 +25,24 @@ const REFERENCE_KEYS = /(?:^|\.)(?:depends_on|services|steps\.restore|deploy\.(?
  * Applies an edit to a config file and its `services.d` folder in memory. Fails with `refused` if the result is invalid,
  * or with the failure of `edit` or `checkEditable`.
  */
-export function prepareEdit(
-  edit: TextEdit,
-  environment: AppEnvironment,
-  options: AutopilotOptions & {readonly file: string},
-): ResultAsync<ConfigEdit, Failure> {
-  const main = options.file
+export function prepareEdit(target: ConfigTarget, edit: TextEdit): ResultAsync<ConfigEdit, Failure> {
+  const main = target.file
   return safeTry(async function* () {
-    const edits: {file: string; before: string; after: string}[] = []
+    const changes: FileChange[] = []
     for (const file of [main, ...serviceFiles(main)]) {
-      const before = file === main ? yield* checkEditable(main, environment) : (existingText(file) ?? '')
-      edits.push({file, before, after: yield* edit(before)})
+      const before = file === main ? yield* checkEditable(main, target.environment) : (existingText(file) ?? '')
+      const after = yield* edit(before)
+      // A file in services.d must define a service, so it goes with its last one.
+      const isEmptied = file !== main && after !== before && valuesOf(after).length === 0
+      changes.push({file, before, after: isEmptied ? undefined : after})
     }
 
-    const changed = edits.filter(({after, before}) => after !== before)
-    // A file in services.d must define a service, so it goes with its last one.
-    const emptied = changed
-      .filter(({after, file}) => file !== main && valuesOf(after).length === 0)
-      .map(({file}) => file)
-    const serviceTexts = new Map(edits.map(({after, file}) => [file, emptied.includes(file) ? undefined : after]))
-    yield* loadAutopilot(environment, {...options, text: edits[0]!.after, serviceTexts}).mapErr((invalid): Failure => ({
-      kind: 'refused',
-      message: `nothing was changed, because the result would be invalid: ${invalid.message}`,
-      hint: prose`Change those settings first: ${homelab`autopilot edit`}`,
-    }))
-    const save = () =>
-      changeConfig(main, environment, () => {
-        if (edits.some(({before, file}) => existingText(file) !== before)) {
-          return fail('conflict', `${main} was changed in the meantime, so nothing was saved`, {
-            hint: 'Run the command again',
-          })
-        }
-
-        for (const {after, file} of changed) {
-          if (emptied.includes(file)) fs.rmSync(file)
-          else overwriteConfig(file, after, environment)
-        }
-
-        return ok()
-      })
-    return ok({files: changed.map(({file}) => file), texts: edits.map(({after}) => after), save})
+    yield* checkChanges(target, changes)
+    return ok({
+      files: changes.filter(({after, before}) => after !== before).map(({file}) => file),
+      texts: compact(changes.map(({after}) => after)),
+      save: () => saveConfig(target, () => ok(changes)),
+    })
   })
 }
 

@@ -14,8 +14,15 @@ import type {StoredFinding, IgnoreRule} from '../core/state/catalog-records.js'
 import {isDeployed} from '../platforms/proxmox/deployed.js'
 import {inline} from './draft.js'
 import type {Insertion} from './insert.js'
-import {loadAutopilot} from './load.js'
-import {changeConfig, checkEditable, fileWithService, overwriteConfig, withInsertions, type EditedFile} from './save.js'
+import {
+  checkEditable,
+  fileWithService,
+  saveConfig,
+  settingsAfter,
+  withInsertions,
+  type ConfigTarget,
+  type FileChange,
+} from './save.js'
 
 /** The entry in the config file that declares the cause of a finding intended. */
 interface IgnorePlan {
@@ -119,9 +126,8 @@ export function previewIgnore(
   autopilot: Autopilot,
   plan: IgnorePlan,
   environment: AppEnvironment,
-): ResultAsync<EditedFile, Failure> {
-  const {settings, signal, state} = autopilot
-  const {file, timeZone} = settings
+): ResultAsync<FileChange, Failure> {
+  const {file} = autopilot.settings
   return safeTry(async function* () {
     // The next deployment would overwrite a change to the container's copy.
     if (!plan.isListed && (await isDeployed(autopilot))) {
@@ -131,30 +137,26 @@ export function previewIgnore(
     }
 
     yield* checkEditable(file, environment)
-    const edited = yield* withInsertions(file, plan.isListed ? [] : [insertionOf(file, plan)])
-    const guests = settings.guests === undefined ? [] : state.guests()
-    yield* loadAutopilot(environment, {file, timeZone, signal, guests, onUnapproved() {}, ...edited.unsaved})
-    return ok(edited)
+    const change = yield* withInsertions(file, plan.isListed ? [] : [insertionOf(file, plan)])
+    yield* settingsAfter(targetOf(autopilot, environment), [change])
+    return ok(change)
   })
 }
 
-/**
- * Saves the entry, acknowledges the notices that it covers, and returns the path of the changed file. Fails like
- * `previewIgnore` and `changeConfig`.
- */
+/** Saves the entry, and acknowledges the notices that it covers. Fails like `previewIgnore` and `saveConfig`. */
 export function applyIgnore(
   autopilot: Autopilot,
   plan: IgnorePlan,
   environment: AppEnvironment,
-): ResultAsync<string, Failure> {
-  return changeConfig(autopilot.settings.file, environment, () =>
-    previewIgnore(autopilot, plan, environment).map(({file, text}) => {
-      if (!plan.isListed) overwriteConfig(file, text, environment)
+): ResultAsync<void, Failure> {
+  const planChanges = () => previewIgnore(autopilot, plan, environment).map((change) => [change])
+  return saveConfig(targetOf(autopilot, environment), planChanges).map(() => {
+    for (const finding of plan.covered) if (canAcknowledge(finding)) acknowledge(autopilot, finding)
+  })
+}
 
-      for (const finding of plan.covered) if (canAcknowledge(finding)) acknowledge(autopilot, finding)
-      return file
-    }),
-  )
+function targetOf({settings, signal, state}: Autopilot, environment: AppEnvironment): ConfigTarget {
+  return {environment, file: settings.file, guests: settings.guests === undefined ? [] : state.guests(), signal}
 }
 
 function insertionOf(configFile: string, {entry, service: {name, type, vmid}, setting}: IgnorePlan): Insertion {

@@ -7,36 +7,119 @@ import {withFileLock} from '../../config/file-lock.js'
 import {secretsFolder, type AppEnvironment} from '../../config/locations.js'
 import {approve} from '../../config/project-approval.js'
 import {replaceFile} from '../../config/replace-file.js'
+import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {decodeText} from '../../domain/text/decode.js'
+import {localZone} from '../../domain/time/zone.js'
+import type {AutopilotSettings} from '../core/settings/settings.js'
 import {definesService, insertSetting, valuesOf, type Insertion} from './insert.js'
-import {existingText, serviceFiles, type AutopilotOptions} from './load.js'
+import {existingText, loadAutopilot, serviceFiles, type AutopilotOptions} from './load.js'
 import {holdsPlainSecret} from './settings.js'
 
+/** A change to the config file, or to a file in `services.d`. An undefined text means that the file does not exist. */
+export interface FileChange {
+  readonly file: string
+  readonly before: string | undefined
+  readonly after: string | undefined
+}
+
+/** The config file that changes belong to, and what its validation needs. */
+export interface ConfigTarget extends Pick<AutopilotOptions, 'guests' | 'signal'> {
+  readonly environment: AppEnvironment
+  readonly file: string
+}
+
+/** Returns the changes to save. It runs under the lock, so no other command changes the files that it reads. */
+type ChangePlan = () => Result<readonly FileChange[], Failure> | ResultAsync<readonly FileChange[], Failure>
+
 /**
- * Runs `change` to edit a config file or its `services.d` folder under a lock. Files that were approved with `homelab
- * config trust` stay approved.
- * Fails with `locked` if another command holds the lock, with `config-invalid` if writing fails, or with the failure of
- * `change`.
+ * Validates changes to a config file and its `services.d` folder, and then saves them. Files that were approved with
+ * `homelab config trust` stay approved. Fails with `refused` if the result would be invalid, with `conflict` if a file
+ * no longer has its `before` text, with `locked` if another command holds the lock, with `config-invalid` if writing
+ * fails, or with the failure of `plan`.
+ * @param backupTime ms since the epoch; if given, the previous config file is kept as a copy with that time in its name
+ * @returns the path of that copy, if one was made
  */
-export function changeConfig<T>(
-  file: string,
-  environment: AppEnvironment,
-  change: () => PromiseLike<Result<T, Failure>> | Result<T, Failure>,
-): ResultAsync<T, Failure> {
+export function saveConfig(
+  target: ConfigTarget,
+  plan: ChangePlan,
+  backupTime?: number,
+): ResultAsync<string | undefined, Failure> {
+  const {environment, file} = target
+  const save = () =>
+    safeTry(async function* () {
+      const wasApproved = approvedProject(file, environment)?.isCurrent === true
+      const changes = yield* plan()
+      yield* checkUnchanged(changes)
+      yield* checkChanges(target, changes)
+
+      const changed = changes.filter(({after, before}) => after !== before)
+      const isReplaced = changed.some((change) => change.file === file && change.before !== undefined)
+      const backupFile = isReplaced && backupTime !== undefined ? keepCopy(file, backupTime) : undefined
+      for (const change of changed) write(change, environment)
+
+      if (wasApproved) yield* await approve(file, digestOf(file), environment)
+      return ok(backupFile)
+    })
+
   fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
   return withFileLock(`${file}.lock`, async () => {
-    const wasApproved = approvedProject(file, environment)?.isCurrent === true
     try {
-      const changed = await change()
-      if (changed.isErr() || !wasApproved) return changed
-      return (await approve(file, digestOf(file), environment)).map(() => changed.value)
+      return await save()
     } catch (error) {
       if ((error as NodeJS.ErrnoException).syscall === undefined) throw error
       return err(unwritable(file, error))
     }
   })
+}
+
+/** Returns the settings as they would be after the changes, and saves nothing. Fails like `loadAutopilot`. */
+export function settingsAfter(
+  {environment, ...options}: ConfigTarget,
+  changes: readonly FileChange[],
+): ResultAsync<AutopilotSettings, Failure> {
+  const serviceTexts = new Map(changes.map(({after, file}) => [file, after]))
+  const unsaved = {...defined({text: serviceTexts.get(options.file)}), serviceTexts}
+  return loadAutopilot(environment, {...options, ...unsaved, timeZone: localZone(), onUnapproved() {}})
+}
+
+/** Fails with `refused` if the changes would make the config file invalid. */
+export function checkChanges(target: ConfigTarget, changes: readonly FileChange[]): ResultAsync<unknown, Failure> {
+  return settingsAfter(target, changes).mapErr((invalid) =>
+    failure('refused', `nothing was changed, because the result would be invalid: ${invalid.message}`, {
+      hint: prose`Change those settings first: ${homelab`autopilot edit`}`,
+    }),
+  )
+}
+
+function checkUnchanged(changes: readonly FileChange[]): Result<void, Failure> {
+  const changed = changes.find(({before, file}) => existingText(file) !== before)
+  if (changed === undefined) return ok()
+  return fail('conflict', `${changed.file} was changed in the meantime, so nothing was saved`, {
+    hint: 'Run the command again',
+  })
+}
+
+function keepCopy(file: string, now: number): string {
+  const time = new Date(now).toISOString().slice(0, 19).replaceAll(':', '-')
+  const backupFile = `${file}.${time}Z.bak`
+  fs.copyFileSync(file, backupFile)
+  fs.chmodSync(backupFile, 0o600)
+  return backupFile
+}
+
+/**
+ * An existing file is written through its symlinks. It keeps its owner and read permissions, because the daemon might
+ * run as another user. If the new text contains a secret, only the owner gets access.
+ */
+function write({after, before, file}: FileChange, {unique}: AppEnvironment): void {
+  if (after === undefined) return fs.rmSync(file)
+  if (before === undefined) return replaceFile(file, after, unique())
+
+  const {gid, mode, uid} = fs.statSync(file)
+  const allowed = holdsPlainSecret(valuesOf(after)) ? 0o600 : 0o644
+  replaceFile(fs.realpathSync(file), after, unique(), {uid, gid, mode: mode & allowed})
 }
 
 /**
@@ -68,14 +151,6 @@ export function fileWithService(configFile: string, name: string | undefined): s
   return [configFile, ...serviceFiles(configFile)].find((file) => definesService(existingText(file) ?? '', name))
 }
 
-/** The new text of the config file, or of a file in `services.d`. */
-export interface EditedFile {
-  readonly file: string
-  readonly text: string
-  /** The options with which `loadAutopilot` validates the new text. */
-  readonly unsaved: Pick<AutopilotOptions, 'serviceTexts' | 'text'>
-}
-
 /**
  * Adds settings to the text of the file that defines their service, without saving it. Fails like `insertSetting`.
  * @param initial the text to start from if the file does not exist
@@ -84,12 +159,13 @@ export function withInsertions(
   configFile: string,
   insertions: readonly Insertion[],
   initial = '',
-): Result<EditedFile, Failure> {
+): Result<FileChange, Failure> {
   return safeTry(function* () {
     const file = fileWithService(configFile, insertions[0]?.service) ?? configFile
-    let text = existingText(file) ?? initial
-    for (const insertion of insertions) text = yield* insertSetting(text, insertion)
-    return ok({file, text, unsaved: file === configFile ? {text} : {serviceTexts: new Map([[file, text]])}})
+    const before = existingText(file)
+    let after = before ?? initial
+    for (const insertion of insertions) after = yield* insertSetting(after, insertion)
+    return ok({file, before, after})
   })
 }
 
@@ -97,47 +173,6 @@ function unwritable(file: string, error: unknown): Failure {
   return failure('config-invalid', `cannot write ${file}: ${(error as Error).message}`, {
     hint: 'Check the free space, and run the command as the owner of the config folder',
   })
-}
-
-/**
- * Replaces the text of a config file, and returns the path of a copy of the old version. Fails with `conflict` if the
- * file no longer has the `expected` text. Also returns the failures of `changeConfig`.
- * @param expected undefined if the file must not exist
- * @param now ms since the epoch
- */
-export function replaceConfig(
-  file: string,
-  {expected, text}: {readonly expected: string | undefined; readonly text: string},
-  now: number,
-  environment: AppEnvironment,
-): ResultAsync<string | undefined, Failure> {
-  return changeConfig(file, environment, () => {
-    if (existingText(file) !== expected) {
-      return fail('conflict', `${file} was changed in the meantime, so nothing was saved`, {
-        hint: 'Run the command again',
-      })
-    }
-
-    if (expected === undefined) replaceFile(file, text, environment.unique())
-    if (expected === undefined || expected === text) return ok(undefined)
-
-    const time = new Date(now).toISOString().slice(0, 19).replaceAll(':', '-')
-    const backupFile = `${file}.${time}Z.bak`
-    fs.copyFileSync(file, backupFile)
-    fs.chmodSync(backupFile, 0o600)
-    overwriteConfig(file, text, environment)
-    return ok(backupFile)
-  })
-}
-
-/**
- * Overwrites an existing config file, following symlinks. Keeps the owner and read permissions, because the daemon
- * might run as another user. If the new text contains a secret, only the owner gets access.
- */
-export function overwriteConfig(file: string, text: string, {unique}: AppEnvironment): void {
-  const {gid, mode, uid} = fs.statSync(file)
-  const allowed = holdsPlainSecret(valuesOf(text)) ? 0o600 : 0o644
-  replaceFile(fs.realpathSync(file), text, unique(), {uid, gid, mode: mode & allowed})
 }
 
 /**

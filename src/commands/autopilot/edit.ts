@@ -1,7 +1,8 @@
 import path from 'node:path'
+import {ok} from 'neverthrow'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {findAutopilotFile} from '../../autopilot/config/load.js'
-import {checkEditable, replaceConfig} from '../../autopilot/config/save.js'
+import {checkEditable, saveConfig} from '../../autopilot/config/save.js'
 import {reportFailure} from '../../cli/output/report.js'
 import {editText, type EditedText} from '../../cli/process/editor.js'
 import {failure, type Failure} from '../../domain/failure.js'
@@ -21,7 +22,7 @@ export default class AutopilotEdit extends AutopilotCommand {
 
   async run(): Promise<object> {
     await this.parse(AutopilotEdit)
-    const {environment} = this
+    const {environment, signal} = this
     const onUnapproved = (ignored: string): void =>
       this.note(prose`ignoring ${ignored}; to approve it: ${homelab`config trust ${ignored}`}`)
     const file = this.unwrap(findAutopilotFile(environment, {file: this.file, onUnapproved}))
@@ -33,7 +34,11 @@ export default class AutopilotEdit extends AutopilotCommand {
       return this.present({file, changed: false}, {text: 'nothing was changed', nameKey: 'file'})
     }
 
-    const saved = await replaceConfig(file, {expected: before, text}, this.runtime.now(), environment)
+    const saved = await saveConfig(
+      {environment, file, signal},
+      () => ok([{file, before, after: text}]),
+      this.runtime.now(),
+    )
     if (saved.isErr()) this.failAndKeepText(saved.error)
 
     await this.edited?.discard()

@@ -1,7 +1,8 @@
 import {Args} from '@oclif/core'
+import {ok} from 'neverthrow'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {replaceSetting} from '../../autopilot/config/insert.js'
-import {checkEditable, replaceConfig} from '../../autopilot/config/save.js'
+import {checkEditable, saveConfig} from '../../autopilot/config/save.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 
@@ -40,10 +41,10 @@ export default class AutopilotSchedule extends AutopilotCommand {
       this.fail('usage', `invalid schedule "${schedule}"`, {hint: "Use a time such as 02:00 or 'sun 04:30'"})
     }
 
-    const expected = this.unwrap(checkEditable(file, this.environment))
-    const text = this.unwrap(replaceSetting(expected, ['backup', 'schedule'], schedule))
-    await this.unwrap(this.load({file, text}))
-    await this.unwrap(replaceConfig(file, {expected, text}, now, this.environment))
+    const {environment, signal} = this
+    const before = this.unwrap(checkEditable(file, environment))
+    const after = this.unwrap(replaceSetting(before, ['backup', 'schedule'], schedule))
+    await this.unwrap(saveConfig({environment, file, signal}, () => ok([{file, before, after}]), now))
     this.note(`saved ${file}`)
     if (this.deploymentRecord() !== undefined) {
       this.note(prose`To apply it in the container: ${homelab`autopilot deploy`}`)

@@ -3,7 +3,6 @@ import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {CommandError} from '../../../cli/command-error.js'
 import {dryRunFlag} from '../../../cli/flags.js'
-import {replaceFile} from '../../../config/replace-file.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, joinProse, prose, type Advice, type Prose} from '../../../domain/text/advice.js'
 import type {Secret} from '../../../domain/text/secret.js'
@@ -12,14 +11,15 @@ import {fanOut, successfulValues} from '../../../services/operation/fan-out.js'
 import {AutopilotCommand} from '../../cli/command.js'
 import {inline} from '../../config/draft.js'
 import type {Insertion} from '../../config/insert.js'
-import {existingText, loadAutopilot, newAutopilotFile, type AutopilotOptions} from '../../config/load.js'
+import {existingText, newAutopilotFile, type AutopilotOptions} from '../../config/load.js'
 import {
-  changeConfig,
   checkEditable,
-  overwriteConfig,
+  saveConfig,
+  settingsAfter,
   unusedSecretFile,
   withInsertions,
   writeSecret,
+  type FileChange,
 } from '../../config/save.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {KnownGuest} from '../../core/settings/known-guest.js'
@@ -63,8 +63,7 @@ export interface Addition {
 
 /** The config file as it would be after `autopilot add` has inserted its entry. */
 interface Candidate {
-  readonly file: string
-  readonly text: string
+  readonly change: FileChange
   readonly insertions: readonly Insertion[]
   readonly settings: AutopilotSettings
 }
@@ -188,12 +187,13 @@ export abstract class AddCommand extends AutopilotCommand {
 
     const tested = flags['skip-test'] ? [] : [await this.testOrFail(addition, settings, dryRun)]
     const guests = await this.knownGuests()
-    const {file, insertions} = await this.unwrap(
+    const {change, insertions} = await this.unwrap(
       dryRun
         ? this.candidate(addition, fileKeys(this.secretFiles(addition)), guests)
-        : changeConfig(settings.file, this.environment, () => this.save(addition, guests)),
+        : this.save(addition, settings.file, guests),
     )
 
+    const {file} = change
     const added = insertions.map(({keys, value}) => ({key: keys.join('.'), value}))
     const result = {file, name, added, tested: tested.length > 0, changed: !dryRun}
     if (dryRun) {
@@ -229,20 +229,23 @@ export abstract class AddCommand extends AutopilotCommand {
     return this.fail({...tested.error, hint: prose`Nothing was added. ${hint}`})
   }
 
-  private save(addition: Addition, guests: readonly KnownGuest[]): ResultAsync<Candidate, Failure> {
-    const {environment} = this
-    const files = this.secretFiles(addition)
-    return this.candidate(addition, fileKeys(files), guests).map((candidate) => {
-      for (const [key, secret] of Object.entries(addition.secrets ?? {})) {
-        writeSecret(files[key]!, secret.reveal(), environment)
-      }
+  private save(addition: Addition, file: string, guests: readonly KnownGuest[]): ResultAsync<Candidate, Failure> {
+    const {environment, signal} = this
+    let saved: Candidate
+    const planChanges = () => {
+      const files = this.secretFiles(addition)
+      return this.candidate(addition, fileKeys(files), guests).map((candidate) => {
+        for (const [key, secret] of Object.entries(addition.secrets ?? {})) {
+          writeSecret(files[key]!, secret.reveal(), environment)
+        }
 
-      if (existingText(candidate.file) === undefined) replaceFile(candidate.file, candidate.text, environment.unique())
-      else overwriteConfig(candidate.file, candidate.text, environment)
+        this.savedSecrets = files
+        saved = candidate
+        return [candidate.change]
+      })
+    }
 
-      this.savedSecrets = files
-      return candidate
-    })
+    return saveConfig({environment, file, guests, signal}, planChanges).map(() => saved)
   }
 
   private secretFiles({name, secrets = {}}: Addition): Record<string, string> {
@@ -263,14 +266,13 @@ export abstract class AddCommand extends AutopilotCommand {
     variables: Readonly<Record<string, string>> = {},
   ): ResultAsync<Candidate, Failure> {
     const environment = {...this.environment, env: {...this.environment.env, ...variables}}
-    const options = {timeZone: localZone(), signal: this.signal, guests, onUnapproved() {}}
-    const loaded = this.load(options)
-    const {initialText} = this
+    const loaded = this.load({timeZone: localZone(), guests, onUnapproved() {}})
+    const {initialText, signal} = this
     return safeTry(async function* () {
       const current = yield* loaded
       const insertions = yield* addition.insertions(current, secretKeys)
-      const {file, text, unsaved} = yield* withInsertions(current.file, insertions, initialText)
-      const settings = yield* loadAutopilot(environment, {...options, ...unsaved, file: current.file}).mapErr(
+      const change = yield* withInsertions(current.file, insertions, initialText)
+      const settings = yield* settingsAfter({environment, file: current.file, guests, signal}, [change]).mapErr(
         (invalid): Failure => ({
           ...invalid,
           kind: 'usage',
@@ -278,7 +280,7 @@ export abstract class AddCommand extends AutopilotCommand {
           hint: prose`Nothing was added; ${invalid.hint}`,
         }),
       )
-      return ok({file, text, insertions, settings})
+      return ok({change, insertions, settings})
     })
   }
 }

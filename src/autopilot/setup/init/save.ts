@@ -1,5 +1,6 @@
+import {ok} from 'neverthrow'
 import {existingText, findAutopilotFile} from '../../config/load.js'
-import {replaceConfig} from '../../config/save.js'
+import {saveConfig} from '../../config/save.js'
 import {usesSimulator} from './cluster.js'
 import type {InitContext} from './context.js'
 
@@ -15,13 +16,11 @@ export async function createFile(init: InitContext, text: string): Promise<void>
   await usesSimulator(init, file)
 }
 
-/** Writes the config file. Ends the command if its content is no longer `expected`. */
-export async function saveFile(
-  {command, file}: InitContext,
-  expected: string | undefined,
-  text: string,
-): Promise<void> {
-  const backup = await command.unwrap(replaceConfig(file, {expected, text}, command.runtime.now(), command.environment))
+/** Writes the config file. Ends the command if the new text is invalid, or if the file no longer has the text `before`. */
+export async function saveFile({command, file}: InitContext, before: string | undefined, after: string): Promise<void> {
+  const {environment, runtime, signal} = command
+  const saved = saveConfig({environment, file, signal}, () => ok([{file, before, after}]), runtime.now())
+  const backup = await command.unwrap(saved)
   if (backup !== undefined) command.note(`the previous version is in ${backup}`)
 }
 

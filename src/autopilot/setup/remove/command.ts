@@ -1,4 +1,3 @@
-import {localZone} from '../../../domain/time/zone.js'
 import {AutopilotCommand} from '../../cli/command.js'
 import {prepareEdit, type ConfigEdit, type TextEdit} from '../../config/entries.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -14,13 +13,7 @@ export abstract class EntryCommand extends AutopilotCommand {
 
   /** Validates an edit of the config files, or ends the command. */
   protected async prepare({settings, state}: Autopilot, edit: TextEdit): Promise<ConfigEdit> {
-    const options = {
-      file: settings.file,
-      timeZone: localZone(),
-      signal: this.signal,
-      guests: state.guests(),
-      onUnapproved() {},
-    }
-    return this.unwrap(prepareEdit(edit, this.environment, options))
+    const target = {environment: this.environment, file: settings.file, guests: state.guests(), signal: this.signal}
+    return this.unwrap(prepareEdit(target, edit))
   }
 }

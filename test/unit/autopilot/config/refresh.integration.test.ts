@@ -165,6 +165,13 @@ describe('refreshing a config file', () => {
     )
   })
 
+  for (const text of ['services: null # none yet\n', 'global:\n  services: ~\n', '{"services": null}']) {
+    it(`a refresh adds a guest to the empty list in ${JSON.stringify(text)}`, async () => {
+      const {services} = expectOk(await load((await refresh(text, [guest(100)])).text))
+      expect(services.map(({name}) => name)).to.deep.equal(['guest-100'])
+    })
+  }
+
   it('a refresh does not add test guests', async () => {
     const test = {...guest(99_000, 'test-web'), tags: ['homelab-test', 'run-1']}
     expect((await refresh('services:\n', [guest(100), test])).added).to.deep.equal(['guest-100'])

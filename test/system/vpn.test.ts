@@ -194,4 +194,18 @@ describe('SSH over a VPN that reaches only one node', () => {
     setAddress('pve2', "'$(id)'")
     expect((await execute(homelab('lxc exec dns -- true'))).stderr).to.include('the address of node pve2 is invalid')
   })
+
+  it("the autopilot reaches the nodes at the login's host, and through the jump host", async () => {
+    const settings = {backup: {storage: 'local'}, services: [{name: 'dns', type: 'lxc', update: {strategy: 'apt'}}]}
+    write('homelab-autopilot.yaml', JSON.stringify(settings))
+    write('pct', '#!/bin/sh\nhostname >>~/pct.log\n')
+    await execute(homelab('autopilot update dns --check'))
+    expect(read('pct.log')).to.match(/^(?:pve1\n)+$/)
+
+    configure({jump: true})
+    moveContainer('pve2')
+    write('pct.log', '')
+    await execute(homelab('autopilot update dns --check'))
+    expect(read('pct.log')).to.match(/^(?:pve2\n)+$/)
+  })
 })

@@ -55,6 +55,7 @@ import {AllGuests} from '../platforms/proxmox/all-guests.js'
 import {unlistedGuests} from '../platforms/proxmox/unlisted.js'
 import {loadForwarding, WIRING} from '../wiring.js'
 import {clusterContext, contextWithoutSecrets, simulatorOf} from './cluster-context.js'
+import {nodeRouteOf} from './node-route.js'
 import {transferLines, transferStep} from './output/transfers.js'
 import {defaultScheduleZone, isLocal, type TypedCommand} from './remote/command-line.js'
 import {isSimulated, simulatedHosts} from './simulation.js'
@@ -430,6 +431,12 @@ export abstract class AutopilotCommand extends BaseCommand {
     const flags = this.globals as {readonly 'poll-interval'?: number}
     const customFile = isDefaultFile(this.environment, settings.file) ? undefined : settings.file
     const hints = (await this.#contextHints(settings)).with((words) => withConfigFile(words, customFile))
+    const ssh = async () => (await this.clusterContext(settings)).unwrapOr({ssh: undefined}).ssh
+    const login = async (): Promise<string> => {
+      const found = (await this.clusterContext(settings)).unwrapOr(undefined)?.login
+      return found?.kind === 'token' ? found.id : (found?.username ?? '')
+    }
+
     const autopilot: Autopilot = new Autopilot({
       ...WIRING,
       ...(await this.#backupTests(settings)),
@@ -466,11 +473,9 @@ export abstract class AutopilotCommand extends BaseCommand {
           isSimulator ||= latest?.simulatesHosts === true
           latest = pve
         }),
-      login: async () => {
-        const {login} = (await this.clusterContext(settings)).unwrapOr({login: undefined})
-        return login?.kind === 'token' ? login.id : (login?.username ?? '')
-      },
-      ssh: async () => (await this.clusterContext(settings)).unwrapOr({ssh: undefined}).ssh,
+      login,
+      ssh,
+      nodeRoute: nodeRouteOf(this.runtime, {login, ssh}),
       auditIgnore: async () => (await this.clusterContext(settings)).unwrapOr(undefined)?.auditIgnore,
       onWarning,
       waitOptions: (timeout) => this.waitOptions({...flags, timeout}),

@@ -33,7 +33,7 @@ export async function nodeUpgradeService(
     (connected) =>
       new NodeUpgradeService(connected, {
         programs,
-        ssh: context.ssh,
+        nodeRoute: installation.nodeRoute,
         parallel: PARALLEL,
         ownBootId: bootId(),
         drains: {

@@ -1,10 +1,10 @@
-import type {Result} from 'neverthrow'
+import type {Result, ResultAsync} from 'neverthrow'
 import type {IgnoreRule} from '../../domain/audit/ignore.js'
 import type {GuestAudit} from '../../domain/audit/report.js'
 import type {Failure} from '../../domain/failure.js'
 import type {TestRecord} from '../../domain/restore-test/recorded.js'
 import type {BackupTest} from '../../domain/restore-test/result.js'
-import type {SshSettings} from '../../domain/shell/ssh-command.js'
+import type {NodeTarget, SshSettings} from '../../domain/shell/ssh-command.js'
 import type {Prose} from '../../domain/text/advice.js'
 import type {Pve, Timing} from '../../repositories/pve.js'
 import type {WaitOptions} from '../../services/operation/wait-options.js'
@@ -24,6 +24,9 @@ import type {AutopilotState} from './state/state.js'
 
 /** `create` lets a command create missing backup folders and the backup signing key. `read` only uses existing ones. */
 export type FolderUse = 'create' | 'read'
+
+/** Returns how to reach a node over SSH from where the autopilot runs. Fails like `NodeRoutes.target`. */
+export type NodeRoute = (pve: Pve, node: string) => ResultAsync<NodeTarget, Failure>
 
 /** The dependencies that the import order forbids importing directly. `wiring.ts` has the implementations. */
 export interface Wiring {
@@ -94,8 +97,9 @@ export interface Installation extends Wiring {
   connect(): Promise<Result<Pve, Failure>>
   /** Returns the name of the user or API token that logs in to the cluster. */
   login(): Promise<string>
-  /** Returns the SSH settings for the nodes. SSH is used for operations that the Proxmox API does not offer. */
+  /** Returns the context's SSH settings, for suggested commands. Connections use `nodeRoute`. */
   ssh(): Promise<SshSettings | undefined>
+  readonly nodeRoute: NodeRoute
   /** Returns `audit.ignore` of the cluster's context. */
   auditIgnore?(): Promise<readonly IgnoreRule[] | undefined>
   waitOptions(timeoutMs: number): WaitOptions

@@ -1,7 +1,7 @@
 import {maintenanceCommand} from '../../domain/node/node.js'
 import {rootLine, sshLabel} from '../../domain/shell/ssh-command.js'
 import {prose, runOn} from '../../domain/text/advice.js'
-import {NodeSshService} from '../../services/node/ssh.js'
+import {checkMaintenance} from '../../services/node/maintenance.js'
 import {makePlan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
 import {type ChangeFlags, runChange} from '../change.js'
@@ -23,7 +23,7 @@ export abstract class NodeMaintenanceCommand extends BaseCommand {
     const node = this.unwrap(await nodeOf(args, await this.pve()))
     const {ssh} = await this.settings()
     const shell = new Ssh(this.runtime, await this.pve())
-    await this.unwrap((await this.use(NodeSshService)).checkMaintenance(node))
+    await this.unwrap(checkMaintenance(await this.pve(), node))
     const target = await this.unwrap(new NodeRoutes(this.runtime, await this.pve(), ssh).target(node))
     const words = maintenanceCommand(node, this.on)
     const command = rootLine(target, words)

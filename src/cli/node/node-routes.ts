@@ -1,11 +1,13 @@
-import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
+import {nodeNotFound} from '../../domain/node/node.js'
 import {isPlainHost} from '../../domain/shell/proxy-command.js'
 import {isLoopbackHost} from '../../domain/shell/simulation.js'
 import {
   configuredHost,
   isUnknownHostKey,
   nodeSshHint,
+  nodeTarget,
   rootLine,
   SSH_FAILED,
   sshLabel,
@@ -18,7 +20,6 @@ import type {Pve} from '../../repositories/pve.js'
 import {ProbeService} from '../../services/guest/probe.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import {shellObstacle, shellOver, type NodePipe} from '../../services/node/node-shell.js'
-import {NodeSshService} from '../../services/node/ssh.js'
 import {JumpHostService} from '../../services/shell/jump-host.js'
 import type {Runtime} from '../process/runtime.js'
 import {NO_AGENT, Ssh} from '../shell/ssh.js'
@@ -26,6 +27,8 @@ import {NO_AGENT, Ssh} from '../shell/ssh.js'
 /** A login at another port probably leads to a proxy, and not to a node. */
 const API_PORT = 8006
 const CONNECT_MS = 5000
+/** Without keepalives, a node that dies during a test of its route would block a scheduled run for hours. */
+const PROBE_OPTIONS = {...NO_AGENT, ServerAliveInterval: '15'}
 
 type Route = ResultAsync<NodeTarget, Failure>
 
@@ -34,7 +37,7 @@ class FoundRoutes {
   readonly byNode = new Map<string, Route>()
 }
 
-/** Decides how the client reaches a node over SSH: at its own address, at the login's, or through the login's node. */
+/** Decides how this machine reaches a node over SSH: at its own address, at the login's, or through the login's node. */
 export class NodeRoutes {
   private readonly ssh: Ssh
 
@@ -43,17 +46,17 @@ export class NodeRoutes {
     private readonly pve: Pve,
     private readonly settings: SshSettings = {},
   ) {
-    this.ssh = new Ssh(runtime, pve, NO_AGENT)
+    this.ssh = new Ssh(runtime, pve, PROBE_OPTIONS)
   }
 
   /**
    * The target for `Ssh.run`. It is chosen before any command is sent, so that no command has to be repeated.
-   * @returns the failures of `NodeSshService.target`; `unreachable` if the login's host is needed, but gives no root
+   * @returns the failures of `targetFromContainer`; `unreachable` if the login's host is needed, but gives no root
    * shell on that node; `refused` for an address or setting that is unsafe with a jump host
    */
   target(node: string): Route {
     const {byNode} = this.pve.service(FoundRoutes)
-    return new NodeSshService(this.pve, this.settings).target(node).andThen((direct) => {
+    return this.#ownAddress(node).andThen((direct) => {
       if (this.pve.simulatesHosts) return ok(direct)
 
       const route =
@@ -61,6 +64,35 @@ export class NodeRoutes {
         safeTry(() => (this.settings.jump === true ? this.withJump(node, direct) : this.withFallback(node, direct)))
       byNode.set(node, route)
       return route.orTee(() => byNode.delete(node))
+    })
+  }
+
+  /**
+   * The target for a deployed autopilot only. Its container is in the nodes' network, and its key could not run the
+   * commands that test other routes.
+   * @returns `not-found` without an address, `node-offline` if the cluster cannot reach the node
+   */
+  targetFromContainer(node: string): Route {
+    return this.#ownAddress(node)
+  }
+
+  /** The node at its address in `ssh.hosts`, or else at the one that the cluster uses. */
+  #ownAddress(node: string): Route {
+    const status = this.pve.repository(Inventory).status()
+    return status.andThen(({members}) => {
+      const member = members.find((nodeEntry) => nodeEntry.node === node)
+      if (member === undefined) return err(nodeNotFound(node, members))
+
+      const host = configuredHost(this.settings, node) ?? member.ip
+      if (!member.online) return fail('node-offline', `node ${node} is offline`, {details: {node}})
+      if (host === undefined) {
+        return fail('not-found', `no address known for node ${node}`, {
+          hint: `Set one in the context: ssh: {hosts: {${node}: ADDRESS}}`,
+          details: {node},
+        })
+      }
+
+      return ok(nodeTarget(this.settings, host))
     })
   }
 

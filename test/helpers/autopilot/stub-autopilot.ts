@@ -9,6 +9,7 @@ import {fail} from '../../../src/domain/failure.js'
 import type {Timing} from '../../../src/repositories/pve.js'
 import {FakeClock} from '../time/fake-clock.js'
 import {DEFAULTS} from './autopilot-settings.js'
+import {directRoute} from './node-route.js'
 
 /** A class of anything; only its instances matter. */
 type Type<T> = abstract new (...args: never[]) => T
@@ -41,6 +42,7 @@ export class StubAutopilot extends Autopilot {
       connect: async () => fail('unreachable', 'no cluster'),
       login: async () => 'root@pam',
       ssh: async () => undefined,
+      nodeRoute: directRoute,
       waitOptions: () => ({deadline: Number.POSITIVE_INFINITY}),
       ...installation,
     } as Installation)

@@ -27,6 +27,7 @@ import {WIRING} from '../../../src/autopilot/wiring.js'
 import {fail} from '../../../src/domain/failure.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
 import type {Pve} from '../../../src/repositories/pve.js'
+import {directRoute} from '../autopilot/node-route.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../backup/copy-lab.js'
 import {removeFolder} from '../files/remove-folder.js'
 import {fakeSsh} from '../network/fake-ssh.js'
@@ -120,6 +121,7 @@ export class TrialHome {
       connect: async () => (pve === undefined ? fail('unreachable', 'no cluster') : ok(pve)),
       login: async () => 'root@pam',
       ssh: async () => undefined,
+      nodeRoute: directRoute,
       waitOptions: () => ({deadline: Number.POSITIVE_INFINITY, pollIntervalMs: 20}),
     })
   }

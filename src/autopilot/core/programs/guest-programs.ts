@@ -1,23 +1,21 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
-import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {containerNotRunning} from '../../../domain/shell/container-not-running.js'
 import {nodeCommand, type NodeCommand} from '../../../domain/shell/node-commands.js'
-import type {SshSettings, SshTarget} from '../../../domain/shell/ssh-command.js'
+import type {NodeTarget} from '../../../domain/shell/ssh-command.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import type {Pve} from '../../../repositories/pve.js'
-import {NodeSshService} from '../../../services/node/ssh.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {Service} from '../../../services/service.js'
 import {AgentService} from '../../../services/shell/agent.js'
-import type {Autopilot} from '../autopilot.js'
+import type {Autopilot, NodeRoute} from '../autopilot.js'
 import type {Program, Programs} from './program.js'
 
 /** The settings needed to run programs in guests. */
 export interface GuestAccess {
-  /** SSH settings for the nodes. Programs in containers are run over SSH to their node. */
-  readonly ssh: SshSettings | undefined
+  /** Programs in containers are run over SSH to their node. */
+  readonly nodeRoute: NodeRoute
   readonly programs: Programs
   readonly waitOptions: () => WaitOptions
 }
@@ -33,8 +31,8 @@ const TIMEOUT_MS = 3_600_000
  */
 const MAX_BYTES = 2 ** 22
 
-export async function guestAccess({installation, programs}: Autopilot): Promise<GuestAccess> {
-  return {programs, ssh: await installation.ssh(), waitOptions: () => installation.waitOptions(TIMEOUT_MS)}
+export function guestAccess({installation, programs}: Autopilot): GuestAccess {
+  return {programs, nodeRoute: installation.nodeRoute, waitOptions: () => installation.waitOptions(TIMEOUT_MS)}
 }
 
 /** Runs programs as root in guests: in VMs through the guest agent, in containers through SSH to their node. */
@@ -66,10 +64,10 @@ export class GuestPrograms extends Service {
 
   /** Runs a command as root on a node over SSH, and returns its output. */
   onNode(node: string, words: NodeCommand): ResultAsync<string, Failure> {
-    const {programs, ssh} = this.access
-    return new NodeSshService(this.pve, ssh)
-      .target(node)
-      .andThen((target) => new ResultAsync(programs.run(asRoot(target, words), {mostBytes: MAX_BYTES})))
+    const {nodeRoute, programs} = this.access
+    return nodeRoute(this.pve, node).andThen(
+      (target) => new ResultAsync(programs.run(asRoot(target, words), {mostBytes: MAX_BYTES})),
+    )
   }
 
   private async inContainer(guest: Guest, words: readonly string[]): Promise<Result<string, Failure>> {
@@ -83,12 +81,9 @@ export class GuestPrograms extends Service {
 }
 
 /** Returns a program that runs as root on a node. */
-export function asRoot(
-  {host, identityFile, port, user}: SshTarget & {readonly user: string},
-  words: NodeCommand,
-): Program {
+export function asRoot({host, user, ...route}: NodeTarget, words: NodeCommand): Program {
   const [command = '', ...args] = user === 'root' ? words : ['sudo', ...words]
-  return {command, args, host: {destination: `${user}@${host}`, ...defined({port, identityFile})}}
+  return {command, args, host: {destination: `${user}@${host}`, ...route}}
 }
 
 function textOf(bytes: Uint8Array | undefined): string {

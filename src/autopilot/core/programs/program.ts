@@ -389,8 +389,10 @@ export const LIMITED = 'command -v timeout >/dev/null && exec timeout "$0" "$@";
 
 /** Returns the arguments for ssh up to the destination. With them, ssh does not wait forever for an offline host. */
 function loginArguments(host: RemoteHost): string[] {
-  const options = [...UNATTENDED_SSH, '-oConnectTimeout=10', '-oServerAliveInterval=15']
-  return [...options, ...sshOptions(host), '--', host.destination]
+  // The timeout includes the login at a jump host.
+  const seconds = host.jump === undefined ? 10 : 20
+  const options = [...UNATTENDED_SSH, `-oConnectTimeout=${seconds}`, '-oServerAliveInterval=15']
+  return [...options, ...sshOptions(host, {batch: true}), '--', host.destination]
 }
 
 /**

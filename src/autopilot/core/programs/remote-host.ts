@@ -1,9 +1,13 @@
+import {jumpOptions, type JumpHost} from '../../../domain/shell/ssh-command.js'
+
 /** A remote host that is reached with OpenSSH. */
 export interface RemoteHost {
   /** The SSH destination: `root@pve1`, or a host alias from the OpenSSH configuration. */
   readonly destination: string
   readonly port?: number
   readonly identityFile?: string
+  /** Only for cluster nodes, whose route comes from `Installation.nodeRoute`. */
+  readonly jump?: JumpHost
   /** Runs every program there through sudo. It is not part of the host's address. */
   readonly sudo?: true
 }
@@ -33,8 +37,14 @@ export function hostSetting(host: RemoteHost): string {
  */
 export const UNATTENDED_SSH: readonly string[] = ['-oBatchMode=yes', '-oForwardAgent=no']
 
-/** Returns the options of `ssh` for a host's key and port. */
-export function sshOptions({identityFile, port}: RemoteHost): string[] {
-  const identity = identityFile === undefined ? [] : ['-i', identityFile]
-  return port === undefined ? identity : [...identity, '-p', String(port)]
+/**
+ * Returns the options of `ssh` for a host's key, port and jump host.
+ * @param batch true if the login at the jump host must not prompt
+ */
+export function sshOptions({identityFile, jump, port}: RemoteHost, {batch = false} = {}): string[] {
+  return [
+    ...(jump === undefined ? [] : ['-o', `ProxyCommand=${jumpOptions(jump, {batch}).ProxyCommand}`]),
+    ...(identityFile === undefined ? [] : ['-i', identityFile]),
+    ...(port === undefined ? [] : ['-p', String(port)]),
+  ]
 }

@@ -31,7 +31,7 @@ export function proxmoxGuest(service: ServiceSettings, autopilot: Autopilot): Hy
     updater: (update) =>
       safeTry(async function* () {
         const pve = yield* await autopilot.cluster()
-        return ok(new GuestUpdates(pve, {...(await guestAccess(autopilot)), service, update}))
+        return ok(new GuestUpdates(pve, {...guestAccess(autopilot), service, update}))
       }),
   }
 }

@@ -60,7 +60,7 @@ function connect(autopilot: Autopilot) {
     const pve = yield* await autopilot.cluster()
     const {acceptedKeys, storage, vmids} = autopilot.settings.restoreTests
     const pool = (await isDeployed(autopilot)) ? TEST_POOL : undefined
-    const access = await guestAccess(autopilot)
+    const access = guestAccess(autopilot)
     const ssh: NodeShell = (node, words) => new GuestPrograms(pve, access).onNode(node, words)
     return ok({pve, settings: {acceptedKeys, pool, storage, vmids}, access: {ssh, waitOptions: access.waitOptions}})
   })

@@ -9,7 +9,6 @@ import {
   type NodeArchive,
 } from '../../../services/backup/archives.js'
 import type {NodeShell} from '../../../services/node/node-shell.js'
-import {NodeSshService} from '../../../services/node/ssh.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {sinkFailure, unreadable, type ReadFailure, type Sink} from '../../core/drivers/payload.js'
 import {asRoot} from '../../core/programs/guest-programs.js'
@@ -22,12 +21,12 @@ const MAX_OUTPUT_BYTES = 2 ** 16
 
 /**
  * Builds the SSH invocation that runs a command as root on a node. Fails if the cluster cannot be reached, or if
- * `NodeSshService.target` fails.
+ * `Installation.nodeRoute` fails.
  */
 export function onNode(autopilot: Autopilot, node: string, command: NodeCommand): ResultAsync<Program, Failure> {
   return safeTry(async function* () {
     const pve = yield* await autopilot.cluster()
-    const target = yield* new NodeSshService(pve, await autopilot.installation.ssh()).target(node)
+    const target = yield* autopilot.installation.nodeRoute(pve, node)
     return ok(asRoot(target, command))
   })
 }

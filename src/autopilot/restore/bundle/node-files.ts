@@ -1,7 +1,6 @@
 import {ResultAsync} from 'neverthrow'
 import {COROSYNC_KEY, nodeCommand} from '../../../domain/shell/node-commands.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
-import {NodeSshService} from '../../../services/node/ssh.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {asRoot} from '../../core/programs/guest-programs.js'
 import type {Component} from '../../core/settings/component.js'
@@ -27,12 +26,11 @@ export async function readNodeFiles(autopilot: Autopilot): Promise<NodeFiles> {
   // The simulator's nodes have no system files to read.
   if (pve === undefined || pve.simulatesHosts) return {files: [], gaps: []}
 
-  const ssh = new NodeSshService(pve, await autopilot.installation.ssh())
   const {nodes} = await pve.repository(Inventory).resources('node').unwrapOr({nodes: []})
   const words = nodeCommand((await isDeployed(autopilot)) ? 'readSystemFiles' : 'readSystemFilesAndKey')
   const read = async (node: string): Promise<NodeFiles> => {
-    const printed = await ssh
-      .target(node)
+    const printed = await autopilot.installation
+      .nodeRoute(pve, node)
       .andThen((target) => new ResultAsync(autopilot.programs.run(asRoot(target, words))))
     if (printed.isOk()) return {files: parseNodeFiles(node, printed.value), gaps: []}
 

@@ -6,7 +6,6 @@ import {homelab, type Advice} from '../../../domain/text/advice.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
-import {NodeSshService} from '../../../services/node/ssh.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {asRoot} from '../../core/programs/guest-programs.js'
 import type {BackupStorage} from './bundle.js'
@@ -99,10 +98,9 @@ const secretFile = (storage: string, end: string): string => `/etc/pve/priv/stor
  * cannot be read.
  */
 async function readOnNode(autopilot: Autopilot, pve: Pve, command: NodeCommand): Promise<string | undefined> {
-  const ssh = new NodeSshService(pve, await autopilot.installation.ssh())
   const {nodes} = (await pve.repository(Inventory).resources('node')).unwrapOr({nodes: []})
   for (const {node, status} of nodes) {
-    const target = status === 'online' ? await ssh.target(node) : undefined
+    const target = status === 'online' ? await autopilot.installation.nodeRoute(pve, node) : undefined
     if (target?.isOk() !== true) continue
 
     const printed = await autopilot.programs.run(asRoot(target.value, command))

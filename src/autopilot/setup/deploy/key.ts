@@ -311,8 +311,9 @@ export class DeployedKey {
 
   /** Returns the SSH addresses of the given nodes, skipping offline nodes. */
   private async nodeHosts(nodes: readonly string[]): Promise<ReachedHost[]> {
-    const {context, pve} = this.parts
-    return (await Promise.all(nodes.map((node) => nodeHost(pve, node, context.ssh).unwrapOr([])))).flat()
+    const {context, pve, runtime} = this.parts
+    const routes = new NodeRoutes(runtime, pve, context.ssh)
+    return (await Promise.all(nodes.map((node) => nodeHost(routes, node).unwrapOr([])))).flat()
   }
 }
 

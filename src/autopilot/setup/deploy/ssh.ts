@@ -1,4 +1,5 @@
 import {errAsync, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import type {ProcessEnd} from '../../../cli/process/run.js'
 import type {Runtime} from '../../../cli/process/runtime.js'
 import {Ssh} from '../../../cli/shell/ssh.js'
@@ -11,7 +12,6 @@ import {runOn, type Advice} from '../../../domain/text/advice.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
-import {NodeSshService} from '../../../services/node/ssh.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 import {deployAllows, type AutopilotSettings} from '../../core/settings/settings.js'
 import {nodeGrants} from './gate/policy.js'
@@ -101,7 +101,7 @@ export function sshGrants(
     const problems: string[] = []
     const {members} = yield* pve.repository(Inventory).status()
     for (const {node} of needs.nodes.length === 0 ? [] : members) {
-      const found = await nodeHost(pve, node, ssh)
+      const found = await nodeHost(new NodeRoutes(runtime, pve, ssh), node)
       if (found.isOk()) hosts.push({...found.value, access: 'gate'})
       else problems.push(`SSH to ${node} is not set up: ${found.error.message}`)
     }
@@ -187,9 +187,9 @@ export function sshPlan(settings: AutopilotSettings, needs: AccessNeeds, {hosts,
  * Returns the SSH address that the deployed autopilot uses for a node. Fails with `refused` if the address is invalid,
  * or with the failure of the node lookup.
  */
-export function nodeHost(pve: Pve, node: string, ssh: SshSettings | undefined): ResultAsync<ReachedHost, Failure> {
-  return new NodeSshService(pve, ssh)
-    .target(node)
+export function nodeHost(routes: NodeRoutes, node: string): ResultAsync<ReachedHost, Failure> {
+  return routes
+    .targetFromContainer(node)
     .andThen(({host, user, ...options}) =>
       ADDRESS.test(host)
         ? ok({...reachedHost({destination: `${user}@${host}`, ...options}), node})

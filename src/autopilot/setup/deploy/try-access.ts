@@ -3,11 +3,11 @@ import {grantCommands} from '../../../domain/access/grant-commands.js'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {nodeCommand} from '../../../domain/shell/node-commands.js'
-import {inSequence, joinProse, prose, runOn, type Prose} from '../../../domain/text/advice.js'
+import {copyKeyCommand} from '../../../domain/shell/ssh-command.js'
+import {inSequence, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import {AccessRepository} from '../../../repositories/access/access.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
-import {NodeSshService} from '../../../services/node/ssh.js'
 import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {asRoot} from '../../core/programs/guest-programs.js'
@@ -150,7 +150,7 @@ function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): 
 
 /**
  * Tests SSH to a node by running a command as root, as the autopilot's jobs do. For a non-root SSH user, this also
- * tests sudo. Returns the failures of `NodeSshService.target` and `Programs.run`.
+ * tests sudo. Returns the failures of `Installation.nodeRoute` and `Programs.run`.
  */
 export function tryNode(
   autopilot: Autopilot,
@@ -159,9 +159,7 @@ export function tryNode(
   reasons: readonly Need[],
 ): ResultAsync<unknown, Failure> {
   return safeTry(async function* () {
-    const target = yield* new NodeSshService(pve, await autopilot.installation.ssh()).target(node)
-    const login = `${target.user}@${target.host}`
-    const port = target.port === undefined ? [] : ['-p', target.port]
+    const target = yield* autopilot.installation.nodeRoute(pve, node)
     const sudo = target.user === 'root' ? '' : ', and allow sudo without a password'
     const ran = await autopilot.programs
       .withNewLogins()
@@ -169,7 +167,7 @@ export function tryNode(
     return ran.mapErr((failed) => ({
       ...failed,
       message: `${failed.message} (needed for ${purposesOf(reasons)})`,
-      hint: prose`Authorize this machine's SSH key with: ${runOn('this-computer')`ssh-copy-id ${port} ${login}`}${sudo}`,
+      hint: prose`Authorize this machine's SSH key with: ${copyKeyCommand(target)}${sudo}`,
     }))
   })
 }

@@ -24,7 +24,6 @@ import {BackupAuditService} from '../../../services/audit/audit.js'
 import {DrainService, type DrainSettings} from '../../../services/migration/drain.js'
 import {MaintenanceMode} from '../../../services/migration/maintenance.js'
 import {ReturnService} from '../../../services/migration/return.js'
-import {NodeSshService} from '../../../services/node/ssh.js'
 import {Service} from '../../../services/service.js'
 import {asRoot, type GuestAccess} from '../../core/programs/guest-programs.js'
 import type {Applied, AvailableUpdate} from '../../core/settings/update.js'
@@ -259,8 +258,8 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
   }
 
   private readonly runAsRoot = async (node: string, words: readonly string[]): Promise<Result<string, Failure>> => {
-    const {programs, ssh} = this.settings
-    const target = await new NodeSshService(this.pve, ssh).target(node)
+    const {nodeRoute, programs} = this.settings
+    const target = await nodeRoute(this.pve, node)
     return target.isErr() ? err(target.error) : programs.run(asRoot(target.value, nodeCommand('anyCommand', ...words)))
   }
 

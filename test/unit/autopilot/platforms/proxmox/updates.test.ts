@@ -16,6 +16,7 @@ import {SnapshotCreateService} from '../../../../../src/services/snapshot/create
 import {SnapshotDeleteService} from '../../../../../src/services/snapshot/delete.js'
 import {SnapshotRollbackService} from '../../../../../src/services/snapshot/rollback.js'
 import {SnapshotService} from '../../../../../src/services/snapshot/snapshots.js'
+import {directRoute} from '../../../../helpers/autopilot/node-route.js'
 import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
 import {expectErr, expectOk} from '../../../../helpers/result.js'
 import {FakeClock} from '../../../../helpers/time/fake-clock.js'
@@ -113,7 +114,7 @@ describe('programs in a container', () => {
     const node = {node: 'a', ip: '192.0.2.1', online: true}
     pve.stub(Inventory).status.returns(okAsync({members: [node]} as never))
     const programs = new Programs({PATH: `${folder}:${process.env['PATH']}`})
-    const inside = new GuestPrograms(pve, {programs, ssh: undefined, waitOptions: () => ({deadline: 9})})
+    const inside = new GuestPrograms(pve, {programs, nodeRoute: directRoute, waitOptions: () => ({deadline: 9})})
     const failed = expectErr(await inside.run({...guest, type: 'lxc'}, ['true']))
     expect(failed.message).to.match(/^pct printed more than \d+ bytes$/)
     fs.rmSync(folder, {recursive: true})

@@ -5,13 +5,12 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 import {asRoot} from '../../src/autopilot/core/programs/guest-programs.js'
+import {trustedHostKeys} from '../../src/autopilot/core/programs/known-hosts.js'
 import {GATE_REFUSAL, Programs} from '../../src/autopilot/core/programs/program.js'
 import {keyLine, parsePublicKey} from '../../src/autopilot/setup/deploy/gate/key-line.js'
 import {gateRules} from '../../src/autopilot/setup/deploy/gate/policy.js'
 import {gateProgram} from '../../src/autopilot/setup/deploy/gate/program.js'
-import {trustedHostKeys} from '../../src/autopilot/setup/deploy/sftp-server.js'
 import {authorizeKeyOn, revokeKeyOn, reachedHost, type Acceptance} from '../../src/autopilot/setup/deploy/ssh.js'
-import type {Runtime} from '../../src/cli/process/runtime.js'
 import type {Ssh, SshRun} from '../../src/cli/shell/ssh.js'
 import {compact} from '../../src/domain/compact.js'
 import {NODE_OPERATIONS, nodeCommand, type NodeCommand} from '../../src/domain/shell/node-commands.js'
@@ -236,10 +235,9 @@ StrictModes no\nUsePAM no\nPidFile none\nSubsystem sftp internal-sftp\nSetEnv HO
     it("takes a server's host key from hashed entries in any of the owner's known_hosts files", async () => {
       write('my hosts', `[box]:23 ${key}\nother ssh-ed25519 ${key.split(' ')[1]}\n`)
       execFileSync('ssh-keygen', ['-H', '-f', at('my hosts')], {stdio: 'ignore'})
-      const runtime = {cwd: home, env: process.env} as Runtime
       const find = async (name: string, more = '') => {
         const settings = `userknownhostsfile ~/missing ${at('my hosts')}\n${more}`
-        return expectOk(await trustedHostKeys({host: name, port: 23}, settings, runtime, home))
+        return expectOk(await trustedHostKeys({host: name, port: 23}, settings, new Programs(process.env)))
       }
 
       expect(await find('box')).to.deep.equal([`[box]:23 ${key}`])

@@ -66,4 +66,30 @@ describe('the recovery kit with real OpenSSH', () => {
 
     fs.rmSync(folder, {recursive: true})
   })
+
+  for (const [where, files, name, more] of [
+    ['a second known_hosts file', ['empty', 'hosts'], '[attic]:2222', ''],
+    ['a file with a space in its path', ['my hosts'], '[attic]:2222', ''],
+    ['an entry without the port', ['hosts'], 'attic', ''],
+    ['the entry of a HostKeyAlias', ['hosts'], 'friend', 'HostKeyAlias friend'],
+  ] as const) {
+    it(`the kit has a host key from ${where}, under the name that a new machine looks up`, async () => {
+      const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-kit-'))
+      const at = (file: string) => path.join(folder, file)
+      execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', at('key')])
+      const key = fs.readFileSync(at('key.pub'), 'utf8')
+      for (const file of files) fs.writeFileSync(at(file), file === 'empty' ? '' : `${name} ${key}`)
+
+      const quoted = files.map((file) => `"${at(file)}"`)
+      fs.writeFileSync(at('config'), `UserKnownHostsFile ${quoted.join(' ')}\n${more}\n`)
+      fs.writeFileSync(at('ssh'), `#!/bin/sh\nPATH=${process.env.PATH} exec ssh -F ${at('config')} "$@"\n`, {
+        mode: 0o755,
+      })
+      const backup = {...DEFAULTS.backup, repository: 'sftp://ann@attic:2222//lab'}
+      const programs = new Programs({PATH: `${folder}:${process.env.PATH}`})
+      const kit = await sshInKit({name: 'attic', prune: true, backup}, programs)
+      fs.rmSync(folder, {recursive: true})
+      expect(kit?.ssh.known_hosts).to.equal(`[attic]:2222 ${key}`)
+    })
+  }
 })

@@ -19,7 +19,6 @@ describe('access to nodes and guests', () => {
   it('only starts programs from modules that know about the simulator, or never use SSH', () => {
     expect(filesWith(/\brunProcess\(/)).to.deep.equal([
       'autopilot/setup/deploy/program.ts',
-      'autopilot/setup/deploy/sftp-server.ts',
       'cli/process/run.ts',
       'cli/shell/ssh.ts',
       'cli/task/notify.ts',

@@ -1,5 +1,6 @@
 import {defined} from '../defined.js'
 import {prose, runOn, type Advice, type Prose} from '../text/advice.js'
+import {trimmedLines} from '../text/lines.js'
 import {shellLine} from '../text/shell-words.js'
 import {CONTAINER_ENVIRONMENT} from './container-environment.js'
 import {proxyCommand} from './proxy-command.js'
@@ -128,12 +129,25 @@ export interface SshEndpoint {
   readonly port: number
 }
 
-/** Reads the endpoint from the output of `ssh -G`; undefined if it has none, or if ssh connects through a proxy. */
+/**
+ * Returns the values of an option in the output of `ssh -G`.
+ * @param name in lower case, such as `identityfile`
+ */
+export function settingValues(settings: string, name: string): string[] {
+  const lines = trimmedLines(settings).filter((line) => line.startsWith(`${name} `))
+  return lines.map((line) => line.slice(name.length + 1))
+}
+
+/** Reads the server's endpoint from the output of `ssh -G`, also behind a proxy; undefined if it has none. */
+export function finalEndpoint(settings: string): SshEndpoint | undefined {
+  const [host] = settingValues(settings, 'hostname')
+  const [port] = settingValues(settings, 'port')
+  return host === undefined || port === undefined ? undefined : {host, port: Number(port)}
+}
+
+/** Like `finalEndpoint`, but also undefined if ssh connects through a proxy. */
 export function directEndpoint(settings: string): SshEndpoint | undefined {
-  const host = /^hostname (\S+)/m.exec(settings)?.[1]
-  const port = /^port (\d+)/m.exec(settings)?.[1]
-  if (host === undefined || port === undefined || /^proxy(?:jump|command) /m.test(settings)) return undefined
-  return {host, port: Number(port)}
+  return /^proxy(?:jump|command) /m.test(settings) ? undefined : finalEndpoint(settings)
 }
 
 /** `root@192.0.2.11`, for messages. */

@@ -1,9 +1,8 @@
-import os from 'node:os'
-import path from 'node:path'
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
-import {trimmedLines} from '../../../domain/text/lines.js'
+import {finalEndpoint, settingValues} from '../../../domain/shell/ssh-command.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
+import {expandSshPath, trustedHostKeys} from '../../core/programs/known-hosts.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
 import {smallText} from './access.js'
@@ -45,45 +44,37 @@ export async function sshInKit(
     port: port ?? '22',
     ...(user && {user}),
   }
-  const valuesOf = await settingsOf(words, programs)
+  const settings = await settingsOf(words, programs)
   const own = ['hostname', 'port', 'proxyjump', 'user'].flatMap((key) =>
-    valuesOf(key)
+    settingValues(settings, key)
       .filter((value) => value !== known[key])
       .map((value) => `${key} ${value}`),
   )
-  const general = (await settingsOf(['any-other-host.invalid'], programs))('identityfile')
-  const keyFiles = valuesOf('identityfile').filter((file) => !GENERAL_KEY.test(file) && !general.includes(file))
-  const [key] = compact(keyFiles.map((file) => smallText(atHome(file))))
+  const general = settingValues(await settingsOf(['any-other-host.invalid'], programs), 'identityfile')
+  const keyFiles = settingValues(settings, 'identityfile').filter(
+    (file) => !GENERAL_KEY.test(file) && !general.includes(file),
+  )
+  const [key] = compact(keyFiles.map((file) => smallText(expandSshPath(file))))
   if (key !== undefined) own.push(`identityfile ~/.ssh/${sshKeyName(name)}`)
 
   const config = own.length === 0 ? [] : [`Host ${known['hostname']}`, ...own.map((line) => `  ${line}`)]
   const textOf = (lines: readonly string[]) => (lines.length === 0 ? undefined : `${lines.join('\n')}\n`)
   const keyAdvice = `an SSH key for ${name}. To recover without that key, first run on the new machine: ${shellLine(['ssh-copy-id', ...words])}. To include a key in the recovery kit, give ${host} its own IdentityFile in ~/.ssh/config`
   return {
-    ssh: defined({config: textOf(config), known_hosts: textOf(await hostKeys(valuesOf, programs)), key}),
+    ssh: defined({config: textOf(config), known_hosts: textOf(await hostKeys(settings, programs)), key}),
     missing: key === undefined ? [keyAdvice] : [],
     keyAdvice,
   }
 }
 
-type SshSettings = (key: string) => string[]
-
-/** Returns the effective OpenSSH settings for a host. */
-async function settingsOf(words: readonly string[], programs: Programs): Promise<SshSettings> {
+/** Returns the effective OpenSSH settings for a host, as `ssh -G` prints them; empty if ssh fails. */
+async function settingsOf(words: readonly string[], programs: Programs): Promise<string> {
   const args = ['-G', '-T', ...words.map((word) => word.replaceAll(/[[\]]/g, ''))]
-  const lines = trimmedLines((await programs.run({command: 'ssh', args})).unwrapOr(''))
-  return (key) => lines.filter((line) => line.startsWith(`${key} `)).map((line) => line.slice(key.length + 1))
+  return (await programs.run({command: 'ssh', args})).unwrapOr('')
 }
 
-/** Returns a host's lines in known_hosts. */
-async function hostKeys(valuesOf: SshSettings, programs: Programs): Promise<string[]> {
-  const [[host = ''], [port], [files = '']] = [valuesOf('hostname'), valuesOf('port'), valuesOf('userknownhostsfile')]
-  const [name = port === '22' ? host : `[${host}]:${port}`] = valuesOf('hostkeyalias')
-  const args = ['-F', name, '-f', atHome(files.split(' ')[0] ?? '')]
-  const found = await programs.run({command: 'ssh-keygen', args})
-  return trimmedLines(found.unwrapOr('')).filter((line) => !line.startsWith('#'))
+/** Returns a host's lines for known_hosts. */
+async function hostKeys(settings: string, programs: Programs): Promise<string[]> {
+  const endpoint = finalEndpoint(settings)
+  return endpoint === undefined ? [] : trustedHostKeys(endpoint, settings, programs).unwrapOr([])
 }
-
-/** Expands `~` the way ssh does: to the account's home folder, not to $HOME. */
-const atHome = (file: string): string =>
-  file.startsWith('~/') ? path.join(os.userInfo().homedir, file.slice(2)) : file

@@ -13,6 +13,8 @@ import {prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
+import {trustedHostKeys} from '../../core/programs/known-hosts.js'
+import {Programs} from '../../core/programs/program.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import type {DeployedContainer} from './container.js'
 import {KeyHosts} from './gate/key-hosts.js'
@@ -20,7 +22,7 @@ import {keyLine, parsePublicKey, sourceAddresses} from './gate/key-line.js'
 import {gateRules, nodeGrants} from './gate/policy.js'
 import {gateProgram} from './gate/program.js'
 import {namedHosts, type AccessNeeds} from './needs.js'
-import {sftpObstacle, trustedHostKeys} from './sftp-server.js'
+import {sftpObstacle} from './sftp-server.js'
 import {
   authorizeKeyOn,
   distinctHosts,
@@ -258,8 +260,8 @@ export class DeployedKey {
   }
 
   private async trustedHostKeys({endpoint, settings}: Login): Promise<string[]> {
-    const {environment, options, runtime} = this.parts
-    const found = await trustedHostKeys(endpoint, settings, runtime, environment.home)
+    const {options, runtime} = this.parts
+    const found = await trustedHostKeys(endpoint, settings, new Programs(runtime.env))
     if (found.isErr()) options.onWarning?.(found.error.message)
     return found.unwrapOr([])
   }

@@ -1,4 +1,5 @@
-import {addressOf, hostOf} from '../core/programs/remote-host.js'
+import {parseSshAddress} from '../../domain/shell/ssh-address.js'
+import {hostOf} from '../core/programs/remote-host.js'
 import type {Platform} from '../core/settings/platform.js'
 import {kindOf} from '../platforms/service-kinds.js'
 import type {RawService} from './schema.js'
@@ -17,9 +18,8 @@ export function platformOf(service: RawService, services: readonly RawService[])
   return server && {...kindOf(server).platform!.storage, type: server.type, server: server.name}
 }
 
-/** Returns the host name of a service without the SSH user, so that `tower` and `root@tower` compare as equal. */
+/** Returns the host name and port of a service without the SSH user, so that `tower` and `root@tower` compare as equal. */
 function machineOf({host}: RawService): string {
-  return addressOf(host === undefined ? undefined : hostOf(host))
-    .replace(/^.*@/, '')
-    .toLowerCase()
+  const {destination, port} = hostOf(host ?? 'localhost')
+  return `${parseSshAddress(destination).host.toLowerCase()} ${port ?? ''}`
 }

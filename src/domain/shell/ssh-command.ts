@@ -4,6 +4,7 @@ import {trimmedLines} from '../text/lines.js'
 import {shellLine} from '../text/shell-words.js'
 import {CONTAINER_ENVIRONMENT} from './container-environment.js'
 import {proxyCommand} from './proxy-command.js'
+import {parseSshAddress} from './ssh-address.js'
 
 /** SSH settings. Absent values come from OpenSSH's configuration; the default user is root. */
 export interface SshSettings {
@@ -194,7 +195,7 @@ export function isUnknownHostKey(stderr: string): boolean {
  * @param stderr the error output of ssh, which has the real name behind an alias
  */
 export function forgetKeyCommand({host, port = 22}: Pick<SshTarget, 'host' | 'port'>, stderr: string): Advice {
-  const name = host.replace(/^.*@/, '')
+  const name = parseSshAddress(host).host
   return runOn('this-computer')`ssh-keygen -R ${changedHostKey(stderr) ?? (port === 22 ? name : `[${name}]:${port}`)}`
 }
 

@@ -4,6 +4,7 @@ import {once} from 'node:events'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {notSimulated, type SimulatedHosts} from '../../../domain/shell/simulation.js'
+import {parseSshAddress} from '../../../domain/shell/ssh-address.js'
 import {homelab, prose, runOn} from '../../../domain/text/advice.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
@@ -327,7 +328,7 @@ export class Programs {
   ): Promise<Result<string, Failure>> {
     const simulated = this.simulation()
     if (simulated !== undefined && program.host !== undefined) {
-      const host = program.host.destination.replace(/^.*@/, '')
+      const {host} = parseSshAddress(program.host.destination)
       const result = await simulated.run({host, words: [program.command, ...program.args], input: [input]})
       return result.andThen(({exitCode, stderr, stdout}) => {
         const end = {code: exitCode, stderr: Buffer.from(stderr).toString().trimEnd(), notFound: false}

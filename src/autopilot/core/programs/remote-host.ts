@@ -1,4 +1,6 @@
-import {jumpOptions, type JumpHost} from '../../../domain/shell/ssh-command.js'
+import {defined} from '../../../domain/defined.js'
+import {bracketedDestination, parseSshAddress, type SshAddress} from '../../../domain/shell/ssh-address.js'
+import {jumpOptions, sshLabel, type JumpHost} from '../../../domain/shell/ssh-command.js'
 
 /** A remote host that is reached with OpenSSH. */
 export interface RemoteHost {
@@ -14,16 +16,23 @@ export interface RemoteHost {
 
 /**
  * Parses the SSH destination of a host.
- * @param text e.g. `root@pve1`, `ssh://root@pve1:22` or `sudo://ops@apps`
+ * @param text e.g. `root@pve1`, `ssh://root@[fd00::10]:22` or `sudo://ops@apps`
  */
 export function hostOf(text: string): RemoteHost {
-  const [, destination = text, port] = /^(?:(?:ssh|sudo):\/\/)?(.*?)(?::(\d+))?$/.exec(text) ?? []
-  return {destination, ...(port !== undefined && {port: Number(port)}), ...(text.startsWith('sudo://') && {sudo: true})}
+  const host = remoteHost(parseSshAddress(text.replace(/^(?:ssh|sudo):\/\//, '')))
+  return text.startsWith('sudo://') ? {...host, sudo: true} : host
+}
+
+/** Returns the host that ssh reaches at an address. */
+export function remoteHost(address: SshAddress): RemoteHost {
+  return {destination: sshLabel(address), ...defined({port: address.port})}
 }
 
 /** Returns the address under which a host is recorded in backups: its SSH destination and port, or `localhost`. */
 export function addressOf(host: RemoteHost | undefined): string {
-  return host === undefined ? 'localhost' : `${host.destination}${host.port === undefined ? '' : `:${host.port}`}`
+  if (host === undefined) return 'localhost'
+  if (host.port === undefined) return host.destination
+  return `${bracketedDestination(parseSshAddress(host.destination))}:${host.port}`
 }
 
 /** Returns a host as the config file and `--host` write it. */

@@ -3,6 +3,7 @@
 import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {bracketedDestination, parseSshAddress} from '../../../domain/shell/ssh-address.js'
 import type {RestoreCapabilities} from '../drivers/restorer.js'
 import {isWithin, outermost} from '../programs/paths.js'
 import type {RemoteHost} from '../programs/remote-host.js'
@@ -41,8 +42,9 @@ export function resolveTarget(typed: string, own: RemoteHost | undefined, cwd: s
     return fail('usage', `cannot restore to ${parsed.host}: ${reason}`, {hint: localHint})
   }
 
-  const name = hostName(own)
-  const withoutUser = name.replace(/^.*@/, '')
+  const address = parseSshAddress(own.destination)
+  const name = bracketedDestination(address)
+  const withoutUser = bracketedDestination({host: address.host})
   if (parsed.host === name || parsed.host === withoutUser) return ok(typed)
   return fail('usage', `cannot restore to ${parsed.host}: it is not the host of this service`, {
     hint: `Use ${name}:DIR. ${localHint}`,
@@ -58,14 +60,9 @@ export function suggestedFolder(host: RemoteHost | undefined, paths: readonly st
 
   const parent = path.posix.dirname(outermost(paths)[0] ?? '/')
   const isSystemFolder = parent === '/' || isWithin(parent, '/etc')
+  const address = parseSshAddress(host.destination)
   // Another login may be able to write only to its home folder.
-  const isRoot = host.sudo === true || host.destination.startsWith('root@')
+  const isRoot = host.sudo === true || address.user === 'root'
   const folder = isRoot && !isSystemFolder ? path.posix.join(parent, name) : name
-  return `${hostName(host)}:${folder}`
-}
-
-/** Puts an IPv6 address in brackets. */
-function hostName({destination}: RemoteHost): string {
-  const needsBrackets = destination.includes(':') && !destination.includes('[')
-  return needsBrackets ? destination.replace(/[^@]+$/, '[$&]') : destination
+  return `${bracketedDestination(address)}:${folder}`
 }

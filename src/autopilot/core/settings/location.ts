@@ -1,4 +1,5 @@
 import path from 'node:path'
+import {parseSshAddress, sftpServer} from '../../../domain/shell/ssh-address.js'
 import {isLinkLocal, isLoopback, isUniqueLocal, parseCidr, parseIp, contains} from '../../../domain/text/ip-address.js'
 import {isPublic} from './health-check.js'
 import type {BackupSettings, ServiceSettings} from './settings.js'
@@ -50,7 +51,7 @@ export function hostLocation(host: string): Location {
  * runs on this machine.
  */
 export function serviceHost({host, runsOn}: ServiceSettings): string | undefined {
-  return runsOn ?? host?.destination.replace(/^.*@/, '')
+  return runsOn ?? (host && parseSshAddress(host.destination).host)
 }
 
 /**
@@ -58,11 +59,8 @@ export function serviceHost({host, runsOn}: ServiceSettings): string | undefined
  * whose address has no host.
  */
 export function repositoryHost(repository: string): string | undefined {
-  const [, scheme = '', rest = ''] = /^(s3|sftp|rest):(.*)$/.exec(repository) ?? []
-  if (scheme === '') return undefined
-
-  const [, host = ''] = /^(?:\w+:)?(?:\/\/)?(?:[^/@]*@)?(\[[^\]]+\]|[^/:]+)/.exec(rest) ?? []
-  return host.replace(/^\[|\]$/g, '')
+  const [, url] = /^(?:s3|rest):(?:\w+:\/\/)?(.*)$/.exec(repository) ?? []
+  return url === undefined ? sftpServer(repository)?.host : shareServer(url)
 }
 
 /**
@@ -88,9 +86,10 @@ export function shareMount(
   return /^(?:nfs4?|cifs|smb3|fuse\.sshfs)$/.test(type) ? {source, point} : undefined
 }
 
-/** Returns the server of a network share. */
+/** Returns the server of a network share, or of a URL without its scheme. */
 export function shareServer(share: string): string | undefined {
-  return /^(?:\/\/)?(?:[^@/]*@)?(\[[^\]]+\]|[^:/]+)/.exec(share)?.[1]?.replace(/^\[|\]$/g, '')
+  const [, server] = /^(?:\/\/)?(?:[^/]*@)?(\[[^\]]+\]|[^:/]+)/.exec(share) ?? []
+  return server === undefined ? undefined : parseSshAddress(server).host
 }
 
 /**

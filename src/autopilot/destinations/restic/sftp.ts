@@ -1,13 +1,14 @@
 import {compact} from '../../../domain/compact.js'
+import {sftpServer} from '../../../domain/shell/ssh-address.js'
+import {sshLabel} from '../../../domain/shell/ssh-command.js'
 import {UNATTENDED_SSH} from '../../core/programs/remote-host.js'
 
 /** The minor version from which restic is given the option `sftp.args`. */
 export const SFTP_ARGS_SINCE = 17
 
 const SSH_OPTIONS = UNATTENDED_SSH.join(' ')
-/** These match only servers whose names need no quoting or decoding. The groups are `USER@HOST` and the port. */
-const AS_URL = /^sftp:\/\/((?:\w[\w.@-]*@)?(?:\w[\w.-]*|\[[\w:.]+\]))(?::(\d+))?\//
-const AS_PATH = /^sftp:(\w[\w.@-]*):/
+/** Matches a `USER@HOST` that needs no quoting or decoding. */
+const PLAIN_DESTINATION = /^(?:\w[\w.@-]*@)?[\w:][\w.:-]*$/
 
 export function isSftp(address: string): boolean {
   return address.startsWith('sftp:')
@@ -27,7 +28,9 @@ export function sftpOptions(addresses: readonly string[], hasSftpArgs: boolean):
 }
 
 function sshCommand(address: string): string | undefined {
-  const [, server, port] = AS_URL.exec(address) ?? AS_PATH.exec(address) ?? []
-  if (server === undefined) return undefined
-  return compact(['ssh', server.replaceAll(/[[\]]/g, ''), port && `-p ${port}`, SSH_OPTIONS, '-s sftp']).join(' ')
+  const server = sftpServer(address)
+  if (server === undefined || !PLAIN_DESTINATION.test(sshLabel(server))) return undefined
+
+  const port = server.port === undefined ? undefined : `-p ${server.port}`
+  return compact(['ssh', sshLabel(server), port, SSH_OPTIONS, '-s sftp']).join(' ')
 }

@@ -1,5 +1,6 @@
 import {posix} from 'node:path'
 import {compact} from '../../../domain/compact.js'
+import {parseSshAddress} from '../../../domain/shell/ssh-address.js'
 import {pathInShare} from '../../core/backup-folder.js'
 import {
   THIS_MACHINE,
@@ -30,7 +31,7 @@ export function folderOnServer(
   const address = repositoryAddress(settings) ?? settings.root ?? ''
   const [server, path] = address.startsWith('/') ? mountedFrom(address, locate(address)) : sftpFolder(address)
   const namesOf = (name: string): readonly string[] => hostLocation(name.toLowerCase()).with
-  const own = host === undefined ? [THIS_MACHINE] : namesOf(host.destination.replace(/^.*@/, ''))
+  const own = host === undefined ? [THIS_MACHINE] : namesOf(parseSshAddress(host.destination).host)
   if (server === undefined || !namesOf(server).some((name) => own.includes(name))) return undefined
   return isOnShare(path) ? sharePath(posix.resolve(path)) : undefined
 }

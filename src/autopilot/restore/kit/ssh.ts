@@ -1,6 +1,7 @@
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
-import {finalEndpoint, settingValues} from '../../../domain/shell/ssh-command.js'
+import {sftpServer} from '../../../domain/shell/ssh-address.js'
+import {finalEndpoint, settingValues, sshLabel} from '../../../domain/shell/ssh-command.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
 import {expandSshPath, trustedHostKeys} from '../../core/programs/known-hosts.js'
 import type {Programs} from '../../core/programs/program.js'
@@ -12,8 +13,6 @@ import {smallText} from './access.js'
  * contains them.
  */
 const GENERAL_KEY = /\/id_(?:dsa|ecdsa|ed25519|rsa|xmss)(?:_sk)?$/
-/** Matches an SFTP repository address, e.g. `sftp:ann@attic:/lab` or `sftp://ann@attic:22//lab`. */
-const ADDRESS = /^sftp:(\/\/)?((?:([^/@]*)@)?(\[[^\]]+\]|[^/:]+))(?::(\d+))?/
 
 /** The SSH settings and keys that a new machine needs to log in to an SFTP repository. */
 interface SshAccess {
@@ -34,16 +33,12 @@ export async function sshInKit(
   {backup, name}: DestinationSettings,
   programs: Programs,
 ): Promise<{readonly ssh: SshAccess; readonly missing: readonly string[]; readonly keyAdvice: string} | undefined> {
-  const [, isUrl, login, user, host = '', typed] = ADDRESS.exec(backup.repository ?? '') ?? []
-  if (login === undefined) return undefined
+  const server = sftpServer(backup.repository ?? '')
+  if (server === undefined) return undefined
 
-  const port = isUrl ? typed : undefined
-  const words = [...(port === undefined ? [] : ['-p', port]), login]
-  const known: Record<string, string> = {
-    hostname: host.replaceAll(/[[\]]/g, ''),
-    port: port ?? '22',
-    ...(user && {user}),
-  }
+  const {host, port, user} = server
+  const words = [...(port === undefined ? [] : ['-p', String(port)]), sshLabel(server)]
+  const known: Record<string, string> = {hostname: host, port: String(port ?? 22), ...(user && {user})}
   const settings = await settingsOf(words, programs)
   const own = ['hostname', 'port', 'proxyjump', 'user'].flatMap((key) =>
     settingValues(settings, key)
@@ -57,7 +52,7 @@ export async function sshInKit(
   const [key] = compact(keyFiles.map((file) => smallText(expandSshPath(file))))
   if (key !== undefined) own.push(`identityfile ~/.ssh/${sshKeyName(name)}`)
 
-  const config = own.length === 0 ? [] : [`Host ${known['hostname']}`, ...own.map((line) => `  ${line}`)]
+  const config = own.length === 0 ? [] : [`Host ${host}`, ...own.map((line) => `  ${line}`)]
   const textOf = (lines: readonly string[]) => (lines.length === 0 ? undefined : `${lines.join('\n')}\n`)
   const keyAdvice = `an SSH key for ${name}. To recover without that key, first run on the new machine: ${shellLine(['ssh-copy-id', ...words])}. To include a key in the recovery kit, give ${host} its own IdentityFile in ~/.ssh/config`
   return {
@@ -69,8 +64,7 @@ export async function sshInKit(
 
 /** Returns the effective OpenSSH settings for a host, as `ssh -G` prints them; empty if ssh fails. */
 async function settingsOf(words: readonly string[], programs: Programs): Promise<string> {
-  const args = ['-G', '-T', ...words.map((word) => word.replaceAll(/[[\]]/g, ''))]
-  return (await programs.run({command: 'ssh', args})).unwrapOr('')
+  return (await programs.run({command: 'ssh', args: ['-G', '-T', ...words]})).unwrapOr('')
 }
 
 /** Returns a host's lines for known_hosts. */

@@ -1,6 +1,7 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {shellScript} from '../../../domain/shell/script.js'
+import {parseSshAddress} from '../../../domain/shell/ssh-address.js'
 import {openBackup} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
@@ -135,6 +136,6 @@ export function runsIn({host}: ServiceSettings, hostname: string, {savedConfig}:
 
   const shortName = (name: string): string | undefined => name.toLowerCase().split('.')[0]
   const name = /^(?:host)?name: (\S+)$/m.exec(savedConfig)?.[1]
-  const address = host.destination.replace(/^.*@/, '')
+  const address = parseSshAddress(host.destination).host
   return (name !== undefined && shortName(name) === shortName(hostname)) || savedConfig.includes(`ip=${address}/`)
 }

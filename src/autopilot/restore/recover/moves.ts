@@ -8,7 +8,7 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {isWithin, localPath, outermost, overlaps} from '../../core/programs/paths.js'
-import {addressOf} from '../../core/programs/remote-host.js'
+import {addressOf, hostOf} from '../../core/programs/remote-host.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {YAML_STYLE} from '../bundle/portable-config.js'
 
@@ -138,8 +138,9 @@ export function withSudo(text: string, current: readonly ServiceSettings[]): str
   for (const document of documents) {
     visit(document, {
       Map(_, map) {
-        const address = String(map.get('host')).replace(/^ssh:\/\//, '')
-        if (!map.has('name') || !addresses.includes(address)) return
+        const host = hostOf(String(map.get('host')))
+        const address = addressOf(host)
+        if (!map.has('name') || host.sudo || !addresses.includes(address)) return
 
         map.set('host', `sudo://${address}`)
         isChanged = true

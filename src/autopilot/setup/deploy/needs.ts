@@ -2,8 +2,9 @@ import {compact} from '../../../domain/compact.js'
 import {readDisk} from '../../../domain/device/disks.js'
 import {isDiskKey} from '../../../domain/guest-config/keys.js'
 import type {GuestType} from '../../../domain/guest.js'
+import {sftpServer} from '../../../domain/shell/ssh-address.js'
 import {parsePropertyString} from '../../../domain/text/property-string.js'
-import {hostOf, type RemoteHost} from '../../core/programs/remote-host.js'
+import {remoteHost, type RemoteHost} from '../../core/programs/remote-host.js'
 import {
   deployAllows,
   guestSelector,
@@ -129,8 +130,6 @@ const NEW_GUEST = ['VM.Allocate', 'VM.Audit', 'VM.Config.Disk', 'VM.Config.Netwo
 const OVERWRITE_CONTAINER = ['VM.Allocate', 'VM.Config.Disk']
 /** Privileges to prepare a test VM: add a serial port, detach the node's drives, and reduce its memory and NUMA nodes. */
 const TEST_VM = ['VM.Config.CDROM', 'VM.Config.CPU', 'VM.Config.HWType', 'VM.Config.Memory']
-/** Matches an SFTP repository address, e.g. `sftp:ann@attic:/lab` or `sftp://ann@attic:22//lab`. */
-const SFTP = /^sftp:(?:\/\/([^/]+)|([^:/]+))/
 
 /**
  * Works out all API privileges and SSH access that the autopilot's jobs need. `deploy` grants them, and `validate
@@ -336,9 +335,8 @@ export function namedHosts(settings: AutopilotSettings): Pick<AccessNeeds, 'host
   // Only a `host` that is an object is an SSH host. A string is just the address that a network health check tests.
   const ofChecks = checks.map(({host}) => (typeof host === 'object' ? (host as RemoteHost) : undefined))
   const sftp = destinationsOf(settings).map(({backup}) => {
-    const [, withPort, plain] = SFTP.exec(backup.repository ?? '') ?? []
-    const address = withPort ?? plain
-    return address === undefined ? undefined : hostOf(address)
+    const server = sftpServer(backup.repository ?? '')
+    return server && remoteHost(server)
   })
   return {hosts: distinct([...ofServices, ...ofChecks]), sftpHosts: distinct(sftp)}
 }

@@ -7,6 +7,7 @@ import {compact} from '../../../domain/compact.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {knownHostName} from '../../../domain/guest-config/host-keys.js'
 import {shellScript} from '../../../domain/shell/script.js'
+import {parseSshAddress} from '../../../domain/shell/ssh-address.js'
 import {hasLoggedIn, type SshEndpoint, type SshSettings, type SshTarget} from '../../../domain/shell/ssh-command.js'
 import {runOn, type Advice} from '../../../domain/text/advice.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
@@ -125,7 +126,7 @@ export function sshGrants(
 }
 
 function hostNameOf(destination: string): string {
-  return destination.replace(/^.*@/, '')
+  return parseSshAddress(destination).host
 }
 
 function isNodeName(name: string, nodeNames: readonly string[]): boolean {

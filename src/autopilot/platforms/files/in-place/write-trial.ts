@@ -3,6 +3,7 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
+import {parseSshAddress} from '../../../../domain/shell/ssh-address.js'
 import {homelab, prose} from '../../../../domain/text/advice.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import type {RestoreObstacle} from '../../../core/drivers/restorer.js'
@@ -70,7 +71,7 @@ function obstacleOf({folder, record}: {folder: ByteString; record: ByteString}, 
   return {
     ...facts,
     reason: `root cannot ${action}, as on a share with root_squash`,
-    advice: `On the NAS, export the share with no_root_squash for ${host?.destination.replace(/^.*@/, '') ?? 'this machine'}`,
+    advice: `On the NAS, export the share with no_root_squash for ${host === undefined ? 'this machine' : parseSshAddress(host.destination).host}`,
   }
 }
 

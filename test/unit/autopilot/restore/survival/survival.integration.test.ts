@@ -445,6 +445,9 @@ describe('surviving backups after a loss', () => {
       ['s3:https://minio.lan:9000/lab', 'minio.lan', false],
       ['sftp://me@[fd00::1]:22//srv', 'fd00::1', false],
       ['sftp:me@8.8.4.4:/srv', '8.8.4.4', true],
+      ['sftp:nas:backups', 'nas', false],
+      ['sftp:me@example.org@nas:/srv', 'nas', false],
+      ['s3:minio:9000/lab', 'minio', false],
       ['rest:http://me:word@attic:8000/me', 'attic', false],
     ] as const) {
       expect(repositoryHost(address)).to.equal(host)

@@ -5,6 +5,7 @@ import {parseStorageId} from '../device/disks.js'
 import {checkGateways, netValue, numberedNets, type NetSpec} from '../device/net-spec.js'
 import {netOptions} from '../device/nics.js'
 import {fail, type Failure} from '../failure.js'
+import {staleGateways} from '../guest-config/gateway.js'
 import type {GuestOptions} from '../guest-config/options.js'
 import {parsePropertyString, formatPropertyString} from '../text/property-string.js'
 import type {Secret} from '../text/secret.js'
@@ -103,13 +104,7 @@ function changedNics(
 
 function changedNic(before: NetSpec, net: NetSpec): Result<string, Failure> {
   const changed = new Map([...before, ...net])
-  // A gateway needs a static address, so it is removed together with the address.
-  for (const [address, gateway] of [
-    ['ip', 'gw'],
-    ['ip6', 'gw6'],
-  ] as const) {
-    if (net.has(address) && !net.has(gateway) && !net.get(address)?.includes('/')) changed.delete(gateway)
-  }
+  for (const stale of staleGateways(before, net)) changed.delete(stale)
 
   return checkGateways(changed, `network "${netValue(net, 'lxc')}"`).map((read) => netValue(read, 'lxc'))
 }

@@ -1,7 +1,8 @@
 import {err, ok, Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../failure.js'
-import {contains, parseCidr, parseIp, type Cidr, type IpFamily} from '../text/ip-address.js'
+import {parseCidr, parseIp, type Cidr, type IpFamily} from '../text/ip-address.js'
 import {formatPropertyString, parsePropertyString} from '../text/property-string.js'
+import {staleGateways} from './gateway.js'
 
 /**
  * Requested cloud-init settings of a VM. Absent values are not changed. The password is not included, because it is a secret: it
@@ -227,7 +228,7 @@ function readRequest(family: IpFamily, text: string): Result<AddressFilter, Fail
   return ok({nic: Number(nic ?? 0), address, ...(gateway !== undefined && {gateway})})
 }
 
-/** Changes the address of a NIC. The existing gateway is kept if it is in the new network, and removed with DHCP. */
+/** Changes the address of a NIC. Without a new gateway, `staleGateways` decides whether the existing one stays. */
 function applyRequest(
   now: ReadonlyMap<string, string>,
   request: AddressFilter,
@@ -237,10 +238,8 @@ function applyRequest(
   const parts = new Map(now)
   if (request.address !== undefined) parts.set(key, request.address)
 
-  const own = interfaceOf(parts.get(key) ?? '')
   if (request.gateway === undefined) {
-    const gateway = parseIp(parts.get(gatewayKey) ?? '')
-    if (gateway === undefined || own === undefined || !contains(own, gateway)) parts.delete(gatewayKey)
+    for (const stale of staleGateways(now, new Map([[key, request.address]]))) parts.delete(stale)
     return ok(parts)
   }
 
@@ -255,6 +254,7 @@ function applyRequest(
     )
   }
 
+  const own = interfaceOf(parts.get(key) ?? '')
   if (own === undefined) {
     return fail('usage', `the gateway ${request.gateway} needs a static address`, {
       hint: `Give the address too: ${flag} ${example}`,

@@ -11,6 +11,7 @@ import {withDiskFormats} from '../../domain/device/disk-format.js'
 import {bootDisk, readDisk} from '../../domain/device/disks.js'
 import {checkVolumesKept} from '../../domain/device/replacement.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {gatewayWarnings} from '../../domain/guest-config/gateway.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import type {CloneMigration, Unfinished} from '../../domain/guest-config/origin.js'
 import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
@@ -305,7 +306,7 @@ function placedClone(
       parameters: allOptions,
       inherited,
       rootOptions: rootOptionsIn(type, parameters, config),
-      warnings: access.warnings,
+      warnings: [...access.warnings, ...gatewayWarnings(config, parameters)],
       notes: [...storageNotes(request, candidate), ...migrationNotes(type, migration), ...access.notes],
       native,
     })

@@ -13,6 +13,7 @@ import {
 } from '../../domain/device/nics.js'
 import {dictionary} from '../../domain/dictionary.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
+import {gatewayWarnings, staleGateways} from '../../domain/guest-config/gateway.js'
 import {guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {isApplicationContainer} from '../../domain/guest/application.js'
 import {formatPropertyString} from '../../domain/text/property-string.js'
@@ -91,7 +92,11 @@ export class NicService extends Service {
           return ok({action: 'set', key, facts: {nic, ...defined({restartNeeded})}})
         }
 
-        const planned = yield* this.planSet(target, 'set', key, net, Object.hasOwn(changes, 'bridge'))
+        const change = yield* this.planSet(target, 'set', key, net, Object.hasOwn(changes, 'bridge'))
+        // A gateway that the user removes needs no warning.
+        const {ip: _ip, ip6: _ip6, ...otherChanges} = changes
+        const unmoved = netValue(withNetOptions(netOptions(type, value), otherChanges), type)
+        const planned = {...change, warnings: gatewayWarnings({[key]: unmoved}, {[key]: netValue(net, type)})}
         const reconnects = nic.linkDown && net.get('link_down') !== '1'
         const isHostManaged = net.get('host-managed') === '1' || isApplicationContainer(settings.now)
         if (!reconnects || !isHostManaged || (yield* this.guests.status(guest)) !== 'running') return ok(planned)
@@ -180,13 +185,11 @@ const OPTION_LABELS = dictionary<string>({
   gw6: 'gateway6',
 })
 
-/** Checks and applies changes of options. If the static address is removed, so is its gateway. */
+/** Checks and applies changes of options. A gateway that does not fit a new address is removed. */
 function checkChanges(type: GuestType, before: NetSpec, changes: NicChanges): Result<NetSpec, Failure> {
-  const merged = withNetOptions(before, changes)
-  const after = withNetOptions(merged, {
-    ...(!isFixed(merged.get('ip')) && changes['gw'] === undefined && {gw: undefined}),
-    ...(!isFixed(merged.get('ip6')) && changes['gw6'] === undefined && {gw6: undefined}),
-  })
+  const after = withNetOptions(before, changes)
+  for (const stale of staleGateways(before, new Map(Object.entries(changes)))) after.delete(stale)
+
   const given = new Map(
     Object.entries(changes).flatMap(([name, value]) =>
       value === undefined ? [] : [[OPTION_LABELS[name] ?? name, value]],
@@ -201,10 +204,6 @@ function checkChanges(type: GuestType, before: NetSpec, changes: NicChanges): Re
   }
 
   return given.size === 0 ? ok(after) : parseNetSpec(formatPropertyString(given), type).map(() => after)
-}
-
-function isFixed(address: string | undefined): boolean {
-  return address?.includes('/') === true
 }
 
 function sameOptions(a: NetSpec, b: NetSpec): boolean {

@@ -1,8 +1,9 @@
-import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
+import {errAsync, ok, okAsync, type ResultAsync} from 'neverthrow'
 import {cloudInitSlot} from '../../domain/device/slots.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {cloudInitDrive, cloudInitValues, type CloudInitSpec} from '../../domain/guest-config/cloud-init.js'
 import type {ConfigValues} from '../../domain/guest-config/config.js'
+import {gatewayWarnings} from '../../domain/guest-config/gateway.js'
 import {isCloudInitKey} from '../../domain/guest-config/keys.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {homelab, prose} from '../../domain/text/advice.js'
@@ -63,7 +64,9 @@ export class CloudInitService extends Service {
     return this.steps(async function* () {
       const reading = yield* this.configs.read(vm)
       const set = yield* cloudInitValues(spec, reading.values)
-      return this.configs.planFor(reading, {set, ...(password !== undefined && {secrets: {cipassword: password}})})
+      const secrets = password === undefined ? {} : {secrets: {cipassword: password}}
+      const plan = yield* this.configs.planFor(reading, {set, ...secrets})
+      return ok({...plan, warnings: [...plan.warnings, ...gatewayWarnings(reading.values, set)]})
     })
   }
 

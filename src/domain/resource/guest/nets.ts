@@ -1,6 +1,7 @@
 import {defined} from '../../defined.js'
 import {netValue, NIC_MODELS} from '../../device/net-spec.js'
 import {dictionary} from '../../dictionary.js'
+import {staleGateways} from '../../guest-config/gateway.js'
 import type {GuestType} from '../../guest.js'
 import {parsePropertyString} from '../../text/property-string.js'
 import type {Field} from '../fields.js'
@@ -44,13 +45,16 @@ function netToFile(type: GuestType, value: Value): Document {
 function netToApi(type: GuestType, key: string, named: Document, present: Value | undefined): string {
   const names = namesFor(type)
   const parts = parseNet(present ?? (type === 'lxc' ? `name=${key.replace('net', 'eth')}` : ''))
-  for (const family of ['', '6']) {
-    const address = named[`ip${family}`]
-    const isChanged = address !== undefined && address !== parts.get(`ip${family}`)
-    if (isChanged && !String(address).includes('/')) parts.delete(`gw${family}`)
+  const given = Object.entries(named).map(([name, value]) => [names[name] ?? name, value] as const)
+  const changes = new Map(given.map(([name, value]) => [name, String(value)]))
+  // An exported file must apply without a change, even if the interface has both DHCP and a gateway.
+  for (const address of ['ip', 'ip6']) {
+    if (changes.get(address) === parts.get(address)) changes.delete(address)
   }
 
-  mergeParts(parts, Object.fromEntries(Object.entries(named).map(([name, value]) => [names[name] ?? name, value])))
+  for (const stale of staleGateways(parts, changes)) parts.delete(stale)
+
+  mergeParts(parts, Object.fromEntries(given))
   return netValue(parts, type)
 }
 
@@ -59,9 +63,11 @@ export function netsField(type: GuestType, description: string): Field {
     schema: SLOTS,
     description,
     toFile: (key, value) => (isNetKey(key) ? {[key]: netToFile(type, value)} : undefined),
-    toApi: (slots, present, {bridge}) =>
+    toApi: (slots, present, {bridge, gateway, gateway6}) =>
       slotPatch(slots, (key, named) => {
-        const defaults = present[key] === undefined ? defined({bridge}) : {}
+        // A gateway at the top of the file must survive a new address under `nets`.
+        const gateways = key === 'net0' ? defined({gateway, gateway6}) : {}
+        const defaults = present[key] === undefined ? defined({bridge}) : gateways
         return netToApi(type, key, {...defaults, ...named}, present[key])
       }),
   }

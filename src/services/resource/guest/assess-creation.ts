@@ -1,5 +1,6 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {gatewayWarnings} from '../../../domain/guest-config/gateway.js'
 import {needsRoot} from '../../../domain/guest-config/root-options.js'
 import {vmidIn, type Guest} from '../../../domain/guest.js'
 import {hasSource} from '../../../domain/resource/guest/creation-fields.js'
@@ -157,6 +158,9 @@ function checkSettings(
   const update = {...change, keys, settings: applyPatch(initial, patch)}
   return assessAgainst(state, update, context).map(({refusals = []}) => ({
     refusals: [...refusals],
-    objections: context.reader.api.warnings(configRequest(update, state)),
+    objections: [
+      ...context.reader.api.warnings(configRequest(update, state)),
+      ...gatewayWarnings(initial, update.settings),
+    ],
   }))
 }

@@ -3,6 +3,7 @@ import {compact} from '../../../domain/compact.js'
 import {nameWarnings} from '../../../domain/create/names.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {cloudInitDrive} from '../../../domain/guest-config/cloud-init.js'
+import {gatewayWarnings} from '../../../domain/guest-config/gateway.js'
 import {isCloudInitKey} from '../../../domain/guest-config/keys.js'
 import {needsRoot} from '../../../domain/guest-config/root-options.js'
 import {
@@ -97,6 +98,7 @@ export function assessAgainst(
               guests.filter(({vmid}) => vmid !== guest.vmid),
             )),
         ...sideEffects(change, state),
+        ...(isUndo ? [] : gatewayWarnings(state.settings, change.settings)),
       ],
       irreversible: isUndo ? [] : irreversibleParts({...change, keys: accepted}, state, rules),
     })

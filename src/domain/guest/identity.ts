@@ -39,6 +39,11 @@ export function isBackupOf(type: GuestType, config: Config, saved: Config, time:
   return haveSameUid(config, saved) ?? (Date.parse(time) >= vmCreationTime(config) && isSameGuest(type, config, saved))
 }
 
+/** True if `isBackupOf` is false for every backup from this time (ISO 8601), so that none has to be read. */
+export function predatesGuest(config: Config, time: string): boolean {
+  return uidOf(config) === undefined && Date.parse(time) < vmCreationTime(config)
+}
+
 /**
  * True if two configurations describe the same guest, e.g. the current one and the one in a backup. VMID and name prove nothing,
  * because Proxmox VE reuses VMIDs and other servers write to the same storage.

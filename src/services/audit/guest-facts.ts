@@ -14,7 +14,7 @@ import {isUsable} from '../../domain/backup/coverage.js'
 import {parseSavedConfig} from '../../domain/backup/saved-config.js'
 import {isOutcomeUnknown} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
-import {haveSameUid, isSameGuest, uidOf} from '../../domain/guest/identity.js'
+import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -85,7 +85,7 @@ export class GuestFactsReader {
     const inspect = async (backup: Backup): Promise<InspectedBackup> => {
       const result = inspected.get(backup) ?? (await this.inspect(backup, guest))
       inspected.set(backup, result)
-      if (result.saved !== undefined && !isSameGuest(guest.type, config, result.saved)) foreign.add(backup)
+      if (result.saved !== undefined && !isBackupOf(guest.type, config, result.saved, backup.time)) foreign.add(backup)
       return result
     }
 
@@ -153,7 +153,7 @@ async function searchLeftOutDisks(
 
     const {saved, unreadable} = await inspect(backup)
     if (unreadable !== undefined && isOutcomeUnknown(unreadable)) return
-    if (saved !== undefined && isSameGuest(type, config, saved)) {
+    if (saved !== undefined && isBackupOf(type, config, saved, backup.time)) {
       wanted = wanted.filter((disk) => !wasSaved(type, config, disk, saved))
     }
   }

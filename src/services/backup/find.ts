@@ -22,7 +22,7 @@ import {defined} from '../../domain/defined.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import type {VolumeFile} from '../../domain/file/file.js'
 import {groupBy} from '../../domain/group-by.js'
-import {findGuestsByName, vmidIn, type Guest} from '../../domain/guest.js'
+import {findGuestsByName, guestLabel, vmidIn, type Guest} from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
 import {guestsOfJob} from '../../domain/job/job.js'
@@ -38,7 +38,7 @@ import {StorageRepository} from '../../repositories/storage/storages.js'
 import {fanOut} from '../operation/fan-out.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
-import {backupsOf, ownersInNotes, type Owner} from './owners.js'
+import {backupsOf, firstBackupOfGuest, ownersInNotes, type Owner} from './owners.js'
 
 const PARALLEL = 4
 
@@ -47,7 +47,7 @@ export interface BackupPlaces extends StorageAccess {
   readonly node?: string
   /** Lets a search or a prune continue without a skipped storage, and receives the warning. By default, they fail. */
   readonly onSkipped?: (warning: Prose) => Promise<void>
-  /** Receives a warning for each other storage that a search for a guest's backup could not see. */
+  /** Receives the other warnings of a search for a guest's backup: unseen storages, and doubts about its owner. */
   readonly onUnseen?: (warning: Prose) => Promise<void>
 }
 
@@ -118,7 +118,8 @@ export class BackupInventoryService extends Service {
 
   /**
    * Finds a backup by volume ID, `GUEST@WHEN` or `GUEST`. A deleted guest is found by its VMID, or by the name in the
-   * notes of its backups.
+   * notes of its backups. The newest or oldest backup of an existing guest is one of its own: if all with its VMID are
+   * another guest's, this fails with `conflict`.
    */
   find(text: string, places: BackupPlaces = {}): ResultAsync<Backup, Failure> {
     return parseBackupAddress(text).asyncAndThen((address) =>
@@ -202,10 +203,50 @@ export class BackupInventoryService extends Service {
       const picked = pickBackup(candidates, reference).mapErr((failed) =>
         failed.kind === 'not-found' ? {...failed, isDefinite} : failed,
       )
-      if (picked.isOk()) await this.reportUnseen(picked.value, unseen, resources, places)
-      if (picked.isOk() || owner === undefined || candidates.length > 0) return picked
-      return this.withPredecessor(picked.error, reference.guest, resources, places)
+      if (picked.isErr()) {
+        if (owner === undefined || candidates.length > 0) return picked
+        return this.withPredecessor(picked.error, reference.guest, resources, places)
+      }
+
+      const {which} = reference
+      const guest = resources.guests.find(({vmid}) => vmid === owner?.vmid)
+      const isAutomatic = guest !== undefined && (which === 'latest' || which === 'oldest')
+      const chosen = isAutomatic ? await this.pickOwn(guest, candidates, which, resources, places) : picked
+      await this.reportUnseen(chosen.unwrapOr(picked.value), unseen, resources, places)
+      return chosen
     })
+  }
+
+  /**
+   * Picks the newest or oldest of a guest's own backups, and warns if it passes over others or cannot check them.
+   * @param candidates the backups with the guest's VMID, newest first. At least one is no safety copy
+   */
+  private async pickOwn(
+    guest: Guest,
+    candidates: readonly Backup[],
+    which: 'latest' | 'oldest',
+    {nodes}: ClusterResources,
+    {onUnseen}: BackupPlaces,
+  ): Promise<Result<Backup, Failure>> {
+    const regular = candidates.filter(({safetyCopy}) => !safetyCopy)
+    const ordered = which === 'latest' ? regular : regular.toSorted((a, b) => naturalOrder(a.time, b.time))
+    // A request to an offline node takes up to 20 seconds to fail.
+    const isOffline = nodes.some(({node, status}) => node === guest.node && status === 'offline')
+    const own = isOffline
+      ? {backup: ordered[0]!, unverified: failure('node-offline', `node ${guest.node} is offline`)}
+      : await firstBackupOfGuest(this.pve, guest, ordered)
+    if (own === undefined) return err(onlyForeignBackups(guest, regular[0]!))
+
+    const {backup, unverified} = own
+    if (backup !== ordered[0]) {
+      await onUnseen?.(`skipped ${ordered[0]!.volume}, which seems to be of another guest with VMID ${guest.vmid}`)
+    }
+
+    if (unverified !== undefined) {
+      await onUnseen?.(`cannot check that ${backup.volume} belongs to ${guestLabel(guest)}: ${unverified.message}`)
+    }
+
+    return ok(backup)
   }
 
   /** Names the storages that may hold a better match. `acceptSkipped` has already named the skipped ones. */
@@ -522,6 +563,18 @@ function noGuest(name: string, guests: readonly Guest[]): Failure {
     hint: prose`${useVmid}. To list all backups: ${homelab`proxmox backup list`}`,
     details: {name},
     ...(nameless !== undefined && {isDefinite: false}),
+  })
+}
+
+function onlyForeignBackups(guest: Guest, {volume}: Backup): Failure {
+  const {node, type, vmid} = guest
+  const message = `no backup of ${guestLabel(guest)} found: those with its VMID seem to be of another guest`
+  return failure('conflict', message, {
+    hint: sentences(
+      type === 'lxc' && 'A container with a new network interface also looks like another guest',
+      prose`To use the newest one anyway, give its volume ID, as in: ${homelab`proxmox backup restore ${volume} --as NAME`}`,
+    ),
+    details: {vmid, node, volume, reason: 'other-guest'},
   })
 }
 

@@ -41,14 +41,14 @@ export function refusalInPlace(
   const {backup: named, safetyCopy, stop} = request
   const label = guestLabel(target)
   const details = {vmid: target.vmid, node: target.node}
-  // Backups are looked up by VMID, so a name can also find the backups of an earlier guest with that VMID.
+  // Backups are looked up by VMID, so a name with a date can also find the backups of an earlier guest with that VMID.
   if (named !== backup.volume && !isBackupOf(target.type, config, saved.values, backup.time)) {
     const isFormer = vmCreationTime(config) > Date.parse(backup.time)
     const why = isFormer
       ? `the backup is from an earlier ${guestNoun(target.type)} with the same VMID`
       : `the backup is of another guest with VMID ${target.vmid}`
     return failure('conflict', `cannot overwrite ${label}: ${why}`, {
-      hint: prose`Restore a copy: --as NAME. To overwrite it: ${homelab`proxmox backup restore ${backup.volume} --in-place`}`,
+      hint: otherGuestHint(backup.volume),
       details: {...details, reason: 'other-guest'},
     })
   }
@@ -89,6 +89,14 @@ export function refusalInPlace(
   }
 
   return undefined
+}
+
+/** Says how to restore a backup that is not of the guest that has its VMID now. */
+export function otherGuestHint(volume: string): Prose {
+  return sentences(
+    prose`Restore a copy: ${homelab`proxmox backup restore ${volume} --as NAME`}`,
+    prose`To overwrite it: ${homelab`proxmox backup restore ${volume} --in-place`}`,
+  )
 }
 
 /**

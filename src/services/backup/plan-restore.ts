@@ -40,7 +40,7 @@ import {VolumeUseService} from '../guest/volume-use.js'
 import {ReachCheck} from '../placement/reach.js'
 import {Service} from '../service.js'
 import {BackupInventoryService} from './find.js'
-import {allowingMismatch, checkNodeNotLost, otherGuestWarning, refusalInPlace} from './in-place.js'
+import {allowingMismatch, checkNodeNotLost, otherGuestHint, otherGuestWarning, refusalInPlace} from './in-place.js'
 import {withMissingIsos} from './missing-isos.js'
 import {checkNotOwnConnection} from './own-connection.js'
 import type {PlacedRestore, PreparedRestore, RestoreRequest, RestoreSpace} from './restore-request.js'
@@ -379,7 +379,7 @@ function kindOf(
             'conflict',
             `VMID ${vmid} is now a ${guestNoun(existing.type)}, but the backup is of a ${guestNoun(type)}`,
             {
-              hint: 'Restore a copy: --as NAME',
+              hint: prose`Restore a copy: ${homelab`proxmox backup restore ${backup.volume} --as NAME`}`,
               details: {vmid, type: existing.type},
             },
           ),
@@ -407,7 +407,7 @@ function otherGuest(request: RestoreRequest, {volume}: Backup, guest: Guest): Fa
   const name = otherName(request, guest)
   if (name === undefined) return undefined
   return failure('conflict', `cannot overwrite ${guestLabel(guest)}: it is not called "${name}"`, {
-    hint: prose`Restore a copy: --as NAME. To overwrite it: ${homelab`proxmox backup restore ${volume} --in-place`}`,
+    hint: otherGuestHint(volume),
     details: {vmid: guest.vmid, node: guest.node, reason: 'other-guest'},
   })
 }

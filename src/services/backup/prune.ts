@@ -224,7 +224,8 @@ export class BackupPruneService extends Service {
       const foreign = await this.ofOtherServers(node, guest, config.value, counted)
       if (foreign.isErr()) return err(foreign.error)
 
-      // Proxmox VE reuses the VMIDs of deleted VMs. Apply the policy to each of these VMs separately.
+      // Proxmox VE reuses the VMIDs of deleted VMs. Apply the policy to each of these VMs separately. Unlike
+      // `isBackupOf`, this ignores uids, so it errs toward keeping: a restored guest also keeps its earlier backups.
       const items = counted
         .filter((entry) => !foreign.value.includes(entry))
         .map((entry) => ({

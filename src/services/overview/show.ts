@@ -27,6 +27,7 @@ import {AgentRepository} from '../../repositories/guest/agent.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {BackupInventoryService, skippedBackupsText} from '../backup/find.js'
+import {firstOwnBackup} from '../backup/owners.js'
 import type {PendingValue} from '../guest-config/config.js'
 import {AddressService} from '../guest/addresses.js'
 import {followingMigration} from '../lookup/follow-guest.js'
@@ -106,8 +107,7 @@ export class ShowGuestService extends Service {
       ifQuick(this.pve.repository(AccessRepository).permissions()),
     ])
     const addresses = addressesOf(guest, settings?.now ?? config, reported)
-    const backup = inventory?.backups.find(({safetyCopy}) => !safetyCopy)
-    const hasBackups = inventory && inventory.backups.length > 0
+    const {backup, hasBackups} = inventory ? await this.lastBackup(guest, config, inventory.backups) : {}
     // Proxmox VE silently omits the storages that the login may not see.
     const skipped = inventory?.unseen.find(({isSkipped}) => isSkipped)
     const isComplete = inventory?.unseen.length === 0 && hasPrivilege(permissions, '/storage', 'Datastore.Audit')
@@ -125,6 +125,22 @@ export class ShowGuestService extends Service {
       backupsSkipped: skipped && skippedBackupsText(skipped),
       lastBackup: backup && {createdAt: backup.time, storage: backup.storage, volume: backup.volume},
     })
+  }
+
+  /** @param listed the backups with the guest's VMID, newest first */
+  private async lastBackup(
+    {type}: Guest,
+    config: Readonly<Record<string, unknown>>,
+    listed: readonly Backup[],
+  ): Promise<{backup?: Backup; hasBackups?: boolean}> {
+    const regular = listed.filter(({safetyCopy}) => !safetyCopy)
+    const safetyCopies = listed.filter(({safetyCopy}) => safetyCopy)
+    const own = await firstOwnBackup(this.pve, {type, config}, [...regular, ...safetyCopies], DETAIL_TIMEOUT_MS)
+    if (own === undefined) return {hasBackups: false}
+    if (own.backup.safetyCopy) return {hasBackups: true}
+    // The time ran out among the backups of another guest, so this one is probably that guest's too.
+    if (own.unverified?.kind === 'timeout' && own.backup !== regular[0]) return {}
+    return {backup: own.backup, hasBackups: true}
   }
 
   private async fileSystems(

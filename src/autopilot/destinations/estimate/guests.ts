@@ -2,6 +2,7 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {runIn} from '../../../domain/backup/autopilot-mark.js'
 import type {Failure} from '../../../domain/failure.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
+import {backupsOf, firstBackupOfGuest} from '../../../services/backup/owners.js'
 import {resolveGuest} from '../../../services/lookup/guests.js'
 import type {Inventory} from '../../../services/lookup/inventory.js'
 import {Service} from '../../../services/service.js'
@@ -32,13 +33,14 @@ export class GuestSizes extends Service {
     // With many guests, listing all guests and backups once is much faster than one request per guest.
     this.guestList ??= this.cluster.current({})
     this.all ??= this.inventory.list()
-    const {all, guestList} = this
+    const {all, guestList, pve} = this
     return safeTry(async function* () {
       const {guests} = yield* await guestList
       const guest = yield* resolveGuest(guests, ...guestSelector(service))
-      const backups = (yield* all).backups.filter(({vmid}) => vmid === guest.vmid)
+      const backups = backupsOf((yield* all).backups, [guest])
       // Ignore backups on a Proxmox Backup Server, because it reports the size of the disks instead of the space used.
-      const newest = backups.find(({format = '', sizeBytes = 0}) => sizeBytes > 1 && !format.startsWith('pbs'))
+      const measured = backups.filter(({format = '', sizeBytes = 0}) => sizeBytes > 1 && !format.startsWith('pbs'))
+      const newest = (await firstBackupOfGuest(pve, guest, measured))?.backup
       const sizeBytes = guest.diskUsedBytes ?? guest.diskBytes ?? 0
       const backupBytes = newest?.sizeBytes ?? sizeBytes * ASSUMED_RATIO
       return ok<GuestNeed>({

@@ -16,7 +16,7 @@ import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
 import {Visibility} from '../../../services/access/visibility.js'
 import {BackupInventoryService, type BackupInventory, type BackupPlaces} from '../../../services/backup/find.js'
-import {isBackupOf, type Owner} from '../../../services/backup/owners.js'
+import {hasVmidOf, type Owner} from '../../../services/backup/owners.js'
 import {GuestService, resolveGuest} from '../../../services/lookup/guests.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {StorageCheck} from '../../../services/storage/check.js'
@@ -157,7 +157,7 @@ export class ClusterReads {
     const listed = this.once(`hidden backups ${storage}`, () =>
       this.pve.service(BackupInventoryService).listWithHidden(this.places(storage, access)),
     )
-    return listed.map(({backups, unseen}) => ({backups: backups.filter((backup) => isBackupOf(backup, owner)), unseen}))
+    return listed.map(({backups, unseen}) => ({backups: backups.filter((backup) => hasVmidOf(backup, owner)), unseen}))
   }
 
   /**
@@ -179,7 +179,7 @@ export class ClusterReads {
       const {unseen} = yield* first
       const all = await listAll()
       if (all.isErr() || all.value.unseen.length > unseen.length) return listAlone()
-      return ok({...all.value, backups: all.value.backups.filter((backup) => isBackupOf(backup, owner))})
+      return ok({...all.value, backups: all.value.backups.filter((backup) => hasVmidOf(backup, owner))})
     })
   }
 

@@ -11,6 +11,7 @@ import type {StorageDefinition} from '../../../domain/storage/definition.js'
 import {homelab, prose, runOn, type Prose} from '../../../domain/text/advice.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
+import {backupsOf, firstBackupOfGuest} from '../../../services/backup/owners.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {isWithin} from '../../core/programs/paths.js'
@@ -143,9 +144,8 @@ async function backupStorageOf(autopilot: Autopilot, guest: Guest): Promise<stri
   if (pve === undefined) return undefined
 
   const {backups} = await pve.service(BackupInventoryService).list().unwrapOr({backups: []})
-  const own = backups.filter(({type, vmid}) => type === 'lxc' && vmid === guest.vmid)
-  const [newest] = own.toSorted((a, b) => Date.parse(b.time) - Date.parse(a.time))
-  if (newest !== undefined) return newest.storage
+  const newest = await firstBackupOfGuest(pve, guest, backupsOf(backups, [guest]))
+  if (newest !== undefined) return newest.backup.storage
 
   // The deployed token sees the backups only of the guests that it backs up itself.
   const reads = ClusterReads.of(pve)

@@ -107,10 +107,11 @@ export function rawLinesWarning({id}: Change, node: unknown): string {
 /** The refusal to create a guest that has settings but no source for its disks. */
 async function withoutData(change: Change, {reader, undoOf}: PlanContext): Promise<Failure> {
   const vmid = vmidIn(change.id)
-  const backup =
+  const newest =
     vmid === undefined ? undefined : await newestBackup(reader.pve, {type: typeOf(change), vmid}, change.settings)
   const restore =
-    backup && prose`Restore its newest backup: ${homelab`proxmox backup restore ${backup.volume} --vmid ${change.id}`}`
+    newest &&
+    prose`Restore its newest backup: ${homelab`proxmox backup restore ${newest.backup.volume} --vmid ${change.id}`}`
   if (undoOf !== undefined) {
     return failure('refused', 'its disks were deleted', {hint: restore ?? 'No backup of it was found'})
   }

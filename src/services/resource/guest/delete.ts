@@ -4,9 +4,9 @@ import {asSavedValues} from '../../../domain/backup/root-settings.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {volumeFates} from '../../../domain/backup/volume-fates.js'
 import {volumesToDelete} from '../../../domain/device/deletion.js'
-import {fail, failure, isOutcomeUnknown, type Failure} from '../../../domain/failure.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {commandTopic, type Guest} from '../../../domain/guest.js'
-import {isBackupOf, isSameGuest, uidOf, vmCreationTime} from '../../../domain/guest/identity.js'
+import {isSameGuest} from '../../../domain/guest/identity.js'
 import {keyOf, type Change} from '../../../domain/resource/resource.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {formatTimeWithZone} from '../../../domain/time/format.js'
@@ -15,6 +15,7 @@ import type {Pve} from '../../../repositories/pve.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {BackupInventoryService} from '../../backup/find.js'
+import {firstOwnBackup, type OwnBackup} from '../../backup/owners.js'
 import {DeleteService, type GuestJobs} from '../../guest/delete.js'
 import type {Assessment, PlanContext, WriteContext} from '../kind.js'
 import {readState} from './read.js'
@@ -88,25 +89,16 @@ export function deleteGuest(guest: Guest, change: Change, context: WriteContext)
 }
 
 /**
- * The newest backup that is verified to belong to a guest, and not to another one with its VMID.
+ * The newest backup of a guest, as `firstOwnBackup` chooses it.
  * @returns undefined also if the storages cannot be listed
  */
 export async function newestBackup(
   pve: Pve,
   {type, vmid}: Pick<Guest, 'type' | 'vmid'>,
   config: Config,
-): Promise<Backup | undefined> {
-  const listed = await pve.service(BackupInventoryService).list({}, [{type, vmid}])
-  const backups = listed.isOk() ? listed.value.backups : []
-  const sinceMs = uidOf(config) === undefined ? vmCreationTime(config) : 0
-  for (const backup of backups.filter(({time}) => Date.parse(time) >= sinceMs)) {
-    const saved = await pve.repository(BackupRepository).config(backup.node, backup.volume)
-    if (saved.isOk() && isBackupOf(type, config, parseSavedConfig(saved.value).values, backup.time)) return backup
-    // Stop if the server does not respond: every further request would also time out.
-    if (saved.isErr() && isOutcomeUnknown(saved.error)) break
-  }
-
-  return undefined
+): Promise<OwnBackup | undefined> {
+  const {backups} = await pve.service(BackupInventoryService).list({}, [{type, vmid}]).unwrapOr({backups: []})
+  return firstOwnBackup(pve, {type, config}, backups)
 }
 
 /** Plans the deletion. Purges only if Proxmox VE requires it, because purging also edits backup jobs. */
@@ -144,8 +136,9 @@ function isDeletedWithClones({details}: Failure, {changes}: PlanContext): boolea
 function requireBackup(guest: Guest, config: Config, context: PlanContext): ResultAsync<Backup | undefined, Failure> {
   const {allowNoBackup = false, reader, undoOf} = context
   return safeTry(async function* () {
-    const backup = await newestBackup(reader.pve, guest, config)
-    const gap = yield* backupGap(guest, backup, reader)
+    const newest = await newestBackup(reader.pve, guest, config)
+    const backup = newest?.unverified === undefined ? newest?.backup : undefined
+    const gap = yield* backupGap(guest, newest, reader)
     if (gap === undefined || allowNoBackup) return ok(backup)
     if (undoOf === undefined) {
       const hint = prose`Back it up: ${homelab`proxmox backup run ${guest.vmid}`}, or add --allow-no-backup to delete it anyway`
@@ -161,11 +154,14 @@ function requireBackup(guest: Guest, config: Config, context: PlanContext): Resu
 /** Why a deletion could lose data; undefined if a recent backup contains all disks. */
 function backupGap(
   guest: Guest,
-  backup: Backup | undefined,
+  newest: OwnBackup | undefined,
   reader: ClusterReader,
 ): ResultAsync<string | undefined, Failure> {
   return safeTry(async function* () {
-    if (backup === undefined) return ok('no backup of this guest was found')
+    if (newest === undefined) return ok('no backup of this guest was found')
+
+    const {backup, unverified} = newest
+    if (unverified !== undefined) return ok(`its newest backup cannot be read (${unverified.message})`)
     if (reader.pve.serverClock.now() - Date.parse(backup.time) > MAX_BACKUP_AGE_MS) {
       return ok(`its newest backup is older than 24 hours (${formatTimeWithZone(backup.time)})`)
     }

@@ -3,6 +3,7 @@ import {errAsync, okAsync} from 'neverthrow'
 import {failure} from '../../../../src/domain/failure.js'
 import {AccessRepository} from '../../../../src/repositories/access/access.js'
 import {JobRepository} from '../../../../src/repositories/cluster/jobs.js'
+import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {BackupRepository} from '../../../../src/repositories/storage/backups.js'
 import {StorageRepository} from '../../../../src/repositories/storage/storages.js'
 import {BackupInventoryService} from '../../../../src/services/backup/find.js'
@@ -22,6 +23,8 @@ describe('copies of one backup on several storages', () => {
     const row = {vmid: 100, type: 'qemu', time: Date.parse(TIME) / 1000, protected: false} as const
     const backups = pve.stub(BackupRepository)
     backups.list.callsFake((_node, storage) => okAsync([{...row, volume: `${storage}:backup/vm/100/${TIME}`}]))
+    backups.config.returns(okAsync('name: web'))
+    pve.stub(GuestRepository).config.returns(okAsync({name: 'web'} as never))
     return {pve, backups, row, inventory: pve.service(BackupInventoryService), jobs: pve.stub(JobRepository)}
   }
 

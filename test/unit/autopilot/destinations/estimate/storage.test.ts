@@ -6,6 +6,8 @@ import type {ServiceSettings} from '../../../../../src/autopilot/core/settings/s
 import {StorageEstimates} from '../../../../../src/autopilot/destinations/estimate/storage.js'
 import {markOf} from '../../../../../src/domain/backup/autopilot-mark.js'
 import {failure, type Failure} from '../../../../../src/domain/failure.js'
+import {GuestRepository} from '../../../../../src/repositories/guest/guests.js'
+import {BackupRepository} from '../../../../../src/repositories/storage/backups.js'
 import {BackupInventoryService} from '../../../../../src/services/backup/find.js'
 import {Inventory} from '../../../../../src/services/lookup/inventory.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
@@ -56,6 +58,10 @@ describe('the storage needed for backups', () => {
     const guest = {vmid: 1, name: 'db', type: 'qemu', node: 'a', diskBytes: 100 * MIB}
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], guests: [guest], storages: []} as never))
     pve.stub(BackupInventoryService).list.callsFake(() => okAsync({backups: guestBackups} as never))
+    pve.stub(GuestRepository).config.returns(okAsync({name: 'db'} as never))
+    pve
+      .stub(BackupRepository)
+      .config.callsFake((_node, volume) => okAsync(`name: ${volume === 'foreign' ? 'old' : 'db'}`))
     return new StorageEstimates(
       new StubAutopilot({
         settings: {
@@ -104,6 +110,8 @@ describe('the storage needed for backups', () => {
     const archive = (days: number, sizeMib: number, more: object = {}) => ({
       time: new Date(NOW - days * DAY).toISOString(),
       sizeBytes: sizeMib * MIB,
+      storage: 'nas',
+      volume: `nas:backup/${days}`,
       format: 'vma.zst',
       vmid: 1,
       notes: markOf('20260101-033000-abcd', 'db'),
@@ -115,6 +123,8 @@ describe('the storage needed for backups', () => {
     ]
     expect(await estimate(db)).to.equal('assumed 4 4 120 120 31.8 31.8')
     guestBackups = []
+    expect(await estimate(db)).to.equal('assumed 0 4 50 200 50 53')
+    guestBackups = [archive(1, 30, {volume: 'foreign', notes: 'old'})]
     expect(await estimate(db)).to.equal('assumed 0 4 50 200 50 53')
   })
 

@@ -277,6 +277,7 @@ describe('capturing the files of a service', () => {
       const others = [fileService([old], {name: 'old'}), fileService([films], {name: 'films', backup: false})]
       expect(await leftOut([], others)).to.deep.equal(['disk/films'])
       expect(await leftOut([old])).to.deep.equal(['disk/films'])
+      expect(await leftOut([at('disk/o*'), 'films'])).to.deep.equal(['disk/films'])
 
       for (const name of 'abcdef') {
         fs.mkdirSync(`${films}/${name}`)
@@ -298,8 +299,11 @@ describe('capturing the files of a service', () => {
         problem: 'no disk is mounted there, although /etc/fstab has one',
         remedy: `mount ${disk}`,
       })
-      const excluded = await captureFiles(fileService([source], {exclude: [disk]}), {programs})
-      expect(namesWith('problem', excluded)).to.deep.equal([])
+      for (const pattern of [disk, `${source}/d*`]) {
+        const excluded = await captureFiles(fileService([source], {exclude: [pattern]}), {programs})
+        expect(namesWith('problem', excluded), pattern).to.deep.equal([])
+      }
+
       const below = await captureFiles(fileService([source]), {programs: withTables('', `/dev/sdb1 ${folder} ext4 rw`)})
       expect(componentOf(below, 'source')?.problem).to.contain(`no disk is mounted on ${folder}`)
     })

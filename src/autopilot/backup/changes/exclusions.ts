@@ -3,9 +3,8 @@
 import {prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
-import {expressionOf} from '../../core/programs/exclude-patterns.js'
+import {patternTest} from '../../core/programs/exclude-patterns.js'
 import {isWithin} from '../../core/programs/paths.js'
-import {patternsBelow} from '../../core/programs/tar.js'
 import type {FindingDraft, Hold} from '../../core/state/catalog-records.js'
 import type {InspectionContext} from './context.js'
 import {holdOf, restoreCommand, subjectSince} from './wording.js'
@@ -18,11 +17,8 @@ export function exclusionTest(
   patterns: readonly string[],
   {files, roots}: Pick<InspectionContext, 'files' | 'roots'>,
 ): (path: string) => boolean {
-  const expressions = patternsBelow(roots, patterns).map((pattern) => expressionOf(pattern))
-  return (path) =>
-    expressions.some((expression) => expression.test(path)) &&
-    files?.has(path) === false &&
-    !isWithin(path, METADATA_FOLDER)
+  const matches = patternTest(patterns, roots)
+  return (path) => matches(path) && files?.has(path) === false && !isWithin(path, METADATA_FOLDER)
 }
 
 /** Counts the matching files of an earlier backup. Returns 0 if its file list is unreadable. */

@@ -1,6 +1,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {absolutePatternTest} from '../../core/programs/exclude-patterns.js'
 import {isWithin, outermost, query} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import {canonicalPath} from '../../core/settings/platform.js'
@@ -46,12 +47,12 @@ export function leftOutComponents(
       ...pathsOfNeighbours(service, settings.services),
       ...PROGRAM_FOLDERS,
     ].map((root) => canonicalPath(service, root))
-    const excluded = service.exclude.filter((pattern) => pattern.startsWith('/'))
+    const isExcluded = absolutePatternTest(service.exclude)
     const isOutside = (file: string): boolean =>
       file.startsWith('/') &&
       !isSystemPath(file) &&
       !covered.some((root) => isWithin(canonicalPath(service, file), root)) &&
-      !excluded.some((root) => isWithin(file, root))
+      !isExcluded(file)
     const hasListedPaths = service.paths.length > 0
 
     // Recreating a Compose project can give it new, empty volumes. Find the previously backed-up volumes that were left

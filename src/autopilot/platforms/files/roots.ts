@@ -2,6 +2,7 @@ import path from 'node:path'
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
+import {absolutePatternTest} from '../../core/programs/exclude-patterns.js'
 import {isWithin, query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import {runOnHost} from '../../core/programs/sudo.js'
@@ -59,10 +60,12 @@ export function rootComponents(
   programs: Programs,
 ): ResultAsync<Roots, Failure> {
   return safeTry(async function* () {
+    const isExcluded = absolutePatternTest(exclude)
     const isInner = (file: string): boolean =>
       !paths.includes(file) &&
       paths.some((root) => isWithin(file, root)) &&
-      ![...excludedPaths, ...exclude].some((excluded) => isWithin(file, excluded))
+      !isExcluded(file) &&
+      !excludedPaths.some((excluded) => isWithin(file, excluded))
     const roots = yield* describe(paths, service, programs)
     const realPathOf = (name: string): string => roots.get(name)?.realPath ?? name
     const realPaths = paths.map((root) => realPathOf(root))

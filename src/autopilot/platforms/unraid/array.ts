@@ -4,6 +4,7 @@ import {fail, failAsync, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {RestoreRequest} from '../../core/drivers/restorer.js'
 import type {Source} from '../../core/drivers/source.js'
+import {absolutePatternTest} from '../../core/programs/exclude-patterns.js'
 import {isWithin, outermost, query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import {addressOf} from '../../core/programs/remote-host.js'
@@ -94,11 +95,11 @@ export function withArrayChecks(
     const covered = [...roots, ...others.flatMap(({paths}) => paths)].flatMap((path) =>
       isMerged(path) ? aliasesOf(path, state) : path,
     )
-    const known = [...covered, ...withAliases(state).exclude]
+    const isExcluded = absolutePatternTest(withAliases(state).exclude)
     const candidates = roots
       .filter((root) => isOnShare(root) && !isMerged(root))
       .flatMap((root) => aliasesOf(root, state))
-      .filter((path) => !isMerged(path) && !known.some((folder) => isWithin(path, folder)))
+      .filter((path) => !isMerged(path) && !isExcluded(path) && !covered.some((folder) => isWithin(path, folder)))
     const stray =
       candidates.length === 0 ? okAsync([]) : query(WITH_FILES, ['sh', ...candidates], service.host, programs)
     const inner = destinations.filter((folder) => roots.some((root) => isWithin(folder, sharePath(root))))

@@ -2,6 +2,7 @@ import {posix} from 'node:path'
 /** The folders and volumes of a service, as its backup and its settings name them. */
 import {isWithinAny} from '../../backup/changes/paths.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
+import {absolutePatternTest} from '../../core/programs/exclude-patterns.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -36,8 +37,8 @@ export function storedPaths({backup, service}: ServiceBackup): string[] {
   // A database file that is missing from a surviving folder is damage to that folder.
   const files = components.map(({name}) => name).filter((name) => !isWithinAny(name, folders))
   const mounts = components.flatMap((component) => component.mounts ?? []).map(({path}) => path)
-  const excluded = excludedPaths(service)
-  return dataPaths(service, [...folders, ...files, ...mounts.filter((path) => !isWithinAny(path, excluded))])
+  const isExcluded = absolutePatternTest(service.exclude)
+  return dataPaths(service, [...folders, ...files, ...mounts.filter((path) => !isExcluded(path))])
 }
 
 /** Returns the paths that a service uses, but leaves out of its backups, such as a large library. */

@@ -9,6 +9,7 @@ import {formatSize} from '../../../domain/text/size.js'
 import {freeSpace, receiptsAt, recordedNeed, spaceWarning} from '../../backup/forecast.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {isFolderResponsive} from '../../core/backup-folder.js'
+import {patternTest} from '../../core/programs/exclude-patterns.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {repositoryAddress} from '../../core/settings/location.js'
 import type {
@@ -152,8 +153,10 @@ async function localSources({programs}: Autopilot, services: readonly ServiceSet
 }
 
 function backsUp(source: Source, folder: string): boolean {
-  const contains = (parent: string): boolean => isWithin(realPath(folder), realPath(parent))
-  return contains(source.path) && !source.exclude.some((other) => path.isAbsolute(other) && contains(other))
+  const real = realPath(folder)
+  const root = realPath(source.path)
+  const patterns = source.exclude.map((pattern) => (path.isAbsolute(pattern) ? realPath(pattern) : pattern))
+  return isWithin(real, root) && !patternTest(patterns, [root])(real)
 }
 
 /** Warns if homelab's own secrets would be stored unencrypted, as they are in a backup of the whole home folder. */

@@ -4,10 +4,10 @@ import type {BaseCommand} from '../../../cli/base-command.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {SNAPSHOT_FOLDERS} from '../../backup/changes/paths.js'
 import {quotedPath} from '../../backup/changes/wording.js'
-import {expressionOf} from '../../core/programs/exclude-patterns.js'
+import {patternTest} from '../../core/programs/exclude-patterns.js'
 import {query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
-import {literalPattern, patternsBelow} from '../../core/programs/tar.js'
+import {literalPattern} from '../../core/programs/tar.js'
 import {nameList} from '../../core/settings/notification.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {kindOf} from '../../platforms/service-kinds.js'
@@ -28,8 +28,8 @@ export async function findSnapshotFolders(service: ServiceSettings, programs: Pr
   if (paths.length === 0) return []
 
   const found = await query(FIND, ['sh', ...paths], service.host, programs).unwrapOr([])
-  const excluded = patternsBelow(paths, service.exclude).map((pattern) => expressionOf(pattern))
-  return [...new Set(found)].filter((folder) => !excluded.some((expression) => expression.test(folder))).sort()
+  const isExcluded = patternTest(service.exclude, paths)
+  return [...new Set(found)].filter((folder) => !isExcluded(folder)).sort()
 }
 
 /**

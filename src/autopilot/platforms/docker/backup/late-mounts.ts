@@ -5,6 +5,7 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
 import {prose, type Prose} from '../../../../domain/text/advice.js'
+import {absolutePatternTest} from '../../../core/programs/exclude-patterns.js'
 import {mountOf, parseMountinfo} from '../../../core/programs/mountinfo.js'
 import {isWithin, query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
@@ -44,9 +45,9 @@ interface View {
  */
 export function lateMounts(service: ServiceSettings, programs: Programs): ResultAsync<PathProblem[], Failure> {
   const {exclude, excludedMounts = [], host} = service
-  const excluded = [...excludedMounts, ...exclude.filter((pattern) => pattern.startsWith('/'))]
+  const isExcluded = absolutePatternTest(exclude)
   const isJudged = (path: string): boolean =>
-    !isSystemPath(path) && !excluded.some((folder) => isWithin(path, posix.resolve(folder)))
+    !isSystemPath(path) && !isExcluded(path) && !excludedMounts.some((mount) => isWithin(path, posix.resolve(mount)))
   return safeTry(async function* () {
     const application = yield* await readApplication(service, programs)
     const volumes = yield* await readVolumes(application, programs)

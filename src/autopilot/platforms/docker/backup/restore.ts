@@ -6,6 +6,7 @@ import {shellScript} from '../../../../domain/shell/script.js'
 import {prose, type Prose} from '../../../../domain/text/advice.js'
 import {METADATA_FOLDER, type Metadata} from '../../../core/drivers/metadata.js'
 import {isKept, type PathSelection} from '../../../core/drivers/path-selection.js'
+import {absolutePatternTest} from '../../../core/programs/exclude-patterns.js'
 import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import {isWithin, outermost, query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
@@ -142,7 +143,8 @@ function preview(
     const {record, skipped} = yield* withoutRedirected(current.value, wanted, context)
     const {members, roots, warnings} = yield* survey(context, record, known)
     const stopped = members.filter((container) => isRunning(container)).map(({name}) => name)
-    const unused = wanted.filter((path) => !known.some((root) => isWithin(path, root)) && !isExcluded(path, context))
+    const isExcluded = absolutePatternTest(service.exclude)
+    const unused = wanted.filter((path) => !known.some((root) => isWithin(path, root)) && !isExcluded(path))
     const unsafe = compact(unused.map((path) => skipped.get(path)))
     const others = unused.filter((path) => !skipped.has(path))
     const detached = selection?.keepsContainers ? [] : detachedMounts(current.value, components, used)
@@ -279,10 +281,6 @@ function configuredFolder(compose: string): string {
   return /\.(?:ya?ml|json)$/.test(compose) ? posix.dirname(compose) : compose
 }
 
-function isExcluded(path: string, {service}: Context): boolean {
-  return service.exclude.some((pattern) => pattern.startsWith('/') && isWithin(path, pattern))
-}
-
 /**
  * Plans the restore of a Docker application. Fails with `refused` or `conflict` if the restore would harm the host or
  * another application.
@@ -308,13 +306,12 @@ function survey(
     const neighbors = yield* neighborsOf(others, context)
     const written = [...[...targets.values()].map(({path}) => path), ...record.links.map(({path}) => path)]
     const trusted = written.some((path) => isSensitive(path)) ? yield* trustedPaths(context) : []
-    const exclude = service.exclude.filter((pattern) => pattern.startsWith('/')).map((path) => posix.resolve(path))
     const chosen = yield* chooseRoots(service.name, record, storedPaths, {
       host,
       targets,
       neighbors,
       trusted,
-      exclude,
+      exclude: service.exclude,
       storage: service.platform,
       selection,
     })
@@ -338,7 +335,8 @@ function survey(
       yield* checkNotRedirected({path: unresolved, realPath: path}, service, programs)
     }
 
-    const wanted = own.storedPaths.filter((path) => !isKept(path, selection) && !isExcluded(path, context))
+    const isExcluded = absolutePatternTest(service.exclude)
+    const wanted = own.storedPaths.filter((path) => !isKept(path, selection) && !isExcluded(path))
     const located = [...links].map(([path, target], index) => ({path, location: places[index]!.path, target}))
     return ok({
       ...chosen,

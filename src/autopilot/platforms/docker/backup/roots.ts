@@ -4,6 +4,7 @@ import {fail, type Failure} from '../../../../domain/failure.js'
 import {homelab, prose, type Advice, type Prose} from '../../../../domain/text/advice.js'
 import {isKept, type PathSelection} from '../../../core/drivers/path-selection.js'
 import type {SharedPath} from '../../../core/drivers/restorer.js'
+import {absolutePatternTest} from '../../../core/programs/exclude-patterns.js'
 import {isWithin, outermost} from '../../../core/programs/paths.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
@@ -72,7 +73,7 @@ export interface HostState {
    * is not trusted, because a backup could be forged.
    */
   readonly trusted: readonly string[]
-  /** The absolute paths in the `exclude` setting of the service. */
+  /** The `exclude` setting of the service. */
   readonly exclude: readonly string[]
   readonly storage?: StorageLayout | undefined
   readonly selection?: PathSelection | undefined
@@ -131,8 +132,8 @@ export function chooseRoots(
   const own = ownPaths(record)
   const targetOf = (stored: string): RestoreLocation => state.targets.get(stored)!
   const isOwn = (stored: string): boolean => own.some((path) => isWithin(stored, path))
-  const isExcluded = (stored: string): boolean =>
-    state.exclude.some((pattern) => isWithin(stored, pattern) || isWithin(targetOf(stored).path, pattern))
+  const matchesPattern = absolutePatternTest(state.exclude)
+  const isExcluded = (stored: string): boolean => matchesPattern(stored) || matchesPattern(targetOf(stored).path)
   const folder = record.compose && storedPathOf(record, record.compose.folder)
   const projectFolder = folder && (state.targets.get(folder)?.path ?? folder)
 
@@ -157,7 +158,7 @@ export function chooseRoots(
   // When looking for conflicts with other containers, ignore the folders that this service excludes or keeps. The restore
   // does not write to them.
   const canonical = (path: string): string => state.storage?.canonicalPath(path) ?? path
-  const neighbors = relevantNeighbors(state, [...state.exclude, ...selection.kept])
+  const neighbors = relevantNeighbors(state, selection.kept)
   const skipped = kept.filter((stored) => !isKept(stored, selection))
   const warnings = skipped.map((stored) =>
     isExcluded(stored)
@@ -203,7 +204,7 @@ export function writtenByOthers(
   state: Pick<HostState, 'exclude' | 'neighbors' | 'storage'>,
 ): SharedPath[] {
   const canonical = (path: string): string => state.storage?.canonicalPath(path) ?? path
-  const neighbors = relevantNeighbors(state, state.exclude)
+  const neighbors = relevantNeighbors(state, [])
   const writes: {readonly path: string; readonly name: string}[] = []
   for (const root of roots) {
     const folder = canonical(root)
@@ -221,18 +222,19 @@ export function writtenByOthers(
   })
 }
 
-/** Returns the neighbors with canonical paths, without the platform's overview mounts and those in `untouched`. */
+/** Returns the neighbors with canonical paths, without the platform's overview mounts and excluded or `kept` paths. */
 function relevantNeighbors(
-  {neighbors, storage}: Pick<HostState, 'neighbors' | 'storage'>,
-  untouched: readonly string[],
+  {exclude, neighbors, storage}: Pick<HostState, 'exclude' | 'neighbors' | 'storage'>,
+  kept: readonly string[],
 ): Neighbor[] {
   const canonical = (path: string): string => storage?.canonicalPath(path) ?? path
+  const isExcluded = absolutePatternTest(exclude.map((pattern) => canonical(pattern)))
   return neighbors.map((neighbor) => ({
     ...neighbor,
     paths: neighbor.paths
       .filter(({path}) => storage?.isOverview(path) !== true)
       .map((used) => ({...used, path: canonical(used.path)}))
-      .filter(({path}) => !untouched.some((pattern) => isWithin(path, canonical(pattern)))),
+      .filter(({path}) => !isExcluded(path) && !kept.some((folder) => isWithin(path, canonical(folder)))),
   }))
 }
 

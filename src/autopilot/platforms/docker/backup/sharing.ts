@@ -1,4 +1,3 @@
-import {posix} from 'node:path'
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import type {Programs} from '../../../core/programs/program.js'
@@ -19,7 +18,7 @@ export function readSharing(
   paths: readonly string[],
   programs: Programs,
 ): ResultAsync<Sharing, Failure> {
-  const {host, platform: storage} = service
+  const {exclude, host, platform: storage} = service
   return safeTry(async function* () {
     // A failed update may have left no container.
     const record = yield* currentRecord(service, programs).orElse((failed) =>
@@ -30,7 +29,6 @@ export function readSharing(
       return !isMember(record, container) && !isSetAside
     })
     const neighbors = yield* neighborsOf(others, {host, programs})
-    const exclude = service.exclude.filter((pattern) => pattern.startsWith('/')).map((path) => posix.resolve(path))
     const projectFolder = record.compose && storedPathOf(record, record.compose.folder)
     const mounts = [...record.containers, ...(record.services ?? [])].flatMap((user) => user.mounts)
     return ok({

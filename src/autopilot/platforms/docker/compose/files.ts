@@ -2,6 +2,7 @@ import {posix} from 'node:path'
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {prose} from '../../../../domain/text/advice.js'
+import {absolutePatternTest} from '../../../core/programs/exclude-patterns.js'
 import {isWithin, outermost, query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
@@ -34,12 +35,11 @@ export function applicationPaths(
   onRedirected?: OnRedirected,
 ): ResultAsync<readonly string[], Failure> {
   const {exclude, excludedMounts = []} = service
+  const matchesPattern = absolutePatternTest(exclude)
   return safeTry(async function* () {
     const {containers, host, invocation, project, routes, unreadable} = application
     const isExcluded = (path: string): boolean =>
-      isSystemPath(path) ||
-      excludedMounts.includes(posix.resolve(path)) ||
-      exclude.some((pattern) => pattern.startsWith('/') && isWithin(path, pattern))
+      isSystemPath(path) || excludedMounts.includes(posix.resolve(path)) || matchesPattern(path)
     const existing = yield* await readVolumes(application, programs)
     // Prefer the mounts of existing containers to those in the Compose files, which may have changed or depend on shell
     // variables.

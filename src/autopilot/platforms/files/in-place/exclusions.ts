@@ -2,10 +2,9 @@ import path from 'node:path'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import type {Autopilot} from '../../../core/autopilot.js'
-import {expressionOf} from '../../../core/programs/exclude-patterns.js'
+import {patternTest} from '../../../core/programs/exclude-patterns.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
-import {patternsBelow} from '../../../core/programs/tar.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {backupFolders, excludedFolders, namesOf} from '../backup-folders.js'
 import {findMarkedFolders} from '../marked-folders.js'
@@ -26,11 +25,12 @@ export function excludedBy(
   roots: readonly Pick<Root, 'name' | 'path'>[],
 ): (path: ByteString) => boolean {
   const names = roots.map(({name}) => toText(name))
-  const expressions = [KEYS, ...patternsBelow(names, patterns)].map((pattern) => expressionOf(pattern))
+  const isKey = patternTest([KEYS], [])
+  const matches = patternTest(patterns, names)
   return (file) => {
     const root = roots.find((candidate) => isWithin(file, candidate.path))
     const name = toText(root === undefined ? file : rebase(file, root.path, root.name))
-    return expressions.some((expression) => expression.test(name))
+    return isKey(name) || matches(name)
   }
 }
 

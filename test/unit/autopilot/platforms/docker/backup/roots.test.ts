@@ -68,6 +68,7 @@ describe('the paths that a rollback keeps', () => {
     ['the same Unraid share', {...neighbor('/mnt/user/films/new'), storage}, '/mnt/cache/films/new'],
     ['the folder read-only', neighbor('/data/media', {isReadOnly: true})],
     ['an excluded folder', {...neighbor('/srv/app/cache'), exclude: ['/srv/app/cache']}],
+    ['a folder that a wildcard excludes', {...neighbor('/srv/app/cache'), exclude: ['/srv/*/cache']}],
     ['all projects', neighbor('/srv')],
     ['all volumes', neighbor('/var/lib/docker/volumes')],
     ['all Unraid shares', {...neighbor('/mnt/user'), storage}],
@@ -124,6 +125,17 @@ describe('the paths that a restore of a Docker service replaces', () => {
     }
 
     expect(choose(['/data'], {}, {...neighbor('/data'), exclude: ['/data']})).to.deep.include({kept: ['/data']})
+  })
+
+  it('a mount is kept if an absolute pattern matches it, but not if a name does', () => {
+    const mount = '/mnt/cache/films [4k]'
+    for (const pattern of ['/mnt/cache/films*', '/mnt/c?che', mount]) {
+      expect(choose([mount], {}, {...neighbor(mount), exclude: [pattern]}), pattern).to.deep.include({kept: [mount]})
+    }
+
+    for (const pattern of ['cache', '*', '/mnt/cache/*.tmp']) {
+      expect(choose([mount], {}, {exclude: [pattern]}), pattern).to.deep.include({replaced: [mount]})
+    }
   })
 
   it('readers and stopped containers cause a warning, and a manager of all projects causes none', () => {

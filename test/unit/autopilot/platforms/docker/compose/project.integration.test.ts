@@ -107,6 +107,14 @@ describe('a Compose project', () => {
     expect(expectErr(await paths(programs)).message).to.equal(`${at('link')} not found`)
   })
 
+  it('only an absolute pattern excludes a whole mount, which may then be missing', async () => {
+    const programs = stubs({docker: docker()})
+    const names = [path.basename(folder), 'link', 'volume']
+    expect(expectOk(await paths(programs, names))).to.deep.equal([at('project'), at('media'), at('volume')])
+    fs.rmdirSync(at('media'))
+    expect(expectOk(await paths(programs, [at('li*'), at('vol?me')]))).to.deep.equal([at('project')])
+  })
+
   it('a project includes the anonymous volumes of its containers', async () => {
     const mounts = [{Type: 'volume', Name: '4f1c', Destination: '/var/lib/postgresql'}]
     expect(expectOk(await paths(stubs({docker: docker({}, mounts)})))).to.include(at('anonymous'))

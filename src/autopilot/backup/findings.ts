@@ -6,6 +6,8 @@ import {didYouMean} from '../../domain/text/suggest.js'
 import {zonedTimeFormatter} from '../../domain/time/format.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {isConsequence, isReplaced} from '../core/causes.js'
+import {absolutePatternTest} from '../core/programs/exclude-patterns.js'
+import {isWithin} from '../core/programs/paths.js'
 import {repositoryAddress, withoutLogin} from '../core/settings/location.js'
 import {CLUSTER_EXPORT, isInCluster, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import type {StoredFinding, FindingDraft, FindingCode} from '../core/state/catalog-records.js'
@@ -90,7 +92,10 @@ function isIntended({settings}: Autopilot, {ignore, service}: StoredFinding): bo
 
   const {notBackedUp = [], volatile = []} = settings.services.find(({name}) => name === service) ?? {}
   if (notBackedUp.includes(ignore.subject)) return true
-  return ignore.setting === 'volatile' && volatile.some((folder) => `${ignore.subject}/`.startsWith(`${folder}/`))
+  if (ignore.setting !== 'volatile') return false
+
+  // An entry can also name the mount of a Compose service, such as `redis:/data`.
+  return absolutePatternTest(volatile)(ignore.subject) || volatile.some((entry) => isWithin(ignore.subject, entry))
 }
 
 function isAboutSame(a: StoredFinding, b: StoredFinding): boolean {

@@ -2,7 +2,7 @@
 
 import {posix} from 'node:path'
 import {homelab, prose} from '../../domain/text/advice.js'
-import {literalPattern} from '../core/programs/tar.js'
+import {literalPattern} from '../core/programs/exclude-patterns.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {FindingDraft} from '../core/state/catalog-records.js'
 

@@ -8,6 +8,7 @@ import {adviceFor, canAcknowledge} from '../backup/catalog/findings.js'
 import {pathOfSubject} from '../backup/changes/wording.js'
 import {acknowledge} from '../backup/findings.js'
 import type {Autopilot} from '../core/autopilot.js'
+import {literalPattern} from '../core/programs/exclude-patterns.js'
 import {isWithin} from '../core/programs/paths.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {StoredFinding, IgnoreRule} from '../core/state/catalog-records.js'
@@ -81,7 +82,7 @@ export function planIgnore({catalog, settings}: Autopilot, id: string, chosen?: 
   }
 
   const isVolatile = setting === 'volatile'
-  const entry = isVolatile ? literalPattern(subject) : subject
+  const entry = isVolatile ? volatileEntry(subject) : subject
   const listed = isVolatile ? service.volatile : service.notBackedUp
   const isCovered = (rule: IgnoreRule | undefined) =>
     rule?.setting === setting && (isVolatile ? isWithin(rule.subject, subject) : rule.subject === subject)
@@ -173,6 +174,6 @@ function parentsOf(subject: string): string[] {
 }
 
 /** Escapes wildcards, and the brace of `${NAME}`, which the validation of the config file would reject as a variable. */
-function literalPattern(subject: string): string {
-  return subject.replaceAll(/[*?\\]|(?<=\$)\{/g, String.raw`\$&`)
+function volatileEntry(subject: string): string {
+  return literalPattern(subject).replaceAll(/(?<=\$)\{/g, String.raw`\$&`)
 }

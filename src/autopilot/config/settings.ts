@@ -357,6 +357,14 @@ function databaseOf(raw: RawDatabase, reading: ConfigContext): DeclaredDatabase 
   return {engine, ...defined({path: directory, server, port, user, password, database, image, runAs})}
 }
 
+/**
+ * Strips the trailing slash of a name without wildcards. With the slash, a backup would still try to open an excluded
+ * folder, which fails for folders such as lost+found.
+ */
+function normalizePattern(pattern: string): string {
+  return /[*?[][^/]*\/+$/.test(pattern) ? pattern : pattern.replace(/(.)\/+$/, '$1')
+}
+
 function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: ConfigContext): ServiceSettings {
   const {backup_paths: paths = [], exclude = [], host, name, post, pre, sqlite, type, update} = raw
   const test = raw.restore_testing
@@ -372,12 +380,10 @@ function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Conf
     ...defined({consistency: raw.consistency, databases: raw.databases?.map((entry) => databaseOf(entry, reading))}),
     ...(raw.max_age !== undefined && {maxAgeMs: durationMs(raw.max_age, 0)}),
     ...(backup?.command_timeout !== undefined && {commandMs: durationMs(backup.command_timeout, HOUR_MS)}),
-    // Strip trailing slashes from exclude patterns. With the slash, the backup would still try to open the excluded
-    // folder, which fails for folders such as lost+found.
-    exclude: exclude.map((pattern) => (/[*?[][^/]*\/+$/.test(pattern) ? pattern : pattern.replace(/(.)\/+$/, '$1'))),
+    exclude: exclude.map((pattern) => normalizePattern(pattern)),
     ...defined({
       allowedLinkTargets: raw.allowed_link_targets?.map((target) => normalizePath(target)),
-      volatile: raw.volatile?.map((pattern) => pattern.replace(/(.)\/+$/, '$1')),
+      volatile: raw.volatile?.map((pattern) => normalizePattern(pattern)),
       notBackedUp: raw.not_backed_up?.map((component) => component.replace(/(.)\/+$/, '$1')),
       update: update && updateOf({host, ...update}, plugin, reading),
     }),

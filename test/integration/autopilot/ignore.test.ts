@@ -91,7 +91,7 @@ describe('autopilot ignore', () => {
       configure('    volatile: [inbox]\n')
       if (format === 'JSON') fs.writeFileSync(file(), JSON.stringify(parse(config())))
 
-      for (const subject of ['/srv/a, b]', '/srv/*?\\ ${HOME}\n#\u001B[2J\u009B']) {
+      for (const subject of ['/srv/[a, b]', '/srv/*?\\ ${HOME}\n#\u001B[2J\u009B']) {
         catalog.saveFinding({...NOTICE, ignore: {setting: 'volatile', subject}})
         const {exitCode, stderr, stdout} = await ignore()
         expect(exitCode, stderr).to.equal(0)
@@ -99,7 +99,11 @@ describe('autopilot ignore', () => {
       }
 
       const {services} = format === 'JSON' ? JSON.parse(config()) : parse(config())
-      expect(services[0].volatile).to.deep.equal(['inbox', '/srv/a, b]', '/srv/\\*\\?\\\\ $\\{HOME}\n#\u001B[2J\u009B'])
+      expect(services[0].volatile).to.deep.equal([
+        'inbox',
+        '/srv/\\[a, b]',
+        '/srv/\\*\\?\\\\ $\\{HOME}\n#\u001B\\[2J\u009B',
+      ])
     })
   }
 

@@ -1,4 +1,5 @@
 import {memoize} from '../../../domain/memoize.js'
+import {volatileTest} from '../../core/programs/exclude-patterns.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {FileTable} from './file-table.js'
 
@@ -65,7 +66,7 @@ const SCRATCH_FOLDERS = new Set(['tmp', 'cache', '.cache', 'Trash', 'node_module
 /**
  * Returns a predicate for the paths that are left out when backups are compared: matches of `patterns`, SQLite
  * journals, folders with a `CACHEDIR.TAG`, Git's `objects` folders, and the usual names of scratch and snapshot folders.
- * @param patterns globs for absolute paths, or for names at any depth. A backslash escapes the next character.
+ * @param patterns the `volatile` setting
  * @param roots the source directories. Only the folders below them are judged by name, so a source may be in `/tmp`.
  * @param previous the files of the previous backup. Tags are taken from this list, so that a new tag cannot hide a loss.
  */
@@ -86,18 +87,6 @@ export function skipTest(
 
     return false
   })
-  const expressions = patterns.map((pattern) => globToRegExp(pattern))
-  return (path) =>
-    JOURNAL.test(path) || isInScratchFolder(parentOf(path)) || expressions.some((expression) => expression.test(path))
-}
-
-function globToRegExp(pattern: string): RegExp {
-  const source = pattern.replace(/\/+$/, '').replaceAll(/\\.|\*+|[$()+.?[\\\]^{|}]/g, (token) => {
-    if (token === '?') return '[^/]'
-    if (token.startsWith('*')) return token.length > 1 ? '.*' : '[^/]*'
-
-    const character = token.at(-1)!
-    return /\w/.test(character) ? character : `\\${character}`
-  })
-  return new RegExp(`${pattern.startsWith('/') ? '^' : '/'}${source}(?:/|$)`, 's')
+  const isVolatile = volatileTest(patterns, roots)
+  return (path) => JOURNAL.test(path) || isInScratchFolder(parentOf(path)) || isVolatile(path)
 }

@@ -1,6 +1,5 @@
 import {posix} from 'node:path'
 import {isWithin} from './paths.js'
-import {patternsBelow} from './tar.js'
 
 /**
  * Returns a predicate for the files that `exclude` patterns leave out.
@@ -21,6 +20,36 @@ export function absolutePatternTest(patterns: readonly string[]): (path: string)
   const folders = absolute.map((pattern) => posix.resolve(pattern))
   const matches = patternTest(absolute, [])
   return (path) => matches(path) || folders.some((folder) => isWithin(path, folder))
+}
+
+/**
+ * Returns a predicate for the files that `volatile` patterns match, by the rules of `patternTest`. Brackets also match
+ * themselves, because config files have unescaped entries such as `/srv/[2020] inbox`.
+ */
+export function volatileTest(patterns: readonly string[], roots: readonly string[]): (path: string) => boolean {
+  const escaped = patterns.map((pattern) => pattern.replaceAll(/\\.|\[/gs, (token) => (token === '[' ? '\\[' : token)))
+  return patternTest([...new Set([...patterns, ...escaped])], roots)
+}
+
+/**
+ * Rewrites exclude patterns for tar and restic so that they match only inside the backed-up folders. For example,
+ * `cache` must not exclude everything in a backup of /mnt/cache/app. Also adds `*` after a trailing slash.
+ */
+export function patternsBelow(paths: readonly string[], patterns: readonly string[]): string[] {
+  return patterns.flatMap((given) => {
+    const name = given.replace(/(.)\/+$/, '$1')
+    const pattern = name === given ? name : `${name}/*`
+    // In an archive, every path starts with the folder `.`, which a pattern such as `[._]*` would match too.
+    const isAbove = !pattern.startsWith('/') && paths.some((path) => expressionOf(name).test(`/.${path}`))
+    return isAbove
+      ? paths.flatMap((path) => ['', '**/'].map((deep) => posix.join(literalPattern(path), '/') + deep + pattern))
+      : pattern
+  })
+}
+
+/** Returns a pattern that matches only this path, for tar and restic. */
+export function literalPattern(path: string): string {
+  return path.replaceAll(/[\\*?[]/g, String.raw`\$&`)
 }
 
 /**

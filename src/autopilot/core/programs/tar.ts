@@ -1,4 +1,5 @@
 import {createHash, type Hash} from 'node:crypto'
+import {literalPattern, patternsBelow} from './exclude-patterns.js'
 import {hashHole} from './holes.js'
 import type {Program} from './program.js'
 import {drain, type Chunks} from './streams.js'
@@ -134,29 +135,6 @@ export function unpackingProgram(target: string, host: Program['host']): Program
       `--directory=${target}`,
     ],
   }
-}
-
-/**
- * Rewrites exclude patterns for tar and restic so that they match only inside the backed-up folders. For example,
- * `cache` must not exclude everything in a backup of /mnt/cache/app. Also adds `*` after a trailing slash.
- */
-export function patternsBelow(paths: readonly string[], patterns: readonly string[]): string[] {
-  return patterns.flatMap((given) => {
-    const name = given.replace(/(.)\/+$/, '$1')
-    const pattern = name === given ? name : `${name}/*`
-    const text = name
-      .replaceAll(/[$()+.^{|}\\]/g, '\\$&')
-      .replaceAll(/\*+|\[.+?\]|[?[\]]/g, (found) => (found[0] === '*' ? '[^/]*' : '[^/]'))
-    const isAbove = !pattern.startsWith('/') && paths.some((path) => new RegExp(`/${text}(?:/|$)`).test(path))
-    return isAbove
-      ? paths.flatMap((path) => ['', '**/'].map((deep) => `${literalPattern(path)}/${deep}${pattern}`))
-      : pattern
-  })
-}
-
-/** Returns a pattern that matches only this path, for tar and restic. */
-export function literalPattern(path: string): string {
-  return path.replaceAll(/[\\*?[]/g, String.raw`\$&`)
 }
 
 /**

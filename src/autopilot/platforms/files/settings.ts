@@ -69,7 +69,7 @@ export const fileSettings = {
   ),
   volatile: optional(
     z.array(text),
-    'Folders whose contents routinely come and go, as name patterns such as `inbox`, as absolute paths, or as a Compose service and mount point such as `redis:/data`. The autopilot backs up these folders, but does not report files that disappear from them.',
+    'Folders whose contents routinely come and go, as name patterns such as `inbox`, as absolute paths, or as a Compose service and mount point such as `redis:/data`. Patterns follow the rules of `exclude`. The autopilot backs up these folders, but does not report files that disappear from them.',
   ),
 }
 

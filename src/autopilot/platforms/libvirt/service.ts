@@ -39,7 +39,8 @@ export const libvirt: ServiceKind = {
   read: ({backup_paths: folders, domain, name}) => ({
     domain: String(domain ?? name),
     paths: [],
-    volatile: [UPDATE_OVERLAYS],
+    // Each disk is a source of its own, and a name pattern would match only below a source.
+    volatile: [`/**/${UPDATE_OVERLAYS}`],
     ...(Array.isArray(folders) && {restorePaths: folders.map((folder) => posix.resolve(String(folder)))}),
   }),
   missing: (settings) => missingUpdateHost(settings, 'VM'),

@@ -6,6 +6,7 @@ import {fail, type Failure} from '../../../../domain/failure.js'
 import {ignoreFailure, warnOnFailure} from '../../../../domain/minor-failure.js'
 import {withCleanup, type ListedFile, type Payload} from '../../../core/drivers/payload.js'
 import {isMedia, MEDIA_PATTERNS} from '../../../core/media.js'
+import {volatileTest} from '../../../core/programs/exclude-patterns.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
@@ -15,7 +16,6 @@ import {interruptionOf, whileInterrupted, type Interruption, type StopRecord} fr
 import {Shell} from '../../databases/shell.js'
 import {NEW_STAGE} from '../databases.js'
 import {fileSet, stateOf, type FileSetSelection} from '../file-set/file-set.js'
-import {excludedBy} from '../in-place/exclusions.js'
 import {changedPaths, movedFolders, RECENT_BYTES, recentPaths, type Listing} from './changes.js'
 import {copyFiles, payloadAt, type Instant} from './copy.js'
 
@@ -106,9 +106,8 @@ class ConsistentReader {
   constructor(private readonly files: BusyFiles) {
     const {programs, selection, service} = files
     this.host = new Shell(programs, service.host, undefined)
-    const roots = selection.paths.map((root) => ({name: toBytes(root), path: toBytes(root)}))
-    const isVolatile = excludedBy([CLUSTER_FILES, ...(service.volatile ?? [])], roots)
-    this.isWatched = (path) => !isMedia(path) && !isVolatile(path)
+    const isVolatile = volatileTest([CLUSTER_FILES, ...(service.volatile ?? [])], selection.paths)
+    this.isWatched = (path) => !isMedia(path) && !isVolatile(toText(path))
   }
 
   async *read<T>(use: (payload: Payload) => ResultAsync<T, Failure>): Steps<ConsistentRead<T>> {

@@ -413,6 +413,25 @@ for (const hasChecksums of [true, false]) {
       expect(messages(service)).to.deep.equal(['/srv/ab lost 20 of 20 files, such as img0.jpg'])
     })
 
+    for (const [pattern, folder] of [
+      ['cache', 'cache'],
+      ['**/cache', 'deep/cache'],
+      ['mnt/**/app', 'mnt/x/app'],
+      ['spool.[0-9]', 'spool.1'],
+      ['/mnt/cache/app/**/thumbs', 'thumbs'],
+      ['/mnt/cache/app/[2020] inbox', '[2020] inbox'],
+      [String.raw`/mnt/cache/app/\[2020] inbox`, '[2020] inbox'],
+      ['[new]*', '[new] films'],
+    ] as const) {
+      it(`the volatile pattern ${pattern} hides the loss of ${folder}, and no other below /mnt/cache`, () => {
+        const root = '/mnt/cache/app'
+        const service = new InspectedService({hasChecksums, paths: [root], volatile: [pattern]})
+        service.nights(1, () => [folder, 'photos', 'kept'].forEach((name) => service.fill(`${root}/${name}`, 20)))
+        service.nights(1, () => service.remove(service.below(root).filter((path) => !path.includes('/kept'))))
+        expect(messages(service)).to.deep.equal([`${root}/photos lost 20 of 20 files, such as img0.jpg`])
+      })
+    }
+
     it('volatile paths, name patterns and tagged caches are ignored, but a tag that arrives with the loss is not', () => {
       const service = new InspectedService({hasChecksums, volatile: ['/srv/spool', 'tmp-*']})
       for (const directory of ['spool', 'deep/tmp-1', 'thumbs/small', 'photos']) service.fill(`/srv/${directory}`, 20)

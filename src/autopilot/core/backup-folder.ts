@@ -1,9 +1,8 @@
 import {spawn} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
-import {trimmedLines} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
-import {isWithin} from './programs/paths.js'
+import {mountOf, parseMounts} from './programs/mountinfo.js'
 import {mountedShare, shareMount} from './settings/location.js'
 
 /** The folder that is suggested on a disk, so that the backups stay apart from the disk's other files. */
@@ -16,8 +15,8 @@ export const DISK_FOLDER = 'homelab-backups'
  * @param mounts the contents of /proc/mounts, which has the same format
  */
 export function unmounted(folder: string, fstab: string, mounts: string): string | undefined {
-  const mounted = new Set(mountsIn(mounts).map(({point}) => point))
-  return mountsIn(fstab)
+  const mounted = new Set(parseMounts(mounts).map(({point}) => point))
+  return parseMounts(fstab)
     .map(({point}) => point)
     .find((point) => point.startsWith('/') && !path.relative(point, folder).startsWith('..') && !mounted.has(point))
 }
@@ -27,8 +26,8 @@ export function unmounted(folder: string, fstab: string, mounts: string): string
  * @param mounts the contents of /proc/mounts
  */
 export function missingDisks(fstab: string, mounts: string): string[] {
-  const mounted = new Set(mountsIn(mounts).map(({point}) => point))
-  return mountsIn(fstab)
+  const mounted = new Set(parseMounts(mounts).map(({point}) => point))
+  return parseMounts(fstab)
     .filter(
       ({options, point}) => point.startsWith('/') && !mounted.has(point) && !options.split(',').includes('noauto'),
     )
@@ -43,14 +42,14 @@ const DISK_TYPES = /^(?:9p|virtiofs|zfs|fuse\.(?!lxcfs|gvfsd|portal).+)$/
 
 /** Returns the mount points of disks and network shares, excluding virtual filesystems such as /proc. */
 export function mountedDisks(mounts: string): string[] {
-  return mountsIn(mounts)
+  return parseMounts(mounts)
     .filter(({source, type}) => /[/:]/.test(source) || DISK_TYPES.test(type))
     .map(({point}) => point)
 }
 
 /** Returns the mount points at which the kernel mounts a disk or share on first use. */
 export function automountPoints(mounts: string): string[] {
-  return mountsIn(mounts)
+  return parseMounts(mounts)
     .filter(({type}) => type === 'autofs')
     .map(({point}) => point)
 }
@@ -63,24 +62,8 @@ const GUEST_VOLUME = /\b(?:subvol|vm)-+\d+-+disk-|^\/dev\/(?:loop|rbd)/
  * @param mounts the contents of /proc/mounts
  */
 export function isOnGuestVolume(folder: string, mounts: string): boolean {
-  const mount = mountsIn(mounts).findLast(({point}) => isWithin(folder, point))
+  const mount = mountOf(folder, parseMounts(mounts))
   return mount !== undefined && GUEST_VOLUME.test(mount.source)
-}
-
-interface Mount {
-  readonly source: string
-  readonly point: string
-  readonly type: string
-  readonly options: string
-}
-
-function mountsIn(table: string): Mount[] {
-  const plain = (text: string): string =>
-    text.replaceAll(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(parseInt(octal, 8)))
-  return trimmedLines(table)
-    .filter((line) => !line.startsWith('#'))
-    .map((line) => line.split(/\s+/))
-    .map(([source = '', point = '', type = '', options = '']) => ({source, point: plain(point), type, options}))
 }
 
 const TIMEOUT_MS = 5000
@@ -168,21 +151,25 @@ export function isPrivate(folder: string): boolean {
   return isOurs && (mode & 0o022) === 0 && !SHARED.has(fs.statfsSync(folder).type >>> 0)
 }
 
-/** Returns the network share that a folder is on now, such as `nas.lan:/backups`. Never accesses the folder itself. */
+/** Returns the network share that a folder is on, such as `nas.lan:/backups`. Never accesses the folder itself. */
 export function shareOf(folder: string): string | undefined {
-  return mountedShare(folder, mountTable())
+  return mountedShare(folder, mountTable(), readTable('/etc/fstab'))
 }
 
 /** Returns the address of a folder on a network share, such as `nas.lan:/backups/homelab`. Never accesses the folder itself. */
 export function pathInShare(folder: string): string | undefined {
-  const mount = shareMount(folder, mountTable())
+  const mount = shareMount(folder, mountTable(), readTable('/etc/fstab'))
   return mount && `${mount.source}/${path.relative(mount.point, folder)}`
 }
 
 /** Returns the contents of /proc/mounts; empty on systems without it. */
 export function mountTable(): string {
+  return readTable('/proc/self/mounts')
+}
+
+function readTable(file: string): string {
   try {
-    return fs.readFileSync('/proc/self/mounts', 'utf8')
+    return fs.readFileSync(file, 'utf8')
   } catch {
     return ''
   }

@@ -1,8 +1,17 @@
-/** Reads /proc/PID/mountinfo, which unlike /proc/mounts tells the source of a bind mount. See proc(5). */
+/** Parses mount tables. See proc(5) and fstab(5). */
 
 import {posix} from 'node:path'
 import {isWithin} from './paths.js'
 
+/** An entry of /proc/mounts or /etc/fstab. */
+export interface Mount {
+  readonly source: string
+  readonly point: string
+  readonly type: string
+  readonly options: string
+}
+
+/** An entry of /proc/PID/mountinfo, which unlike /proc/mounts tells the source of a bind mount. */
 export interface MountInfo {
   /** The filesystem's device number, as `MAJOR:MINOR`. */
   readonly device: string
@@ -14,8 +23,23 @@ export interface MountInfo {
 }
 
 /** Decodes a field of a mount table, in which a space is `\040`. */
-export function unescapeOctal(field: string): string {
+function unescapeOctal(field: string): string {
   return field.replaceAll(/\\([0-7]{3})/g, (_match, octal: string) => String.fromCodePoint(Number.parseInt(octal, 8)))
+}
+
+/** Parses /proc/mounts or /etc/fstab, as text or as a byte string. */
+export function parseMounts(table: string): Mount[] {
+  const mounts: Mount[] = []
+  for (const line of table.split('\n')) {
+    // `\s` would also match the byte 0xA0, which is part of many UTF-8 characters.
+    const fields = line.match(/[^\t\r ]+/g) ?? []
+    const [source = '', point = '', type = '', options = ''] = fields.map((field) => unescapeOctal(field))
+    if (point === '' || source.startsWith('#')) continue
+
+    mounts.push({source, point: point.replace(/(.)\/+$/, '$1'), type, options})
+  }
+
+  return mounts
 }
 
 export function parseMountinfo(table: string): MountInfo[] {
@@ -30,7 +54,7 @@ export function parseMountinfo(table: string): MountInfo[] {
 }
 
 /** Returns the mount that holds a real path. Of several at one point, the last one covers the others. */
-export function mountOf(path: string, mounts: readonly MountInfo[]): MountInfo | undefined {
+export function mountOf<T extends Pick<Mount, 'point'>>(path: string, mounts: readonly T[]): T | undefined {
   const around = mounts.filter(({point}) => isWithin(path, point))
   return around.toSorted((a, b) => a.point.length - b.point.length).at(-1)
 }

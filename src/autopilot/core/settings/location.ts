@@ -1,6 +1,7 @@
 import path from 'node:path'
 import {parseSshAddress, sftpServer} from '../../../domain/shell/ssh-address.js'
 import {isLinkLocal, isLoopback, isUniqueLocal, parseCidr, parseIp, contains} from '../../../domain/text/ip-address.js'
+import {mountOf, parseMounts, type Mount} from '../programs/mountinfo.js'
 import {isPublic} from './health-check.js'
 import type {BackupSettings, ServiceSettings} from './settings.js'
 
@@ -63,27 +64,25 @@ export function repositoryHost(repository: string): string | undefined {
   return url === undefined ? sftpServer(repository)?.host : shareServer(url)
 }
 
+const SHARE_TYPES = /^(?:nfs4?|cifs|smb3|(?:fuse\.)?sshfs)$/
+
 /**
  * Returns the network share that holds a folder, such as `nas.lan:/backups`, or undefined if the folder is on a local
  * disk.
  * @param mounts the contents of /proc/self/mounts
+ * @param fstab the contents of /etc/fstab
  */
-export function mountedShare(folder: string, mounts: string): string | undefined {
-  return shareMount(folder, mounts)?.source
+export function mountedShare(folder: string, mounts: string, fstab = ''): string | undefined {
+  return shareMount(folder, mounts, fstab)?.source
 }
 
 /** Returns the network share that holds a folder, together with its mount point. */
-export function shareMount(
-  folder: string,
-  mounts: string,
-): {readonly source: string; readonly point: string} | undefined {
-  const found = mounts
-    .split('\n')
-    .map((line) => line.split(' ').map((text) => text.replaceAll(String.raw`\040`, ' ')))
-    .filter(([, point = '']) => folder === point || folder.startsWith(point === '/' ? '/' : `${point}/`))
-    .sort((a, b) => (b[1]?.length ?? 0) - (a[1]?.length ?? 0))
-  const [source = '', point = '', type = ''] = found[0] ?? []
-  return /^(?:nfs4?|cifs|smb3|fuse\.sshfs)$/.test(type) ? {source, point} : undefined
+export function shareMount(folder: string, mounts: string, fstab: string): Mount | undefined {
+  const current = mountOf(folder, parseMounts(mounts))
+  // An idle automount does not name its source, and triggering it would hang if the server is down.
+  const isIdle = current?.type === 'autofs'
+  const mount = isIdle ? parseMounts(fstab).findLast(({point}) => point === current.point) : current
+  return mount !== undefined && SHARE_TYPES.test(mount.type) ? mount : undefined
 }
 
 /** Returns the server of a network share, or of a URL without its scheme. */

@@ -9,6 +9,7 @@ import {quotedPath} from '../../backup/changes/wording.js'
 import {knownBackups} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {RestoreRequest} from '../../core/drivers/restorer.js'
+import {mountOf, parseMounts} from '../../core/programs/mountinfo.js'
 import {isWithin, overlaps, query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
@@ -16,8 +17,6 @@ import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {primaryTarget} from '../../core/settings/target.js'
 import type {Context} from './in-place/steps.js'
-import {mountPointsIn} from './in-place/survey.js'
-import {innermost} from './in-place/tree.js'
 
 /** Prints the real paths, and then the mount table. Entering each path first triggers an automount. */
 const LOCATE = `for path; do (cd -- "$path"); printf '%s\\0' "$(readlink -m -- "$path")"; done 2>/dev/null
@@ -36,10 +35,10 @@ export function locateMounts(
   programs: Programs,
 ): ResultAsync<ReadonlyMap<string, Location>, Failure> {
   return query(LOCATE, ['sh', ...paths], host, programs).map((records) => {
-    const mountPoints = new Set(mountPointsIn(records.at(-1) ?? '').filter((path) => path !== '/'))
+    const mounts = parseMounts(records.at(-1) ?? '').filter(({point}) => point !== '/')
     const entries = paths.map((path, index): [string, Location] => {
       const realPath = records[index] || path
-      return [path, {realPath, mountPoint: innermost(realPath, mountPoints)}]
+      return [path, {realPath, mountPoint: mountOf(realPath, mounts)?.point}]
     })
     return new Map(entries)
   })

@@ -1,5 +1,13 @@
+import fs from 'node:fs'
 import {expect} from 'chai'
-import {mountedDisks, unmounted} from '../../../../src/autopilot/core/backup-folder.js'
+import sinon from 'sinon'
+import {
+  isOnGuestVolume,
+  mountedDisks,
+  pathInShare,
+  shareOf,
+  unmounted,
+} from '../../../../src/autopilot/core/backup-folder.js'
 
 const FSTAB = String.raw`
 # <file system> <mount point> <type> <options> <dump> <pass>
@@ -34,4 +42,40 @@ it('disks and shares are distinguished from virtual file systems', () => {
   expect(mountedDisks(`${kernel}${joined}${MOUNTS}tank /tank zfs rw 0 0\n${shares}`)).to.deep.equal([
     ...['/srv/films', '/', '/mnt/usb', '/tank', '/srv/my films'],
   ])
+})
+
+describe('the mount that holds a folder', () => {
+  const AUTOMOUNT = 'systemd-1 /mnt/nas autofs rw 0 0\n'
+  afterEach(() => sinon.restore())
+
+  function withTables(mounts: string, fstab = ''): void {
+    const read = sinon.stub(fs, 'readFileSync').callThrough()
+    read.withArgs('/proc/self/mounts').returns(MOUNTS + mounts)
+    read.withArgs('/etc/fstab').returns(fstab)
+  }
+
+  it('an automounted share is a share', () => {
+    withTables(`${AUTOMOUNT}nas.lan:/backups /mnt/nas nfs4 rw 0 0`)
+    expect(pathInShare('/mnt/nas/homelab')).to.equal('nas.lan:/backups/homelab')
+  })
+
+  it('an idle automount is the share or disk that /etc/fstab lists', () => {
+    const fstab = '//nas/backups\t/mnt/nas/  cifs x-systemd.automount\n/dev/sdd1 /mnt/disk ext4 x-systemd.automount'
+    withTables(`${AUTOMOUNT}systemd-1 /mnt/disk autofs rw 0 0`, fstab)
+    expect([shareOf('/mnt/nas/homelab'), shareOf('/mnt/disk/homelab')]).to.deep.equal(['//nas/backups', undefined])
+  })
+
+  it('a disk that is mounted over a share is no share', () => {
+    withTables('nas:/backups /mnt/nas nfs4 rw 0 0\n/dev/sdd1 /mnt/nas ext4 rw 0 0', 'nas:/backups /mnt/nas nfs rw')
+    expect(shareOf('/mnt/nas/homelab')).to.equal(undefined)
+  })
+
+  it('a bind mount is no volume of a container, also if the table lists the root disk after it', () => {
+    const mounts = '/dev/sdb1 /mnt/usb ext4 rw\nrpool/subvol-100-disk-0 / zfs rw'
+    expect(isOnGuestVolume('/mnt/usb/backups', mounts)).to.equal(false)
+  })
+
+  it('a mount point may contain a no-break space, which is also the last byte of "à"', () => {
+    expect(mountedDisks('/dev/sdb1 /mnt/a\u00A0b ext4 rw 0 0')).to.deep.equal(['/mnt/a\u00A0b'])
+  })
 })

@@ -1,12 +1,11 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-import {compact} from '../../../../domain/compact.js'
 import {dictionary} from '../../../../domain/dictionary.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import {literalPattern} from '../../../core/programs/exclude-patterns.js'
 import {pacedCollection} from '../../../core/programs/garbage.js'
-import {unescapeOctal} from '../../../core/programs/mountinfo.js'
+import {parseMounts} from '../../../core/programs/mountinfo.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {excludedBy} from './exclusions.js'
@@ -131,7 +130,8 @@ export function survey(
 ): ResultAsync<Survey, Failure> {
   return safeTry(async function* () {
     const [user, mounts = ''] = yield* queryScript(site, `list the files of ${site.service}`, [DESCRIBE_HOST])
-    const boundaries = new Set(mountPointsIn(mounts))
+    // A comparison of device numbers can miss bind mounts.
+    const boundaries = new Set(parseMounts(mounts).map(({point}) => point))
     const roots = new Set(site.roots.map(({path}) => path))
     const dataDirectories = new Set(site.dataDirectories)
     const isExcluded = excludedBy(site.exclude, site.roots)
@@ -235,12 +235,4 @@ function topmost(paths: readonly ByteString[]): ByteString[] {
   const found: ByteString[] = []
   for (const path of paths) if (found.length === 0 || !isWithin(path, found.at(-1)!)) found.push(path)
   return found
-}
-
-/**
- * Returns the mount points in a mount table. The table is needed to find bind mounts, which a comparison of device
- * numbers can miss.
- */
-export function mountPointsIn(table: string): ByteString[] {
-  return compact(table.split('\n').map((line) => line.split(' ')[1])).map((field) => unescapeOctal(field))
 }

@@ -1,12 +1,13 @@
 import fs from 'node:fs'
 import path from 'node:path'
+import {freeBytes} from '../../config/process/disk-space.js'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {formatSize} from '../../domain/text/size.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {isFolderResponsive, freeBytes} from '../core/backup-folder.js'
+import {isFolderResponsive} from '../core/backup-folder.js'
 import type {DestinationSettings, ServiceSettings} from '../core/settings/settings.js'
 import {
   copyTargets,

@@ -1,6 +1,7 @@
 import {spawn} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
+import {diskSpace} from '../../config/process/disk-space.js'
 import {formatSize} from '../../domain/text/size.js'
 import {mountOf, parseMounts} from './programs/mountinfo.js'
 import {mountedShare, shareMount} from './settings/location.js'
@@ -89,16 +90,6 @@ export async function isFolderResponsive(folder: string, timeoutMs = TIMEOUT_MS)
   })
 }
 
-/** Returns the free space of a folder in bytes; undefined if the folder does not exist, or its filesystem reports no size. */
-export function freeBytes(root: string): number | undefined {
-  try {
-    const {bavail, blocks, bsize} = fs.statfsSync(root)
-    return blocks === 0 ? undefined : bavail * bsize
-  } catch {
-    return undefined
-  }
-}
-
 /**
  * Safety factor for the free space check. The check assumes that the next backups are larger than the last ones by this
  * factor.
@@ -114,14 +105,13 @@ const MIN_FREE_SHARE = 0.05
  */
 export function lowSpaceProblem(root: string, newest: readonly string[]): string | undefined {
   try {
-    const {bavail, blocks, bsize} = fs.statfsSync(root)
-    const free = bavail * bsize
+    const {freeBytes: free, totalBytes} = diskSpace(root)
     const needed = newest.reduce((sum, file) => sum + sizeOf(file), 0)
     if (free < needed * GROWTH) {
       return `almost full: ${formatSize(free)} are free, and the last backups needed ${formatSize(needed)}`
     }
 
-    return free < blocks * bsize * MIN_FREE_SHARE ? `almost full: only ${formatSize(free)} are free` : undefined
+    return free < totalBytes * MIN_FREE_SHARE ? `almost full: only ${formatSize(free)} are free` : undefined
   } catch {
     // If the backup folder is missing, skip the free space check. The next backup will report the missing folder.
     return undefined

@@ -3,6 +3,7 @@
 import {randomUUID} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
+import {diskSpace} from '../../config/process/disk-space.js'
 import {compact} from '../../domain/compact.js'
 import {formatSize} from '../../domain/text/size.js'
 import type {Autopilot} from './autopilot.js'
@@ -46,6 +47,7 @@ interface WorkNeed {
 /** An existing folder, in which the caller creates a private one of its own. */
 export interface WorkFolder {
   readonly folder: string
+  /** Infinite if the filesystem reports no size. */
   readonly freeBytes: number
   /** Infinite on a filesystem without a limit, such as Btrfs. */
   readonly freeInodes: number
@@ -136,9 +138,9 @@ function unusable(folder: string, error: unknown): string {
 }
 
 function measure(folder: string, {bytes, inodes, mirror}: WorkNeed): WorkFolder {
-  const {bavail, bsize, ffree, files} = fs.statfsSync(folder)
+  const {freeBytes, freeInodes} = diskSpace(folder)
   const reusedInodes = mirror?.current?.folder === folder ? mirror.current.inodes : 0
-  const free = {folder, freeBytes: bavail * bsize, freeInodes: files > 0 ? ffree + reusedInodes : Infinity}
+  const free = {folder, freeBytes, freeInodes: freeInodes + reusedInodes}
 
   if (!hasInodes(free, inodes)) {
     return {...free, shortage: `${folder} has ${free.freeInodes} free inodes, too few for ${inodes} files`}

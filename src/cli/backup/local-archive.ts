@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, Result, ResultAsync} from 'neverthrow'
+import {freeBytes} from '../../config/process/disk-space.js'
 import {renameWhenClosed, replaceFile} from '../../config/replace-file.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
@@ -114,11 +115,8 @@ function openPartial(partial: string): number {
   return descriptor
 }
 
-/** The folder may not exist yet. Some network file systems report no size at all. */
+/** The folder may not exist yet. */
 function freeBytesAt(folder: string): number | undefined {
   const parent = path.dirname(folder)
-  if (!fs.existsSync(folder) && parent !== folder) return freeBytesAt(parent)
-  return Result.fromThrowable(() => fs.statfsSync(folder))()
-    .map(({bavail, blocks, bsize}) => (blocks === 0 ? undefined : bavail * bsize))
-    .unwrapOr(undefined)
+  return fs.existsSync(folder) || parent === folder ? freeBytes(folder) : freeBytesAt(parent)
 }

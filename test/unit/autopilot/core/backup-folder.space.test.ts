@@ -33,6 +33,12 @@ describe('free space in a backup folder', () => {
     expect(lowSpaceProblem(folder.path, newest)).to.contain('almost full')
   })
 
+  it('a share that reports no size is not almost full', () => {
+    folder.write('a/1.tar.zst', 'x')
+    sinon.stub(fs, 'statfsSync').returns({bavail: 0, blocks: 0, bsize: 4096} as fs.StatsFs)
+    expect(lowSpaceProblem(folder.path, [`${folder.path}/a/1`])).to.equal(undefined)
+  })
+
   it('a backup folder needs 5% of its disk to be free', () => {
     withFree(500)
     expect(lowSpaceProblem(folder.path, [])).to.equal(undefined)

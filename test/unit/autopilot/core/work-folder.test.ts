@@ -92,6 +92,12 @@ describe('the work folder', () => {
     expect(['/srv', '/mnt/usb/backups'].map((folder) => isOnGuestVolume(folder, mounts))).to.deep.equal([true, false])
   })
 
+  it('a filesystem that reports no size has no shortage', async () => {
+    sinon.restore()
+    sinon.stub(fs, 'statfsSync').returns({bavail: 0, blocks: 0, bsize: 4096, ffree: 0, files: 0} as fs.StatsFs)
+    expect((await chooseWorkFolder(autopilotWith(), LARGE)).shortage).to.equal(undefined)
+  })
+
   it('backup.work_folder is preferred, unless other users can write to it', async () => {
     const autopilot = autopilotWith({...ENCRYPTED, workFolder: at('other')})
     expect(await chooseWorkFolder(autopilot, SMALL)).to.include({folder: at('other/.homelab-work')})

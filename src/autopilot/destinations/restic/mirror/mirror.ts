@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {pipeline} from 'node:stream/promises'
 import {okAsync, ResultAsync} from 'neverthrow'
+import {diskSpace, type DiskSpace} from '../../../../config/process/disk-space.js'
 import {failure, type Failure} from '../../../../domain/failure.js'
 import {ignoreFailure} from '../../../../domain/minor-failure.js'
 import type {FileSet} from '../../../core/drivers/payload.js'
@@ -141,11 +142,8 @@ export class Mirror {
     }).unwrapOr(0)
   }
 
-  freeSpace(): ResultAsync<{readonly bytes: number; readonly inodes: number}, Failure> {
-    return this.#try(() => {
-      const {bavail, bsize, ffree, files} = fs.statfsSync(this.folder)
-      return {bytes: bavail * bsize, inodes: files > 0 ? ffree : Infinity}
-    })
+  freeSpace(): ResultAsync<DiskSpace, Failure> {
+    return this.#try(() => diskSpace(this.folder))
   }
 
   /** Returns the files in `listing` that are new or have changed since the previous backup. */

@@ -147,9 +147,9 @@ function transfer(context: Transfer, first: SnapshotRecord | undefined): ResultA
     let done = 0
     for (let parent = first, batches = 1; ; batches++) {
       const free = yield* mirror.freeSpace()
-      const maxBytes = free.bytes * SHARE_OF_FREE_BYTES
+      const maxBytes = free.freeBytes * SHARE_OF_FREE_BYTES
       const targetBytes = Math.min(maxBytes * SHARE_OF_LIMIT, limitBytes)
-      const maxFiles = Math.min(free.inodes * SHARE_OF_FREE_INODES, MAX_BATCH_FILES)
+      const maxFiles = Math.min(free.freeInodes * SHARE_OF_FREE_INODES, MAX_BATCH_FILES)
       const batch = yield* nextBatch(changed.from(done), {maxBytes, maxFiles, targetBytes}, context)
       done += batch.length
       const isLast = done === changed.length && (batch.length === 0 || !endsEmpty)

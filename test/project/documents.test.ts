@@ -32,6 +32,24 @@ describe('documents', () => {
     expect(missing.map(described)).to.deep.equal([])
   })
 
+  it('the table of shared rules names only functions that their files export', async () => {
+    const page = readFileSync(path.join(ROOT, 'ARCHITECTURE.md'), 'utf8')
+    const table = page.slice(page.indexOf('## Shared rules'), page.indexOf('## Rules to know'))
+    const rows = table.split('\n').filter((line) => line.startsWith('| '))
+    const codeIn = (cell = '') => [...cell.matchAll(/`([^`]+)`/g)].map(([, text]) => text!)
+    expect(rows.length).to.be.above(2)
+
+    for (const row of rows.slice(2)) {
+      const [, , functions, file] = row.split('|')
+      const exported = await import(path.join(ROOT, 'src', codeIn(file)[0]!))
+      expect(codeIn(functions), row).not.to.deep.equal([])
+      for (const name of codeIn(functions)) {
+        const [owner = '', method] = name.split('.')
+        expect(method === undefined ? exported[owner] : exported[owner]?.prototype[method], name).to.be.a('function')
+      }
+    }
+  })
+
   it('the table of features names only code and tests that exist', () => {
     const page = readFileSync(path.join(ROOT, 'docs/concepts/what-was-tested.md'), 'utf8')
     const table = page.slice(page.indexOf('## Features'))

@@ -18,8 +18,11 @@ const KEPT_COPIES = 10
 /** Returns the approved version of a config file, its `services.d` and its `plugins.d`. Undefined if it was never approved. */
 export function approvedProject(file: string, environment: AppEnvironment): ApprovedProject | undefined {
   const digest = approvedDigest(file, environment)
-  if (digest === undefined) return undefined
+  return digest === undefined ? undefined : approvedVersion(file, digest, environment)
+}
 
+/** Returns the version of a project that was approved with this digest, also if a newer one was approved since. */
+export function approvedVersion(file: string, digest: string, environment: AppEnvironment): ApprovedProject {
   const project = createHash('sha256').update(file).digest('hex').slice(0, 16)
   const copy = path.join(stateFolder(environment), 'approved', project, digest, path.basename(file))
   return {digest, isCurrent: hasDigest(file, digest), locate: () => locate(file, copy, digest)}

@@ -35,7 +35,7 @@ import {
 import {stateAlert} from '../core/alert.js'
 import {Autopilot, type FolderUse, type Installation} from '../core/autopilot.js'
 import {programEnvironment, storageVariables} from '../core/programs/environment.js'
-import {Programs} from '../core/programs/program.js'
+import {Programs, type ProcessGroupListener} from '../core/programs/program.js'
 import {SshConnections} from '../core/programs/ssh-connections.js'
 import {checkLinux, checkThisMachine, type LinuxWork} from '../core/programs/system.js'
 import type {RunResult} from '../core/runs/service-runs.js'
@@ -150,6 +150,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected readonly needsCurrentFile: boolean = false
   /** Set if the command must run on Linux: on this machine, or in the container that it is forwarded to. */
   protected readonly needsLinux: LinuxWork | undefined = undefined
+  protected readonly onProcessGroup: ProcessGroupListener | undefined = undefined
   readonly #databases = new Map<string, Database>()
   /** The warning shown when the state database fell back to memory. */
   #outage: string | undefined
@@ -424,6 +425,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       simulation,
       memory: {folder: await this.stateFolder(settings), results: new Map()},
       onWarning,
+      onProcessGroup: this.onProcessGroup,
     })
     const {lastWork} = this.interruption
     this.interruption.lastWork = async () => void (await Promise.all([lastWork(), programs.finished()]))

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import {err, ok, ResultAsync, type Result} from 'neverthrow'
-import {approvedProject} from '../../config/approved-copy.js'
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {approvedProject, approvedVersion} from '../../config/approved-copy.js'
 import {AUTOPILOT_FILE, isFile} from '../../config/autopilot-files.js'
 import {guardFile, guardSecretFile} from '../../config/file-guard.js'
 import type {Violation} from '../../config/format/cross-checks.js'
@@ -10,6 +10,8 @@ import {configFolder, stateFolder, type AppEnvironment} from '../../config/locat
 import {problemsFailure, type ConfigProblem} from '../../config/problem.js'
 import {approvedDigest} from '../../config/project-approval.js'
 import {replaceFile} from '../../config/replace-file.js'
+import type {ApprovedProject} from '../../domain/access/approved-project.js'
+import {defined} from '../../domain/defined.js'
 import {dictionary} from '../../domain/dictionary.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
@@ -19,6 +21,7 @@ import {drillProblems} from '../core/settings/drill.js'
 import {dependencyProblems} from '../core/settings/health-check.js'
 import type {KnownGuest} from '../core/settings/known-guest.js'
 import {storedName, type AutopilotSettings} from '../core/settings/settings.js'
+import type {ConfigSnapshot} from '../core/settings/snapshot.js'
 import {CLUSTER_EXPORT, copyTargets, destinationsOf, storesFiles} from '../core/settings/target.js'
 import {CHANNELS} from '../notifications/channels/list.js'
 import {CHECKS} from '../platforms/check-kinds.js'
@@ -106,21 +109,72 @@ export function loadAutopilot(
   environment: AppEnvironment,
   options: AutopilotOptions,
 ): ResultAsync<AutopilotSettings, Failure> {
-  return new ResultAsync(Promise.resolve(load(environment, options)))
+  const settings = readTexts(environment, options).andThen((texts) => parseTexts(texts, environment, options))
+  return new ResultAsync(Promise.resolve(settings))
 }
 
-function load(environment: AppEnvironment, options: AutopilotOptions): Result<AutopilotSettings, Failure> {
-  const file = findAutopilotFile(environment, options)
-  if (file.isErr()) return err(file.error)
+/** Returns the settings that a snapshot was taken of, whatever the config files say now. Fails like `loadAutopilot`. */
+export function loadSnapshot(
+  environment: AppEnvironment,
+  {approvedDigest: digest, file, services, text, ...options}: ConfigSnapshot,
+  signal: AbortSignal,
+): Result<AutopilotSettings, Failure> {
+  const texts = {
+    file,
+    approved: digest === undefined ? undefined : approvedVersion(file, digest, environment),
+    text: ok(text),
+    isOnDisk: false,
+    services: services.map((service) => ({file: service.file, text: ok(service.text)})),
+  }
+  return parseTexts(texts, environment, {...options, signal})
+}
 
-  const approved = approvedProject(file.value, environment)
-  const source = approved?.locate() ?? file
-  if (source.isErr()) return err(source.error)
+interface FileText {
+  readonly file: string
+  readonly text: Result<string, ConfigProblem[]>
+}
 
-  const text = options.text === undefined ? read(file.value, source.value, environment) : ok(options.text)
+/** The contents of a config file, and of the files in its `services.d`. */
+interface ConfigTexts extends FileText {
+  readonly approved: ApprovedProject | undefined
+  /** False if the text of the config file was not read from that file just now. */
+  readonly isOnDisk: boolean
+  readonly services: readonly FileText[]
+}
+
+function readTexts(environment: AppEnvironment, options: AutopilotOptions): Result<ConfigTexts, Failure> {
+  return safeTry(function* () {
+    const file = yield* findAutopilotFile(environment, options)
+    const approved = approvedProject(file, environment)
+    const source = yield* approved?.locate() ?? ok(file)
+    const text = options.text === undefined ? read(file, source, environment) : ok(options.text)
+
+    const saved = serviceFiles(source)
+    const unsaved = [...(options.serviceTexts?.keys() ?? [])].filter(
+      (name) => name !== file && !saved.some((copy) => path.basename(copy) === path.basename(name)),
+    )
+    const services: FileText[] = []
+    for (const copy of [...saved, ...unsaved]) {
+      const original = path.join(path.dirname(file), 'services.d', path.basename(copy))
+      const replaced = options.serviceTexts?.get(original)
+      if (replaced === undefined && options.serviceTexts?.has(original) === true) continue
+
+      services.push({file: original, text: replaced === undefined ? read(original, copy, environment) : ok(replaced)})
+    }
+
+    return ok({file, approved, text, isOnDisk: options.text === undefined, services})
+  })
+}
+
+function parseTexts(
+  texts: ConfigTexts,
+  environment: AppEnvironment,
+  options: Pick<AutopilotOptions, 'guests' | 'signal' | 'timeZone'>,
+): Result<AutopilotSettings, Failure> {
+  const {approved, file, isOnDisk, text} = texts
   const parse = (crossChecks: (value: unknown) => Violation[]): Result<RawAutopilot, ConfigProblem[]> =>
     text.andThen((content) =>
-      parseChecked<RawAutopilot>(content, file.value, {
+      parseChecked<RawAutopilot>(content, file, {
         schema: autopilotSchema,
         knownKeys: (at) => keysAt(autopilotSchema, at),
         remedyAt: remedyFor,
@@ -128,19 +182,8 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
       }),
     )
   // Skip the file permission check for config text that is not saved yet, because saving sets safe permissions.
-  const main = parse(checkFile).andThen((raw) =>
-    options.text === undefined ? checkSecretPermissions(file.value, raw, environment) : ok(raw),
-  )
-  const saved = serviceFiles(source.value)
-  const unsaved = [...(options.serviceTexts?.keys() ?? [])].filter(
-    (name) => name !== file.value && !saved.some((copy) => path.basename(copy) === path.basename(name)),
-  )
-  const more = [...saved, ...unsaved].map((copy): Result<readonly RawService[], ConfigProblem[]> => {
-    const original = path.join(path.dirname(file.value), 'services.d', path.basename(copy))
-    const replaced = options.serviceTexts?.get(original)
-    if (replaced === undefined && options.serviceTexts?.has(original) === true) return ok([])
-    return servicesIn(original, replaced === undefined ? read(original, copy, environment) : ok(replaced))
-  })
+  const main = parse(checkFile).andThen((raw) => (isOnDisk ? checkSecretPermissions(file, raw, environment) : ok(raw)))
+  const more = texts.services.map((service) => servicesIn(service.file, service.text))
   const problems = [main, ...more].flatMap((result): ConfigProblem[] => (result.isErr() ? result.error : []))
   if (main.isErr() || problems.length > 0) return err(invalid(problems))
 
@@ -148,7 +191,7 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
     main.value,
     more.flatMap((services) => services.unwrapOr([])),
     {
-      file: file.value,
+      file,
       approved,
       home: environment.home,
       env: environment.env,
@@ -161,7 +204,11 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   const hasFiles = destinationsOf(listed).some(({backup}) => storesFiles(backup))
   const isExported = listed.isExportEnabled && (listed.monitoring.cluster || hasFiles)
   const state = listed.stateDir ?? path.join(stateFolder(environment), 'autopilot')
-  const settings = isExported ? {...listed, clusterExport: exportService(listed, state)} : listed
+  const settings: AutopilotSettings = {
+    ...listed,
+    ...(isExported && {clusterExport: exportService(listed, state)}),
+    snapshot: () => snapshotOf(texts, options),
+  }
   // With the setting `guests: all`, the list of services changes with the cluster. A reference to an unknown service is
   // then only a warning, so that deleting a guest cannot make the config file invalid.
   const areAll = settings.guests === undefined
@@ -196,7 +243,7 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   // line numbers.
   const located = drills.length === 0 ? undefined : parse(() => drills)
   const all = [
-    ...crossFileProblems.map((problem): ConfigProblem => ({file: file.value, ...problem})),
+    ...crossFileProblems.map((problem): ConfigProblem => ({file, ...problem})),
     ...(located?.isErr() === true ? located.error : []),
   ]
   if (all.length > 0) return err(invalid(all))
@@ -207,6 +254,19 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   const unknown = dependencyProblems(settings.monitoring.services)
   const unused = unusedExcept(guests, top)
   return ok({...settings, warnings: [...settings.warnings, ...unknown, ...copyProblems(settings), ...unused]})
+}
+
+function snapshotOf(
+  {approved, file, services, text}: ConfigTexts,
+  {guests, timeZone}: Pick<AutopilotOptions, 'guests' | 'timeZone'>,
+): ConfigSnapshot {
+  return {
+    file,
+    text: text.unwrapOr(''),
+    services: services.map((service) => ({file: service.file, text: service.text.unwrapOr('')})),
+    timeZone,
+    ...defined({approvedDigest: approved?.digest, guests}),
+  }
 }
 
 /**
@@ -255,7 +315,7 @@ function duplicates(names: readonly string[]): string[] {
   return names.filter((name, index) => names.indexOf(name) !== index)
 }
 
-function duplicateNameRemedy(name: string, {guests = []}: AutopilotOptions): string {
+function duplicateNameRemedy(name: string, {guests = []}: Pick<AutopilotOptions, 'guests'>): string {
   const guest = guests.find(({isGone, service}) => service === name && !isGone)
   return guest === undefined
     ? 'rename one of the services'

@@ -114,8 +114,8 @@ export abstract class UndoableCommand extends BaseCommand {
 
   /** Starts the watchdog, and waits until it has logged in. */
   private async arm(change: RiskyChange): Promise<Result<Guard, Failure>> {
-    const {receiver, undoChange} = await import('./watchdog.js')
-    const {startDetached} = await import('../process/detached.js')
+    const {undoChange} = await import('./watchdog.js')
+    const {receiver, startDetached} = await import('../process/detached.js')
     const prepared = await this.jobFor(change)
     if (prepared.isErr()) return cannotArm(prepared.error)
 

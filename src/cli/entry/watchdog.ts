@@ -1,6 +1,5 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import {createInterface} from 'node:readline'
 import type {Readable, Writable} from 'node:stream'
 import type {Failure} from '../../domain/failure.js'
 import {oneLine} from '../../domain/text/lines.js'
@@ -9,6 +8,7 @@ import type {Session} from '../../proxmox/settings.js'
 import {Pve} from '../../repositories/pve.js'
 import {RevertService, type InFlight, type Recorded} from '../../services/resource/revert.js'
 import {printable} from '../output/text-width.js'
+import {receiver} from '../process/detached.js'
 import {createTiming} from '../process/environment.js'
 import {externalNetwork} from '../process/external-network.js'
 import {processRuntime, type Runtime} from '../process/runtime.js'
@@ -66,16 +66,6 @@ export async function runWatchdog(input: Readable, output: Writable, runtime: Ru
   const connection = resumeSession(job.session, {clock: timing, random: timing.random}, 1)
   const watchdog = new Watchdog(job, new Pve(connection, timing, externalNetwork), runtime)
   reply(await watchdog.guard(() => receive<Order>(), reply).finally(() => connection.close()))
-}
-
-/** Returns a function that reads the next JSON line. It returns undefined if the other process has ended. */
-export function receiver(input: Readable): <T>() => Promise<T | undefined> {
-  const lines = createInterface({input})[Symbol.asyncIterator]()
-  return <T>() =>
-    lines
-      .next()
-      .then(({done, value}) => (done === true ? undefined : (JSON.parse(value) as T)))
-      .catch(() => undefined)
 }
 
 /**

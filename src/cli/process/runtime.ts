@@ -3,7 +3,7 @@ import os from 'node:os'
 import type {Interfaces} from '@oclif/core'
 import {systemClock, type Clock} from '../../domain/time/clock.js'
 import {suspendCounter} from '../../domain/time/suspend.js'
-import type {DetachedProcess} from './detached.js'
+import type {DetachedProcess, OwnProcess} from './detached.js'
 
 /** An output stream. `columns` is the width of the terminal; absent if it is not one. */
 export interface OutputStream {
@@ -60,6 +60,8 @@ export interface Runtime extends Clock {
   random(): number
   /** Lowers the CPU and I/O priority of this process and its children. */
   lowerPriority?(): Promise<void>
+  /** Starts this program again for one run of the daemon. Absent in tests whose daemon shares their process and clock. */
+  readonly startWorker?: ((args: readonly string[]) => Promise<OwnProcess>) | undefined
   /** Replaces the process that undoes unconfirmed changes. For tests with a simulated clock. */
   startWatchdog?(): DetachedProcess
   /** Sets the exit code, without ending the process. */
@@ -98,6 +100,7 @@ export function processRuntime(): Runtime {
       // If ionice is not installed, Linux derives the I/O priority from the CPU priority.
       spawnSync('ionice', ['-c', '2', '-n', '7', '-p', String(process.pid)], {stdio: 'ignore'})
     },
+    startWorker: async (args) => (await import('./detached.js')).startAgain(args, 'inherit'),
     setExitCode(code) {
       process.exitCode = code
     },

@@ -13,15 +13,19 @@ import {
   startWarnings,
   usesTls,
 } from '../../autopilot/cli/serve.js'
+import {Workers} from '../../autopilot/cli/workers.js'
 import {Daemon} from '../../autopilot/server/daemon/daemon.js'
 import {LoginWatch} from '../../autopilot/server/daemon/login-watch.js'
 import {SettingsWatch, type Reader} from '../../autopilot/server/daemon/settings-watch.js'
 import {limitHeapGrowth} from '../../cli/process/heap.js'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import type {Prose} from '../../domain/text/advice.js'
 
 /** How long running jobs get to save their progress when the daemon is stopped. */
 const SHUTDOWN_MS = 700
+/** How long the daemon waits for its workers' `post` hooks. Its systemd unit allows 30 seconds. */
+const CLEANUP_MS = 25_000
 
 export default class AutopilotServe extends CredentialCommand {
   static override summary = 'Run the autopilot daemon and serve the dashboard.'
@@ -78,13 +82,15 @@ export default class AutopilotServe extends CredentialCommand {
     const loginWatch = await LoginWatch.start(() =>
       loginDigest(this.environment, autopilot.settings, this.globals.context),
     )
-    const daemon = new Daemon(autopilot, log, async () => {
+    const changed = async () => {
       const next = await watch.next()
       if (next !== undefined) this.daemonLog.logFile = next.settings.logFile
 
       const hasNewLogin = await loginWatch.hasChanged()
       return next ?? (hasNewLogin ? autopilot.fresh() : undefined)
-    })
+    }
+
+    const daemon = new Daemon(autopilot, log, changed, this.#workers(log)?.execute)
     const credentials = await this.credentials()
     const token = credentials.prepare()
     const certificate = usesTls(flags) ? await this.certificate(flags) : undefined
@@ -132,6 +138,25 @@ export default class AutopilotServe extends CredentialCommand {
     await this.interruption.lastWork()
     if (!ended.signal.aborted) this.runtime.exit(0)
     return this.present({url: `${address.urls[0]}/`}, {text: ''})
+  }
+
+  #workers(log: (text: string) => void): Workers | undefined {
+    const {startWorker} = this.runtime
+    if (startWorker === undefined) return undefined
+
+    const fileFlag = this.file === undefined ? [] : [`--file=${this.file}`]
+    const {context, debug, 'no-project': ignoresProject} = this.globals
+    const flags = compact([
+      context !== undefined && `--context=${context}`,
+      debug && '--debug',
+      ignoresProject && '--no-project',
+    ])
+    const start = () => startWorker(['autopilot', 'worker', ...fileFlag, ...flags])
+    const workers = new Workers({version: this.config.version, start, log})
+
+    const {lastWork} = this.interruption
+    this.interruption.lastWork = async () => void (await Promise.all([lastWork(), workers.ended(CLEANUP_MS)]))
+    return workers
   }
 
   override async warning(text: Prose): Promise<void> {

@@ -106,6 +106,7 @@ async function execute(
     setExitCode(code) {
       exitCode = code
     },
+    startWorker: undefined,
     // In this process, because it must use the same clock as the command.
     startWatchdog() {
       const [stdin, stdout] = [new PassThrough(), new PassThrough()]

@@ -1,7 +1,8 @@
 import {PassThrough} from 'node:stream'
 import {setTimeout as sleep} from 'node:timers/promises'
 import {expect} from 'chai'
-import {receiver, runWatchdog, type Job, type Reply} from '../../../src/cli/entry/watchdog.js'
+import {runWatchdog, type Job, type Reply} from '../../../src/cli/entry/watchdog.js'
+import {receiver} from '../../../src/cli/process/detached.js'
 import {processRuntime} from '../../../src/cli/process/runtime.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 

@@ -1,8 +1,10 @@
 import type {ChildProcessWithoutNullStreams as ChildProcess} from 'node:child_process'
 import fs from 'node:fs'
+import {setTimeout as sleep} from 'node:timers/promises'
 import {CHECKS_PER_LIMIT, MIN_BYTES_PER_SECOND} from './stall.js'
 
 const MAX_SEARCHES = 5
+const POLL_MS = 100
 /** How long to wait for a killed program. It may have started processes of other users, which cannot be killed. */
 export const DYING_MS = 1000
 /** How long a program gets to clean up and exit before it is killed. */
@@ -83,12 +85,29 @@ export function killProcessGroup({pid}: ChildProcess, mark: string | undefined):
   }
 }
 
-function kill(pid: number): void {
+/**
+ * Ends the process groups that a crashed process has left. They first get time to end by themselves, because some
+ * scripts resume an application when their input closes. restic removes its locks only after SIGINT.
+ */
+export async function endProcessGroups(ids: readonly number[], graceMs = GRACE_MS): Promise<void> {
+  const signalAll = (signal: Signal): boolean => ids.filter((id) => kill(-id, signal)).length > 0
+  for (const signal of ['SIGINT', 'SIGKILL'] as const) {
+    for (let waitedMs = 0; waitedMs < graceMs && signalAll(0); waitedMs += POLL_MS) await sleep(POLL_MS)
+
+    signalAll(signal)
+  }
+}
+
+/** 0 only tests whether a process exists. */
+type Signal = NodeJS.Signals | 0
+
+/** Returns false if the process has already exited. A negative ID stands for a process group. */
+function kill(pid: number, signal: Signal = 'SIGKILL'): boolean {
   try {
     // eslint-disable-next-line no-restricted-globals -- a child can only kill itself
-    process.kill(pid, 'SIGKILL')
+    return process.kill(pid, signal)
   } catch {
-    // Ignore a failure to kill the process, because it has already exited.
+    return false
   }
 }
 

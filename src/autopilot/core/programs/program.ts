@@ -95,6 +95,8 @@ interface ProgramMemory {
   readonly results: Map<string, unknown>
 }
 
+export type ProcessGroupListener = (id: number, ended: Promise<unknown>) => void
+
 interface ProgramsOptions {
   /** Ends the running programs when it aborts. */
   readonly signal?: AbortSignal | undefined
@@ -112,6 +114,8 @@ interface ProgramsOptions {
   readonly connections?: SshConnections | undefined
   /** Told about what a failed cleanup has left on a host. */
   readonly onWarning?: (text: string) => void
+  /** Told about each program that gets a process group of its own, and so is not ended with the group of this process. */
+  readonly onProcessGroup?: ProcessGroupListener | undefined
 }
 
 /** Runs external programs on this machine, or on other hosts over SSH. */
@@ -225,11 +229,12 @@ export class Programs {
     // Mark a local program with a unique environment variable. Its child processes inherit the variable, so they can be
     // found and killed. ssh is not marked, because other programs share its background connection.
     const mark = isLimited && host === undefined ? {AUTOPILOT_PROGRAM: randomUUID()} : undefined
+    const detached = isLimited || withoutTerminal
     const child = spawn(file, words, {
       env: {...this.environment, LC_ALL: 'C', ...env, ...mark},
       stdio: ['pipe', 'pipe', 'pipe'],
       cwd,
-      detached: isLimited || withoutTerminal,
+      detached,
       killSignal: withoutTerminal ? 'SIGINT' : 'SIGTERM',
       ...(!isLimited && signal !== undefined && {signal}),
     })
@@ -294,6 +299,7 @@ export class Programs {
         else afterBanner.once('close', end)
       })
     })
+    if (detached && child.pid !== undefined) this.options.onProcessGroup?.(child.pid, ended)
     if (!isLimited) return {process: child, ended, stop: () => void child.kill()}
 
     let dying: NodeJS.Timeout | undefined

@@ -417,7 +417,7 @@ function withFailure(
 }
 
 /** True if a job step is unfinished, or has to be repeated. */
-function isOpen({outcome, state}: Step): boolean {
+export function isOpen({outcome, state}: Step): boolean {
   return state !== 'done' || outcome === 'unknown' || outcome === 'missed'
 }
 
@@ -437,6 +437,6 @@ const TOPICS: Readonly<Partial<Record<RunKind, Topic>>> = {
 }
 
 /** Name of the lock that shows that a process is working on a run. */
-function runLockName(run: string): string {
+export function runLockName(run: string): string {
   return `run ${run}`
 }

@@ -15,6 +15,7 @@ import type {MaintenanceWindow} from './health.js'
 import type {ListedService, SelectedGuest} from './known-guest.js'
 import type {Message, NotificationEvent} from './notification.js'
 import type {Platform} from './platform.js'
+import type {ConfigSnapshot} from './snapshot.js'
 import type {UpdateSchedule, UpdateSettings} from './update.js'
 
 /** Reads a secret. It is called only when the secret is needed. */
@@ -311,6 +312,8 @@ export interface AutopilotSettings {
    * copy, because the originals may have changed since.
    */
   readonly approved?: ApprovedProject
+  /** A function, so that the secrets in the snapshot never become part of a JSON output. */
+  readonly snapshot?: () => ConfigSnapshot
   readonly context?: string
   readonly login?: HypervisorLogin
   /** The name that the cluster is expected to have. */

@@ -14,8 +14,9 @@ import {primaryTargets} from '../../core/settings/target.js'
 import {DoctorMonitor} from '../../monitoring/doctor-monitor.js'
 import {Monitor} from '../../monitoring/monitor.js'
 import {Outbox} from '../../notifications/outbox.js'
+import type {RunExecutor} from './execute.js'
 import {Heartbeat} from './heartbeat.js'
-import {DaemonRuns, type RequestedWork, type Work} from './runs.js'
+import {DaemonRuns, type RunWork, type Work} from './runs.js'
 import {StateOutage} from './state-outage.js'
 
 /** The alerts of health checks wait for this timer, so that those of one outage leave as a few digests. */
@@ -61,13 +62,15 @@ export class Daemon {
    * Creates the daemon.
    * @param log writes a line to the daemon's log
    * @param changed returns an autopilot with the new settings if the config file has changed
+   * @param inWorker if absent, this process executes all runs
    */
   constructor(
     private readonly autopilot: Autopilot,
     private readonly log: (text: string) => void,
     private readonly changed: () => Promise<Autopilot | undefined> = async () => undefined,
+    inWorker?: RunExecutor,
   ) {
-    this.runs = new DaemonRuns(autopilot, log)
+    this.runs = new DaemonRuns(autopilot, log, inWorker)
     this.startedAt = autopilot.timing.now()
     this.outage = new StateOutage(autopilot, log)
   }
@@ -93,7 +96,9 @@ export class Daemon {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    this.inBackground('resume', async () => this.begin(this.runs.unfinished(true), signal))
+    this.inBackground('resume', async () =>
+      this.begin([...this.runs.inherited(), ...this.runs.unfinished(true)], signal),
+    )
     while (!signal.aborted) {
       const {health, timing} = this.autopilot
       this.outdated = new AbortController()
@@ -230,7 +235,7 @@ export class Daemon {
     }
   }
 
-  private follow(planned: RequestedWork, signal: AbortSignal): string {
+  private follow(planned: RunWork, signal: AbortSignal): string {
     this.begin([planned], signal)
     return planned.run
   }

@@ -1,22 +1,21 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {formatDuration} from '../../../domain/time/duration.js'
 import {nextScheduled} from '../../../domain/time/schedule.js'
-import type {CopyResult} from '../../backup/copy.js'
 import {bundleWarning} from '../../backup/lost-guests.js'
 import {dueBundles} from '../../backup/missing-bundles.js'
 import {storeExport} from '../../backup/recovery-bundle.js'
 import type {RestoreJob} from '../../backup/restore.js'
 import {refreshTargets} from '../../backup/verify.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import type {RunResult} from '../../core/runs/service-runs.js'
+import {isOpen, runLockName} from '../../core/runs/service-runs.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {checkNotPaused} from '../../core/state/pause.js'
 import type {Run, Step} from '../../core/state/state.js'
 import {Outbox} from '../../notifications/outbox.js'
-import {loadDueDumps} from '../../restore/restore-tests/dumps.js'
 import {reviewTests} from '../../restore/restore-tests/reminders.js'
-import {REQUESTABLE, isRequestable, isResumableKind, PARALLEL, runsOf, type Runs} from './kinds.js'
+import {abandonRun} from './abandon.js'
+import {executeRun, runsOfDaemons, type RunExecutor, type RunOrder} from './execute.js'
+import {REQUESTABLE, isRequestable, isResumableKind, runsOf, type Runs} from './kinds.js'
 import {weeklySummary} from './summary.js'
 
 /** A job that the daemon runs on a schedule. */
@@ -35,8 +34,8 @@ export interface Work {
   work(signal: AbortSignal): Promise<void>
 }
 
-/** A run that a user has requested through the dashboard or the API. */
-export interface RequestedWork extends Work {
+/** Work that executes one run, such as one that a user has requested through the dashboard or the API. */
+export interface RunWork extends Work {
   readonly run: string
 }
 
@@ -48,6 +47,8 @@ const MAX_RESUME_AGE_MS = 86_400_000
  */
 const MAX_RESTORE_PAUSE_MS = 3_600_000
 const RECENT_RUNS = 50
+const MAX_CRASHES = 3
+const TAKEOVER_POLL_MS = 1000
 /**
  * Daily fallback schedule for exporting the cluster configuration. The export also runs after every scheduled backup.
  */
@@ -55,8 +56,10 @@ const EXPORT_SCHEDULE = '06:00'
 
 /** Plans and executes the daemon's runs: scheduled jobs, retries of missed jobs, and runs that users request. */
 export class DaemonRuns {
-  /** IDs of the runs that this process is executing. */
+  /** IDs of the runs that this process or one of its workers is executing. */
   private readonly current = new Set<string>()
+  /** IDs of the runs whose workers kept crashing. */
+  private readonly abandoned = new Set<string>()
   /** Names of the destinations that this process is copying backups to. A copy can take days. */
   private readonly copying = new Set<string>()
   /** Caches the last and the next run time of each job. */
@@ -64,10 +67,15 @@ export class DaemonRuns {
   /** When each job last started, so that a switch to or from the temporary database neither skips nor repeats it. */
   private readonly lastStarts = new Map<string, number>()
 
-  /** @param log writes a line to the daemon's log */
+  /**
+   * Creates the scheduler.
+   * @param log writes a line to the daemon's log
+   * @param inWorker if absent, this process executes all runs
+   */
   constructor(
     private readonly autopilot: Autopilot,
     private readonly log: (text: string) => void,
+    private readonly inWorker?: RunExecutor,
   ) {}
 
   /** True if this process is executing no run. */
@@ -165,7 +173,7 @@ export class DaemonRuns {
    * or a deployment blocks new jobs.
    * @param names the services to process; if empty, all services with backups or updates enabled
    */
-  plan(kind: string, names: readonly string[]): Result<RequestedWork, Failure> {
+  plan(kind: string, names: readonly string[]): Result<RunWork, Failure> {
     if (!isRequestable(kind)) {
       return fail('usage', `unknown kind of run "${kind}"`, {hint: `Kinds: ${Object.keys(REQUESTABLE).join(', ')}`})
     }
@@ -191,7 +199,7 @@ export class DaemonRuns {
    * Records a restore that a user has requested. Fails with `locked` if the service is busy, or while `autopilot
    * deploy` blocks new jobs.
    */
-  restore(service: ServiceSettings, order: RestoreJob): Result<RequestedWork, Failure> {
+  restore(service: ServiceSettings, order: RestoreJob): Result<RunWork, Failure> {
     const {restore} = this.runs()
     const begun = restore.begun(service, order)
     const same = begun !== undefined && this.autopilot.state.activeRuns().has(begun) ? begun : undefined
@@ -208,7 +216,7 @@ export class DaemonRuns {
     services: readonly ServiceSettings[],
     same: string | undefined,
     plan: () => string,
-  ): Result<RequestedWork, Failure> {
+  ): Result<RunWork, Failure> {
     if (same !== undefined) return ok({name: kind, run: same, work: async () => {}})
 
     const [first] = services
@@ -273,7 +281,7 @@ export class DaemonRuns {
    * that could not run because a host was unreachable or busy.
    * @param isStart true when the daemon starts, to also resume runs that were interrupted on purpose
    */
-  unfinished(isStart: boolean): Work[] {
+  unfinished(isStart: boolean): RunWork[] {
     const {settings, state, timing} = this.autopilot
     // `autopilot deploy` pauses jobs and then restarts the daemon. Ignore the pause at startup, so that interrupted
     // jobs are still resumed.
@@ -289,7 +297,7 @@ export class DaemonRuns {
     }
 
     const open = recent.filter(({endedAt, id, kind, startedAt}) => {
-      if (endedAt !== undefined || active.has(id) || this.current.has(id)) return false
+      if (endedAt !== undefined || active.has(id) || this.current.has(id) || this.abandoned.has(id)) return false
       // `recover` resumes its own restores, which need its temporary config.
       if (kind === 'restore' && isRecovering) return false
 
@@ -308,8 +316,24 @@ export class DaemonRuns {
       .reverse()
       .sort((a, b) => isLater(a) - isLater(b))
       .flatMap(({id, kind}) =>
-        isResumableKind(kind) ? [{name: kind, work: (signal: AbortSignal) => this.carryOut(kind, id, signal)}] : [],
+        isResumableKind(kind)
+          ? [{name: kind, run: id, work: (signal: AbortSignal) => this.carryOut(kind, id, signal)}]
+          : [],
       )
+  }
+
+  /** Returns work that resumes the runs of an earlier daemon, once its workers have finished their cleanup. */
+  inherited(): Work[] {
+    const {state, timing} = this.autopilot
+    const takeOver = async (run: string, signal: AbortSignal): Promise<void> => {
+      while (state.activeRuns().has(run) && !signal.aborted) await timing.sleep(TAKEOVER_POLL_MS, signal)
+      if (signal.aborted) return
+
+      const left = this.unfinished(true).find((work) => work.run === run)
+      await left?.work(signal)
+    }
+
+    return runsOfDaemons(state).map((run) => ({name: 'resume', work: (signal) => takeOver(run, signal)}))
   }
 
   /**
@@ -325,7 +349,7 @@ export class DaemonRuns {
     const due = wanted
       .filter(({destination}) => !this.copying.has(destination.name))
       // A resumed run or another process may be making this copy.
-      .filter(({name}) => this.autopilot.state.checkUnlocked(name).isOk())
+      .filter(({name}) => this.autopilot.state.checkUnlocked(name).isOk() && !this.isPending(name))
     return [...new Set(due.map(({destination}) => destination.name))].map((name) => {
       this.copying.add(name)
       const run = copies.plan(due.filter(({destination}) => destination.name === name))
@@ -335,52 +359,54 @@ export class DaemonRuns {
     })
   }
 
+  /** True if a current run has yet to begin or finish its step for a target. A worker takes a moment to start. */
+  private isPending(target: string): boolean {
+    const steps = [...this.current].map((run) => this.autopilot.state.step(run, target))
+    return steps.some((step) => step !== undefined && isOpen(step))
+  }
+
   private runs(): Runs {
     // Every run gets a new runner, so that it uses no cached data from an earlier run.
     return runsOf(this.autopilot.fresh())
   }
 
-  /** Executes the remaining steps of a run, logs the result and sends the resulting alerts. */
+  /** Executes the remaining steps of a run, and again if its worker crashes. */
   private async carryOut(kind: keyof Runs, run: string, signal: AbortSignal, isScheduled = true): Promise<void> {
-    const {timing} = this.autopilot
-    const started = timing.now()
-    const options = {isScheduled, parallel: PARALLEL[kind], signal}
+    const order = {kind, run, isScheduled}
     this.current.add(run)
-    const left = kind === 'restore-test' ? await this.runs()[kind].sweep() : ok()
-    if (left.isErr()) this.log(`${kind}: ${left.error.message}`)
+    try {
+      for (let crashes = 1; ; crashes++) {
+        const crash = await this.execute(order, signal)
+        if (crash === undefined || signal.aborted) return
 
-    const done = await this.runs()
-      [kind].resume(run, options)
-      .finally(() => this.current.delete(run))
-    const took = formatDuration((timing.now() - started) / 1000)
-    this.log(
-      done.match(
-        ({results}) => `${kind} ${run}: ${summary(results)} in ${took}`,
-        ({message}) => `${kind} ${run}: ${message}`,
-      ),
-    )
-    for (const result of done.isOk() ? done.value.results : []) {
-      if (!result.ok) this.log(`${kind} of ${result.target} failed: ${result.error.message}`)
-      else if (kind === 'copy') this.logWarnings(result.target, result.value as CopyResult)
+        this.log(`${kind} ${run}: its process ${crash}`)
+        if (crashes === MAX_CRASHES || !isResumableKind(kind)) return await this.abandon(order, crash)
+      }
+    } finally {
+      this.current.delete(run)
+      // This process took the lock when it planned the run, so it does not end with the worker.
+      this.autopilot.state.unlock(run, runLockName(run))
     }
-
-    await this.autopilot.part(Outbox).deliver()
-    if (kind === 'backup' && done.isOk()) await this.loadDumps(done.value.results, signal)
   }
 
-  /** A copy's warnings are not recorded with the backup, so the log is their only trace. */
-  private logWarnings(target: string, {warnings = []}: CopyResult): void {
-    for (const warning of warnings) this.log(`warning: copy of ${target}: ${warning}`)
-  }
-
-  private async loadDumps(results: RunResult<object>['results'], signal: AbortSignal): Promise<void> {
+  /** Returns how the run's worker has crashed, if it has. */
+  private async execute(order: RunOrder, signal: AbortSignal): Promise<string | undefined> {
     const autopilot = this.autopilot.fresh()
-    const backedUp = autopilot.settings.services.filter(({name}) =>
-      results.some((result) => result.ok && result.target === name),
-    )
-    const problems = await loadDueDumps(autopilot, backedUp, signal)
-    for (const problem of problems) this.log(problem)
-    if (problems.length > 0) await this.autopilot.part(Outbox).deliver()
+    // Another process cannot see a temporary database.
+    const end = autopilot.state.isTemporary ? undefined : await this.inWorker?.(order, autopilot.settings, signal)
+    if (end?.type === 'crashed') return end.cause
+    if (end?.type === 'ended') return undefined
+    if (end !== undefined) this.log(`warning: the daemon executes the ${order.kind} ${order.run} itself: ${end.reason}`)
+
+    await executeRun(autopilot, order, signal, this.log)
+    return undefined
+  }
+
+  private async abandon(order: RunOrder, crash: string): Promise<void> {
+    this.abandoned.add(order.run)
+    abandonRun(this.autopilot, order, crash)
+    this.log(`${order.kind} ${order.run}: failed, and is not resumed`)
+    await this.autopilot.part(Outbox).deliver()
   }
 
   private async exportCluster(signal: AbortSignal): Promise<void> {
@@ -405,14 +431,6 @@ export class DaemonRuns {
       if (!state.updating().has(service.name)) await update.pruneRollbackPoints(service)
     }
   }
-}
-
-/** Summarizes a run for the log. The summary names every service, so that `autopilot logs SERVICE` finds it. */
-function summary(results: RunResult<object>['results']): string {
-  const succeeded = results.filter(({ok}) => ok).map(({target}) => target)
-  const failed = results.filter(({ok}) => !ok).map(({target}) => target)
-  const okText = succeeded.length === 0 ? '0 ok' : `${succeeded.length} ok (${succeeded.join(', ')})`
-  return failed.length === 0 ? okText : `${okText}, ${failed.length} failed (${failed.join(', ')})`
 }
 
 /** True if only missed steps are left of a run, and no alert was sent about one of them. */

@@ -45,6 +45,7 @@ ${Object.entries(environment)
   .join('')}${user === undefined ? '' : `User=${user}\n`}Restart=on-failure
 RestartSec=10
 TimeoutStopSec=30
+OOMPolicy=continue
 ${PRIORITY}
 ${HARDENING}
 ${user === undefined ? '' : `${ROOT_HARDENING}\n`}

@@ -64,6 +64,7 @@ function configurationOf(settings: AutopilotSettings): object {
     hasTimeZone: _hasTimeZone,
     isExportEnabled,
     logFile,
+    snapshot: _snapshot,
     summarySchedule,
     ...rest
   } = exports

@@ -147,6 +147,33 @@ describe('the daemon', () => {
     expect(runs()).to.deep.equal(['backup 31T03:30', 'update 31T04:30', 'backup 01T03:30', 'update 01T04:30'])
   })
 
+  it('runs stay in the daemon if no worker is available, or if the state database is temporary', async () => {
+    const inWorker = sinon.stub().resolves({type: 'unavailable', reason: 'another version'})
+    const withWorkers = new Daemon(autopilotWith({}), (text) => void done.push(text), undefined, inWorker)
+    withWorkers.start('backup', ['db'], stop.signal)
+    await clock.tickAsync(1000)
+    expect(done.join()).to.match(/^warning: .* itself: another version,backup 31T00:00/)
+
+    sinon.stub(state, 'isTemporary').value(true)
+    withWorkers.start('backup', ['db'], stop.signal)
+    await clock.tickAsync(1000)
+    expect(runs()).to.have.length(2)
+    expect(inWorker.callCount).to.equal(1)
+  })
+
+  it('a restore whose workers keep crashing stays open for the user, with an alert', async () => {
+    state.addRun('restore-1', 'restore', ['db'])
+    expectOk(state.startStep('restore-1', 'db'))
+    state.unlock('restore-1', 'db')
+    const inWorker = sinon.stub().resolves({type: 'crashed', cause: 'was killed by SIGKILL'})
+    void new Daemon(autopilotWith({}), () => {}, undefined, inWorker).run(stop.signal)
+    await clock.tickAsync(HOUR_MS / 2)
+
+    expect(inWorker.callCount).to.equal(3)
+    expect(state.openRestores('db')).to.have.length(1)
+    expect(queued.join()).to.contain('backup_failed db the process of the restore was killed by SIGKILL')
+  })
+
   it('starts no job during the pause of a deployment, and catches up when the pause expires', async () => {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-pause-'))
     try {

@@ -1,0 +1,99 @@
+/** Executes one run for the daemon, in a worker or in the daemon's own process. */
+
+import {ok} from 'neverthrow'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
+import {formatDuration} from '../../../domain/time/duration.js'
+import type {CopyResult} from '../../backup/copy.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {RunResult} from '../../core/runs/service-runs.js'
+import type {AutopilotSettings} from '../../core/settings/settings.js'
+import type {AutopilotState} from '../../core/state/state.js'
+import {Outbox} from '../../notifications/outbox.js'
+import {loadDueDumps} from '../../restore/restore-tests/dumps.js'
+import {PARALLEL, runsOf, type Runs} from './kinds.js'
+
+/** A recorded run whose remaining steps are due. */
+export interface RunOrder {
+  readonly kind: keyof Runs
+  readonly run: string
+  /** False if a user has requested the run. */
+  readonly isScheduled: boolean
+}
+
+export type WorkerEnd =
+  | {readonly type: 'ended'}
+  /** `cause` completes "its process …". The worker's programs have been ended. */
+  | {readonly type: 'crashed'; readonly cause: string}
+  /** The worker has not touched the run. */
+  | {readonly type: 'unavailable'; readonly reason: string}
+
+/** Executes a run in another process. When `signal` aborts, the run is interrupted. */
+export type RunExecutor = (order: RunOrder, settings: AutopilotSettings, signal: AbortSignal) => Promise<WorkerEnd>
+
+type Log = (text: string) => void
+
+/** The start of the name of a lock that tells the runs of a daemon from those of a user's commands. */
+const DAEMON_LOCK = 'daemon '
+
+/** Returns the IDs of the runs that a live process executes for a daemon, which may itself have ended. */
+export function runsOfDaemons(state: AutopilotState): string[] {
+  return [...state.busy()].filter(([lock]) => lock.startsWith(DAEMON_LOCK)).map(([, run]) => run)
+}
+
+/** Executes the remaining steps of a run, logs the result and sends the resulting alerts. */
+export async function executeRun(
+  autopilot: Autopilot,
+  {isScheduled, kind, run}: RunOrder,
+  signal: AbortSignal,
+  log: Log,
+): Promise<void> {
+  const {state, timing} = autopilot
+  const started = timing.now()
+  const left = kind === 'restore-test' ? await runsOf(autopilot.fresh())[kind].sweep() : ok()
+  if (left.isErr()) log(`${kind}: ${left.error.message}`)
+
+  ignoreFailure(state.lock(run, DAEMON_LOCK + run), 'this only marks the run; each step takes its own lock')
+  const resuming = runsOf(autopilot)[kind].resume(run, {isScheduled, parallel: PARALLEL[kind], signal})
+  const done = await resuming.finally(() => state.unlock(run, DAEMON_LOCK + run))
+  const took = formatDuration((timing.now() - started) / 1000)
+  log(
+    done.match(
+      ({results}) => `${kind} ${run}: ${summary(results)} in ${took}`,
+      ({message}) => `${kind} ${run}: ${message}`,
+    ),
+  )
+  for (const result of done.isOk() ? done.value.results : []) {
+    if (!result.ok) log(`${kind} of ${result.target} failed: ${result.error.message}`)
+    else if (kind === 'copy') logWarnings(result.target, result.value as CopyResult, log)
+  }
+
+  await autopilot.part(Outbox).deliver()
+  if (kind === 'backup' && done.isOk()) await loadDumps(autopilot.fresh(), done.value.results, signal, log)
+}
+
+/** A copy's warnings are not recorded with the backup, so the log is their only trace. */
+function logWarnings(target: string, {warnings = []}: CopyResult, log: Log): void {
+  for (const warning of warnings) log(`warning: copy of ${target}: ${warning}`)
+}
+
+async function loadDumps(
+  autopilot: Autopilot,
+  results: RunResult<object>['results'],
+  signal: AbortSignal,
+  log: Log,
+): Promise<void> {
+  const backedUp = autopilot.settings.services.filter(({name}) =>
+    results.some((result) => result.ok && result.target === name),
+  )
+  const problems = await loadDueDumps(autopilot, backedUp, signal)
+  for (const problem of problems) log(problem)
+  if (problems.length > 0) await autopilot.part(Outbox).deliver()
+}
+
+/** Summarizes a run for the log. The summary names every service, so that `autopilot logs SERVICE` finds it. */
+function summary(results: RunResult<object>['results']): string {
+  const succeeded = results.filter(({ok}) => ok).map(({target}) => target)
+  const failed = results.filter(({ok}) => !ok).map(({target}) => target)
+  const okText = succeeded.length === 0 ? '0 ok' : `${succeeded.length} ok (${succeeded.join(', ')})`
+  return failed.length === 0 ? okText : `${okText}, ${failed.length} failed (${failed.join(', ')})`
+}

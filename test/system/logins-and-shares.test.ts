@@ -92,6 +92,11 @@ describeAsRoot("a user's login, and data on a NAS", () => {
       shell(`chown -R ${owner} photos/data`)
     }
 
+    function reportRootless(): void {
+      const real = shell('command -v docker')
+      wrap('docker', `case "$*" in *SecurityOptions*) echo name=rootless; exit ;; esac\nexec ${real} "$@"`)
+    }
+
     backToOk('owners-not-restorable', 'the host is written with sudo://', () => site, {
       async cause() {
         startApplication(`${APPLICATION}:${APPLICATION}`)
@@ -149,8 +154,7 @@ describeAsRoot("a user's login, and data on a NAS", () => {
 
     it('rootless Docker gets a warning, and is restored without owners', async () => {
       startApplication(`${APPLICATION}:${APPLICATION}`)
-      const real = shell('command -v docker')
-      wrap('docker', `case "$*" in *SecurityOptions*) echo name=rootless; exit ;; esac\nexec ${real} "$@"`)
+      reportRootless()
       await run('backup run')
       const {findings = [], state} = await statusOf(site)
       expect([state, findings.find(({kind}) => kind === 'owners-not-restorable')?.severity]).to.deep.equal([
@@ -161,6 +165,42 @@ describeAsRoot("a user's login, and data on a NAS", () => {
       shell('rm -r photos/data')
       await run('restore photos --in-place --yes')
       expect(shell('cat photos/data/1.jpg')).to.equal('purr')
+    })
+
+    it("with rootless Docker, a restore that must change a container user's folder is refused first", async () => {
+      startApplication(`${APPLICATION}:${APPLICATION}`)
+      reportRootless()
+      await run('backup run')
+      const before = startedAt()
+      const changes = [
+        ['chmod 775 photos/data', 'photos/data'],
+        ['chmod 755 photos/data; mkdir photos/new', 'photos/new'],
+        ['rmdir photos/new; touch photos/data/2.jpg', 'photos/data'],
+        ['rm photos/data/*', 'photos/data'],
+      ] as const
+      for (const [change, folder] of changes) {
+        shell(change)
+        const {exitCode, stderr} = await autopilot('restore photos --in-place --yes')
+        expect([exitCode, startedAt()], `${change}: ${stderr}`).to.deep.equal([8, before])
+        expect(stderr).to.contain(site.at(folder)).and.not.to.contain('sudo')
+      }
+
+      expect((await autopilot('restore photos --yes')).exitCode).to.equal(8)
+      shell(`chown ${USER} photos/data; chmod 555 photos/data`)
+      await run('restore photos --in-place --yes')
+      expect(shell('cat photos/data/1.jpg')).to.equal('purr')
+    })
+
+    it('with rootless Docker, a recovery that loses owners is incomplete', async () => {
+      startApplication(`${APPLICATION}:${APPLICATION}`)
+      reportRootless()
+      await run('backup run')
+      await run(`recovery-kit --yes --to ${site.at('kit.yaml')}`)
+      shell(`${REMOVE_ALL}; find photos -mindepth 1 -delete`)
+
+      const {exitCode, stdout} = await autopilot('recover --kit kit.yaml --yes')
+      expect([exitCode, shell('cat photos/data/1.jpg')], stdout).to.deep.equal([9, 'purr'])
+      expect(stdout).to.contain('cannot restore the owners of 2 paths').and.not.to.contain('healthy')
     })
   })
 

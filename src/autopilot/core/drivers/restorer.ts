@@ -289,6 +289,8 @@ export interface RestoreResult {
   readonly warnings?: readonly Prose[]
   /** The warnings about wanted data that a restore in place has skipped. Absent if there are none. */
   readonly problems?: readonly Prose[]
+  /** Set if some files could not get their owners. A warning has the details. */
+  readonly lacksOwners?: true
 }
 
 /** The failure of a restore. The kind `check-failed` always means that the backup is damaged. */

@@ -229,6 +229,7 @@ async function restoreFrom(
     message: restored.summary,
     backupTime: isSameBackup ? backup.time : Date.parse(time),
     manual,
+    ...(restored.lacksOwners && {problem: 'the owners of some files were not restored'}),
     ...(problems.length > 0 && {problem: 'some of its files were not restored'}),
   })
 }

@@ -9,7 +9,7 @@ import {unpackingProgram} from '../../../core/programs/tar.js'
 import {privateFile, unpack, withHostFolder} from './contents.js'
 import {queryScript, quote, quoteName} from './host.js'
 import {listHost, type LiveFile, type RestoreSite} from './survey.js'
-import {copyString, parentOf, type DesiredFile, type Tree} from './tree.js'
+import {copyString, innermost, parentOf, type DesiredFile, type Tree} from './tree.js'
 
 /** The setuid and setgid bits of a mode. `chown` clears them. */
 export const SET_ID_BITS = 0o6000
@@ -24,10 +24,16 @@ export function hasAttributes(wanted: DesiredFile, file: LiveFile): boolean {
 
 /**
  * Sets the owner, mode and modification time of each restored file. As with tar, owners are restored only when running
- * as root. If the site `needsOwners`, another login restores what it may, which is its own groups. Returns a warning
- * about times that cannot be set, or the failures of `runCommand`.
+ * as root. If the site `needsOwners`, another login restores what it may, which is its own groups. Returns warnings
+ * about owners and times that cannot be set, or the failures of `runCommand`.
+ * @param onLostOwners called if there is a warning about owners
  */
-export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolean): ResultAsync<string[], Failure> {
+export function setAttributes(
+  site: RestoreSite,
+  tree: Tree,
+  isSuperuser: boolean,
+  onLostOwners?: () => void,
+): ResultAsync<string[], Failure> {
   const fixes: {path: ByteString; hasOwner: boolean; hasMode: boolean; hasTime: boolean}[] = []
   function onFile({gid, mode, mtime, path, type, uid}: LiveFile): void {
     const wanted = tree.get(path)
@@ -48,21 +54,41 @@ export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolea
       const {gid, mode, mtime, uid} = tree.get(path)!
       const name = quoteName(path)
       yield `enter ${quote(parentOf(path))}`
-      if (!hasOwner) yield `chown -h +${uid}:+${gid} ${name}${isSuperuser ? '' : ' 2>/dev/null || :'}`
+      const orReport = isSuperuser ? '' : ` 2>/dev/null || printf 'owner%s\\0' ${quote(path)}`
+      if (!hasOwner) yield `chown -h +${uid}:+${gid} ${name}${orReport}`
       // Pad the mode with leading zeros. With fewer digits, chmod keeps the setgid bit of a directory.
       if (!hasMode) yield `set_mode ${name} ${mode!.toString(8).padStart(5, '0')}`
-      if (!hasTime) yield `touch -c -h -m -d ${quote(`@${mtime}`)} ${name} || printf '%s\\0' ${quote(path)}`
+      if (!hasTime) yield `touch -c -h -m -d ${quote(`@${mtime}`)} ${name} || printf 'time%s\\0' ${quote(path)}`
     }
   }
 
   const action = `set the owners, modes and times of the files of ${site.service}`
   return safeTry(async function* () {
     yield* listHost(site, onFile)
-    const undated = fixes.length === 0 ? [] : yield* queryScript(site, action, commands())
-    if (undated.length === 0) return ok([])
-    return ok([
-      `cannot set the modification time of ${counted(undated.length, 'path')}, such as ${toText(undated[0]!)}`,
-    ])
+    const failed = fixes.length === 0 ? [] : yield* queryScript(site, action, commands())
+    const pathsWithout = (attribute: 'owner' | 'time'): ByteString[] =>
+      failed.filter((record) => record.startsWith(attribute)).map((record) => record.slice(attribute.length))
+
+    const warnings: string[] = []
+    const undated = pathsWithout('time')
+    if (undated.length > 0) {
+      warnings.push(
+        `cannot set the modification time of ${counted(undated.length, 'path')}, such as ${toText(undated[0]!)}`,
+      )
+    }
+
+    // The container that loads a dump sets the owners in its data directory.
+    const dataDirectories = new Set(site.dataDirectories)
+    const unowned = pathsWithout('owner').filter((path) => innermost(path, dataDirectories) === undefined)
+    if (unowned.length > 0) {
+      const paths = `${counted(unowned.length, 'path')}, such as ${toText(unowned.at(-1)!)}`
+      warnings.push(
+        `cannot restore the owners of ${paths}. The application may be unable to write there. Change the owners from inside a container`,
+      )
+      onLostOwners?.()
+    }
+
+    return ok(warnings)
   })
 }
 

@@ -28,6 +28,8 @@ interface ExactRestore {
    * backup, and no database is loaded.
    */
   onChange(planned: Pick<Attempt, 'displaced' | 'listing' | 'stores'>): Promise<void>
+  /** Called if some files could not get their owners, as with rootless Docker. */
+  readonly onLostOwners: () => void
 }
 
 /** Checks for obstacles to a restore while the service is still running. Fails with `refused` or `no-capacity`. */
@@ -85,8 +87,8 @@ export function restoreExactly(restore: ExactRestore): ResultAsync<string[], Fai
     const hasChanges = displaced.length + incoming.length + site.dataDirectories.length > 0 || hasOtherAttributes
     yield* withCleanup(hasChanges ? replace() : okAsync(), async () => discardStaged(site, changes))
 
-    const undated = yield* setAttributes(site, tree, changes.isSuperuser)
+    const unset = yield* setAttributes(site, tree, changes.isSuperuser, restore.onLostOwners)
     const kept = withExtended.filter((path) => tree.get(path)?.state === 'same')
-    return ok([...changes.warnings, ...undated, ...(yield* setExtendedAttributes(site, tree, kept))])
+    return ok([...changes.warnings, ...unset, ...(yield* setExtendedAttributes(site, tree, kept))])
   })
 }

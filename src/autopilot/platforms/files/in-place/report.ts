@@ -26,6 +26,8 @@ export interface RestoreEffects {
   readonly warnings: readonly Prose[]
   /** The warnings about wanted data that did not come back. */
   readonly problems?: readonly Prose[] | undefined
+  /** Set if some files could not get their owners. A warning has the details. */
+  readonly lacksOwners?: boolean
 }
 
 /**
@@ -57,11 +59,12 @@ export interface Report {
   readonly databases?: readonly string[]
   readonly warnings?: readonly Prose[]
   readonly problems?: readonly Prose[]
+  readonly lacksOwners?: true
 }
 
 /** Returns the JSON fields of a restore's outcome, and the `lines` to print. */
 export function reportOf(outcome: RestoreEffects, {host, name}: ServiceSettings): Report & {readonly lines?: Prose[]} {
-  const {canUndo, databases, displaced, problems = [], warnings} = outcome
+  const {canUndo, databases, displaced, lacksOwners, problems = [], warnings} = outcome
   const undo = canUndo ? undoCommand(name) : undefined
   const where = host === undefined ? '' : ` on ${host.destination}`
   const lines: Prose[] = databases.map((database) => `loaded ${database}`)
@@ -76,6 +79,7 @@ export function reportOf(outcome: RestoreEffects, {host, name}: ServiceSettings)
     ...(databases.length > 0 && {databases}),
     ...(warnings.length > 0 && {warnings}),
     ...(problems.length > 0 && {problems}),
+    ...(lacksOwners && {lacksOwners}),
     lines,
   }
 }

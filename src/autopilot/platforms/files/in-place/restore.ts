@@ -111,6 +111,7 @@ function restore(
     const warnings: Prose[] = [...skipped]
     let canUndo = stores.length > 0
     let hasChanged = false
+    let lacksOwners = false
     const spared = new Set(site.protectedPaths)
     const copied = serverDirectories(request, placement, 'files').filter((path) => !innermost(path, spared))
     const databaseFolders = [...site.dataDirectories, ...copied, ...databaseStoresIn(placement.tree)]
@@ -136,6 +137,9 @@ function restore(
             stores.push(...planned.stores)
             canUndo = recorded.isOk()
             hasChanged = true
+          },
+          onLostOwners() {
+            lacksOwners = true
           },
         })
         warnings.push(...(yield* exact))
@@ -178,7 +182,7 @@ function restore(
     const isUnchanged = !hasChanged && !hasOtherEffects && stores.length + warnings.length + loaded.passed.length === 0
     warnings.push(...loaded.warnings, ...started)
     const problems = [...(steps.problems ?? []), ...scoped.problems]
-    return ok({displaced, canUndo, isUnchanged, databases: loaded.passed, warnings, problems})
+    return ok({displaced, canUndo, isUnchanged, databases: loaded.passed, warnings, problems, lacksOwners})
   })
 }
 

@@ -14,6 +14,7 @@ import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {IS_ROOTLESS} from '../host-login.js'
 import type {Changes} from './compare.js'
 import {queryScript, quote} from './host.js'
+import {checkNotLocked} from './locked.js'
 import tryWritingScript from './scripts/try-writing.sh'
 import {DISCARD} from './staging.js'
 import {displacementBase, type RestoreSite} from './survey.js'
@@ -98,7 +99,7 @@ export function checkWritable(site: RestoreSite, tree: Tree, found: Changes): Re
 
   return tryWriting(site, trials).andThen((obstacles) => {
     const obstacle = obstacles.find(({isRootless, owner}) => owner === undefined || !isRootless)
-    if (obstacle === undefined) return ok()
+    if (obstacle === undefined) return checkNotLocked(site, tree, found)
 
     const {advice, path, reason} = obstacle
     const hint = prose`${advice}. Or restore to another folder: ${homelab`autopilot restore ${site.service} --to DIR`}`

@@ -283,4 +283,23 @@ describeAsRoot("a user's login, and data on a NAS", () => {
       shell(`${REMOVE_ALL}; losetup --detach ${device}`)
     }
   })
+
+  it('a recovery says that it kept a database on a volume that Docker mounts itself', async () => {
+    shell("mkdir first; sqlite3 first/app.db 'CREATE TABLE photos (id)'; mke2fs -q -t ext4 -d first disk 8M")
+    const device = shell('losetup --find --show disk')
+    try {
+      site.write('library/1.jpg', 'purr')
+      up(['db:/data', `${site.at('library')}:/library`], {db: {driver_opts: {type: 'ext4', device}}})
+      await run('backup run')
+      await run(`recovery-kit --yes --to ${site.at('kit.yaml')}`)
+      shell(`${REMOVE_ALL}; rm -r photos; echo newer >library/2.jpg`)
+
+      const {exitCode, stdout} = await autopilot('recover --kit kit.yaml --yes')
+      expect([exitCode, docker('ps', '--quiet')], stdout).to.deep.equal([9, ''])
+      expect(stdout).to.match(/the database \(.*app\.db\) was kept/)
+      expect(stdout).not.to.contain('restored database')
+    } finally {
+      shell(`${REMOVE_ALL}; losetup --detach ${device}`)
+    }
+  })
 })

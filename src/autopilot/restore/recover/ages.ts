@@ -74,9 +74,13 @@ export function moveAwayAdvice({service}: Subject, split: Split, files: readonly
     : `stop the application, ${move}`
 }
 
+function restoredDatabase(split: Split, {databases}: Inventory): StoredDatabase | undefined {
+  return databases.find(({path}) => !isSurviving(path, split) && !isWithinAny(path, split.detached ?? []))
+}
+
 function olderDatabase(subject: Subject, split: Split, inventory: Inventory): Loss | undefined {
   const {moves, survivors, unsaved} = split
-  const database = inventory.databases.find(({path}) => !isSurviving(path, split))
+  const database = restoredDatabase(split, inventory)
   const newer = database === undefined ? [] : findNewerFiles(subject, split, inventory)
   const [example] = newer
   if (database === undefined || example === undefined) return undefined
@@ -89,13 +93,24 @@ function olderDatabase(subject: Subject, split: Split, inventory: Inventory): Lo
   }
 }
 
-function unknownAge(subject: Subject, split: Split, {databases}: Inventory): Loss | undefined {
-  const volume = split.detached?.find((path) => isWritten(path, subject))
-  const database = databases.find(({path}) => !isSurviving(path, split))
-  if (volume === undefined || database === undefined || split.restored.length === 0) return undefined
+function unknownAge(subject: Subject, split: Split, inventory: Inventory): Loss | undefined {
+  const volumes = (split.detached ?? []).filter((path) => isWritten(path, subject))
+  if (volumes.length === 0 || split.restored.length === 0) return undefined
+
+  const hint = prose`Copy the newer files of that volume to a safe place, or take a snapshot on the NAS. Then ${startAdvice(subject)}`
+  const restored = restoredDatabase(split, inventory)
+  if (restored !== undefined) {
+    return {
+      problem: `${volumes[0]} was kept, and may be newer than the restored data. The application may ignore or delete files that its database (${restored.name}) does not match`,
+      hint,
+    }
+  }
+
+  const kept = inventory.databases.find(({path}) => isWithinAny(path, volumes))
+  if (kept === undefined) return undefined
   return {
-    problem: `${volume} was kept, and may be newer than the restored data. The application may ignore or delete files that its database (${database.name}) does not match`,
-    hint: prose`Copy the newer files of that volume to a safe place, or take a snapshot on the NAS. Then ${startAdvice(subject)}`,
+    problem: `the database (${kept.name}) was kept with its volume, and may be newer than the restored data. It may know files that are gone`,
+    hint,
   }
 }
 

@@ -203,12 +203,23 @@ async function keepStopped({autopilot, service}: Subject): Promise<void> {
 }
 
 function detachedNotes({backup, service}: Subject, {detached = []}: Split): Note[] {
-  return detached.map((path) => ({
-    subject: service.name,
-    message: `kept ${path} without checking it, because Docker mounts that volume only while it is in use`,
-    hint: prose`Once ${service.name} runs, put back any missing files: ${homelab`autopilot restore ${service.name} --backup ${shortBackupId(backup.id)} --path ${path}`}`,
-    kind: 'warning',
-  }))
+  const restore = (...flags: string[]): Prose =>
+    homelab`autopilot restore ${service.name} --backup ${shortBackupId(backup.id)} ${flags}`
+  return detached.map((path) => {
+    const database = databasesOf(backup).find((component) => isWithinAny(databasePath(component) ?? '', [path]))
+    const kept = database === undefined ? path : `${path} and its database (${database.name})`
+    // Putting back missing files loads no dump.
+    const hint =
+      database === undefined
+        ? prose`Once ${service.name} runs, put back any missing files: ${restore('--path', path)}`
+        : prose`If the volume has lost data, get it from the backup: ${restore('--to', 'DIR')}`
+    return {
+      subject: service.name,
+      message: `kept ${kept} without checking it, because Docker mounts that volume only while it is in use`,
+      hint,
+      kind: 'warning',
+    }
+  })
 }
 
 function findLoss(

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {diskSpace} from '../../config/process/disk-space.js'
 import {formatSize} from '../../domain/text/size.js'
-import {mountOf, parseMounts} from './programs/mountinfo.js'
+import {mountOf, parseMountinfo, parseMounts, type Mount} from './programs/mountinfo.js'
 import {mountedShare, shareMount} from './settings/location.js'
 
 /** The folder that is suggested on a disk, so that the backups stay apart from the disk's other files. */
@@ -150,6 +150,21 @@ export function shareOf(folder: string): string | undefined {
 export function pathInShare(folder: string): string | undefined {
   const mount = shareMount(folder, mountTable(), readTable('/etc/fstab'))
   return mount && `${mount.source}/${path.relative(mount.point, folder)}`
+}
+
+/**
+ * Returns the network share that another machine must mount to get a folder at the same path, also if /etc/fstab lists
+ * it and it is not mounted now. Never accesses the folder itself.
+ */
+export function shareToMount(folder: string): Mount | undefined {
+  const [mounts, fstab] = [mountTable(), readTable('/etc/fstab')]
+  const share = shareMount(folder, unmounted(folder, fstab, mounts) === undefined ? mounts : fstab, fstab)
+  if (share === undefined) return undefined
+
+  // If a subfolder is bind-mounted, NFS names it in the source, but SMB only in the root of the mount.
+  const mount = mountOf(folder, parseMountinfo(readTable('/proc/self/mountinfo')))
+  const root = mount?.source === share.source ? mount.root : '/'
+  return root === '/' || share.source.endsWith(root) ? share : {...share, source: share.source + root}
 }
 
 /** Returns the contents of /proc/mounts; empty on systems without it. */

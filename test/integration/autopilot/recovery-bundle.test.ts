@@ -2,6 +2,7 @@ import {execFileSync, spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
+import sinon from 'sinon'
 import {parse} from 'yaml'
 import {variablesOf} from '../../../src/autopilot/core/config-context.js'
 import {parseNodeFiles, withoutSecrets} from '../../../src/autopilot/restore/bundle/node-files.js'
@@ -89,6 +90,18 @@ describe('the recovery bundle and the kit', () => {
     expect((await homelab.run('autopilot recover --from usb --dry-run')).stdout).to.match(
       /a newer backup may exist: .*main/,
     )
+  })
+
+  it('the kit names the share that holds the backups', async () => {
+    await homelab.run('autopilot backup run')
+    const read = sinon.stub(fs, 'readFileSync').callThrough()
+    read.withArgs('/proc/self/mounts').returns(`nas.lan:/backups ${at('usb')} nfs4 rw 0 0`)
+    try {
+      const {stdout} = await homelab.run('autopilot recovery-kit --yes')
+      expect(stdout).to.contain(`the share nas.lan:/backups (nfs4). Before a recovery, mount it at ${at('usb')}.`)
+    } finally {
+      read.restore()
+    }
   })
 
   it('stores the first bundle before the first backup starts', async () => {

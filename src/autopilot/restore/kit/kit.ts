@@ -23,6 +23,7 @@ import {containerInKit, containerSteps, diskText, readStorages, withoutContainer
 import {kitRisks, kitYaml, type KitContent} from './file.js'
 import {hostsInKit} from './hosts.js'
 import {printedKits, rememberKit, sectionDigest, unprintedKeys, unprintedPasswords, type PrintedKit} from './printed.js'
+import {shareNotes} from './shares.js'
 import {sshInKit} from './ssh.js'
 import type {KitStep} from './storage-steps.js'
 
@@ -53,7 +54,7 @@ export interface Kit {
    * What someone who finds the recovery kit could do. Each item completes the sentence "Anyone who has this kit can …".
    */
   readonly risks: readonly string[]
-  /** Notes that help the user to rebuild a lost host, such as the disk assignments of a NAS. */
+  /** Notes that help the user to rebuild a lost host, such as its shares or the disk assignments of a NAS. */
   readonly hostNotes?: readonly string[]
   /** Items that belong in the recovery kit but could not be read. */
   readonly missing: readonly string[]
@@ -99,6 +100,7 @@ export function recoveryKit(
       container === undefined
         ? [...(settings.monitoring.cluster ? CLUSTER_STEPS : []), {why: 'Restore the homelab', command: COMMAND}]
         : [...CLUSTER_STEPS, ...containerSteps(container, {hasExports, storages: await readStorages(autopilot)})]
+    const notes = [...shareNotes(settings), ...hostNotes]
     const kit: Kit = {
       computer: os.hostname(),
       at: new Date(timing.now()).toISOString(),
@@ -111,7 +113,7 @@ export function recoveryKit(
       }),
       keys,
       risks: kitRisks(content, destination !== undefined && isEncrypted(destination.backup)),
-      ...(hostNotes.length > 0 && {hostNotes}),
+      ...(notes.length > 0 && {hostNotes: notes}),
       missing,
     }
     const digests = Object.fromEntries(Object.entries(sections).map(([key, value]) => [key, sectionDigest(value)]))

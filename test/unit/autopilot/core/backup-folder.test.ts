@@ -6,6 +6,7 @@ import {
   mountedDisks,
   pathInShare,
   shareOf,
+  shareToMount,
   unmounted,
 } from '../../../../src/autopilot/core/backup-folder.js'
 
@@ -48,10 +49,11 @@ describe('the mount that holds a folder', () => {
   const AUTOMOUNT = 'systemd-1 /mnt/nas autofs rw 0 0\n'
   afterEach(() => sinon.restore())
 
-  function withTables(mounts: string, fstab = ''): void {
+  function withTables(mounts: string, fstab = '', mountinfo = ''): void {
     const read = sinon.stub(fs, 'readFileSync').callThrough()
     read.withArgs('/proc/self/mounts').returns(MOUNTS + mounts)
     read.withArgs('/etc/fstab').returns(fstab)
+    read.withArgs('/proc/self/mountinfo').returns(mountinfo)
   }
 
   it('an automounted share is a share', () => {
@@ -64,6 +66,18 @@ describe('the mount that holds a folder', () => {
     withTables(`${AUTOMOUNT}systemd-1 /mnt/disk autofs rw 0 0`, fstab)
     expect([shareOf('/mnt/nas/homelab'), shareOf('/mnt/disk/homelab')]).to.deep.equal(['//nas/backups', undefined])
   })
+
+  it('the share to mount comes from /etc/fstab while it is not mounted', () => {
+    withTables('', 'nas:/backups /mnt/nas nfs noauto')
+    expect(shareToMount('/mnt/nas/homelab')).to.include({source: 'nas:/backups', point: '/mnt/nas'})
+  })
+
+  for (const source of ['//nas/data', '//nas/data/backups']) {
+    it(`the share to mount includes the mounted subfolder of ${source} once`, () => {
+      withTables(`${source} /mnt/nas cifs rw 0 0`, '', `90 62 0:39 /backups /mnt/nas rw - cifs ${source} rw`)
+      expect(shareToMount('/mnt/nas/homelab')?.source).to.equal('//nas/data/backups')
+    })
+  }
 
   it('a disk that is mounted over a share is no share', () => {
     withTables('nas:/backups /mnt/nas nfs4 rw 0 0\n/dev/sdd1 /mnt/nas ext4 rw 0 0', 'nas:/backups /mnt/nas nfs rw')

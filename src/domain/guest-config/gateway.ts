@@ -40,8 +40,16 @@ export function gatewayWarnings(before: Config, after: Config): string[] {
       const {address, gateway, name} = family
       if (newParts.has(gateway) || !leavesGateway(oldParts, newParts, family)) continue
 
-      const loss = `${key.replace('ipconfig', 'net')} loses its gateway ${oldParts.get(gateway)}`
-      warnings.push(`${loss}, which is outside the network of ${newParts.get(address)}. Set a new one with --${name}`)
+      const nic = key.replace('ipconfig', 'net')
+      const cidr = newParts.get(address)
+      const loss = `${nic} loses its gateway ${oldParts.get(gateway)}`
+      let advice = `Set a new one with --${name}`
+      // For a VM, that flag alone means net0.
+      if (/^ipconfig[1-9]/.test(key)) {
+        advice += ` and --${address} ${nic}=${cidr}, or with --${address} ${nic}=${cidr},gw=ADDRESS`
+      }
+
+      warnings.push(`${loss}, which is outside the network of ${cidr}. ${advice}`)
     }
   }
 

@@ -25,4 +25,11 @@ describe('the gateway after an address change', () => {
     expect(warnings).to.have.length(1)
     expect(warnings[0]).to.contain('net1 loses its gateway 2001:db8::1').and.contain('--gateway6')
   })
+
+  it("the warning for a VM's second interface gives the form that names it", () => {
+    const moved = 'ip=198.51.100.5/24'
+    const warningFor = (key: string) => gatewayWarnings({[key]: BOTH}, {[key]: moved})[0]
+    expect(warningFor('ipconfig1')).to.contain('--ip net1=198.51.100.5/24,gw=ADDRESS').and.contain('--gateway')
+    for (const key of ['ipconfig0', 'net1']) expect(warningFor(key)).not.to.contain('--ip')
+  })
 })

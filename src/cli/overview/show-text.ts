@@ -112,6 +112,7 @@ function backupFields({backupsSkipped, hasBackups, lastBackup, snapshots}: Shown
     [
       'Last backup',
       lastBackup && `${timeText(lastBackup.createdAt, screen)} on ${lastBackup.storage}`,
+      lastBackup?.unverified && 'unverified: it may be of another guest with this VMID',
       hasBackups === false && 'none',
       backupsSkipped && prose`unknown: ${backupsSkipped}`,
     ],

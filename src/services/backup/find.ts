@@ -38,7 +38,7 @@ import {StorageRepository} from '../../repositories/storage/storages.js'
 import {fanOut} from '../operation/fan-out.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
-import {backupsOf, firstBackupOfGuest, ownersInNotes, type Owner} from './owners.js'
+import {backupsOf, firstBackupOfGuest, hasVmidOf, ownersInNotes, type OwnBackup, type Owner} from './owners.js'
 
 const PARALLEL = 4
 
@@ -205,12 +205,14 @@ export class BackupInventoryService extends Service {
       )
       if (picked.isErr()) {
         if (owner === undefined || candidates.length > 0) return picked
-        return this.withPredecessor(picked.error, reference.guest, resources, places)
+        return this.withPredecessor(picked.error, reference.guest, owner, resources, places)
       }
 
       const {which} = reference
       const guest = resources.guests.find(({vmid}) => vmid === owner?.vmid)
       const isAutomatic = guest !== undefined && (which === 'latest' || which === 'oldest')
+      if (guest !== undefined && !isAutomatic) await this.warnIfForeign(guest, picked.value, resources, places)
+
       const chosen = isAutomatic ? await this.pickOwn(guest, candidates, which, resources, places) : picked
       await this.reportUnseen(chosen.unwrapOr(picked.value), unseen, resources, places)
       return chosen
@@ -225,18 +227,17 @@ export class BackupInventoryService extends Service {
     guest: Guest,
     candidates: readonly Backup[],
     which: 'latest' | 'oldest',
-    {nodes}: ClusterResources,
-    {onUnseen}: BackupPlaces,
+    resources: ClusterResources,
+    places: BackupPlaces,
   ): Promise<Result<Backup, Failure>> {
     const regular = candidates.filter(({safetyCopy}) => !safetyCopy)
     const ordered = which === 'latest' ? regular : regular.toSorted((a, b) => naturalOrder(a.time, b.time))
-    // A request to an offline node takes up to 20 seconds to fail.
-    const isOffline = nodes.some(({node, status}) => node === guest.node && status === 'offline')
-    const own = isOffline
-      ? {backup: ordered[0]!, unverified: failure('node-offline', `node ${guest.node} is offline`)}
-      : await firstBackupOfGuest(this.pve, guest, ordered)
-    if (own === undefined) return err(onlyForeignBackups(guest, regular[0]!))
+    const own = await this.firstOwn(guest, ordered, resources)
+    if (own === undefined) {
+      return this.withPredecessor(onlyForeignBackups(guest, regular[0]!), guest.name, guest, resources, places)
+    }
 
+    const {onUnseen} = places
     const {backup, unverified} = own
     if (backup !== ordered[0]) {
       await onUnseen?.(`skipped ${ordered[0]!.volume}, which seems to be of another guest with VMID ${guest.vmid}`)
@@ -247,6 +248,30 @@ export class BackupInventoryService extends Service {
     }
 
     return ok(backup)
+  }
+
+  /** A backup that the user has chosen by its date stays usable, whoever it belongs to. */
+  private async warnIfForeign(
+    guest: Guest,
+    backup: Backup,
+    resources: ClusterResources,
+    {onUnseen}: BackupPlaces,
+  ): Promise<void> {
+    if (onUnseen === undefined) return
+
+    const own = await this.firstOwn(guest, [backup], resources)
+    if (own === undefined) await onUnseen(`${backup.volume} seems to be of another guest with VMID ${guest.vmid}`)
+  }
+
+  private async firstOwn(
+    guest: Guest,
+    backups: readonly Backup[],
+    {nodes}: ClusterResources,
+  ): Promise<OwnBackup | undefined> {
+    // A request to an offline node takes up to 20 seconds to fail.
+    const isOffline = nodes.some(({node, status}) => node === guest.node && status === 'offline')
+    if (isOffline) return {backup: backups[0]!, unverified: failure('node-offline', `node ${guest.node} is offline`)}
+    return firstBackupOfGuest(this.pve, guest, backups)
   }
 
   /** Names the storages that may hold a better match. `acceptSkipped` has already named the skipped ones. */
@@ -286,17 +311,20 @@ export class BackupInventoryService extends Service {
   /** Points to the backups of a deleted guest with the same name, which a rebuilt guest hides. */
   private async withPredecessor(
     missing: Failure,
-    name: string,
+    name: string | undefined,
+    current: Owner,
     resources: ClusterResources,
     places: BackupPlaces,
   ): Promise<Result<never, Failure>> {
+    if (name === undefined) return err(missing)
+
     const all = (await this.collect(resources, places, undefined)).map(({backups}) => backups).unwrapOr([])
-    const newest = backupsOf(all, await ownersInNotes(this.pve, all, name)).find(({safetyCopy}) => !safetyCopy)
+    const others = all.filter((backup) => !hasVmidOf(backup, current))
+    const newest = backupsOf(others, await ownersInNotes(this.pve, others, name)).find(({safetyCopy}) => !safetyCopy)
     if (newest === undefined) return err(missing)
-    return err({
-      ...missing,
-      hint: `An earlier guest with this name had VMID ${newest.vmid}. Its newest backup: ${newest.volume}`,
-    })
+
+    const earlier = `An earlier guest with this name had VMID ${newest.vmid}. Its newest backup: ${newest.volume}`
+    return err({...missing, hint: missing.kind === 'conflict' ? prose`${earlier}\n${missing.hint ?? ''}` : earlier})
   }
 
   private async collect(
@@ -572,7 +600,7 @@ function onlyForeignBackups(guest: Guest, {volume}: Backup): Failure {
   return failure('conflict', message, {
     hint: sentences(
       type === 'lxc' && 'A container with a new network interface also looks like another guest',
-      prose`To use the newest one anyway, give its volume ID, as in: ${homelab`proxmox backup restore ${volume} --as NAME`}`,
+      prose`To use the newest one with VMID ${String(vmid)} anyway, give its volume ID, as in: ${homelab`proxmox backup restore ${volume} --as NAME`}`,
     ),
     details: {vmid, node, volume, reason: 'other-guest'},
   })

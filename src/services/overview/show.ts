@@ -54,7 +54,11 @@ interface GuestDetails {
   readonly hasBackups?: boolean
   /** Why some backup storages were not asked. */
   readonly backupsSkipped?: Prose
-  readonly lastBackup?: Pick<Backup, 'storage' | 'volume'> & {readonly createdAt: string}
+  readonly lastBackup?: Pick<Backup, 'storage' | 'volume'> & {
+    readonly createdAt: string
+    /** Set if it could not be checked that the backup belongs to this guest, and not to an earlier one with its VMID. */
+    readonly unverified?: true
+  }
 }
 
 /** A guest with its details, its configuration, and the digest of the configuration file. */
@@ -107,7 +111,7 @@ export class ShowGuestService extends Service {
       ifQuick(this.pve.repository(AccessRepository).permissions()),
     ])
     const addresses = addressesOf(guest, settings?.now ?? config, reported)
-    const {backup, hasBackups} = inventory ? await this.lastBackup(guest, config, inventory.backups) : {}
+    const {hasBackups, lastBackup} = inventory ? await this.lastBackup(guest, config, inventory.backups) : {}
     // Proxmox VE silently omits the storages that the login may not see.
     const skipped = inventory?.unseen.find(({isSkipped}) => isSkipped)
     const isComplete = inventory?.unseen.length === 0 && hasPrivilege(permissions, '/storage', 'Datastore.Audit')
@@ -123,7 +127,7 @@ export class ShowGuestService extends Service {
       snapshots: snapshotSet?.snapshots,
       hasBackups: hasBackups || isComplete ? hasBackups : undefined,
       backupsSkipped: skipped && skippedBackupsText(skipped),
-      lastBackup: backup && {createdAt: backup.time, storage: backup.storage, volume: backup.volume},
+      lastBackup,
     })
   }
 
@@ -132,7 +136,7 @@ export class ShowGuestService extends Service {
     {type}: Guest,
     config: Readonly<Record<string, unknown>>,
     listed: readonly Backup[],
-  ): Promise<{backup?: Backup; hasBackups?: boolean}> {
+  ): Promise<Pick<GuestDetails, 'hasBackups' | 'lastBackup'>> {
     const regular = listed.filter(({safetyCopy}) => !safetyCopy)
     const safetyCopies = listed.filter(({safetyCopy}) => safetyCopy)
     const own = await firstOwnBackup(this.pve, {type, config}, [...regular, ...safetyCopies], DETAIL_TIMEOUT_MS)
@@ -140,7 +144,9 @@ export class ShowGuestService extends Service {
     if (own.backup.safetyCopy) return {hasBackups: true}
     // The time ran out among the backups of another guest, so this one is probably that guest's too.
     if (own.unverified?.kind === 'timeout' && own.backup !== regular[0]) return {}
-    return {backup: own.backup, hasBackups: true}
+
+    const {storage, time, volume} = own.backup
+    return {hasBackups: true, lastBackup: {createdAt: time, storage, volume, ...(own.unverified && {unverified: true})}}
   }
 
   private async fileSystems(

@@ -48,11 +48,39 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
       await done('backup', 'restore', volume, '--as', 'copy', '--dry-run')
     })
 
+    it("another guest's backup can be restored by its date, with a warning", async () => {
+      const restoreLast = async () => {
+        const [{createdAt}] = await done('backup', 'list', 'proxy')
+        return cluster.run(['proxmox', 'backup', 'restore', `proxy@${createdAt}`, '--as', 'copy', '--dry-run'])
+      }
+
+      await backUp('proxy')
+      expect((await restoreLast()).stderr).not.to.contain('another guest')
+      const other = await backUpOtherProxy()
+      const {exitCode, stderr} = await restoreLast()
+      expect(exitCode, stderr).to.equal(0)
+      expect(stderr).to.contain(`${other} seems to be of another guest`)
+    })
+
+    it('a guest with only foreign backups is pointed to an earlier guest with its name', async () => {
+      await done('vm', 'create', 'fresh', '--empty', '--vmid', '300')
+      const earlier = await backUp('fresh')
+      const foreign = await backUp('scratch')
+      await done('vm', 'delete', 'scratch', 'fresh', '--yes')
+      await cluster.simulator.advance(60)
+      await done('vm', 'create', 'fresh', '--empty', '--vmid', '103')
+
+      const {hint} = await refused(EXIT_CODES.conflict, 'backup', 'restore', 'fresh', '--as', 'copy')
+      expect(hint).to.contain(`backup restore ${foreign} --as`).and.contain(`VMID 300. Its newest backup: ${earlier}`)
+    })
+
     it("a container's own backup is chosen over a newer one of another container, with a warning", async () => {
       const own = await backUp('proxy')
       const other = await backUpOtherProxy()
 
-      expect((await done('lxc', 'show', 'proxy')).lastBackup).to.include({volume: own})
+      expect((await done('lxc', 'show', 'proxy')).lastBackup)
+        .to.include({volume: own})
+        .and.not.have.property('unverified')
       const {stderr, stdout} = await cluster.run(['proxmox', 'backup', 'show', 'proxy'])
       expect(stdout).to.contain(own)
       expect(stderr).to.contain(other)
@@ -77,7 +105,8 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
       cluster.intercept = (_request, query) =>
         decodeURIComponent(query).includes(volume) ? {answer: UNREADABLE} : undefined
 
-      expect((await done('lxc', 'show', 'proxy')).lastBackup).to.include({volume})
+      expect((await done('lxc', 'show', 'proxy')).lastBackup).to.include({volume, unverified: true})
+      expect((await cluster.run(['proxmox', 'lxc', 'show', 'proxy'])).stdout).to.contain('may be of another guest')
       expect((await cluster.run(['proxmox', 'backup', 'protect', 'proxy'])).stderr).to.contain(
         `cannot check that ${volume}`,
       )

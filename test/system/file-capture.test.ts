@@ -6,6 +6,7 @@ import {setTimeout} from 'node:timers/promises'
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 import type {Sink} from '../../src/autopilot/core/drivers/payload.js'
+import {patternsBelow} from '../../src/autopilot/core/programs/exclude-patterns.js'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import type {Component} from '../../src/autopilot/core/settings/component.js'
 import {isUnreachableFailure} from '../../src/autopilot/core/settings/run.js'
@@ -177,6 +178,13 @@ describe('capturing the files of a service', () => {
       expect(await excludedBy('*.log')).to.deep.equal(['a.log', 'b/a.log'])
       // The folders above the source do not count.
       expect(await excludedBy('source')).to.deep.equal([])
+      expect(await excludedBy('source/**/*.log')).to.deep.equal([])
+      expect(await excludedBy('source/b')).to.deep.equal([])
+      expect(await excludedBy('**/s*.log')).to.deep.equal([])
+      expect(await excludedBy('**/a.log')).to.deep.equal(['a.log', 'b/a.log'])
+      expect(await excludedBy('*/a.log')).to.deep.equal(['b/a.log'])
+      expect(await excludedBy('*/c/*e')).to.deep.equal([])
+      expect(await excludedBy('b/**/cache')).to.deep.equal(['b/c/d/cache'])
       expect(await excludedBy('[cs][ao][cu]?*e')).to.deep.equal(['b/c/d/cache'])
       expect(await excludedBy('.*')).to.deep.equal(['.git'])
       expect(await excludedBy(`${source}/**/cache`)).to.deep.equal(['b/c/d/cache'])
@@ -184,6 +192,22 @@ describe('capturing the files of a service', () => {
       expect(await excludedBy('[a-b.]*/')).to.deep.equal(['b/a.log', 'b/c/d/cache'])
       expect(await excludedBy('sour?e/')).to.deep.equal([])
       expect(await excludedBy(`${source}/*/`)).to.deep.equal(['b/a.log', 'b/c/d/cache'])
+    })
+
+    it('restic applies a name pattern only below the source, at every depth', () => {
+      const files = ['a.jpg', 'b/a.jpg', 'source/a.jpg', 'b/source/a.jpg', 'b/source/kept/a.jpg']
+      write(...files.map((name) => `source/${name}`))
+      const env = {...process.env, RESTIC_PASSWORD: 'test', RESTIC_REPOSITORY: at('repository')}
+      const restic = (...args: string[]) => execFileSync('restic', ['--no-cache', ...args], {encoding: 'utf8', env})
+      const keptWith = (pattern: string) => {
+        const options = patternsBelow([source], [pattern]).map((below) => `--exclude=${below}`)
+        const listed = restic('backup', '--dry-run', '-vv', ...options, source)
+        return files.filter((name) => listed.includes(` ${source}/${name},`))
+      }
+
+      restic('init')
+      expect(keptWith('source/**/*.jpg')).to.deep.equal(['a.jpg', 'b/a.jpg'])
+      expect(keptWith('source/*.jpg')).to.deep.equal(['a.jpg', 'b/a.jpg', 'b/source/kept/a.jpg'])
     })
 
     it('a backup folder that is reached through symbolic links is excluded', async () => {

@@ -6,7 +6,7 @@ import {didYouMean} from '../../domain/text/suggest.js'
 import {zonedTimeFormatter} from '../../domain/time/format.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {isConsequence, isReplaced} from '../core/causes.js'
-import {absolutePatternTest} from '../core/programs/exclude-patterns.js'
+import {unescaped, volatileTest} from '../core/programs/exclude-patterns.js'
 import {isWithin} from '../core/programs/paths.js'
 import {repositoryAddress, withoutLogin} from '../core/settings/location.js'
 import {CLUSTER_EXPORT, isInCluster, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
@@ -94,8 +94,11 @@ function isIntended({settings}: Autopilot, {ignore, service}: StoredFinding): bo
   if (notBackedUp.includes(ignore.subject)) return true
   if (ignore.setting !== 'volatile') return false
 
+  const absolute = volatile.filter((entry) => entry.startsWith('/'))
+  if (volatileTest(absolute, [])(ignore.subject)) return true
+
   // An entry can also name the mount of a Compose service, such as `redis:/data`.
-  return absolutePatternTest(volatile)(ignore.subject) || volatile.some((entry) => isWithin(ignore.subject, entry))
+  return volatile.some((entry) => isWithin(ignore.subject, unescaped(entry)))
 }
 
 function isAboutSame(a: StoredFinding, b: StoredFinding): boolean {

@@ -5,6 +5,7 @@
 
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
+import {literalPattern, unescaped} from '../../core/programs/exclude-patterns.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component, ComposeMount} from '../../core/settings/component.js'
 import {includedMounts, isAnonymousVolumePath, replacedVolumes} from '../../core/settings/volumes.js'
@@ -52,11 +53,10 @@ export function withCurrentVolumes(input: InspectionInput): InspectionInput {
   // An old volume that still exists on the host is no gap in the backup.
   const isSuperseded = ({leftOut, name}: Component) =>
     leftOut !== undefined && [...renames.values()].some((own) => own.has(name))
-  const paths = new Map(mounts.map((mount) => [labelOf(mount), mount.path]))
   const previousFiles = previous?.files && rewriteFiles(previous.receipt.run, previous.files)
   return {
     ...input,
-    service: {...service, volatile: (service.volatile ?? []).map((pattern) => renamed(pattern, paths))},
+    service: {...service, volatile: (service.volatile ?? []).map((pattern) => withHostPath(pattern, mounts))},
     current: {...current, files, modified, components: current.components.filter((other) => !isSuperseded(other))},
     ...(previous && {previous: {receipt: rewriteReceipt(previous.receipt), ...defined({files: previousFiles})}}),
     earlier: earlier.map((receipt) => rewriteReceipt(receipt)),
@@ -89,10 +89,10 @@ export function withStoredVolumes(findings: readonly FindingDraft[], input: Insp
  */
 function renamesByRun({current, earlier, service}: InspectionInput): Map<string, Renames> {
   const now = includedMounts(current.components)
+  const labels = (service.volatile ?? []).map((entry) => unescaped(entry))
   const entries = earlier.map(({components = [], run}) => {
     const before = includedMounts(components)
-    const isVolatile = (path: string) =>
-      before.some((mount) => mount.path === path && service.volatile?.includes(labelOf(mount)))
+    const isVolatile = (path: string) => before.some((mount) => mount.path === path && labels.includes(labelOf(mount)))
     const followed = [...replacedVolumes(before, now)].filter(([path]) =>
       enginesIn(path, components).every((engine) => engine === 'sqlite' && isVolatile(path)),
     )
@@ -137,6 +137,18 @@ function enginesIn(volume: string, components: readonly Component[]): string[] {
 /** Returns the name of a mount in the config file, such as `redis:/data`. */
 function labelOf({destination, service}: ComposeMount): string {
   return `${service}:${destination}`
+}
+
+/** Replaces the label of a mount at the start of a `volatile` entry with its path. The label may have escapes. */
+function withHostPath(entry: string, mounts: readonly ComposeMount[]): string {
+  const names = entry.split('/')
+  for (let count = names.length; count > 0; count--) {
+    const label = unescaped(names.slice(0, count).join('/'))
+    const mount = mounts.findLast((candidate) => labelOf(candidate) === label)
+    if (mount !== undefined) return [literalPattern(mount.path), ...names.slice(count)].join('/')
+  }
+
+  return entry
 }
 
 function withSubject<T extends FindingDraft>(finding: T, renames: Renames | undefined): T {

@@ -23,12 +23,15 @@ export function absolutePatternTest(patterns: readonly string[]): (path: string)
 }
 
 /**
- * Returns a predicate for the files that `volatile` patterns match, by the rules of `patternTest`. Brackets also match
- * themselves, because config files have unescaped entries such as `/srv/[2020] inbox`.
+ * Returns a predicate for the files that `volatile` patterns match, by the rules of `patternTest`. Brackets match
+ * themselves, because config files have unescaped entries such as `/srv/[2020] inbox`. Only plain ranges such as `[0-9]`
+ * are also character classes: as a class, `[SubsPlease]*` would hide the loss of `Pokemon`.
  */
 export function volatileTest(patterns: readonly string[], roots: readonly string[]): (path: string) => boolean {
-  const escaped = patterns.map((pattern) => pattern.replaceAll(/\\.|\[/gs, (token) => (token === '[' ? '\\[' : token)))
-  return patternTest([...new Set([...patterns, ...escaped])], roots)
+  const escapeBracket = (token: string): string => (token === '[' ? String.raw`\[` : token)
+  const literal = patterns.map((pattern) => pattern.replaceAll(/\\.|\[/gs, escapeBracket))
+  const withRanges = patterns.map((pattern) => pattern.replaceAll(/\\.|\[(?:\w-\w)+\]|\[/gs, escapeBracket))
+  return patternTest([...new Set([...literal, ...withRanges])], roots)
 }
 
 /**
@@ -37,19 +40,48 @@ export function volatileTest(patterns: readonly string[], roots: readonly string
  */
 export function patternsBelow(paths: readonly string[], patterns: readonly string[]): string[] {
   return patterns.flatMap((given) => {
-    const name = given.replace(/(.)\/+$/, '$1')
-    const pattern = name === given ? name : `${name}/*`
-    // In an archive, every path starts with the folder `.`, which a pattern such as `[._]*` would match too.
-    const isAbove = !pattern.startsWith('/') && paths.some((path) => expressionOf(name).test(`/.${path}`))
-    return isAbove
-      ? paths.flatMap((path) => ['', '**/'].map((deep) => posix.join(literalPattern(path), '/') + deep + pattern))
-      : pattern
+    // A name matches at any depth, so a leading `**/` adds nothing.
+    const name = given.replace(/(.)\/+$/, '$1').replace(/^(?:\*\*\/+)+/, '')
+    const pattern = /.\/$/.test(given) ? `${name}/*` : name
+    return paths.some((path) => canStartAbove(path, name)) ? confinedTo(paths, pattern) : pattern
   })
+}
+
+/** True if a match of a name pattern could start at this path or at one of its parents. */
+function canStartAbove(path: string, pattern: string): boolean {
+  if (pattern.startsWith('/')) return false
+  // With `**`, every wildcard matches across folders. A negation must keep its `!` in front for restic.
+  if (pattern.includes('**') && !pattern.startsWith('!')) return true
+
+  // In an archive, every path starts with the folder `.`, which a pattern such as `[._]*` would match too.
+  const [firstName = ''] = pattern.split('/')
+  return expressionOf(firstName).test(`/.${path}`)
+}
+
+/**
+ * Returns patterns that match a name pattern at any depth below these paths: an absolute one for each level down to the
+ * deepest path, and a relative one for all deeper levels. With `**` instead, tar's `*` would match across folders too.
+ */
+function confinedTo(paths: readonly string[], pattern: string): string[] {
+  const depthOf = (path: string): number => path.split('/').filter(Boolean).length
+  const levels = Math.max(...paths.map(depthOf)) + 1
+  const patterns = ['*/'.repeat(levels) + pattern]
+  for (const path of paths) {
+    const folder = posix.join(literalPattern(path), '/')
+    for (let level = 0; level < levels - depthOf(path); level++) patterns.push(folder + '*/'.repeat(level) + pattern)
+  }
+
+  return patterns
 }
 
 /** Returns a pattern that matches only this path, for tar and restic. */
 export function literalPattern(path: string): string {
   return path.replaceAll(/[\\*?[]/g, String.raw`\$&`)
+}
+
+/** Removes the escapes of a pattern. This reverses `literalPattern`. */
+export function unescaped(pattern: string): string {
+  return pattern.replaceAll(/\\(.)/gs, '$1')
 }
 
 /**

@@ -95,23 +95,28 @@ for (const hasChecksums of [true, false]) {
       ['files', 'files-lost notice'],
       ['an SQLite database', 'component-missing problem'],
     ]) {
-      it(`one ignore lasts for an anonymous volume with ${contents}`, () => {
-        function replace(path: string, rows: number): string[] {
-          service.fill(`${path}/${rows}`, 10, rows)
-          service.write(`${path}/index`, 4000, 365)
-          const database = {engine: 'sqlite', method: 'copy', rows}
-          const databases = contents === 'files' ? [] : [{name: `${path}/index`, mayBeEmpty: true as const, database}]
-          return night(volume(path), ...databases)
-        }
+      for (const [destination, entry] of [
+        ['/data', 'web:/data'],
+        ['/data [1]', String.raw`web:/data \[1]`],
+      ] as const) {
+        it(`one ignore lasts for an anonymous volume with ${contents} at ${destination}`, () => {
+          function replace(path: string, rows: number): string[] {
+            service.fill(`${path}/${rows}`, 10, rows)
+            service.write(`${path}/index`, 4000, 365)
+            const database = {engine: 'sqlite', method: 'copy', rows}
+            const databases = contents === 'files' ? [] : [{name: `${path}/index`, mayBeEmpty: true as const, database}]
+            return night({...volume(path), mounts: [{service: 'web', path, destination}]}, ...databases)
+          }
 
-        replace(FIRST, 1000)
-        expect(replace(SECOND, 100)).to.deep.equal([finding])
-        const {parent, setting, subject} = service.open[0]!.ignore!
-        expect([setting, parent ?? subject]).to.deep.equal(['volatile', 'web:/data'])
-        service.volatile = ['web:/data']
-        service.acknowledge()
-        expect(replace(THIRD, 10)).to.deep.equal([])
-      })
+          replace(FIRST, 1000)
+          expect(replace(SECOND, 100)).to.deep.equal([finding])
+          const {parent, setting, subject} = service.open[0]!.ignore!
+          expect([setting, parent ?? subject]).to.deep.equal(['volatile', `web:${destination}`])
+          service.volatile = [entry]
+          service.acknowledge()
+          expect(replace(THIRD, 10)).to.deep.equal([])
+        })
+      }
     }
   })
 }

@@ -2,7 +2,7 @@ import {posix} from 'node:path'
 /** The folders and volumes of a service, as its backup and its settings name them. */
 import {isWithinAny} from '../../backup/changes/paths.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
-import {absolutePatternTest} from '../../core/programs/exclude-patterns.js'
+import {absolutePatternTest, unescaped} from '../../core/programs/exclude-patterns.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -48,7 +48,7 @@ export function unsavedPaths(subject: ServiceBackup): string[] {
   const mounts = (service.excludedMounts ?? []).filter((path) => !isWithinAny(path, stored))
   const isOwn = (path: string): boolean =>
     isWithinAny(path, stored) || !(isSystemPath(path) || SYSTEM_FOLDER.test(path))
-  return dataPaths(service, [...mounts, ...excludedPaths(service)]).filter(
+  return dataPaths(service, [...mounts, ...excludedPaths(subject)]).filter(
     (path) => isOwn(path) && !stored.includes(path),
   )
 }
@@ -62,11 +62,15 @@ export function mountedVolumes({backup}: ServiceBackup): string[] {
 
 /** True for an `exclude` pattern that names exactly one path. */
 export function isLiteralPath(pattern: string): boolean {
-  return pattern.startsWith('/') && !/[*?[]/.test(pattern)
+  return /^\/(?:\\.|[^*?[\\])*$/s.test(pattern)
 }
 
-function excludedPaths({exclude}: ServiceSettings): string[] {
-  return exclude.filter((pattern) => isLiteralPath(pattern)).map((path) => posix.resolve(path))
+/** Returns the paths that `exclude` names, and the mounts in the backup's record that its patterns match. */
+function excludedPaths({backup, service: {exclude}}: ServiceBackup): string[] {
+  const named = exclude.filter((pattern) => isLiteralPath(pattern)).map((path) => posix.resolve(unescaped(path)))
+  const mounts = (backup.components ?? []).flatMap((component) => component.mounts ?? []).map(({path}) => path)
+  const isExcluded = absolutePatternTest(exclude)
+  return [...named, ...mounts.filter((path) => isExcluded(path) && !isWithinAny(path, named))]
 }
 
 function includedComponents(backup: Backup | undefined): Component[] {

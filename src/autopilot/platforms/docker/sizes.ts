@@ -11,7 +11,6 @@ import {applicationPaths} from './compose/files.js'
 
 /** Prints the bytes in each path. One `du` for all paths would count a nested path only once. */
 const SIZES = `for path; do printf '%s\\0' "$(du -sb -- "$path" 2>/dev/null | cut -f 1)"; done`
-const WILDCARD = /[*?[\\]/
 
 /** A bind mount or volume that a backup can leave out without losing another mount. */
 interface SizedMount {
@@ -54,7 +53,7 @@ export function measureApplication(
 
     // A nested mount needs an `exclude` pattern, which must match nothing else.
     const isSeparable = (parent: string): boolean =>
-      !WILDCARD.test(parent) && !stored.some(({realPath}) => realPath !== parent && isWithin(realPath, parent))
+      !stored.some(({realPath}) => realPath !== parent && isWithin(realPath, parent))
     const optional = stored.filter(
       ({isNested, path, realPath}) => path !== folder && (!isNested || isSeparable(realPath)),
     )

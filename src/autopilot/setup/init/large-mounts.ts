@@ -1,6 +1,7 @@
 import type {Answers, Question} from '../../../cli/terminal/questions.js'
 import {groupBy} from '../../../domain/group-by.js'
 import {formatSize} from '../../../domain/text/size.js'
+import {literalPattern} from '../../core/programs/exclude-patterns.js'
 import {isWithin, outermost} from '../../core/programs/paths.js'
 import {nameList} from '../../core/settings/notification.js'
 import type {ApplicationSize} from '../../platforms/docker/sizes.js'
@@ -57,7 +58,7 @@ export function withoutMounts(services: readonly MeasuredService[], paths: reado
     if (size === undefined || excluded.length === 0) return service
 
     const earlier = (options['exclude_mounts'] ?? []) as readonly string[]
-    const nested = excluded.filter(({isNested}) => isNested).map(({realPath}) => realPath)
+    const nested = excluded.filter(({isNested}) => isNested).map(({realPath}) => literalPattern(realPath))
     const mounts = size.mounts.filter((mount) => !excluded.includes(mount))
     const outer = outermost(excluded.map(({realPath}) => realPath))
     const removed = excluded.filter(({realPath}) => outer.includes(realPath))

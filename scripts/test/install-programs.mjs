@@ -8,6 +8,7 @@ import {HOST, runtimeFor} from '../release/bun-runtime.mjs'
 
 /** Debian packages, by the program or file that shows they are installed. */
 const PACKAGES = {
+  '/usr/lib/python3/dist-packages/fusepy.py': 'python3-fusepy',
   '/usr/lib/python3/dist-packages/jsonschema': 'python3-jsonschema',
   '/usr/lib/python3/dist-packages/proxmoxer': 'python3-proxmoxer',
   '/usr/lib/python3/dist-packages/requests': 'python3-requests',
@@ -15,7 +16,6 @@ const PACKAGES = {
   '/usr/share/gocode/src/github.com/vmware/govmomi': 'golang-github-vmware-govmomi-dev',
   'ansible-playbook': 'ansible-core',
   'apt-ftparchive': 'apt-utils',
-  bindfs: 'bindfs',
   busybox: 'busybox-static',
   bzip2: 'bzip2',
   caddy: 'caddy',
@@ -66,7 +66,7 @@ if (needsWine) PACKAGES.wine = 'wine wine64'
 
 const run = (line) =>
   spawnSync('sh', ['-c', `PATH=$PATH:/usr/sbin; ${line}`], {stdio: ['ignore', 'ignore', 'inherit']}).status === 0
-const missing = () => Object.keys(PACKAGES).filter((program) => !run(`command -v ${program} || test -d ${program}`))
+const missing = () => Object.keys(PACKAGES).filter((program) => !run(`command -v ${program} || test -e ${program}`))
 
 const root = process.getuid?.() === 0 ? '' : 'sudo -n '
 const packages = missing().map((program) => PACKAGES[program])

@@ -4,8 +4,9 @@ import {expect} from 'chai'
 import {alertChannel, backToOk, statusOf, succeed} from '../helpers/autopilot/back-to-ok.js'
 import {FolderSite} from '../helpers/autopilot/folder-site.js'
 import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
+import {mountSquashed} from '../helpers/programs/squashed-share.js'
 
-const [USER, USERS_GROUP, APPLICATION, NOBODY] = [4321, 4322, 33, 65_534]
+const [USER, USERS_GROUP, APPLICATION] = [4321, 4322, 33]
 const REMOVE_ALL = 'docker ps -aq | xargs -r docker rm --force; docker volume ls -q | xargs -r docker volume rm'
 
 describeAsRoot("a user's login, and data on a NAS", () => {
@@ -45,22 +46,6 @@ describeAsRoot("a user's login, and data on a NAS", () => {
     )
     shell(`chown -R ${USER}:${USER} photos; chmod -R a+rX photos`)
     configure({host: 'ops@apps'})
-  }
-
-  /** Mounts `nas` on `share`. bindfs runs as nobody, so root has only nobody's rights there, as with NFS. */
-  function mountSquashed(): void {
-    shell(`mkdir -p nas/library; echo purr >nas/library/1.jpg; chown -R ${USER}:${USER} nas; chmod -R a+rX nas`)
-    // The one capability allows the mount, and grants no access to files.
-    const asNobody = `--reuid ${NOBODY} --regid ${NOBODY} --clear-groups --inh-caps +sys_admin --ambient-caps +sys_admin`
-    const options = '--xattr-none -o attr_timeout=0,entry_timeout=0'
-    // Without udev, only root may open the FUSE device.
-    const {mode} = fs.statSync('/dev/fuse')
-    fs.chmodSync('/dev/fuse', 0o666)
-    try {
-      shell(`install -d -o ${NOBODY} share; setpriv ${asNobody} bindfs ${options} nas share`)
-    } finally {
-      fs.chmodSync('/dev/fuse', mode)
-    }
   }
 
   before(async () => {
@@ -206,7 +191,9 @@ describeAsRoot("a user's login, and data on a NAS", () => {
 
   describe('a share that squashes root', () => {
     beforeEach(async () => {
-      mountSquashed()
+      shell('mkdir -p share nas/library; echo purr >nas/library/1.jpg')
+      shell(`chown -R ${USER}:${USER} nas; chmod -R a+rX nas`)
+      mountSquashed(site.at('nas'), site.at('share'))
       up([`${site.at('share/library')}:/library`])
       await run('backup run')
     })
@@ -221,8 +208,6 @@ describeAsRoot("a user's login, and data on a NAS", () => {
 
     it('a share on which only a time differs is no obstacle', async () => {
       shell('touch -d 2020-01-01 nas/library/1.jpg; rm photos/cat.jpg')
-      // bindfs hides this error, but NFS reports it.
-      wrap('touch', 'case $PWD in */share/*) exit 1 ;; esac; exec /usr/bin/touch "$@"')
       const {stderr} = await run('restore photos --in-place --yes')
       expect(stderr).to.contain('cannot set the modification time')
       expect(fs.existsSync(site.at('photos/cat.jpg'))).to.equal(true)

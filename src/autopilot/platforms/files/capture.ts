@@ -24,7 +24,7 @@ import {selectFiles, type Selection} from './selection.js'
 import {captureStaged} from './staging.js'
 import {StoppedContainers} from './stopped-containers.js'
 import {removeLeftovers} from './temporary.js'
-import {checkReadable, withUnreadable} from './unreadable.js'
+import {checkReadable, unreadableAdvice, withUnreadable} from './unreadable.js'
 
 type Use<T> = (payload: Payload) => ResultAsync<T, Failure>
 
@@ -78,11 +78,13 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       const warnings = (await files.warnings?.(service, programs)) ?? []
       const ignored = await ignoredExclusions(service, selection.paths, programs).unwrapOr([])
       const problems = [...hidden, ...moved.map((folder) => movedProblem(folder))]
+      const checked = withProblems(merged(components, databases), problems)
+      const advise = await unreadableAdvice(unreadable, selection.paths, service.host, programs)
       return ok({
         ...read,
         ...cleanup,
         ...defined({retired: usage?.retired}),
-        components: withUnreadable(withProblems(merged(components, databases), problems), unreadable, selection.paths),
+        components: withUnreadable(checked, unreadable, selection.paths, advise),
         warnings: [...warnings, ...ignored, ...ofDatabases, ...read.warnings, ...confinement.remedies.keys()],
         remedies: new Map([...remedies, ...confinement.remedies]),
       })
@@ -138,7 +140,8 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
     }
     return safeTry(async function* () {
       const used = await (packed.paths.length === 0 ? readOnce() : readConsistently(busy, use))
-      yield* checkReadable(service.name, unreadable, {paths: selection.paths, stagingFolder: overlay.folder})
+      const advise = await unreadableAdvice(unreadable, selection.paths, service.host, programs)
+      yield* checkReadable(service.name, unreadable, {paths: selection.paths, stagingFolder: overlay.folder}, advise)
       // Check that the backed-up paths still exist after the backup. A file-by-file backup does not fail if a path
       // disappears midway: it only warns, and restic 0.14 does not even do that.
       const checked = await checkPaths(service, selection.paths, programs)

@@ -1,10 +1,12 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {query, tagged} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import {addressOf, type RemoteHost} from '../../core/programs/remote-host.js'
+import {findShareAdvice} from '../../platforms/files/share-advice.js'
 
 /**
  * Shell script that checks that a folder exists and is readable. It searches only three levels deep, so that a large
@@ -32,11 +34,18 @@ export function checkReadable(
       })
     }
 
+    if (records.length === 0) return ok([])
+
+    const shareAdvice = await findShareAdvice([folder], host, programs)
     if (tagged(records, 'denied').length > 0) {
-      return fail('permission', `cannot read ${folder}${onHost}`, {hint: 'Log in as a user who can read the folder'})
+      const hint = shareAdvice(folder) ?? 'Log in as a user who can read the folder'
+      return fail('permission', `cannot read ${folder}${onHost}`, {hint})
     }
 
-    return ok(tagged(records, 'unreadable').map((file) => `cannot read ${file}${onHost}, so it cannot be backed up`))
+    const warnings = tagged(records, 'unreadable').map((file) =>
+      compact([`cannot read ${file}${onHost}, so it cannot be backed up`, shareAdvice(file)]).join('. '),
+    )
+    return ok(warnings)
   })
 }
 

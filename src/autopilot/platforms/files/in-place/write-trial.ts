@@ -3,7 +3,6 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
-import {parseSshAddress} from '../../../../domain/shell/ssh-address.js'
 import {homelab, prose} from '../../../../domain/text/advice.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import type {RestoreObstacle} from '../../../core/drivers/restorer.js'
@@ -12,6 +11,7 @@ import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import {rootAdvice} from '../../../core/programs/sudo.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {IS_ROOTLESS} from '../host-login.js'
+import {exportAdvice} from '../share-advice.js'
 import type {Changes} from './compare.js'
 import {queryScript, quote} from './host.js'
 import {checkNotLocked} from './locked.js'
@@ -72,7 +72,7 @@ function obstacleOf({folder, record}: {folder: ByteString; record: ByteString}, 
   return {
     ...facts,
     reason: `root cannot ${action}, as on a share with root_squash`,
-    advice: `On the NAS, export the share with no_root_squash for ${host === undefined ? 'this machine' : parseSshAddress(host.destination).host}`,
+    advice: exportAdvice(host),
   }
 }
 

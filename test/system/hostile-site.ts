@@ -5,6 +5,7 @@ import {FolderSite} from '../helpers/autopilot/folder-site.js'
 import {runCommand} from '../helpers/cli/run-command.js'
 import {DockerHost} from '../helpers/programs/docker-host.js'
 import {TestDocker} from '../helpers/programs/docker.js'
+import {mountSquashed} from '../helpers/programs/squashed-share.js'
 import {HOST_PROGRAMS} from './intruder.js'
 
 export const SLEEP = 'exec /busybox sleep 10000'
@@ -56,12 +57,19 @@ export class HostileSite extends FolderSite {
   /** The autopilot neither sees nor pauses the containers of this daemon, like one that starts after its checks. */
   readonly hidden = new TestDocker()
   #setup: Setup = {backend: 'files', mounts: []}
+  /** Where root can change the files in `data`. For a share, that is its export `disk`. */
+  #writableData = 'data'
 
-  async start(fileSystem: 'tmpfs' | 'xfs'): Promise<void> {
+  async start(fileSystem: 'share' | 'tmpfs' | 'xfs'): Promise<void> {
     // The host has a mount namespace of its own, which would not get a later mount.
     this.shell('rm homelab-autopilot.yaml', 'mkdir data')
     if (fileSystem === 'tmpfs') this.shell('mount -t tmpfs -o mode=755 none data')
-    else this.shell('truncate -s 320M disk', 'mkfs.xfs -q disk', 'mount -o loop disk data')
+    if (fileSystem === 'xfs') this.shell('truncate -s 320M disk', 'mkfs.xfs -q disk', 'mount -o loop disk data')
+    if (fileSystem === 'share') {
+      this.#writableData = 'disk'
+      this.shell('chmod 755 .', 'mkdir -m 755 disk')
+      mountSquashed(this.at('disk'), this.at('data'))
+    }
 
     await Promise.all([this.#host.start(), this.hidden.start()])
     for (const daemon of [this.docker, this.hidden]) {
@@ -81,7 +89,7 @@ export class HostileSite extends FolderSite {
     for (const daemon of [this.docker, this.hidden]) daemon.run('sh', '-c', 'docker ps -aq | xargs -r docker rm -f')
 
     this.shell('find . -mindepth 1 -maxdepth 1 ! -name data ! -name disk -exec rm -r {} +')
-    this.shell('find data -mindepth 1 -delete')
+    this.shell(`find ${this.#writableData} -mindepth 1 -delete`)
   }
 
   /** Runs lines of a shell script as root, in the site's folder. */
@@ -93,7 +101,7 @@ export class HostileSite extends FolderSite {
   install(setup: Setup): void {
     const {backend, isRemote, mounts, runs = SLEEP, settings} = setup
     this.#setup = setup
-    this.shell('chown -R 1000:1000 data')
+    this.shell(`chown -R 1000:1000 ${this.#writableData}`)
     this.#startProject(this.docker, 'app', {command: [runs], volumes: this.#volumes(mounts)})
 
     const host = isRemote ? this.#host.address.destination : undefined

@@ -78,6 +78,12 @@ is_root() {
   [ "${own_uid:=$(id -u)}" = 0 ]
 }
 
+# Succeeds if a followed link could reach more than the files of the login. An application chooses the user to whom root
+# has dropped its rights, so that user's other files need the same protection as root's.
+is_privileged() {
+  is_root || [ -n "${DROPPED_ROOT-}" ]
+}
+
 # can_open ./NAME
 can_open() {
   [ -r "$1" ] && { [ ! -d "$1" ] || [ -x "$1" ]; }
@@ -85,7 +91,7 @@ can_open() {
 
 # set_mode ./NAME MODE: replaces chmod. A user other than root cannot open a file whose mode locks them out.
 set_mode() {
-  if is_root || can_open "$1" || [ -L "$1" ]; then
+  if is_privileged || can_open "$1" || [ -L "$1" ]; then
     with_open "$1" chmod "$2"
   else
     chmod "$2" "$1"
@@ -99,6 +105,13 @@ create_file() {
 
 # remove ./NAME...: deletes trees. rm follows no links. Only a user other than root must unlock folders first.
 remove() {
-  is_root || find "$@" -type d '!' -perm -700 -exec chmod u+rwx {} ';' 2>/dev/null || :
+  if ! is_privileged; then
+    find "$@" -type d '!' -perm -700 -exec chmod u+rwx {} ';' 2>/dev/null || :
+  elif ! is_root; then
+    # shellcheck disable=SC2016 # The inner shell expands these.
+    find "$@" -type d '!' -perm -700 -exec sh -c '
+      cd -P "$1" && cd -P /proc/self/cwd && [ "$PWD" = "$0${1#.}" ] && chmod u+rwx .
+    ' "${PWD%/}" {} ';' 2>/dev/null || :
+  fi
   rm -rf -- "$@"
 }

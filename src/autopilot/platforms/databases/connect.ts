@@ -3,6 +3,7 @@ import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {shellScript} from '../../../domain/shell/script.js'
+import {asUser} from '../../core/programs/as-user.js'
 import {containerShell, readImage, withScratchContainer, writersOf, type Writer} from './containers.js'
 import type {Connection, Database, Dumper} from './engine.js'
 import type {StoredDump} from './manifest.js'
@@ -121,10 +122,7 @@ function configuredUser(writer: Writer, host: Shell): ResultAsync<string, Failur
  * requires root.
  */
 export function userShell(host: Shell, user: string, dataPath: string): Shell {
-  const [uid, gid] = user.split(':')
-  const clean = ['sh', '-c', 'cd / && exec env -i PATH="$PATH" LC_ALL=C "$@"', 'sh']
-  const asUser = ['setpriv', `--reuid=${uid}`, `--regid=${gid}`, '--clear-groups', '--no-new-privs']
-  return new Shell(host.programs, host.host, dataPath, [...clean, ...asUser])
+  return new Shell(host.programs, host.host, dataPath, asUser(user))
 }
 
 /** Validates a `UID:GID` that a container printed, since its output is untrusted. */

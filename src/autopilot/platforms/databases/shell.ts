@@ -1,9 +1,8 @@
 import {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
-import {shellScript} from '../../../domain/shell/script.js'
+import {WITHOUT_TERMINAL} from '../../core/programs/as-user.js'
 import type {Programs, Running} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
-import withoutTerminal from './scripts/without-terminal.sh'
 
 /** Limit for what a script may print, in bytes. A container may be hostile. */
 const MAX_OUTPUT_BYTES = 32 * 2 ** 20
@@ -13,8 +12,6 @@ export const LOGIN_LIMIT_MS = 90_000
 
 /** Shell script that runs the program in its arguments, with stdin from the file $1 and stdout to the file $2. */
 const REDIRECT = `[ -z "$1" ] || exec <"$1"; [ -z "$2" ] || exec >"$2"; shift 2; exec "$@"`
-
-const WITHOUT_TERMINAL = ['sh', '-c', shellScript([withoutTerminal]), 'sh']
 
 export interface ScriptOptions {
   /** The script's arguments `$1`, `$2` and so on. They must not contain secrets. */

@@ -62,7 +62,7 @@ async function warnOfObstacles({autopilot, service, warn}: RunningTest): Promise
   // The host may be lost, and its backup is still worth testing.
   const obstacles = (await autopilot.drivers.source(service).obstacles?.('all').unwrapOr([])) ?? []
   for (const {advice, isRootless, path: folder, reason} of obstacles) {
-    const obstacle = `a restore to ${folder} would ${isRootless ? 'lose owners' : 'fail'}, because ${reason}`
+    const obstacle = `an in-place restore to ${folder} would ${isRootless ? 'lose owners' : 'fail'}, because ${reason}`
     warn(isRootless ? obstacle : prose`${obstacle}. ${advice}`)
   }
 }

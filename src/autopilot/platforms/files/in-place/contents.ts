@@ -28,7 +28,7 @@ import {absoluteName} from '../../../core/programs/tar.js'
 import {TEMPORARY} from '../../../core/work-folder.js'
 import {tarOfPart, withLocalCopy} from '../restore-part.js'
 import {foreignFile, pipeInto} from '../unpack.js'
-import {queryScript, quote, runScript, type Host} from './host.js'
+import {queryScript, quote, runScript, userPrefix, type Host} from './host.js'
 import type {Request} from './scope.js'
 import type {Context} from './steps.js'
 import {
@@ -243,7 +243,7 @@ export function extractFrom(
   }
 
   const read: Stream['read'] = (sink) => stream.read((bytes) => sink(converted(bytes)))
-  return pipeInto({read}, program, host.programs).andThen(() =>
+  return pipeInto({read}, {...program, wrapper: userPrefix(host)}, host.programs).andThen(() =>
     isComplete ? ok() : err(sinkFailure(new Error('tar stopped reading before the end of the backup'))),
   )
 }

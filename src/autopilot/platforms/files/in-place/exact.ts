@@ -6,12 +6,12 @@ import {hasAttributes, setAttributes, setExtendedAttributes} from './attributes.
 import {compare} from './compare.js'
 import type {BackupSource} from './contents.js'
 import {Listing, type Attempt} from './journal.js'
+import {checkWritableOrAdvise} from './owner.js'
 import type {Placement} from './roots.js'
 import {checkSpace, discardStaged, stage} from './staging.js'
 import {type LiveFile, type RestoreSite} from './survey.js'
 import {swap} from './swap.js'
 import {copyString} from './tree.js'
-import {checkWritable} from './write-trial.js'
 
 /** Safety margin for a possible difference between the clocks of this machine and the remote host. */
 const CLOCK_MARGIN_MS = 3_600_000
@@ -41,7 +41,7 @@ export function checkRestore({
     const changes = yield* compare(site, tree, {readsContents: false})
     yield* discardStaged(site, changes)
     yield* checkSpace(site, tree, changes)
-    return checkWritable(site, tree, changes)
+    return checkWritableOrAdvise(site, tree, changes)
   })
 }
 
@@ -78,7 +78,7 @@ export function restoreExactly(restore: ExactRestore): ResultAsync<string[], Fai
       safeTry(async function* () {
         yield* discardStaged(site, changes)
         yield* checkSpace(site, tree, changes)
-        yield* checkWritable(site, tree, changes)
+        yield* checkWritableOrAdvise(site, tree, changes)
         const staged = yield* stage(site, source, placement, changes)
         return swap(site, changes, {id, displaced, incoming: staged}, (displacement) =>
           restore.onChange({...displacement, listing: listing.blocks()}),

@@ -2,6 +2,7 @@ import {pipeline} from 'node:stream/promises'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {withCleanup} from '../../../core/drivers/payload.js'
+import {asUser, WITHOUT_TERMINAL} from '../../../core/programs/as-user.js'
 import {failureOfProgram, type Programs} from '../../../core/programs/program.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import {splitRecords, type Chunks} from '../../../core/programs/streams.js'
@@ -13,6 +14,8 @@ const BATCH_BYTES = 2 ** 16
 export interface Host {
   readonly host: RemoteHost | undefined
   readonly programs: Programs
+  /** The `UID:GID` as which root runs scripts and tar. Only `withRunningShell` stays root, to make mounts. */
+  readonly user?: string
 }
 
 interface Command {
@@ -37,15 +40,21 @@ export function quoteName(path: ByteString): string {
   return quote(`.${path.slice(path.lastIndexOf('/'))}`)
 }
 
+/** Returns the command prefix that switches to the `user` of a host. It is empty without one. See `asUser`. */
+export function userPrefix({user}: Host, directory?: '.'): string[] {
+  return user === undefined ? [] : [...WITHOUT_TERMINAL, ...asUser(user, directory), 'env', 'DROPPED_ROOT=1']
+}
+
 /** Runs a program with input and output of any size. Fails with `task-failed`, `not-supported` or `unreachable`. */
 export function runCommand(
-  {host, programs}: Host,
+  site: Host,
   command: Command,
   onRecord: (record: ByteString) => void,
 ): ResultAsync<void, Failure> {
+  const {host, programs} = site
   const {action, input, separator = '\0', words} = command
   async function run(): Promise<Result<void, Failure>> {
-    const program = {command: 'env', args: ['LC_ALL=C', ...words], host}
+    const program = {command: 'env', args: ['LC_ALL=C', ...words], host, wrapper: userPrefix(site)}
     const running = programs.start(program)
     const {stdin, stdout} = running.process
     // Ignore a broken pipe. If the program stops reading, its exit code gives the reason.

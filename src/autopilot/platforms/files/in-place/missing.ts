@@ -22,6 +22,7 @@ import {readContents, withSource, type BackupSource} from './contents.js'
 import {queryScript, quote} from './host.js'
 import {hasSizeAndTime, isGarbled, nameLines, treeOfList} from './listed.js'
 import {MovedFiles, withMovedFolders} from './moved.js'
+import {chooseWriter} from './owner.js'
 import type {Placement} from './roots.js'
 import {isIncluded, pathsOf, siteOf, type Request} from './scope.js'
 import {checkSpace, discardStaged, stage} from './staging.js'
@@ -30,7 +31,6 @@ import {OccupiedStores} from './stores.js'
 import {survey, type RestoreSite, type Survey} from './survey.js'
 import {moveIntoGaps} from './swap.js'
 import {databaseOf, innermost, parentOf, storedPath, upwardsFrom, type Tree} from './tree.js'
-import {checkWritable} from './write-trial.js'
 
 /** Shell function that prints its argument if nothing exists at that path, or only an empty directory. */
 const IF_GONE = String.raw`if_gone() {
@@ -169,24 +169,27 @@ function fillGaps(
     const incoming = [...wanted].filter((path) => !wanted.has(parentOf(path)))
     const extracted = markForExtraction(tree, wanted)
     const changes = {...found, adjusted: [], displaced: [], incoming, extracted, warnings: []}
+    yield* discardStaged(site, found)
+    const writer = yield* chooseWriter(site, tree, changes)
     const moved = safeTry(async function* () {
-      yield* discardStaged(site, found)
-      yield* checkSpace(site, tree, changes)
-      yield* checkWritable(site, tree, changes)
-      const staged = yield* stage(site, source, placement, changes)
-      return moveIntoGaps(site, staged)
+      // Root cannot delete what a killed restore has staged as the owner.
+      if (writer !== site) yield* discardStaged(writer, found)
+
+      yield* checkSpace(writer, tree, changes)
+      const staged = yield* stage(writer, source, placement, changes)
+      return moveIntoGaps(writer, staged)
     })
-    const taken = new Set(yield* withCleanup(moved, async () => discardStaged(site, found)))
+    const taken = new Set(yield* withCleanup(moved, async () => discardStaged(writer, found)))
 
     const restored = new Set([...wanted].filter((path) => innermost(path, taken) === undefined))
     // Read-only directories were made writable for the move. Without root, the files also lack their groups.
-    const lacksGroups = site.needsOwners === true && !found.isSuperuser
+    const lacksGroups = writer !== site || (site.needsOwners === true && !found.isSuperuser)
     const unfinished: Tree = new Map()
     for (const [path, file] of tree) {
       if (restored.has(path) && (file.type === 'directory' || lacksGroups)) unfinished.set(path, file)
     }
 
-    const undated = unfinished.size === 0 ? [] : yield* setAttributes(site, unfinished, found.isSuperuser)
+    const undated = unfinished.size === 0 ? [] : yield* setAttributes(writer, unfinished, found.isSuperuser)
     for (const warning of undated) autopilot.installation.onWarning?.(warning)
 
     const problems = [...taken]

@@ -4,6 +4,7 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, failAsync, type Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
 import {prose} from '../../../../domain/text/advice.js'
+import {shellLine} from '../../../../domain/text/shell-words.js'
 import {commonTree} from '../../../backup/changes/paths.js'
 import {FORBID_LINKS, NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import {overlaps} from '../../../core/programs/paths.js'
@@ -13,7 +14,7 @@ import {TEMPORARY} from '../../../core/work-folder.js'
 import {confinedWritersOf} from '../../databases/containers.js'
 import {isRootOn, Shell} from '../../databases/shell.js'
 import {writableFolders} from '../redirection.js'
-import {quote, withRunningShell, type Host} from './host.js'
+import {quote, userPrefix, withRunningShell, type Host} from './host.js'
 import hold from './scripts/hold.sh'
 import keepOpen from './scripts/keep-open.sh'
 import mountPrivately from './scripts/mount-privately.sh'
@@ -115,7 +116,8 @@ function withHeldFolders<T>(
 ): ResultAsync<T, Failure> {
   if (folders.length === 0) return use([])
 
-  const commands = [NO_FOLLOW, HOLD, ...folders.flatMap(({open}) => [open, 'hold'])]
+  const holdFolder = shellLine(['hold', ...userPrefix(host, '.')])
+  const commands = [NO_FOLLOW, HOLD, ...folders.flatMap(({open}) => [open, holdFolder])]
   return withRunningShell(host, commands, ({records}) => {
     const held: HeldFolder[] = []
     for (const [index, {path}] of folders.entries()) {

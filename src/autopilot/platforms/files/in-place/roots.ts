@@ -159,6 +159,14 @@ function locate(starts: readonly ByteString[], {allowed, links}: Limits, host: H
   })
 }
 
+/** Decides `hasUsableParent` again, for the `user` of a host. Fails like `runCommand`. */
+export function rootsForUser(host: Host, roots: readonly Root[]): ResultAsync<Root[], Failure> {
+  const commands = roots.map(({top}) => `resolve ${quote(parentOf(top))}`)
+  return queryScript(host, 'inspect the folders of the service', [FUNCTIONS, ...commands]).map((records) =>
+    roots.map((root, index) => ({...root, hasUsableParent: records[2 * index + 1] === 'yes'})),
+  )
+}
+
 /** Returns the journal files next to an SQLite database that is restored as a single file. */
 function journalsOf(root: Root): Root[] {
   const {name, path, stored, top} = root

@@ -143,6 +143,7 @@ export function siteOf(
       host,
       programs,
       service: name,
+      backupId: backup.id,
       needsOwners: files.needsOwners,
       roots,
       exclude,

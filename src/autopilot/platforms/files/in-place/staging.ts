@@ -18,6 +18,7 @@ import {MOVE, withMoveMounts, withPrivateMounts, type Move} from './private-moun
 import type {Placement} from './roots.js'
 import discard from './scripts/discard.sh'
 import space from './scripts/space.sh'
+import {snapshotAsTar} from './snapshot-tar.js'
 import {displacementBase, type RestoreSite, type Survey} from './survey.js'
 import {OPEN_STORE, displacedFolderIn} from './swap.js'
 import {copyString, parentOf, storedPath, type DesiredFile, type Tree} from './tree.js'
@@ -29,7 +30,7 @@ export const SPACE = shellScript([space])
 
 export const DISCARD = shellScript([discard], {DISPLACED_FOLDER})
 
-type StagingSite = Pick<RestoreSite, 'host' | 'programs' | 'service'>
+type StagingSite = Pick<RestoreSite, 'host' | 'programs' | 'service' | 'user'>
 
 /**
  * Returns the name of the temporary folder into which a restore extracts a service's files. The name is always the
@@ -66,13 +67,19 @@ export function withStagingFolders<T>(
   use: (folders: ReadonlyMap<ByteString, string>) => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
   const name = stagingName(site)
-  const stores = bases.map((base) => ({
-    path: parentOf(displacedFolderIn(base, name)),
-    open: `${OPEN_STORE}\nopen_store ${quote(base)}\nmkdir ${quote(name)}`,
-  }))
-  return withPrivateMounts(site, stores, targets, (paths) =>
-    use(new Map(bases.map((base, index) => [base, `${paths[index]}/${name}`]))),
-  )
+  const create = (base: ByteString): ByteString => `${OPEN_STORE}\nopen_store ${quote(base)}\nmkdir ${quote(name)}`
+  function mount(open: (base: ByteString) => ByteString, below: string): ResultAsync<T, Failure> {
+    const stores = bases.map((base) => ({path: parentOf(displacedFolderIn(base, name)), open: open(base)}))
+    return withPrivateMounts(site, stores, targets, (paths) =>
+      use(new Map(bases.map((base, index) => [base, `${paths[index]}/${below}`]))),
+    )
+  }
+
+  if (site.user === undefined) return mount(create, name)
+
+  // A squashed root cannot enter the user's private folder, so it mounts the base.
+  const created = runScript(site, 'create a temporary folder', [NO_FOLLOW, ...bases.map((base) => create(base))])
+  return created.andThen(() => mount((base) => `enter ${quote(base)}`, `${DISPLACED_FOLDER}/${name}`))
 }
 
 /**
@@ -126,10 +133,12 @@ export function stage(
   if (changes.incoming.length === 0) return okAsync(new Map())
 
   const name = stagingName(site)
+  // restic needs root's credentials, so another user gets the files through tar.
+  const snapshot = site.user === undefined ? source.snapshot : undefined
   const baseOf = (path: ByteString): ByteString => displacementBase(path, site.roots, changes)
   const folderOf = (path: ByteString): ByteString => displacedFolderIn(baseOf(path), name)
   const extractedPath = (path: ByteString): ByteString =>
-    folderOf(path) + (source.snapshot ? storedPath(path, site.roots) : path)
+    folderOf(path) + (snapshot ? storedPath(path, site.roots) : path)
   /**
    * Returns the temporary path at which an extracted file waits until the restore moves it into place. restic extracts
    * a file under its path in the backup, which can differ from its path on the host.
@@ -201,9 +210,10 @@ export function stage(
 
   const byBase = groupBy(changes.extracted ?? changes.incoming, baseOf)
   function extract(folders: ReadonlyMap<ByteString, string>): ResultAsync<unknown, Failure> {
-    const {snapshot, stream} = source
     if (snapshot === undefined) {
-      const isChanged = (stored: ByteString): boolean => (tree.get(pathOf(stored) ?? '')?.state ?? 'same') !== 'same'
+      const wantedAt = (stored: ByteString): DesiredFile | undefined => tree.get(pathOf(stored) ?? '')
+      const isChanged = (stored: ByteString): boolean => (wantedAt(stored)?.state ?? 'same') !== 'same'
+      const stream = source.snapshot ? snapshotAsTar(source.snapshot, source.path, wantedAt) : source.stream
       return unpackToFolders(site, stream.index?.only(isChanged) ?? stream, (bytes) => changedEntries(bytes, folders))
     }
 

@@ -36,6 +36,8 @@ printf '%s\0' "$(id -u)" "$(cat /proc/self/mounts 2>/dev/null)"`
 
 export interface RestoreSite extends Host, Scope {
   readonly service: string
+  /** The ID of the backup that is restored. Absent for an undo. */
+  readonly backupId?: string
   /** See `ServiceFiles.needsOwners`. */
   readonly needsOwners?: boolean | undefined
 }

@@ -140,7 +140,7 @@ function createDisplacedFolders(
  * @param incoming see `Moves`
  */
 export function moveIntoGaps(
-  site: Pick<RestoreSite, 'host' | 'programs' | 'service'>,
+  site: Pick<RestoreSite, 'host' | 'programs' | 'service' | 'user'>,
   incoming: Moves['incoming'],
 ): ResultAsync<ByteString[], Failure> {
   const arrivalOf = (path: ByteString): Move => [incoming.get(path)!, path]

@@ -46,6 +46,11 @@ for (const shell of ['sh', 'bash']) {
         'mkdir a ../a; use_mount "$mount" "$mount/.."; move "$mount/a" ./file',
       'the mode of a linked file': 'set_mode ./to-file 4777',
       'the mode of a linked folder': 'set_mode ./to-folder 777',
+      'the mode of a locked file that becomes a link, after root has dropped its rights': `own_uid=1000 DROPPED_ROOT=1
+        can_open() { false; }
+        chmod() { mv to-file file; command chmod "$@"; }
+        timeout() { mv to-file file; command timeout "$@"; }
+        set_mode ./file 4777`,
       'the mode of a FIFO': 'mkfifo fifo; set_mode ./fifo 777',
       'a new file at a dangling link': 'create_file ./to-nothing',
       'the mode of a file that becomes a link after its check':

@@ -1,4 +1,5 @@
-# Defines "hold", which keeps the current directory open until the input ends, if possible through a private mount.
+# Defines "hold [PREFIX...]", which keeps the current directory open until the input ends, if possible through a private
+# mount. See keep_open for PREFIX.
 #
 # Arguments: none
 # Variables: MOUNT_PRIVATELY
@@ -9,7 +10,8 @@
 exec 6<&0
 
 hold() {
-  is_root || set -- --map-root-user
-  unshare --mount "$@" sh -c "$MOUNT_PRIVATELY" 2>/dev/null && return
-  keep_open plain
+  mapping=
+  is_root || mapping=--map-root-user
+  unshare --mount ${mapping:+"$mapping"} sh -c "$MOUNT_PRIVATELY" sh "$@" 2>/dev/null && return
+  keep_open plain "$@"
 }

@@ -1,6 +1,6 @@
 # Keeps the current directory open through a mount in which no link and no device works.
 #
-# Arguments: none
+# Arguments: the PREFIX of keep_open
 # Variables: TEMPORARY
 # Needs: forbid-links.sh, keep-open.sh
 # Output: that of "keep_open mounted"
@@ -10,4 +10,4 @@ set -e
 mount --no-mtab --no-canonicalize --bind . "$TEMPORARY"
 cd -P "$TEMPORARY"
 forbid_links .
-keep_open mounted
+keep_open mounted "$@"

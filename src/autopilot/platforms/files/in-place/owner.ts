@@ -1,0 +1,123 @@
+/** Lets the owner of missing files write them where root cannot, as on a share with root_squash. */
+
+import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
+import type {Failure} from '../../../../domain/failure.js'
+import {homelab, joinProse, prose} from '../../../../domain/text/advice.js'
+import {shortBackupId} from '../../../backup/catalog/selection.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import {toText, type ByteString} from '../../../core/programs/tar-format.js'
+import type {Changes} from './compare.js'
+import {queryScript, quote} from './host.js'
+import {rootsForUser} from './roots.js'
+import type {RestoreSite} from './survey.js'
+import {parentOf, storedPath, type DesiredFile, type Tree} from './tree.js'
+import {checkWritable} from './write-trial.js'
+
+/** The ID after this one is -1 to the kernel, which means "stay root". */
+const MAX_ID = 2 ** 32 - 2
+/** How many single files and folders are tried for the advice in a refusal. */
+const MAX_SUGGESTIONS = 5
+
+const IF_LOCKED = String.raw`if_locked() { [ -w "$1" ] || [ ! -e "$1" ] || printf 'locked\0'; }`
+
+/**
+ * Returns the `UID:GID` that all of some files have. Returns undefined if they differ, or if switching to these IDs
+ * would keep any of root's. They come from a backup, so an application may have chosen them.
+ */
+export function soleOwner(files: Iterable<Pick<DesiredFile, 'gid' | 'uid'>>): string | undefined {
+  const isOrdinary = (id = 0): boolean => Number.isInteger(id) && id > 0 && id <= MAX_ID
+  let owner: string | undefined
+  for (const {gid, uid} of files) {
+    // A folder that is only implied by its contents has no owner.
+    if (uid === undefined) continue
+
+    owner ??= `${uid}:${gid}`
+    if (owner !== `${uid}:${gid}` || !isOrdinary(uid) || !isOrdinary(gid)) return undefined
+  }
+
+  return owner
+}
+
+/**
+ * Returns the site through which missing files can be written: `site` itself, or else one whose `user` is their owner.
+ * Fails like `checkWritableOrAdvise`.
+ */
+export function chooseWriter(site: RestoreSite, tree: Tree, changes: Changes): ResultAsync<RestoreSite, Failure> {
+  return safeTry(async function* () {
+    const checked = await checkWritable(site, tree, changes)
+    if (checked.isOk()) return ok(site)
+    if (!isRootRefused(checked.error, changes)) return err(checked.error)
+
+    const owner = yield* ownerSite(site, missingIn(tree, '/'), changes)
+    return owner === undefined ? err(yield* withPlainRestore(checked.error, site, tree, changes)) : ok(owner)
+  })
+}
+
+/** Like `checkWritable`, but a refusal also names a plain restore that would work. */
+export function checkWritableOrAdvise(site: RestoreSite, tree: Tree, changes: Changes): ResultAsync<void, Failure> {
+  return checkWritable(site, tree, changes).orElse((failed) => {
+    if (!isRootRefused(failed, changes)) return err(failed)
+    return withPlainRestore(failed, site, tree, changes).andThen((refusal) => err(refusal))
+  })
+}
+
+function isRootRefused({kind}: Failure, {isSuperuser}: Changes): boolean {
+  return kind === 'refused' && isSuperuser
+}
+
+function missingIn(tree: Tree, folder: ByteString): Tree {
+  const missing: Tree = new Map()
+  for (const [path, file] of tree) if (file.state === 'missing' && isWithin(path, folder)) missing.set(path, file)
+  return missing
+}
+
+function canWrite(site: RestoreSite, missing: Tree, changes: Changes): ResultAsync<boolean, Failure> {
+  return checkWritable(site, missing, {...changes, adjusted: [], displaced: []})
+    .map(() => true)
+    .orElse((failed) => (failed.kind === 'refused' ? ok(false) : err(failed)))
+}
+
+/** Returns the site of the sole owner of missing files, if that user can stage them and move them into place. */
+function ownerSite(site: RestoreSite, missing: Tree, changes: Changes): ResultAsync<RestoreSite | undefined, Failure> {
+  const user = soleOwner(missing.values())
+  if (user === undefined) return okAsync(undefined)
+
+  const parents = new Set([...missing.keys()].map((path) => parentOf(path)))
+  const commands = [...parents].filter((path) => !missing.has(path)).map((path) => `if_locked ${quote(path)}`)
+  return safeTry(async function* () {
+    const owner = {...site, user, roots: yield* rootsForUser({...site, user}, site.roots)}
+    const locked = yield* queryScript(owner, 'inspect the folders of the service', [IF_LOCKED, ...commands])
+    const isAble = locked.length === 0 && (yield* canWrite(owner, missing, changes))
+    return ok(isAble ? owner : undefined)
+  }).orElse((failed) => {
+    // The host may lack setpriv, or that ID. Root's refusal then says more than this failure.
+    return failed.kind === 'task-failed' || failed.kind === 'not-supported' ? ok(undefined) : err(failed)
+  })
+}
+
+/** Adds the widest plain restore to a refusal that would put back files which root cannot write. */
+function withPlainRestore(
+  refusal: Failure,
+  site: RestoreSite,
+  tree: Tree,
+  changes: Changes,
+): ResultAsync<Failure, Failure> {
+  const {backupId, roots, service} = site
+  const single = changes.incoming.filter((path) => tree.get(path)?.state === 'missing').slice(0, MAX_SUGGESTIONS)
+  return safeTry(async function* () {
+    for (const folder of new Set(['/', ...roots.map(({path}) => path), ...single])) {
+      const missing = missingIn(tree, folder)
+      if ((yield* ownerSite(site, missing, changes)) === undefined) continue
+      if (yield* canWrite(site, missing, changes)) continue
+
+      const backup = backupId === undefined ? [] : ['--backup', shortBackupId(backupId)]
+      const part = folder === '/' ? [] : ['--path', toText(storedPath(folder, roots))]
+      const command = homelab`autopilot restore ${service} ${[...backup, ...part]}`
+      const plain = prose`Missing files of one owner can be put back without root's rights: ${command}`
+      return ok({...refusal, hint: joinProse(compact([plain, refusal.hint]), '\n')})
+    }
+
+    return ok(refusal)
+  })
+}

@@ -206,15 +206,14 @@ describeAsRoot("a user's login, and data on a NAS", () => {
       expect(stderr).to.contain('no_root_squash').and.to.contain('--to')
     })
 
-    it('a recovery is refused, and names the restore that puts the files on the share back', async () => {
+    it('a refused recovery names no plain restore, which needs the lost Compose project', async () => {
       await run(`recovery-kit --yes --to ${site.at('kit.yaml')}`)
       shell(`${REMOVE_ALL}; rm -r photos nas/library/1.jpg homelab-autopilot.yaml`)
 
       const {exitCode, stderr, stdout} = await autopilot('recover --kit kit.yaml --yes')
       expect(exitCode, stdout + stderr).not.to.equal(0)
-      const [line] = /restore photos --backup \S+ --path \S+/.exec(stdout + stderr) ?? expect.fail(stdout + stderr)
-      await run(`${line} --yes`)
-      expect(shell('cat nas/library/1.jpg')).to.equal('purr')
+      expect(stdout + stderr).to.contain('no_root_squash')
+      expect(stdout + stderr).not.to.contain('can be put back')
     })
 
     it('a share on which only a time differs is no obstacle', async () => {

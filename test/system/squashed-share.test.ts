@@ -121,6 +121,18 @@ describeAsRoot('Folders on a share that squashes root', () => {
     expect(shell('cat nas/library/1.jpg')).to.equal('1.jpg')
   })
 
+  it('a recovery is refused, and names the plain restore', async () => {
+    const before = shell(LISTING)
+    await run('backup run')
+    await run('recovery-kit --yes --to kit.yaml')
+    shell('rm -r nas/library/* homelab-autopilot.yaml')
+
+    const {stderr, stdout} = await autopilot('recover --kit kit.yaml --yes')
+    const [line] = /restore photos --backup \S+/.exec(stdout + stderr) ?? expect.fail(stdout + stderr)
+    await run(`${line} --yes`)
+    expect(shell(LISTING)).to.equal(before)
+  })
+
   for (const backend of ['files', 'restic']) {
     for (const folder of ['library', 'library/album']) {
       it(`a backup to ${backend} blames the export if root cannot read ${folder}`, async () => {

@@ -103,17 +103,19 @@ function withPlainRestore(
   tree: Tree,
   changes: Changes,
 ): ResultAsync<Failure, Failure> {
-  const {backupId, roots, service} = site
+  const {roots, service} = site
   const single = changes.incoming.filter((path) => tree.get(path)?.state === 'missing').slice(0, MAX_SUGGESTIONS)
   return safeTry(async function* () {
+    const backupId = await site.plainBackupId?.()
+    if (backupId === undefined) return ok(refusal)
+
     for (const folder of new Set(['/', ...roots.map(({path}) => path), ...single])) {
       const missing = missingIn(tree, folder)
       if ((yield* ownerSite(site, missing, changes)) === undefined) continue
       if (yield* canWrite(site, missing, changes)) continue
 
-      const backup = backupId === undefined ? [] : ['--backup', shortBackupId(backupId)]
       const part = folder === '/' ? [] : ['--path', toText(storedPath(folder, roots))]
-      const command = homelab`autopilot restore ${service} ${[...backup, ...part]}`
+      const command = homelab`autopilot restore ${service} --backup ${shortBackupId(backupId)} ${part}`
       const plain = prose`Missing files of one owner can be put back without root's rights: ${command}`
       return ok({...refusal, hint: joinProse(compact([plain, refusal.hint]), '\n')})
     }

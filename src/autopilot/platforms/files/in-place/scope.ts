@@ -12,7 +12,7 @@ import {redirectedRoots} from '../redirected-roots.js'
 import {foreignFile} from '../unpack.js'
 import {markedPaths, ownPaths} from './exclusions.js'
 import {planPlacement, type Placement} from './roots.js'
-import type {Context} from './steps.js'
+import {rootsOf, type Context} from './steps.js'
 import type {RestoreSite} from './survey.js'
 import {innermost, isPlainPath, rebase, upwardsFrom, type Tree} from './tree.js'
 
@@ -143,7 +143,10 @@ export function siteOf(
       host,
       programs,
       service: name,
-      backupId: backup.id,
+      plainBackupId: () =>
+        rootsOf({autopilot, files, service}, backup)
+          .map(() => backup.id)
+          .unwrapOr(undefined),
       needsOwners: files.needsOwners,
       roots,
       exclude,

@@ -36,8 +36,8 @@ printf '%s\0' "$(id -u)" "$(cat /proc/self/mounts 2>/dev/null)"`
 
 export interface RestoreSite extends Host, Scope {
   readonly service: string
-  /** The ID of the backup that is restored. Absent for an undo. */
-  readonly backupId?: string
+  /** Returns the ID of the backup, unless a plain restore could not find the service, as on a new host. */
+  readonly plainBackupId?: () => Promise<string | undefined>
   /** See `ServiceFiles.needsOwners`. */
   readonly needsOwners?: boolean | undefined
 }

@@ -127,8 +127,8 @@ describeAsRoot('Folders on a share that squashes root', () => {
     await run('recovery-kit --yes --to kit.yaml')
     shell('rm -r nas/library/* homelab-autopilot.yaml')
 
-    const {stderr, stdout} = await autopilot('recover --kit kit.yaml --yes')
-    const [line] = /restore photos --backup \S+/.exec(stdout + stderr) ?? expect.fail(stdout + stderr)
+    const {stderr} = await autopilot('recover --kit kit.yaml --yes')
+    const [line] = /restore photos .*--file \S+/.exec(stderr) ?? expect.fail(stderr)
     await run(`${line} --yes`)
     expect(shell(LISTING)).to.equal(before)
   })

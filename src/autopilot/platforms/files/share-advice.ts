@@ -9,7 +9,7 @@ import {shareMount} from '../../core/settings/location.js'
 const DESCRIBE = String.raw`printf '%s\0' "$(id -u)" "$(cat /proc/self/mounts)"
 for path; do printf '%s\0' "$(readlink -m -- "$path")"; done`
 
-/** Returns the advice for a file that the login may not read, or undefined if no share is to blame. */
+/** Returns the advice for a file that the login may not access, or undefined if no share is to blame. */
 export type ShareAdvice = (file: string) => string | undefined
 
 /** @param share its source, such as `nas:/photos` */
@@ -33,7 +33,10 @@ export async function findShareAdvice(
     if (share === undefined) return undefined
 
     const {source, type} = share
-    if (type === 'cifs' || type === 'smb3') return `On the NAS, let the account that mounts the share ${source} read it`
+    if (type === 'cifs' || type === 'smb3') {
+      return `On the NAS, give access to the account that mounts the share ${source}`
+    }
+
     return exportAdvice(host, `the share ${source}`)
   }
 }

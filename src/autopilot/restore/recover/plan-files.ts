@@ -1,10 +1,12 @@
 import {defined} from '../../../domain/defined.js'
-import {prose} from '../../../domain/text/advice.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
+import {shortBackupId} from '../../backup/catalog/selection.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {outermost} from '../../core/programs/paths.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster} from '../../core/settings/target.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {findShareAdvice} from '../../platforms/files/share-advice.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import type {Bundle} from '../bundle/bundle.js'
 import {restoreCommand} from './backups.js'
@@ -102,7 +104,10 @@ async function planFiles(
 
   const canMove = planning.moves !== undefined && isMovable(service)
   const forbidden = canMove ? paths.find((folder) => !isWritable(folder)) : undefined
-  if (forbidden !== undefined) return blocked(service, {message: `you may not write to ${forbidden}`, hint: MOVE_HINT})
+  if (forbidden !== undefined) {
+    const hint = await unwritableHint(autopilot, chosen, forbidden)
+    return blocked(service, {message: `you may not write to ${forbidden}`, hint})
+  }
 
   const survey = await surveyHost(autopilot, service, backup, [])
   // A deployed autopilot restores no guest that could bring the host back.
@@ -140,6 +145,16 @@ async function planFiles(
   const overwrite = prose`To restore it anyway: ${restoreCommand(name, backup.id)}`
   const hint = canMove ? prose`${MOVE_HINT}. ${overwrite}` : overwrite
   return blocked(service, {message: `${conflict}, and a recovery never overwrites data`, hint})
+}
+
+/** The plan does not know the owners of the files, so it names the condition under which a plain restore works. */
+async function unwritableHint({programs}: Autopilot, {backup, service}: ChosenBackup, folder: string): Promise<Prose> {
+  const shareAdvice = await findShareAdvice([folder], undefined, programs)
+  const advice = shareAdvice(folder)
+  if (advice === undefined) return MOVE_HINT
+
+  const command = homelab`autopilot restore ${service.name} --backup ${shortBackupId(backup.id)}`
+  return prose`${advice}. ${MOVE_HINT}. If the missing files have one owner, put them back: ${command}`
 }
 
 /** After a restore beside survivors, the user may have repaired those, or started a service that was left stopped. */

@@ -8,6 +8,7 @@
 # Most functions leave their arguments unnamed, because a variable would overwrite that of the calling script.
 #
 # Arguments: see each function
+# Environment: DROPPED_ROOT
 # Output: none
 # Runs: on the host of a service, as its login, which is often root
 

@@ -72,6 +72,14 @@ describeAsRoot('Folders on a share that squashes root', () => {
     }
   }
 
+  it('the owner puts back files in their own folder, below folders of other users', async () => {
+    const before = shell(`chown 33:33 nas nas/library; ${LISTING}`)
+    await run('backup run')
+    shell('rm -r nas/library/album/link nas/library/album/locked')
+    await run('restore photos --yes')
+    expect(shell(LISTING)).to.equal(before)
+  })
+
   it("the owner's tar has no capabilities, and none of root's groups and variables", async () => {
     await run('backup run')
     shell('rm nas/library/1.jpg; install -m 666 /dev/null seen')

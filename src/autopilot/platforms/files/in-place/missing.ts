@@ -168,18 +168,18 @@ function fillGaps(
     const {tree} = placement
     const incoming = [...wanted].filter((path) => !wanted.has(parentOf(path)))
     const extracted = markForExtraction(tree, wanted)
-    const changes = {...found, adjusted: [], displaced: [], incoming, extracted, warnings: []}
+    const additions = {...found, adjusted: [], displaced: [], incoming, extracted, warnings: []}
     yield* discardStaged(site, found)
-    const writer = yield* chooseWriter(site, tree, changes)
+    const {changes, site: writer} = yield* chooseWriter(site, tree, additions)
     const moved = safeTry(async function* () {
       // Root cannot delete what a killed restore has staged as the owner.
-      if (writer !== site) yield* discardStaged(writer, found)
+      if (writer !== site) yield* discardStaged(writer, changes)
 
       yield* checkSpace(writer, tree, changes)
       const staged = yield* stage(writer, source, placement, changes)
       return moveIntoGaps(writer, staged)
     })
-    const taken = new Set(yield* withCleanup(moved, async () => discardStaged(writer, found)))
+    const taken = new Set(yield* withCleanup(moved, async () => discardStaged(writer, changes)))
 
     const restored = new Set([...wanted].filter((path) => innermost(path, taken) === undefined))
     // Read-only directories were made writable for the move. Without root, the files also lack their groups.

@@ -5,6 +5,7 @@ import {compact} from '../../../../domain/compact.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {homelab, joinProse, prose} from '../../../../domain/text/advice.js'
 import {shortBackupId} from '../../../backup/catalog/selection.js'
+import {commonTree} from '../../../backup/changes/paths.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {Changes} from './compare.js'
@@ -39,17 +40,23 @@ export function soleOwner(files: Iterable<Pick<DesiredFile, 'gid' | 'uid'>>): st
   return owner
 }
 
+/** Who writes missing files, and where they are staged. */
+interface Writer {
+  readonly site: RestoreSite
+  readonly changes: Changes
+}
+
 /**
- * Returns the site through which missing files can be written: `site` itself, or else one whose `user` is their owner.
+ * Returns how missing files can be written: through `site` itself, or else through one whose `user` is their owner.
  * Fails like `checkWritableOrAdvise`.
  */
-export function chooseWriter(site: RestoreSite, tree: Tree, changes: Changes): ResultAsync<RestoreSite, Failure> {
+export function chooseWriter(site: RestoreSite, tree: Tree, changes: Changes): ResultAsync<Writer, Failure> {
   return safeTry(async function* () {
     const checked = await checkWritable(site, tree, changes)
-    if (checked.isOk()) return ok(site)
+    if (checked.isOk()) return ok({site, changes})
     if (!isRootRefused(checked.error, changes)) return err(checked.error)
 
-    const owner = yield* ownerSite(site, missingIn(tree, '/'), changes)
+    const owner = yield* ownerWriter(site, missingIn(tree, '/'), changes)
     return owner === undefined ? err(yield* withPlainRestore(checked.error, site, tree, changes)) : ok(owner)
   })
 }
@@ -78,18 +85,24 @@ function canWrite(site: RestoreSite, missing: Tree, changes: Changes): ResultAsy
     .orElse((failed) => (failed.kind === 'refused' ? ok(false) : err(failed)))
 }
 
-/** Returns the site of the sole owner of missing files, if that user can stage them and move them into place. */
-function ownerSite(site: RestoreSite, missing: Tree, changes: Changes): ResultAsync<RestoreSite | undefined, Failure> {
+/** Returns the sole owner of missing files, if that user can stage them and move them into place. */
+function ownerWriter(site: RestoreSite, missing: Tree, changes: Changes): ResultAsync<Writer | undefined, Failure> {
   const user = soleOwner(missing.values())
   if (user === undefined) return okAsync(undefined)
 
   const parents = new Set([...missing.keys()].map((path) => parentOf(path)))
-  const commands = [...parents].filter((path) => !missing.has(path)).map((path) => `if_locked ${quote(path)}`)
+  const existing = [...parents].filter((path) => !missing.has(path))
+  const commands = existing.map((path) => `if_locked ${quote(path)}`)
+  // In a folder for several users, each can write only to their own. Files are staged at the nearest boundary.
+  const nearby = {...changes, boundaries: new Set([...changes.boundaries, commonTree(existing)])}
   return safeTry(async function* () {
     const owner = {...site, user, roots: yield* rootsForUser({...site, user}, site.roots)}
     const locked = yield* queryScript(owner, 'inspect the folders of the service', [IF_LOCKED, ...commands])
-    const isAble = locked.length === 0 && (yield* canWrite(owner, missing, changes))
-    return ok(isAble ? owner : undefined)
+    for (const candidate of locked.length === 0 ? [changes, nearby] : []) {
+      if (yield* canWrite(owner, missing, candidate)) return ok({site: owner, changes: candidate})
+    }
+
+    return ok(undefined)
   }).orElse((failed) => {
     // The host may lack setpriv, or that ID. Root's refusal then says more than this failure.
     return failed.kind === 'task-failed' || failed.kind === 'not-supported' ? ok(undefined) : err(failed)
@@ -111,7 +124,7 @@ function withPlainRestore(
 
     for (const folder of new Set(['/', ...roots.map(({path}) => path), ...single])) {
       const missing = missingIn(tree, folder)
-      if ((yield* ownerSite(site, missing, changes)) === undefined) continue
+      if ((yield* ownerWriter(site, missing, changes)) === undefined) continue
       if (yield* canWrite(site, missing, changes)) continue
 
       const part = folder === '/' ? [] : ['--path', toText(storedPath(folder, roots))]

@@ -8,9 +8,8 @@ import {receiver, type OwnProcess} from '../../cli/process/detached.js'
 import {defined} from '../../domain/defined.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
 import {endProcessGroups} from '../core/programs/ending.js'
-import type {AutopilotSettings} from '../core/settings/settings.js'
 import type {ConfigSnapshot} from '../core/settings/snapshot.js'
-import type {RunExecutor, RunOrder, WorkerEnd} from '../server/daemon/execute.js'
+import type {RunExecutor, RunOrder, RunReporter, WorkerEnd} from '../server/daemon/execute.js'
 
 export interface Assignment {
   readonly order: RunOrder
@@ -21,25 +20,17 @@ export interface Assignment {
 
 export type WorkerMessage =
   | {readonly type: 'hello'; readonly version: string}
-  | {readonly type: 'begun' | 'ended'}
+  | {readonly type: 'alerts' | 'begun' | 'ended'}
   | {readonly type: 'error' | 'log'; readonly text: string}
   | {readonly type: 'group-ended' | 'group-started'; readonly id: number}
 
 interface WorkerOptions {
   readonly version: string
   start(): Promise<OwnProcess>
-  log(text: string): void
 }
 
-type Receive = () => Promise<WorkerMessage | undefined>
-
-/** A worker that has begun its run. */
-interface Worker {
-  readonly child: OwnProcess
-  readonly receive: Receive
-  /** How the process has ended. */
-  readonly exit: Promise<string>
-}
+/** A worker that hangs while it starts delays the next one no longer than this. */
+const START_MS = 60_000
 
 /** Starts the daemon's workers, and follows them to their end. */
 export class Workers {
@@ -49,54 +40,81 @@ export class Workers {
 
   constructor(private readonly options: WorkerOptions) {}
 
-  readonly execute: RunExecutor = (order, settings, signal) => {
-    const starting = this.#lastStart.then(() => this.#start(order, settings, signal))
-    this.#lastStart = starting.catch(() => {})
-    const running = starting.then((started) => ('child' in started ? this.#follow(started, signal) : started))
+  readonly execute: RunExecutor = (order, settings, signal, reporter) => {
+    const start = async (): Promise<Worker | WorkerEnd> => {
+      if (signal.aborted) return {type: 'ended'}
+
+      const worker = new Worker(await this.options.start(), reporter, signal)
+      const assignment = {order, snapshot: settings.snapshot!(), ...defined({stateDir: settings.stateDir})}
+      return (await worker.begin(assignment, this.options.version)) ?? worker
+    }
+
+    const starting = settledWithin([this.#lastStart], START_MS).then(start)
+    this.#lastStart = starting
+    const running = starting.then((started) => (started instanceof Worker ? started.follow() : started))
     this.#running.add(running)
     return running.finally(() => this.#running.delete(running))
   }
 
   /** Waits for the current workers to end, but no longer than `limitMs`, because one may hang. */
   async ended(limitMs: number): Promise<void> {
-    await withTimeLimit(limitMs, (limit) => Promise.race([Promise.allSettled(this.#running), once(limit, 'abort')]))
+    await settledWithin(this.#running, limitMs)
+  }
+}
+
+/** The daemon's side of one worker. */
+class Worker {
+  readonly #receive: () => Promise<WorkerMessage | undefined>
+  readonly #exit: Promise<{readonly code: number | null; readonly killedBy: string | null}>
+
+  constructor(
+    private readonly child: OwnProcess,
+    private readonly reporter: RunReporter,
+    private readonly signal: AbortSignal,
+  ) {
+    this.#receive = receiver(child.stdout)<WorkerMessage>
+    this.#exit = new Promise((resolve) => void child.once('close', (code, killedBy) => resolve({code, killedBy})))
   }
 
-  async #start(order: RunOrder, settings: AutopilotSettings, signal: AbortSignal): Promise<Worker | WorkerEnd> {
-    if (signal.aborted) return {type: 'ended'}
-
-    const child = await this.options.start()
-    const exit = exitOf(child)
-    const receive = receiver(child.stdout)<WorkerMessage>
-    const hello = await receive()
-    let reason = 'cannot start another process. After an upgrade, restart the daemon'
-    if (hello?.type === 'hello' && hello.version !== this.options.version) {
-      reason = `version ${hello.version} is installed, but the daemon is still ${this.options.version}. Restart it`
-    } else if (hello?.type === 'hello') {
-      const assignment: Assignment = {order, snapshot: settings.snapshot!(), ...defined({stateDir: settings.stateDir})}
-      child.stdin.write(`${JSON.stringify(assignment)}\n`)
-      const answer = await this.#nextEvent(receive)
-      if (answer?.type === 'begun') return {child, receive, exit}
-      if (answer?.type === 'error') reason = answer.text
+  /** Hands over the run. Returns undefined once the worker has begun it. */
+  async begin(assignment: Assignment, version: string): Promise<WorkerEnd | undefined> {
+    let message = await this.#nextEvent()
+    if (message?.type === 'hello' && message.version === version) {
+      this.child.stdin.write(`${JSON.stringify(assignment)}\n`)
+      message = await this.#nextEvent()
+      if (message?.type === 'begun') return undefined
     }
 
-    child.stdin.end()
-    return signal.aborted ? {type: 'ended'} : {type: 'unavailable', reason}
+    this.child.stdin.end()
+    const {killedBy} = await this.#exit
+    if (this.signal.aborted) return {type: 'ended'}
+    if (killedBy !== null) return this.#crash()
+
+    let reason = 'cannot start another process. After an upgrade, restart the daemon'
+    if (message?.type === 'error') reason = message.text
+    if (message?.type === 'hello') {
+      reason = `version ${message.version} is installed, but the daemon is still ${version}. Restart it`
+    }
+
+    return {type: 'unavailable', reason}
   }
 
-  async #follow({child, exit, receive}: Worker, signal: AbortSignal): Promise<WorkerEnd> {
+  /** Waits for the end of the run, and passes on the daemon's order to stop. */
+  async follow(): Promise<WorkerEnd> {
+    const {child, signal} = this
     const stop = (): void => void child.stdin.end()
     if (signal.aborted) stop()
 
     signal.addEventListener('abort', stop)
     const groups = new Set([child.pid!])
-    let event = await this.#nextEvent(receive)
+    let event = await this.#nextEvent()
     while (event !== undefined && event.type !== 'ended') {
       if (event.type === 'group-started') groups.add(event.id)
       if (event.type === 'group-ended') groups.delete(event.id)
-      if (event.type === 'error') this.options.log(`error: ${event.text}`)
+      if (event.type === 'alerts') await this.reporter.deliver()
+      if (event.type === 'error') this.reporter.log(`error: ${event.text}`)
 
-      event = await this.#nextEvent(receive)
+      event = await this.#nextEvent()
     }
 
     signal.removeEventListener('abort', stop)
@@ -104,24 +122,25 @@ export class Workers {
     if (event !== undefined || signal.aborted) return {type: 'ended'}
 
     await endProcessGroups([...groups])
-    return {type: 'crashed', cause: await exit}
+    return this.#crash()
+  }
+
+  async #crash(): Promise<WorkerEnd> {
+    const {code, killedBy} = await this.#exit
+    return {type: 'crashed', cause: killedBy === null ? `exited with code ${code}` : `was killed by ${killedBy}`}
   }
 
   /** Logs the worker's lines up to its next other message. Returns undefined if the worker has ended. */
-  async #nextEvent(receive: Receive): Promise<WorkerMessage | undefined> {
+  async #nextEvent(): Promise<WorkerMessage | undefined> {
     for (;;) {
-      const message = await receive()
+      const message = await this.#receive()
       if (message?.type !== 'log') return message
 
-      this.options.log(message.text)
+      this.reporter.log(message.text)
     }
   }
 }
 
-function exitOf(child: OwnProcess): Promise<string> {
-  return new Promise((resolve) => {
-    child.once('exit', (code, signal) =>
-      resolve(signal === null ? `exited with code ${code}` : `was killed by ${signal}`),
-    )
-  })
+async function settledWithin(work: Iterable<Promise<unknown>>, limitMs: number): Promise<void> {
+  await withTimeLimit(limitMs, (limit) => Promise.race([Promise.allSettled(work), once(limit, 'abort')]))
 }

@@ -90,7 +90,7 @@ export default class AutopilotServe extends CredentialCommand {
       return next ?? (hasNewLogin ? autopilot.fresh() : undefined)
     }
 
-    const daemon = new Daemon(autopilot, log, changed, this.#workers(log)?.execute)
+    const daemon = new Daemon(autopilot, log, changed, this.#workers()?.execute)
     const credentials = await this.credentials()
     const token = credentials.prepare()
     const certificate = usesTls(flags) ? await this.certificate(flags) : undefined
@@ -140,7 +140,7 @@ export default class AutopilotServe extends CredentialCommand {
     return this.present({url: `${address.urls[0]}/`}, {text: ''})
   }
 
-  #workers(log: (text: string) => void): Workers | undefined {
+  #workers(): Workers | undefined {
     const {startWorker} = this.runtime
     if (startWorker === undefined) return undefined
 
@@ -152,7 +152,7 @@ export default class AutopilotServe extends CredentialCommand {
       ignoresProject && '--no-project',
     ])
     const start = () => startWorker(['autopilot', 'worker', ...fileFlag, ...flags])
-    const workers = new Workers({version: this.config.version, start, log})
+    const workers = new Workers({version: this.config.version, start})
 
     const {lastWork} = this.interruption
     this.interruption.lastWork = async () => void (await Promise.all([lastWork(), workers.ended(CLEANUP_MS)]))

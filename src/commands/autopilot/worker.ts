@@ -12,7 +12,7 @@ import {defined} from '../../domain/defined.js'
 import type {Prose} from '../../domain/text/advice.js'
 
 /** How long a signal makes the worker wait for the daemon, which gets the same signal from systemd. */
-const DAEMON_REACTION_MS = 250
+const DAEMON_REACTION_MS = 3000
 
 export default class AutopilotWorker extends AutopilotCommand {
   static override hidden = true
@@ -42,7 +42,11 @@ export default class AutopilotWorker extends AutopilotCommand {
     let hasEnded = false
     void receive().then(() => hasEnded || this.interruption.stop('terminated'))
     this.#send({type: 'begun'})
-    await executeRun(autopilot, assignment.order, this.signal, (text) => this.#send({type: 'log', text}))
+    await executeRun(autopilot, assignment.order, this.signal, {
+      log: (text) => this.#send({type: 'log', text}),
+      // If the database has failed during the run, the daemon cannot see its alerts.
+      deliver: async () => (autopilot.state.isTemporary ? this.deliver(autopilot) : this.#send({type: 'alerts'})),
+    })
     hasEnded = true
     this.#send({type: 'ended'})
     return this.present({}, {text: ''})

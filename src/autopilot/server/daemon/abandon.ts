@@ -30,7 +30,7 @@ const RULES: Readonly<Record<RunOrder['kind'], CrashRule>> = {
  */
 export function abandonRun({outbox, state}: Autopilot, {kind, run}: RunOrder, crash: string): void {
   const {changesService = false, event} = RULES[kind]
-  const message = `the process of the ${kind} ${crash}, and is not started again`
+  const message = `the process of the ${kind} ${crash}`
   const hint =
     'Check the free memory, and that the service is running: its cleanup, such as a post hook, may not have run'
   const step = nextStep('To see more', homelab`autopilot runs ${run}`)

@@ -8,7 +8,6 @@ import type {Autopilot} from '../../core/autopilot.js'
 import type {RunResult} from '../../core/runs/service-runs.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import type {AutopilotState} from '../../core/state/state.js'
-import {Outbox} from '../../notifications/outbox.js'
 import {loadDueDumps} from '../../restore/restore-tests/dumps.js'
 import {PARALLEL, runsOf, type Runs} from './kinds.js'
 
@@ -28,9 +27,21 @@ export type WorkerEnd =
   | {readonly type: 'unavailable'; readonly reason: string}
 
 /** Executes a run in another process. When `signal` aborts, the run is interrupted. */
-export type RunExecutor = (order: RunOrder, settings: AutopilotSettings, signal: AbortSignal) => Promise<WorkerEnd>
+export type RunExecutor = (
+  order: RunOrder,
+  settings: AutopilotSettings,
+  signal: AbortSignal,
+  reporter: RunReporter,
+) => Promise<WorkerEnd>
 
 type Log = (text: string) => void
+
+/** What only the daemon's own process does for a run. */
+export interface RunReporter {
+  readonly log: Log
+  /** Sends the queued alerts. That needs the current settings, which may have changed during the run. */
+  deliver(): Promise<unknown>
+}
 
 /** The start of the name of a lock that tells the runs of a daemon from those of a user's commands. */
 const DAEMON_LOCK = 'daemon '
@@ -45,9 +56,10 @@ export async function executeRun(
   autopilot: Autopilot,
   {isScheduled, kind, run}: RunOrder,
   signal: AbortSignal,
-  log: Log,
+  reporter: RunReporter,
 ): Promise<void> {
   const {state, timing} = autopilot
+  const {log} = reporter
   const started = timing.now()
   const left = kind === 'restore-test' ? await runsOf(autopilot.fresh())[kind].sweep() : ok()
   if (left.isErr()) log(`${kind}: ${left.error.message}`)
@@ -67,8 +79,8 @@ export async function executeRun(
     else if (kind === 'copy') logWarnings(result.target, result.value as CopyResult, log)
   }
 
-  await autopilot.part(Outbox).deliver()
-  if (kind === 'backup' && done.isOk()) await loadDumps(autopilot.fresh(), done.value.results, signal, log)
+  await reporter.deliver()
+  if (kind === 'backup' && done.isOk()) await loadDumps(autopilot.fresh(), done.value.results, signal, reporter)
 }
 
 /** A copy's warnings are not recorded with the backup, so the log is their only trace. */
@@ -80,14 +92,14 @@ async function loadDumps(
   autopilot: Autopilot,
   results: RunResult<object>['results'],
   signal: AbortSignal,
-  log: Log,
+  reporter: RunReporter,
 ): Promise<void> {
   const backedUp = autopilot.settings.services.filter(({name}) =>
     results.some((result) => result.ok && result.target === name),
   )
   const problems = await loadDueDumps(autopilot, backedUp, signal)
-  for (const problem of problems) log(problem)
-  if (problems.length > 0) await autopilot.part(Outbox).deliver()
+  for (const problem of problems) reporter.log(problem)
+  if (problems.length > 0) await reporter.deliver()
 }
 
 /** Summarizes a run for the log. The summary names every service, so that `autopilot logs SERVICE` finds it. */

@@ -373,10 +373,12 @@ export class DaemonRuns {
   /** Executes the remaining steps of a run, and again if its worker crashes. */
   private async carryOut(kind: keyof Runs, run: string, signal: AbortSignal, isScheduled = true): Promise<void> {
     const order = {kind, run, isScheduled}
+    // A run keeps its settings, also after a crash.
+    const autopilot = this.autopilot.fresh()
     this.current.add(run)
     try {
       for (let crashes = 1; ; crashes++) {
-        const crash = await this.execute(order, signal)
+        const crash = await this.execute(autopilot, order, signal)
         if (crash === undefined || signal.aborted) return
 
         this.log(`${kind} ${run}: its process ${crash}`)
@@ -390,22 +392,24 @@ export class DaemonRuns {
   }
 
   /** Returns how the run's worker has crashed, if it has. */
-  private async execute(order: RunOrder, signal: AbortSignal): Promise<string | undefined> {
-    const autopilot = this.autopilot.fresh()
+  private async execute(autopilot: Autopilot, order: RunOrder, signal: AbortSignal): Promise<string | undefined> {
+    const reporter = {log: this.log, deliver: () => this.autopilot.part(Outbox).deliver()}
     // Another process cannot see a temporary database.
-    const end = autopilot.state.isTemporary ? undefined : await this.inWorker?.(order, autopilot.settings, signal)
+    const end = autopilot.state.isTemporary
+      ? undefined
+      : await this.inWorker?.(order, autopilot.settings, signal, reporter)
     if (end?.type === 'crashed') return end.cause
     if (end?.type === 'ended') return undefined
     if (end !== undefined) this.log(`warning: the daemon executes the ${order.kind} ${order.run} itself: ${end.reason}`)
 
-    await executeRun(autopilot, order, signal, this.log)
+    await executeRun(autopilot, order, signal, reporter)
     return undefined
   }
 
   private async abandon(order: RunOrder, crash: string): Promise<void> {
     this.abandoned.add(order.run)
     abandonRun(this.autopilot, order, crash)
-    this.log(`${order.kind} ${order.run}: failed, and is not resumed`)
+    this.log(`${order.kind} ${order.run}: failed`)
     await this.autopilot.part(Outbox).deliver()
   }
 

@@ -45,7 +45,8 @@ export function waitForJobs(
 
     if (listed.value === '' || listed.value === UNREADABLE) return ok(undefined)
 
-    running = listed.value.split('\n').join(', ')
+    // The daemon and its worker both hold locks of a run.
+    running = [...new Set(listed.value.split('\n'))].join(', ')
     onStep?.({text: `wait for ${running}`})
     return undefined
   }

@@ -195,7 +195,7 @@ function matchesEmptyText(pattern: RegExp): boolean {
  * Parses selectors. Fails with `usage` for an invalid term, key or regular expression, for a value that no guest can
  * have, because it would exclude nothing after `!=`, and by default for a pattern that matches the empty string: with
  * an empty variable, `name~^$PREFIX` or `tag!=$KEEP` selects every guest. Among several selectors, one that only
- * excludes is refused too.
+ * excludes is refused too, and so are those that differ only in what they exclude.
  * @param texts values of `-l`, each a comma-separated list of terms; at least one
  */
 export function parseSelector(texts: readonly string[], {allowsEmptyPattern = false} = {}): Result<Selector, Failure> {
@@ -208,6 +208,7 @@ export function parseSelector(texts: readonly string[], {allowsEmptyPattern = fa
   )
   return Result.combine(alternatives)
     .andThrough(() => checkExclusions(texts))
+    .andThrough(() => checkSplitExclusions(texts))
     .map(
       (selectors): Selector =>
         (guest) =>
@@ -215,9 +216,13 @@ export function parseSelector(texts: readonly string[], {allowsEmptyPattern = fa
     )
 }
 
+function isExclusion(term: string): boolean {
+  return /^\s*[a-z]+!=/.test(term)
+}
+
 /** True if a selector has only `!=` terms. Beside other selectors, it adds guests instead of removing any. */
 function onlyExcludes(text: string): boolean {
-  return text.split(',').every((term) => /^\s*[a-z]+!=/.test(term))
+  return text.split(',').every(isExclusion)
 }
 
 function checkExclusions(texts: readonly string[]): Result<void, Failure> {
@@ -229,6 +234,39 @@ function checkExclusions(texts: readonly string[]): Result<void, Failure> {
   const flags = joined.map((terms) => `-l ${shellWord(terms.join(','))}`)
   const why = 'each -l adds guests, so this one would not exclude any that another selects'
   return refuse(exclusions[0], why, `Join the conditions with a comma: ${flags.join(' ')}`)
+}
+
+/** Refuses selectors that differ only in their `!=` terms, because each one selects the guests that the other excludes. */
+function checkSplitExclusions(texts: readonly string[]): Result<void, Failure> {
+  const termsOf = (text: string) => text.split(',').map((term) => term.trim())
+  const groups = new Map<string, string[]>()
+  for (const text of texts) {
+    const selection = canonicalTerms(termsOf(text).filter((term) => !isExclusion(term)))
+    groups.set(selection, [...(groups.get(selection) ?? []), text])
+  }
+
+  for (const [first = '', ...others] of groups.values()) {
+    const rival = others.find((text) => canonicalTerms(termsOf(text)) !== canonicalTerms(termsOf(first)))
+    if (rival === undefined) continue
+
+    const flags = [...groups.values()].map(([text = '', ...rest]) => {
+      const terms = new Set([...termsOf(text), ...rest.flatMap(termsOf).filter(isExclusion)])
+      return `-l ${shellWord([...terms].join(','))}`
+    })
+    const why = `differs from "${first}" only in what it excludes, but each -l adds guests`
+    return refuse(rival, why, `Join the conditions with a comma: ${flags.join(' ')}`)
+  }
+
+  return ok()
+}
+
+/** Joins valid terms into a text that does not depend on their order or on synonyms. */
+function canonicalTerms(terms: readonly string[]): string {
+  const canonical = terms.map((term) => {
+    const [, key = '', operator = '', value = ''] = /^([a-z]+)(!=|=|~)(.*)$/s.exec(term) ?? []
+    return key + operator + (SYNONYMS[key as SelectorKey]?.[value] ?? value)
+  })
+  return [...new Set(canonical)].sort().join(',')
 }
 
 /**

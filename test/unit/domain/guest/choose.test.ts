@@ -26,6 +26,16 @@ describe('selector', () => {
     expect(chosen('pool=prod', 'tag=dev,name!=git')).to.deep.equal(['web', 'db'])
   })
 
+  it('refuses several that differ only in what they exclude, and shows them joined', () => {
+    const hintFor = (...texts: string[]) => expectErr(parseSelector(texts)).hint
+    expect(hintFor('type=vm,name!=db', 'type=vm,name!=git')).to.match(/: -l 'type=vm,name!=db,name!=git'$/)
+    expect(hintFor('type=vm,tag=a', 'pool=b', 'name!=db, tag=a,type=qemu')).to.match(
+      /: -l 'type=vm,tag=a,name!=db' -l '?pool=b'?$/,
+    )
+    expect(chosen('tag=dev,name!=db', 'pool=prod,name!=web')).to.deep.equal(['web', 'db'])
+    expect(chosen('type=vm,name!=db', 'name!=db,type=vm')).to.deep.equal(['web'])
+  })
+
   it('compares each key', () => {
     expect(chosen('name=web')).to.deep.equal(['web'])
     expect(chosen('vmid=102')).to.deep.equal(['db'])

@@ -147,9 +147,13 @@ export const replaceFlag = {
 }
 
 /** Flag of commands that name a guest. */
+export const duplicateAddressFlag = {
+  'allow-duplicate': Flags.boolean({description: 'Allow a static IP or MAC address that another guest already uses.'}),
+}
+
 export const duplicateFlag = {
   'allow-duplicate': Flags.boolean({
-    description: 'Allow a guest name that is already in use or contains only digits.',
+    description: 'Allow a name or static address that another guest already uses, or a name of only digits.',
   }),
 }
 

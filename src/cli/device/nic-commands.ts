@@ -4,7 +4,7 @@ import type {GuestNic} from '../../domain/device/nics.js'
 import {dictionary} from '../../domain/dictionary.js'
 import type {Guest, GuestType} from '../../domain/guest.js'
 import {NicService, type NicChanges} from '../../services/device/nics.js'
-import {ifExistsFlag, confirmFlags, textFlag} from '../flags.js'
+import {duplicateAddressFlag, ifExistsFlag, confirmFlags, textFlag} from '../flags.js'
 import {GuestRowsCommand} from '../guest/rows-command.js'
 import type {FlagValues} from '../list-command.js'
 import type {Column} from '../output/columns.js'
@@ -23,6 +23,7 @@ interface NicArgs {
 
 const addFlags = {
   ...deviceFlags,
+  ...duplicateAddressFlag,
   slot: textFlag('Slot for the interface, e.g. net1. Default: the next free slot.', 'netN'),
   'if-not-exists': Flags.boolean({
     dependsOn: ['slot'],
@@ -44,8 +45,13 @@ export abstract class GuestNicAddCommand extends DeviceChangeCommand<NicArgs, Ad
   }
   static override flags = addFlags
 
-  protected plan({name, nic}: NicArgs, {'if-not-exists': keepExisting, slot}: AddFlags) {
-    return this.use(NicService).then((nics) => nics.add(this.guestType, name, nic, {keepExisting, slot}))
+  protected plan(
+    {name, nic}: NicArgs,
+    {'allow-duplicate': allowDuplicate, 'if-not-exists': keepExisting, slot}: AddFlags,
+  ) {
+    return this.use(NicService).then((nics) =>
+      nics.add(this.guestType, name, nic, {allowDuplicate, keepExisting, slot}),
+    )
   }
 }
 
@@ -61,6 +67,7 @@ export abstract class GuestNicRemoveCommand extends DeviceChangeCommand<NicArgs>
 
 const sharedSetFlags = {
   ...deviceFlags,
+  ...duplicateAddressFlag,
   bridge: textFlag('Bridge or SDN virtual network to connect to.', 'BRIDGE'),
   vlan: textFlag('VLAN tag, or "none" to remove the tag.', '1-4094|none'),
   firewall: Flags.boolean({allowNo: true, description: 'Enable the Proxmox VE firewall on the network interface.'}),
@@ -123,7 +130,7 @@ export abstract class GuestNicSetCommand extends DeviceChangeCommand<NicArgs, Se
     }
 
     const nics = await this.use(NicService)
-    return nics.set(this.guestType, name, nic, changes)
+    return nics.set(this.guestType, name, nic, changes, flags['allow-duplicate'])
   }
 
   private changesFrom(flags: SetFlags): NicChanges {

@@ -1,6 +1,7 @@
 import {Args, Flags} from '@oclif/core'
 import {compact} from '../../domain/compact.js'
 import {checkNoRawLxcKey} from '../../domain/guest-config/keys.js'
+import {checkSingleOwner, givenAddresses} from '../../domain/guest-config/static-addresses.js'
 import {guestLabel, guestNoun, type Guest, type GuestType} from '../../domain/guest.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import {
@@ -98,7 +99,10 @@ export async function setConfig(
       replace: flags.replace,
     }),
   )
-  if (!flags['allow-duplicate']) refuseSharedName(command, type, guests, request)
+  if (!flags['allow-duplicate']) {
+    refuseSharedName(command, type, guests, request)
+    command.unwrap(checkSingleOwner(givenAddresses(type, request.set), guests))
+  }
 
   return changeGuests<ConfigPreview, ConfigChange>(command, flags, {
     verb: 'configure',

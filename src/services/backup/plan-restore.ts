@@ -35,6 +35,7 @@ import {shellWord} from '../../domain/text/shell-words.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
 import {bestNode} from '../create/placement.js'
 import {TakenCheck} from '../create/taken.js'
+import {AddressCheck} from '../guest-config/address-check.js'
 import {checkCanRestart} from '../guest/quorum.js'
 import {VolumeUseService} from '../guest/volume-use.js'
 import {ReachCheck} from '../placement/reach.js'
@@ -216,7 +217,7 @@ export class RestorePreparation extends Service {
 
     const nics = parseNics(type, {...plan.saved.values, ...plan.parameters})
     const kept = nics.flatMap(({addresses, mac}) => addresses.concat(mac ?? []))
-    const free = await this.pve.service(TakenCheck).addresses(kept, resources)
+    const free = await this.pve.service(AddressCheck).requireFree(kept, resources)
     return free.mapErr((taken) => ({...taken, hint: 'Change the address of that guest, or add --allow-duplicate'}))
   }
 

@@ -1,23 +1,15 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
-import {compact} from '../../domain/compact.js'
 import {copiedAddresses, type GuestCopy} from '../../domain/create/copied-addresses.js'
 import {checkNewNames, vmidTaken} from '../../domain/create/names.js'
 import {finishHint, recreateHint} from '../../domain/create/unfinished.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {readOrigin} from '../../domain/guest-config/origin.js'
-import {hidesVariables} from '../../domain/guest-config/variables.js'
 import {guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
-import {parseNics} from '../../domain/guest/address.js'
 import {prose, type Prose} from '../../domain/text/advice.js'
-import {parseCidr} from '../../domain/text/ip-address.js'
-import {AddressService} from '../guest/addresses.js'
-import {fanOut} from '../operation/fan-out.js'
+import {AddressCheck} from '../guest-config/address-check.js'
 import {Service} from '../service.js'
 import type {GuestCreateRequest} from './request.js'
-
-/** Number of configurations to read at the same time. */
-const PARALLEL = 8
 
 interface CopyStart {
   readonly start: boolean
@@ -28,6 +20,8 @@ interface CopyStart {
 
 /** Refuses VMIDs, names and static addresses that other guests have. */
 export class TakenCheck extends Service {
+  private readonly addresses = this.pve.service(AddressCheck)
+
   /** @param addresses static IP and MAC addresses of the NICs */
   check(
     {allowDuplicate = false, becomesTemplate = false, vmid}: GuestCreateRequest,
@@ -43,7 +37,7 @@ export class TakenCheck extends Service {
     // The caller decides where templates may have the same name.
     const free = allowDuplicate || becomesTemplate ? ok(undefined) : checkNewNames(names, resources.guests)
     if (free.isErr()) return this.explain(free.error, resources.guests)
-    return new ResultAsync(this.addresses(allowDuplicate ? [] : addresses, resources))
+    return new ResultAsync(this.addresses.requireFree(allowDuplicate ? [] : addresses, resources))
   }
 
   /** Returns warnings about the static addresses that a copy inherits. Fails with `conflict` if it would start with a duplicate. */
@@ -57,7 +51,7 @@ export class TakenCheck extends Service {
     if (!start || allowDuplicate) return ok(warnings)
 
     for (const {address, command} of copied) {
-      if (!isShared && (await this.addresses([address], resources)).isOk()) continue
+      if (!isShared && (await this.addresses.requireFree([address], resources)).isOk()) continue
       return fail('conflict', `${copy.name} would start with the same static address as another guest: ${address}`, {
         hint: prose`Add --allow-duplicate, or omit --start and then change the address: ${command}`,
         details: {reason: 'address-taken', address},
@@ -98,51 +92,4 @@ export class TakenCheck extends Service {
 
     return new ResultAsync(explained())
   }
-
-  /**
-   * Refuses static addresses that other guests have. This sends a request for each guest,
-   * but none without static addresses.
-   */
-  async addresses(addresses: readonly string[], {guests, nodes}: ClusterResources): Promise<Result<void, Failure>> {
-    if (addresses.length === 0) return ok(undefined)
-
-    const desired = new Map(addresses.map((address) => [comparable(address), address]))
-    const online = new Set(nodes.filter(({status}) => status === 'online').map(({node}) => node))
-    const done = await fanOut(
-      guests.filter(({node, template}) => !template && online.has(node)),
-      ({vmid}) => String(vmid),
-      async (guest) => {
-        const used = await this.#addressesOf(guest)
-        const shared = used.map((address) => desired.get(comparable(address))).find((address) => address !== undefined)
-        if (shared === undefined) return ok(undefined)
-        return fail('conflict', `${guestLabel(guest)} already has the address ${shared}`, {
-          hint: 'Choose another address, or add --allow-duplicate',
-          details: {reason: 'address-taken', address: shared, vmid: guest.vmid, node: guest.node},
-        })
-      },
-      {parallel: PARALLEL, failFast: true},
-    )
-    const taken = done.find((result) => !result.ok)
-    return taken === undefined || taken.ok ? ok(undefined) : err(taken.error)
-  }
-
-  /** The IP and MAC addresses of a guest; none if it cannot be read. */
-  async #addressesOf(guest: Guest): Promise<string[]> {
-    const read = await this.guests.config(guest)
-    if (read.isErr() && hidesVariables(read.error)) {
-      const interfaces = await this.pve.service(AddressService).ask(guest).unwrapOr([])
-      return interfaces.flatMap(({addresses, mac}) => compact([...addresses, mac]))
-    }
-
-    const config = read.unwrapOr<Record<string, unknown>>({})
-    // A template build only borrows an address, and a repeated command must be able to clean up after it.
-    if (readOrigin(config['description'], guest.vmid)?.unfinished?.build !== undefined) return []
-    return parseNics(guest.type, config).flatMap((nic) => compact([...nic.addresses, nic.mac]))
-  }
-}
-
-/** Normalizes an address, without its prefix length, for comparisons. */
-function comparable(address: string): string {
-  const ip = parseCidr(address)
-  return ip === undefined ? address.toUpperCase() : ip.value.toString()
 }

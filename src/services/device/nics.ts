@@ -19,13 +19,16 @@ import {isApplicationContainer} from '../../domain/guest/application.js'
 import {formatPropertyString} from '../../domain/text/property-string.js'
 import {closest} from '../../domain/text/suggest.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
+import {AddressCheck} from '../guest-config/address-check.js'
 import {Service} from '../service.js'
 import {checkUnlocked, DeviceChanges, type DevicePlan, type DeviceTarget, type PlannedChange} from './change.js'
 
 /** Options of a NIC to change, by their names in Proxmox VE; undefined removes an option. */
 export type NicChanges = Readonly<Record<string, string | undefined>>
 
-interface NicSlot {
+interface AddOptions {
+  /** Allow a static address that another guest has. */
+  readonly allowDuplicate?: boolean | undefined
   readonly slot?: string | undefined
   /** Change nothing if the slot already has a NIC. */
   readonly keepExisting?: boolean | undefined
@@ -48,7 +51,7 @@ export class NicService extends Service {
     type: GuestType,
     nameOrId: string,
     text: string,
-    {keepExisting, slot}: NicSlot = {},
+    {allowDuplicate, keepExisting, slot}: AddOptions = {},
   ): ResultAsync<DevicePlan, Failure> {
     if (slot !== undefined && !/^net(?:0|[1-9]\d?)$/.test(slot)) {
       return failAsync('usage', `invalid slot "${slot}"`, {hint: 'Use e.g. --slot net1'})
@@ -71,13 +74,20 @@ export class NicService extends Service {
         yield* checkUnlocked(target, 'add a NIC')
         const key = slot ?? (yield* freeNic(target.guest, target.settings))
         const net = yield* completed(target, spec.value)
+        if (!allowDuplicate) yield* this.checkAddresses(target, key, net)
         return this.planSet(target, 'add', key, net)
       }),
     )
   }
 
   /** Changes some options of a NIC and keeps the rest, in particular its MAC address. */
-  set(type: GuestType, nameOrId: string, key: string, changes: NicChanges): ResultAsync<DevicePlan, Failure> {
+  set(
+    type: GuestType,
+    nameOrId: string,
+    key: string,
+    changes: NicChanges,
+    allowDuplicate = false,
+  ): ResultAsync<DevicePlan, Failure> {
     return this.changes.plan(type, nameOrId, (target) =>
       this.steps<PlannedChange>(async function* () {
         const {guest, settings} = target
@@ -91,6 +101,8 @@ export class NicService extends Service {
           const restartNeeded = nic.pending === undefined ? undefined : (true as const)
           return ok({action: 'set', key, facts: {nic, ...defined({restartNeeded})}})
         }
+
+        if (!allowDuplicate) yield* this.checkAddresses(target, key, net)
 
         const change = yield* this.planSet(target, 'set', key, net, Object.hasOwn(changes, 'bridge'))
         // A gateway that the user removes needs no warning.
@@ -121,6 +133,10 @@ export class NicService extends Service {
             })),
       ),
     )
+  }
+
+  private checkAddresses({guest, settings}: DeviceTarget, key: string, net: NetSpec): ResultAsync<void, Failure> {
+    return this.pve.service(AddressCheck).checkChange(guest, settings.next, {[key]: netValue(net, guest.type)})
   }
 
   private planSet(

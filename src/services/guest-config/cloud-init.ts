@@ -60,12 +60,17 @@ export class CloudInitService extends Service {
   }
 
   /** Plans a change of a VM's cloud-init settings. Fields of a value that the request does not name are kept. */
-  plan(vm: Guest, spec: CloudInitSpec, password: Secret | undefined): ResultAsync<ConfigPlan, Failure> {
+  plan(
+    vm: Guest,
+    spec: CloudInitSpec,
+    password: Secret | undefined,
+    allowDuplicate = false,
+  ): ResultAsync<ConfigPlan, Failure> {
     return this.steps(async function* () {
       const reading = yield* this.configs.read(vm)
       const set = yield* cloudInitValues(spec, reading.values)
       const secrets = password === undefined ? {} : {secrets: {cipassword: password}}
-      const plan = yield* this.configs.planFor(reading, {set, ...secrets})
+      const plan = yield* this.configs.planFor(reading, {set, ...secrets, allowDuplicate})
       return ok({...plan, warnings: [...plan.warnings, ...gatewayWarnings(reading.values, set)]})
     })
   }

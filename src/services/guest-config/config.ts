@@ -48,6 +48,7 @@ import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {retryIfLocked, retryIfLost} from '../operation/repeat.js'
 import {Service} from '../service.js'
 import {importWrites, PoolGuard} from '../storage/pool-guard.js'
+import {AddressCheck} from './address-check.js'
 import {checkAsRoot, rootKeys, rootNote, setAsRoot, type RootChange} from './as-root.js'
 import {OptionCheck} from './option-check.js'
 import {keepOtherVariables} from './variables.js'
@@ -80,7 +81,7 @@ export interface ConfigRequest {
   readonly deleteVariables?: readonly string[]
   /** Keys whose pending changes are discarded. */
   readonly revert?: readonly string[]
-  /** Allow a name that another guest has, or that is a number. */
+  /** Allow a name or static address that another guest has, or a name that is a number. */
   readonly allowDuplicate?: boolean
   /** Allow a new volume in a slot that already has one. */
   readonly replace?: boolean
@@ -222,6 +223,8 @@ export class ConfigService extends Service {
 
       let delta = deltaOf(reading, merged, waiting)
       delta = yield* this.checkName(delta, request.allowDuplicate ?? false)
+      if (!request.allowDuplicate) yield* this.pve.service(AddressCheck).checkChange(guest, values, request.set)
+
       delta = yield* this.checkDeletedVolumes(delta)
       delta = await this.withObjections(delta, request)
       delta = yield* this.withRootChange(delta, request)

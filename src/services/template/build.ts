@@ -20,7 +20,7 @@ import {GIB} from '../../domain/units.js'
 import {ReleaseGate} from '../access/release.js'
 import {nativeOptions} from '../create/native.js'
 import {previewGuest} from '../create/report.js'
-import {TakenCheck} from '../create/taken.js'
+import {AddressCheck} from '../guest-config/address-check.js'
 import {makePlan, type Plan} from '../operation/plan.js'
 import {ReachCheck} from '../placement/reach.js'
 import {Service} from '../service.js'
@@ -124,7 +124,7 @@ export class TemplateBuildService extends Service {
         yield* checkNotNameless({name, type: 'qemu', vmid: request.vmid}, rivals, 'add --vmid or omit --if-not-exists')
       }
 
-      yield* await pve.service(TakenCheck).addresses(staticAddresses(boot?.network.cloudInit ?? {}), resources)
+      yield* await pve.service(AddressCheck).requireFree(staticAddresses(boot?.network.cloudInit ?? {}), resources)
       const checksum = request.checksum ?? (yield* await checksums.of(image, signal))
       const templates = yield* await placeAll(request, checksum, targets, resources)
       return ok({templates, warnings: namelessWarnings(name, rivals)})

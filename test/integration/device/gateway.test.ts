@@ -35,7 +35,7 @@ describe('a guest that moves to another subnet', () => {
 
   it('nic set and cloudinit set drop the old gateway with a warning', async () => {
     await expectDropped(300, run(`lxc nic set app net0 --ip ${ip}`))
-    await expectDropped(301, run(`vm cloudinit set box --ip ${ip}`))
+    await expectDropped(301, run(`vm cloudinit set box --ip ${ip} --allow-duplicate`))
   })
 
   it('nic set does not warn about a gateway that the user removes', async () => {

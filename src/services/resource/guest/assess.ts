@@ -22,6 +22,7 @@ import {homelab, prose, runOn} from '../../../domain/text/advice.js'
 import {parsePropertyString} from '../../../domain/text/property-string.js'
 import {PoolRepository} from '../../../repositories/cluster/pools.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
+import {AddressCheck} from '../../guest-config/address-check.js'
 import {fileRefusal} from '../../guest-config/as-root.js'
 import {nameKey} from '../../guest-config/config.js'
 import {setArgv} from '../../node/node-shell.js'
@@ -50,9 +51,16 @@ interface RuleContext {
  * like `requireGuest`, or if an API request fails.
  */
 export function assessUpdate(change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
-  return requireGuest(context.reader, change.id)
-    .andThen((guest) => readState(context.reader, guest))
-    .andThen((state) => assessAgainst(state, change, context))
+  const {reader} = context
+  return safeTry(async function* () {
+    const state = yield* readState(reader, yield* requireGuest(reader, change.id))
+    const assessment = yield* assessAgainst(state, change, context)
+    const free = await reader.pve.service(AddressCheck).checkChange(state.guest, state.settings, change.settings)
+    if (free.isOk()) return ok(assessment)
+
+    // This is no refusal, because another file of the same run may take the address from its owner.
+    return ok({...assessment, warnings: [...(assessment.warnings ?? []), free.error.message]})
+  })
 }
 
 /**

@@ -1,13 +1,16 @@
 import type {AccessFlags} from '../../../../cli/create/access-flags.js'
 import {cloudInitFlags, readCloudInit, type CloudInitRequest} from '../../../../cli/create/cloud-init-flags.js'
+import {duplicateAddressFlag} from '../../../../cli/flags.js'
 import {changedSentence, plannedSentence} from '../../../../cli/guest-config/change-text.js'
 import {GuestActionCommand, guestActionFlags, type GuestActionFlags} from '../../../../cli/guest/action-command.js'
+import {staticAddresses} from '../../../../domain/guest-config/cloud-init.js'
+import {checkSingleOwner} from '../../../../domain/guest-config/static-addresses.js'
 import type {Guest} from '../../../../domain/guest.js'
 import type {Prose} from '../../../../domain/text/advice.js'
 import {CloudInitService} from '../../../../services/guest-config/cloud-init.js'
 import type {ConfigChange, ConfigPreview} from '../../../../services/guest-config/config.js'
 
-type SetFlags = AccessFlags & GuestActionFlags
+type SetFlags = AccessFlags & GuestActionFlags & {readonly 'allow-duplicate'?: boolean}
 
 export default class VmCloudinitSet extends GuestActionCommand<SetFlags, ConfigChange, ConfigPreview> {
   static override summary = 'Set the cloud-init user, SSH keys, password or network of VMs.'
@@ -22,22 +25,25 @@ After changing the cloud-init settings of a running VM, run "vm cloudinit regene
     '<%= config.bin %> <%= command.id %> -l tag=lab --ssh-key-agent --ssh-key-url gh:octocat',
     '<%= config.bin %> <%= command.id %> web --cicustom user=local:snippets/web.yml --no-upgrade',
   ]
-  static override flags = {...guestActionFlags, ...cloudInitFlags}
+  static override flags = {...guestActionFlags, ...cloudInitFlags, ...duplicateAddressFlag}
 
   protected readonly verb = 'set cloud-init of'
   protected readonly past = 'set'
   #service!: CloudInitService
   #wish!: CloudInitRequest
+  #allowDuplicate = false
 
-  protected override async prepare(_guests: readonly Guest[], flags: SetFlags): Promise<void> {
+  protected override async prepare(guests: readonly Guest[], flags: SetFlags): Promise<void> {
     const {prompt, runtime, signal} = this
     this.#service = await this.use(CloudInitService)
     this.#wish = await this.unwrap(readCloudInit(flags, {prompt, runtime, signal}))
     await this.unwrap(this.#service.check(this.#wish.spec, this.#wish.password))
+    this.#allowDuplicate = flags['allow-duplicate'] === true
+    if (!this.#allowDuplicate) this.unwrap(checkSingleOwner(staticAddresses(this.#wish.spec), guests))
   }
 
   protected async plan(guest: Guest) {
-    return this.#service.plan(guest, this.#wish.spec, this.#wish.password)
+    return this.#service.plan(guest, this.#wish.spec, this.#wish.password, this.#allowDuplicate)
   }
 
   protected override planned(guest: Guest, preview: ConfigPreview): string {

@@ -1,4 +1,5 @@
 import {ok, safeTry, type Result} from 'neverthrow'
+import {dependentSettings, dependentValues, memoryMib} from '../device/dependent-settings.js'
 import {bootDisk, parseStorageId} from '../device/disks.js'
 import {DEFAULT_BRIDGE, type NetSpec} from '../device/net-spec.js'
 import {netOptions} from '../device/nics.js'
@@ -39,9 +40,35 @@ export function checkClone({hardware}: CloneChanges): Result<void, Failure> {
  * The options to set in a clone. Disks, and NICs without a slot, are added to those of the template. Settings of NICs and of
  * cloud-init that were not requested are kept.
  * @param config the configuration of the clone, or of its template if the clone does not exist yet
- * @returns a `usage` failure if there is no free slot for a device
+ * @returns a `usage` failure if there is no free slot for a device, or a requested balloon exceeds the memory
  */
 export function cloneOptions(
+  changes: CloneChanges,
+  config: Readonly<Record<string, unknown>>,
+): Result<GuestOptions, Failure> {
+  return requestedOptions(changes, config)
+    .andThrough((options) => checkBalloon(options, config))
+    .map((options) => ({...options, ...dependentValues(dependentSettings(config, options, {isStopped: true}))}))
+}
+
+/** Describes the inherited settings that `cloneOptions` changes although they were not requested. */
+export function dependentNotes(changes: CloneChanges, config: Readonly<Record<string, unknown>>): string[] {
+  const options = requestedOptions(changes, config).unwrapOr({})
+  return dependentSettings(config, options, {isStopped: true}).map(({note}) => note)
+}
+
+/** The server would refuse it only after the copy. */
+function checkBalloon(options: GuestOptions, config: Readonly<Record<string, unknown>>): Result<void, Failure> {
+  const balloon = Number(options['balloon'] ?? 0)
+  const memory = memoryMib({...config, ...options})
+  if (!(balloon > memory)) return ok()
+  return fail('usage', `--balloon ${balloon} MiB is more than the memory (${memory} MiB)`, {
+    hint: 'Use less, or raise --memory',
+    details: {field: 'balloon'},
+  })
+}
+
+function requestedOptions(
   changes: CloneChanges,
   config: Readonly<Record<string, unknown>>,
 ): Result<GuestOptions, Failure> {

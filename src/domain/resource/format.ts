@@ -37,6 +37,8 @@ export interface Format {
   titleOf?(document: Document): string
   /** Name of the exported file without its extension; it is escaped later. Default: the ID. */
   fileName?(identity: Document): string
+  /** The settings that follow those of a document, although it does not name them. */
+  dependents?(present: Settings, patch: Patch): Patch
   /** Splits a valid document that describes several resources. */
   expand?(document: Document): Document[]
   /** Checks a document beyond the schemas of its fields, which it has passed. */
@@ -200,9 +202,9 @@ function merged(earlier: FileValue | undefined, later: FileValue): FileValue {
 }
 
 /** Each field sees the changes of the fields before it, because several can name parts of the same setting. */
-function patchOf({fields}: Format, document: Document, present: Settings): Patch {
+function patchOf(format: Format, document: Document, present: Settings): Patch {
   const patch: Record<string, Value | null> = {}
-  for (const [name, field] of Object.entries(fields)) {
+  for (const [name, field] of Object.entries(format.fields)) {
     const value = document[name]
     if (value !== undefined) Object.assign(patch, field.toApi?.(value, applyPatch(present, patch), document))
   }
@@ -212,7 +214,8 @@ function patchOf({fields}: Format, document: Document, present: Settings): Patch
   }
 
   const entries = Object.entries(patch).map(([key, value]) => [key, value?.length === 0 ? null : value])
-  return Object.fromEntries(entries) as Patch
+  const named = Object.fromEntries(entries) as Patch
+  return {...named, ...format.dependents?.(present, named)}
 }
 
 function fieldFor({fields}: Format, document: Document, key: string): string | undefined {

@@ -306,7 +306,11 @@ function placedClone(
       parameters: allOptions,
       inherited,
       rootOptions: rootOptionsIn(type, parameters, config),
-      warnings: [...access.warnings, ...gatewayWarnings(config, parameters)],
+      warnings: [
+        ...access.warnings,
+        ...gatewayWarnings(config, parameters),
+        ...(clones.dependentNotes?.(node, config) ?? []),
+      ],
       notes: [...storageNotes(request, candidate), ...migrationNotes(type, migration), ...access.notes],
       native,
     })

@@ -50,6 +50,8 @@ export interface CloneSettings {
   readonly format?: string | undefined
   /** @param config configuration of the clone, or of its source if the clone does not exist yet */
   readonly options: (node: string, config: Readonly<Record<string, unknown>>) => Result<GuestOptions, Failure>
+  /** Describes the inherited settings that follow the requested ones. */
+  readonly dependentNotes?: (node: string, config: Readonly<Record<string, unknown>>) => readonly string[]
   /**
    * Space for additional disks.
    * @param fallback storage of disks that name none; without it, these are ignored

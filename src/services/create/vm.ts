@@ -4,7 +4,7 @@ import {countUpCloudInit} from '../../domain/create/counted-addresses.js'
 import {creationOn} from '../../domain/create/defaults.js'
 import {vmSettings} from '../../domain/create/differences.js'
 import {needsStorage} from '../../domain/create/new-vm.js'
-import {checkClone, cloneOptions} from '../../domain/create/vm-clone.js'
+import {checkClone, cloneOptions, dependentNotes} from '../../domain/create/vm-clone.js'
 import {checkHardware} from '../../domain/create/vm-hardware.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -82,6 +82,7 @@ function templateToClone({
     format: hardware.diskFormat,
     check: () => checkClone(changesOn()),
     options: (node, config) => cloneOptions(changesOn(node), config),
+    dependentNotes: (node, config) => dependentNotes(changesOn(node), config),
     storages: (fallback) => namedNeeds(hardware.disks, 'images', fallback),
   }
 }

@@ -2,6 +2,7 @@ import {err, errAsync, ok, okAsync, safeTry, ResultAsync, type Result} from 'nev
 import {checkNewNames, nameWarnings} from '../../domain/create/names.js'
 import {defined} from '../../domain/defined.js'
 import {volumesToDelete} from '../../domain/device/deletion.js'
+import {dependentSettings, dependentValues} from '../../domain/device/dependent-settings.js'
 import {checkVolumesKept, withCurrentMacs} from '../../domain/device/replacement.js'
 import {cloudInitSlot} from '../../domain/device/slots.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
@@ -221,7 +222,8 @@ export class ConfigService extends Service {
         pending,
       ])
 
-      let delta = deltaOf(reading, merged, waiting)
+      const dependent = withDependentSettings(reading, merged)
+      let delta = deltaOf(reading, dependent.request, waiting)
       delta = yield* this.checkName(delta, request.allowDuplicate ?? false)
       if (!request.allowDuplicate) yield* this.pve.service(AddressCheck).checkChange(guest, values, request.set)
 
@@ -230,7 +232,7 @@ export class ConfigService extends Service {
       delta = yield* this.withRootChange(delta, request)
 
       const {changes, root} = delta
-      const warnings = [...(delta.warnings ?? []), ...backupWarnings(reading, request)]
+      const warnings = [...(delta.warnings ?? []), ...backupWarnings(reading, request), ...dependent.notes]
       if (root !== undefined) warnings.push(rootNote(root))
 
       const plan = makePlan<ConfigPreview, ConfigChange>({
@@ -481,6 +483,23 @@ export class ConfigService extends Service {
         details: {...failed.details, vmid: guest.vmid, node: guest.node, changedMeanwhile: meanwhile, wanted: changes},
       },
     )
+  }
+}
+
+/** Adds the settings of a VM that follow the requested ones, and returns a note about each. */
+function withDependentSettings(
+  {guest, values}: ConfigReading,
+  request: ConfigRequest,
+): {request: ConfigRequest; notes: string[]} {
+  if (guest.type !== 'qemu') return {request, notes: []}
+
+  const {delete: deleted = [], revert = [], set} = request
+  const changes = {...Object.fromEntries(deleted.map((key) => [key, null])), ...set}
+  const settings = dependentSettings(values, changes).filter(({key}) => !revert.includes(key))
+  const removed = settings.filter(({value}) => value === null).map(({key}) => key)
+  return {
+    request: {...request, set: {...set, ...dependentValues(settings)}, delete: [...deleted, ...removed]},
+    notes: settings.map(({note}) => note),
   }
 }
 

@@ -1,6 +1,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import {nameWarnings} from '../../../domain/create/names.js'
+import {memoryMib} from '../../../domain/device/dependent-settings.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {cloudInitDrive} from '../../../domain/guest-config/cloud-init.js'
 import {gatewayWarnings} from '../../../domain/guest-config/gateway.js'
@@ -164,8 +165,6 @@ async function isRootTicket({pve}: ClusterReader): Promise<boolean> {
 
 function impossible({keys, settings: after}: Change, {guest, settings: before}: GuestState): Refusal[] {
   const isProtected = before['protection'] === '1' && after['protection'] === '1'
-  const megabytes = (key: string, unset: number) =>
-    Number(parsePropertyString(textOf(after[key]), {defaultKey: 'current'}).get('current') ?? unset)
   return keys.flatMap((key): Refusal[] => {
     const refuse = (message: string, hint: string) => [{key, failure: failure('refused', message, {hint})}]
     const isRemoved = after[key] === undefined
@@ -189,7 +188,7 @@ function impossible({keys, settings: after}: Change, {guest, settings: before}: 
       return refuse('cannot be changed while the guest is protected', 'Set protection: false')
     }
 
-    if ((key === 'balloon' || key === 'memory') && megabytes('balloon', 0) > megabytes('memory', 512)) {
+    if ((key === 'balloon' || key === 'memory') && Number(after['balloon'] ?? 0) > memoryMib(after)) {
       return refuse('leaves less memory than the minimum for ballooning', 'Lower balloon, or raise memory')
     }
 

@@ -1,3 +1,4 @@
+import {dependentSettings} from '../../../domain/device/dependent-settings.js'
 import {guestNoun, parseTags, commandTopic, type GuestType} from '../../../domain/guest.js'
 import {identityOf, isSameGuest} from '../../../domain/guest/identity.js'
 import {isOn} from '../../../domain/resource/fields.js'
@@ -6,6 +7,7 @@ import {mainDisk} from '../../../domain/resource/guest/disks.js'
 import {guestFields} from '../../../domain/resource/guest/fields.js'
 import {guestMistakes} from '../../../domain/resource/guest/mistakes.js'
 import {isDocument, type Desired, type Resource} from '../../../domain/resource/resource.js'
+import type {Patch, Settings} from '../../../domain/resource/settings.js'
 import type {EntryRequest} from '../../../repositories/entry.js'
 import type {ResourceKind} from '../kind.js'
 import {assessUpdate} from './assess.js'
@@ -25,6 +27,7 @@ function guestKind(type: GuestType): ResourceKind {
     titleOf: ({name, vmid}) => (name && vmid ? `${String(name)} (${String(vmid)})` : String(vmid ?? name)),
     fileName: ({name, vmid}) => String(name ?? vmid),
     check: (document) => guestMistakes(type, document),
+    ...(type === 'qemu' && {dependents}),
     nested: GUEST_FIREWALL,
     list: (reader) => listGuests(reader, type),
     read: (reader, id, desired) => readGuest(reader, type, id, desired),
@@ -42,6 +45,15 @@ function guestKind(type: GuestType): ResourceKind {
 
 export const VM_KIND = withLifecycle('qemu', guestKind('qemu'))
 export const CONTAINER_KIND = withLifecycle('lxc', guestKind('lxc'))
+
+/** Only a change has dependents, so a VM that matches its file stays as it is. A new VM has no settings to follow. */
+function dependents(present: Settings, patch: Patch): Patch {
+  if (Object.keys(present).length === 0) return {}
+
+  const changes = Object.entries(patch).filter(([key, value]) => (value ?? undefined) !== present[key])
+  const settings = dependentSettings(present, Object.fromEntries(changes)).filter(({key}) => !(key in patch))
+  return Object.fromEntries(settings.map(({key, value}) => [key, value]))
+}
 
 /** Matches the part after the VMID in the paths of requests that change a guest's settings. */
 const CHANGING = /^(?:config|move_disk|move_volume|resize|snapshot\/[^/]+\/rollback|template|unlink)?$/

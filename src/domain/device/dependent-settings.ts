@@ -1,0 +1,68 @@
+/** Settings of a VM that follow a change of other settings, unless the same command gives them. */
+
+import {compact} from '../compact.js'
+import {parsePropertyString} from '../text/property-string.js'
+
+/** Settings by their API names. In a change, `null` removes a setting. */
+type Config = Readonly<Record<string, unknown>>
+
+/** Proxmox VE's default for `memory`. */
+const DEFAULT_MEMORY_MIB = 512
+
+interface DependentSetting {
+  readonly key: string
+  /** `null` removes the setting. */
+  readonly value: string | null
+  /** Tells the user what follows, and why. */
+  readonly note: string
+}
+
+interface Circumstances {
+  /** True if the VM is known not to run, so that nothing is hot-plugged. */
+  readonly isStopped?: boolean
+}
+
+/** The settings that must change too if `changes` are made to a VM. Keys in `changes` are never among them. */
+export function dependentSettings(before: Config, changes: Config, facts: Circumstances = {}): DependentSetting[] {
+  const after = Object.fromEntries(Object.entries({...before, ...changes}).filter(([, value]) => value !== null))
+  const settings = compact([
+    'memory' in changes && balloonFor(after),
+    ('cores' in changes || 'sockets' in changes) && vcpusFor(before, after, facts),
+  ])
+  return settings.filter(({key}) => !(key in changes))
+}
+
+/** The values to set, without the removals. */
+export function dependentValues(settings: readonly DependentSetting[]): Record<string, string> {
+  return Object.fromEntries(compact(settings.map(({key, value}) => value !== null && ([key, value] as const))))
+}
+
+/** The memory of a VM in MiB. */
+export function memoryMib({memory = DEFAULT_MEMORY_MIB}: Config): number {
+  return Number(parsePropertyString(String(memory), {defaultKey: 'current'}).get('current'))
+}
+
+/** Proxmox VE refuses a balloon that is larger than the memory. */
+function balloonFor(after: Config): DependentSetting | undefined {
+  const memory = memoryMib(after)
+  const balloon = Number(after['balloon'] ?? 0)
+  if (!(balloon > memory)) return undefined
+
+  const note = `balloon follows the memory, from ${balloon} to ${memory} MiB`
+  return {key: 'balloon', value: String(memory), note}
+}
+
+/** A VM starts with `vcpus` CPUs, however many cores it has, and does not start if they exceed its cores. */
+function vcpusFor(before: Config, after: Config, {isStopped}: Circumstances): DependentSetting | undefined {
+  const cpusOf = ({cores = 1, sockets = 1}: Config) => Number(cores) * Number(sockets)
+  const cpus = cpusOf(after)
+  const vcpus = Number(after['vcpus'] ?? cpus)
+  if (vcpus === cpus) return undefined
+
+  // Proxmox VE would hot-plug the new value at once, and fail because the new cores wait for a restart.
+  if (!isStopped && cpus > cpusOf(before) && /\bcpu\b/.test(String(before['hotplug']))) {
+    return {key: 'vcpus', value: null, note: `vcpus=${vcpus} is removed, so that the VM uses all ${cpus} cores`}
+  }
+
+  return {key: 'vcpus', value: String(cpus), note: `vcpus follows the number of cores, from ${vcpus} to ${cpus}`}
+}

@@ -146,11 +146,11 @@ export const replaceFlag = {
   }),
 }
 
-/** Flag of commands that name a guest. */
 export const duplicateAddressFlag = {
   'allow-duplicate': Flags.boolean({description: 'Allow a static IP or MAC address that another guest already uses.'}),
 }
 
+/** Flag of commands that name a guest. */
 export const duplicateFlag = {
   'allow-duplicate': Flags.boolean({
     description: 'Allow a name or static address that another guest already uses, or a name of only digits.',

@@ -1,6 +1,7 @@
 import {err, ok, type Result} from 'neverthrow'
 import {compact} from '../compact.js'
 import type {DiskSpec} from '../device/disk-spec.js'
+import {bootDisk} from '../device/disks.js'
 import {DEFAULT_BRIDGE, type NetSpec} from '../device/net-spec.js'
 import {bootOrder, cdromSlot, cloudInitSlot, placeDisks, placeNets} from '../device/slots.js'
 import {fail, type Failure} from '../failure.js'
@@ -183,8 +184,8 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
 
   add(Object.fromEntries(placed.value))
 
-  const first = {disk: disks.value[0]?.[0], cdrom, net: placed.value[0]?.[0]}
-  const desired = hardware.boot ?? defaultBootOrder(source, first)
+  const first = {disk: disks.value[0]?.[0] ?? bootDisk(hardware.options), cdrom, net: placed.value[0]?.[0]}
+  const desired = hardware.boot ?? ('boot' in hardware.options ? [] : defaultBootOrder(source, first))
   const boot = desired.length === 0 ? ok(undefined) : bootOrder(desired, keys, first)
   return boot.map((order) => ({
     name,

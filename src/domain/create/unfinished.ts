@@ -1,6 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import {defined} from '../defined.js'
-import {bootDisk} from '../device/disks.js'
+import {bootDisk, isNewVolume} from '../device/disks.js'
 import {fail, failure, type Failure} from '../failure.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import type {GuestOptions} from '../guest-config/options.js'
@@ -10,9 +10,6 @@ import {homelab, prose, sentences, type Prose} from '../text/advice.js'
 import {scriptLogHint} from './setup-script.js'
 
 type Config = Readonly<Record<string, unknown>>
-
-/** A volume that Proxmox VE still has to allocate: `local-lvm:32`, `local-lvm:cloudinit`. */
-const NEW_VOLUME = /^(?:file=|volume=)?[^:,]+:(?:\d+(?:\.\d+)?|cloudinit)(?:,|$)/
 
 /** The mark of a new clone of this template. */
 export function unfinishedClone(template: Guest, config: Config): Unfinished {
@@ -42,7 +39,7 @@ export function remainingOptions(
   if (mark.bootDisk !== undefined) inherited['boot'] = `order=${mark.bootDisk}`
 
   // A container keeps a mount point that could not be allocated as a pending change.
-  const isDone = (key: string): boolean => isAdded(key) && !NEW_VOLUME.test(String(config[key]))
+  const isDone = (key: string): boolean => isAdded(key) && !isNewVolume(String(config[key]))
   return optionsFor(inherited).map((options) =>
     Object.fromEntries(Object.entries(options).filter(([key]) => !isDone(key))),
   )
@@ -50,7 +47,7 @@ export function remainingOptions(
 
 /** True if the options allocate a volume, so that sending them twice would leave an unused disk. */
 export function allocatesVolume(type: GuestType, options: GuestOptions): boolean {
-  return Object.entries(options).some(([key, value]) => isDiskKey(type, key) && NEW_VOLUME.test(String(value)))
+  return Object.entries(options).some(([key, value]) => isDiskKey(type, key) && isNewVolume(String(value)))
 }
 
 /** True if the settings of a new guest name an existing volume of its VMID. Removing the guest would delete that volume. */

@@ -1,7 +1,9 @@
 /** Settings of a VM that follow a change of other settings, unless the same command gives them. */
 
 import {compact} from '../compact.js'
+import {isDiskKey} from '../guest-config/keys.js'
 import {parsePropertyString} from '../text/property-string.js'
+import {isDisk, isNewVolume, readDisk} from './disks.js'
 
 /** Settings by their API names. In a change, `null` removes a setting. */
 type Config = Readonly<Record<string, unknown>>
@@ -20,6 +22,8 @@ interface DependentSetting {
 interface Circumstances {
   /** True if the VM is known not to run, so that nothing is hot-plugged. */
   readonly isStopped?: boolean
+  /** True if the existing volume that is attached holds no data. */
+  readonly isEmptyVolume?: boolean
 }
 
 /** The settings that must change too if `changes` are made to a VM. Keys in `changes` are never among them. */
@@ -28,6 +32,7 @@ export function dependentSettings(before: Config, changes: Config, facts: Circum
   const settings = compact([
     'memory' in changes && balloonFor(after),
     ('cores' in changes || 'sockets' in changes) && vcpusFor(before, after, facts),
+    bootFor(before, after, facts),
   ])
   return settings.filter(({key}) => !(key in changes))
 }
@@ -65,4 +70,37 @@ function vcpusFor(before: Config, after: Config, {isStopped}: Circumstances): De
   }
 
   return {key: 'vcpus', value: String(cpus), note: `vcpus follows the number of cores, from ${vcpus} to ${cpus}`}
+}
+
+/** A VM boots only from listed devices. Proxmox VE drops a detached disk from the order, and never adds one. */
+function bootFor(before: Config, after: Config, {isEmptyVolume}: Circumstances): DependentSetting | undefined {
+  const [disk, ...others] = Object.keys(after).filter((key) => isDisk(after, key))
+  if (disk === undefined || others.length > 0 || isDisk(before, disk)) return undefined
+
+  const devices = bootDevices(after)
+  // Without any boot order, the firmware tries every device.
+  const isUnordered = after['boot'] === undefined && devices.length === 0
+  if (isUnordered || devices.includes(disk)) return undefined
+
+  const line = String(after[disk])
+  const isEmpty = isEmptyVolume === true || (isNewVolume(line) && !line.includes('import-from='))
+  const installer = devices.findIndex((key) => readDisk('qemu', key, String(after[key])).volume.includes(':iso/'))
+  const order = devices.toSpliced(isEmpty ? installer + 1 : 0, 0, disk)
+  const note = `${disk} is the VM's only disk, so the boot order becomes ${order.join(', ')}`
+  return {key: 'boot', value: `order=${order.join(';')}`, note}
+}
+
+/** The existing devices that a VM boots from. The old format has letters: c for `bootdisk`, d for CD-ROM, n for NICs. */
+function bootDevices(config: Config): string[] {
+  const boot = parsePropertyString(String(config['boot'] ?? 'cdn'), {defaultKey: 'legacy'})
+  const keys = Object.keys(config).sort()
+  const order = boot.get('order')
+  if (order !== undefined) return order.split(';').filter((key) => keys.includes(key))
+
+  const devicesByLetter = new Map([
+    ['c', keys.filter((key) => key === config['bootdisk'])],
+    ['d', keys.filter((key) => isDiskKey('qemu', key) && readDisk('qemu', key, String(config[key])).kind === 'cdrom')],
+    ['n', keys.filter((key) => /^net\d+$/.test(key))],
+  ])
+  return (boot.get('legacy') ?? '').split('').flatMap((letter) => devicesByLetter.get(letter) ?? [])
 }

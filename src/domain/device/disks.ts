@@ -282,9 +282,15 @@ export function mountTaken(guest: Guest, rival: GuestDisk, path: string): Failur
   })
 }
 
+/** True for a volume that Proxmox VE still has to allocate: `local-lvm:32`, `local-lvm:cloudinit`. */
+export function isNewVolume(value: string): boolean {
+  return /^(?:file=|volume=)?[^:,]+:(?:\d+(?:\.\d+)?|cloudinit)(?:,|$)/.test(value)
+}
+
 const DISK_KEY = /^(?:ide[0-3]|sata[0-5]|scsi\d+|virtio\d+)$/
 
-function isDisk(config: Readonly<Record<string, unknown>>, key: string): boolean {
+/** True if a key of a VM holds a disk, and not a CD-ROM drive, a cloud-init drive or firmware state. */
+export function isDisk(config: Readonly<Record<string, unknown>>, key: string): boolean {
   const value = config[key]
   if (!DISK_KEY.test(key) || typeof value !== 'string') return false
 

@@ -1,5 +1,6 @@
 import {err, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
+import {dependentSettings, dependentValues} from '../../domain/device/dependent-settings.js'
 import {withDiskFormats} from '../../domain/device/disk-format.js'
 import {checkBus, diskValue, type DiskSpec} from '../../domain/device/disk-spec.js'
 import {
@@ -33,6 +34,8 @@ interface Placed {
   /** State of the storage for a new volume, as the node reports it. */
   readonly state?: StorageState
   readonly sizeBytes?: number
+  /** True if the storage reports that an existing volume holds no data. */
+  readonly isEmptyVolume?: boolean
   readonly warnings?: readonly string[]
 }
 
@@ -80,13 +83,14 @@ export class DiskPlaceService extends Service {
     planned: PlannedChange,
     ssh: NodeShell | undefined,
   ): ResultAsync<PlannedChange, Failure> {
-    const {pve} = this
+    const {changes, pve} = this
     const change = {guest, set: rootOptionsIn(guest.type, planned.set ?? {})}
     return safeTry(async function* () {
       if (ssh === undefined || !(planned.key in change.set) || (await isRootLogin(pve))) return ok(planned)
 
       yield* checkAsRoot(pve, ssh, change)
-      const send = () => setAsRoot(pve, ssh, change, settings.digest).map(() => undefined)
+      const boot = planned.set?.['boot']?.toString()
+      const send = () => setAsRoot(pve, ssh, change, settings.digest).andThen(() => changes.setBootOrder(guest, boot))
       return ok({...planned, send, warnings: [...(planned.warnings ?? []), rootNote(change)]})
     })
   }
@@ -128,7 +132,7 @@ export class DiskPlaceService extends Service {
         const found = yield* this.storages.volume(node, source.volume)
         const volume = yield* checkAttachable(target, found)
         const slot = yield* slotFor(target, withMedia(spec, volume), desired, volume)
-        return ok({...slot, ...defined({sizeBytes: volume.sizeBytes})})
+        return ok({...slot, isEmptyVolume: volume.usedBytes === 0, ...defined({sizeBytes: volume.sizeBytes})})
       }
 
       const slot = yield* slotFor(target, spec, desired)
@@ -184,13 +188,14 @@ export class DiskPlaceService extends Service {
   }
 
   private planned(target: DeviceTarget, placed: Placed, desired: RequestedDisk): PlannedChange {
-    const {key, sizeBytes, spec, state, storage, warnings = []} = placed
+    const {isEmptyVolume = false, key, sizeBytes, spec, state, storage, warnings = []} = placed
     const {guest} = target
     const {type} = guest
     const value = diskValue(spec, storage)
     const {workingStorage} = desired
     const disks = withDiskFormats({[key]: value}, state === undefined ? [] : [state])
     const values = {...disks, ...(workingStorage !== undefined && {'import-working-storage': workingStorage})}
+    const dependent = dependentSettings(target.settings.next, disks, {isEmptyVolume})
     const {format: _format, storage: _storage, ...line} = readDisk(type, key, value)
     const existing = spec.source.kind === 'volume'
     const place = existing ? readDisk(type, key, value).storage : storage
@@ -204,8 +209,8 @@ export class DiskPlaceService extends Service {
       action: desired.action,
       key,
       facts: {disk},
-      warnings: [...warnings, ...ineffective(target, key, spec)],
-      set: values,
+      warnings: [...warnings, ...ineffective(target, key, spec), ...dependent.map(({note}) => note)],
+      set: {...values, ...dependentValues(dependent)},
       ...(spec.source.kind === 'import' && storage !== undefined && {copy: {storage, bytes: sizeBytes}}),
     }
   }

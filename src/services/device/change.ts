@@ -14,7 +14,7 @@ import {
 } from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import type {TaskReport} from '../../domain/task/task.js'
-import {homelab, prose} from '../../domain/text/advice.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {isGuestNotOnNode} from '../../repositories/failure.js'
 import {ConfigRepository, type SettingValues} from '../../repositories/guest/config.js'
 import {followingMigration} from '../lookup/follow-guest.js'
@@ -88,6 +88,8 @@ export interface PlannedChange {
   /** The volume that the task copies data to. */
   readonly copy?: WrittenVolume
   readonly commands?: readonly string[]
+  /** Says what is left undone if the command does not wait for the task. */
+  readonly noWaitWarning?: Prose
   /** Builds the result after the task has ended. Default: the device's new state. */
   readonly finish?: (now: DeviceTarget) => ResultAsync<DeviceFacts, Failure>
 }
@@ -114,6 +116,12 @@ export class DeviceChanges extends Service {
   /** Sets options, unless the configuration was modified since it was read. */
   change({guest, settings}: DeviceTarget, what: string, values: SettingValues) {
     return this.devices.change(guest, what, {...values, ...defined({digest: settings.digest})})
+  }
+
+  /** Sets a new boot order, if there is one, after a request that could not include it. */
+  setBootOrder(guest: Guest, boot: string | undefined): ResultAsync<string | undefined, Failure> {
+    if (boot === undefined) return okAsync(undefined)
+    return this.devices.change(guest, `set the boot order of ${guestLabel(guest)}`, {boot}, {inTask: false})
   }
 
   /** Reads the configuration of a guest, and follows the guest if it was migrated. */
@@ -162,7 +170,7 @@ export class DeviceChanges extends Service {
 
   private apply(
     target: DeviceTarget,
-    {action, copy, facts, finish = (now) => okAsync(deviceIn(now, key)), key, send, set}: PlannedChange,
+    {action, copy, facts, finish = (now) => okAsync(deviceIn(now, key)), key, noWaitWarning, send, set}: PlannedChange,
     options: ApplyOptions,
   ): ResultAsync<DeviceChange, Failure> {
     const {guest} = target
@@ -178,6 +186,7 @@ export class DeviceChanges extends Service {
       const upid = yield* sent
       if (upid !== undefined && options.detach === true) {
         await guard.leaveUnwatched()
+        if (noWaitWarning !== undefined) options.onWarning?.(noWaitWarning)
         return ok({...change, changed: true, upid})
       }
 

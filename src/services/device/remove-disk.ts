@@ -2,6 +2,7 @@ import {ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {NAMED} from '../../domain/cluster/stalled.js'
 import {defined} from '../../domain/defined.js'
 import {ownerOf} from '../../domain/device/deletion.js'
+import {dependentSettings, dependentValues} from '../../domain/device/dependent-settings.js'
 import {checkKind, NOT_DETACHED, NOT_REASSIGNED} from '../../domain/device/disk-rules.js'
 import {
   bootDisk,
@@ -14,6 +15,7 @@ import {
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type GuestType} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {VolumeUseService} from '../guest/volume-use.js'
 import {Service} from '../service.js'
 import {StorageCheck} from '../storage/check.js'
@@ -117,16 +119,22 @@ export class DiskReleaseService extends Service {
 
         const {name, vmid} = receiver.guest
         const to = {vmid, ...defined({name}), key: place}
+        const dependent = dependentSettings(receiver.settings.next, {[place]: disk.volume})
+        const {boot} = dependentValues(dependent)
         return ok({
           action: 'reassign',
           key,
           facts: {disk, volume: disk.volume, to},
-          warnings,
+          warnings: [...warnings, ...dependent.map(({note}) => `${guestLabel(receiver.guest)}: ${note}`)],
+          ...(boot !== undefined && {
+            noWaitWarning: prose`--no-wait skips the boot order. To set it after the task: ${homelab`proxmox vm set ${vmid} ${`boot=${boot}`}`}`,
+          }),
           commands: [
             guestCommand(type, type === 'qemu' ? 'disk reassign' : 'move-volume', [guest.vmid, key], {
               'target-vmid': vmid,
               [type === 'qemu' ? 'target-disk' : 'target-volume']: place,
             }),
+            ...(boot === undefined ? [] : [setCommand(receiver.guest, {boot})]),
           ],
           send: () =>
             this.changes.devices.reassign(guest, key, {
@@ -135,10 +143,13 @@ export class DiskReleaseService extends Service {
               ...defined({digest: settings.digest, targetDigest: receiver.settings.digest}),
             }),
           finish: () =>
-            this.changes.read(receiver.guest).map((now): DeviceFacts => {
-              const moved = diskAt(type, now.settings, place)
-              return {volume: disk.volume, to: {...to, ...(moved !== undefined && {volume: moved.volume})}}
-            }),
+            this.changes
+              .setBootOrder(receiver.guest, boot)
+              .andThen(() => this.changes.read(receiver.guest))
+              .map((now): DeviceFacts => {
+                const moved = diskAt(type, now.settings, place)
+                return {volume: disk.volume, to: {...to, ...(moved !== undefined && {volume: moved.volume})}}
+              }),
         })
       }),
     )

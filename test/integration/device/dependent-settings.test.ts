@@ -53,4 +53,56 @@ describe('settings of a VM that depend on others', () => {
       expectFollowed(300, await apply({name: 'base', memory: '1GiB', cores: 4}))
     })
   })
+
+  describe('the boot order', () => {
+    const EMPTY = '--empty --node pve1 --storage local-lvm'
+    const VOLUME = 'local-lvm:vm-300-disk-0'
+    beforeEach(async () => {
+      await vm(`create pc ${EMPTY} --vmid 300`)
+      await vm('disk detach pc scsi0')
+    })
+
+    function expectFirst(vmid: number, output: string): void {
+      expect(config(vmid)['boot']).to.equal('order=sata0;net0')
+      expect(output).to.contain('boot')
+    }
+
+    it('gets an attached disk', async () => expectFirst(300, await vm('disk attach pc unused0 --bus sata')))
+
+    it('gets an attached disk if the detached one was its only entry', async () => {
+      await vm('create cloud debian-12 --vmid 301')
+      await vm('disk detach cloud scsi0')
+      await vm('disk attach cloud unused0 --bus sata')
+      expect(config(301)['boot']).to.equal('order=sata0')
+    })
+
+    it('gets a disk from vm set', async () => expectFirst(300, await vm(`set pc sata0=${VOLUME}`)))
+
+    it('gets a disk from apply', async () => {
+      expectFirst(300, await apply({name: 'pc', disks: {sata0: {storage: 'local-lvm', size: '4GiB'}}}))
+    })
+
+    it('gets an imported disk', async () => {
+      await vm(`create other ${EMPTY} --vmid 301 --disk none`)
+      expectFirst(301, await vm(`disk import other ${VOLUME} --storage local-lvm --slot sata0`))
+    })
+
+    it('gets a reassigned disk', async () => {
+      await vm(`create other ${EMPTY} --vmid 301 --disk none`)
+      expectFirst(301, await vm('disk reassign pc unused0 other --slot sata0 --yes'))
+    })
+
+    it('is left to the user by reassign --no-wait', async () => {
+      await vm(`create other ${EMPTY} --vmid 301 --disk none`)
+      const output = await vm('disk reassign pc unused0 other --slot sata0 --yes --no-wait')
+      expect(output).to.contain("vm set 301 'boot=order=sata0;net0'")
+    })
+
+    it('of a new VM has a disk from --set, unless --set gives the order too', async () => {
+      await vm(`create raw ${EMPTY} --vmid 301 --disk none --set sata0=local-lvm:4`)
+      expect(config(301)['boot']).to.equal('order=sata0;net0')
+      await vm(`create given ${EMPTY} --vmid 302 --set boot=order=net0`)
+      expect(config(302)['boot']).to.equal('order=net0')
+    })
+  })
 })

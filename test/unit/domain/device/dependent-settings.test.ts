@@ -28,4 +28,30 @@ describe('dependent settings', () => {
     expect(following(vm, {cores: 4})).to.deep.equal({vcpus: null})
     expect(following(vm, {cores: 4}, {isStopped: true})).to.deep.equal({vcpus: '4'})
   })
+
+  describe('the boot order', () => {
+    const DISK = 'local-lvm:vm-100-disk-0'
+    const vm = {boot: 'order=ide2;net0', ide2: 'local:iso/debian.iso,media=cdrom', net0: 'virtio'}
+    const bootAfter = (...args: Parameters<typeof following>) => following(...args)['boot']
+
+    it('starts with an only disk that has data', () => {
+      expect(bootAfter(vm, {sata0: DISK})).to.equal('order=sata0;ide2;net0')
+      expect(bootAfter(vm, {sata0: `local-lvm:0,import-from=${DISK}`})).to.equal('order=sata0;ide2;net0')
+      expect(bootAfter({boot: ' '}, {sata0: DISK})).to.equal('order=sata0')
+      expect(bootAfter({...vm, boot: 'cd'}, {sata0: DISK})).to.equal('order=sata0;ide2')
+      expect(bootAfter({boot: 'order=scsi0', scsi0: DISK}, {scsi0: null, sata0: DISK})).to.equal('order=sata0')
+    })
+
+    it('has an empty disk behind an installer', () => {
+      expect(bootAfter(vm, {sata0: 'local-lvm:8'})).to.equal('order=ide2;sata0;net0')
+      expect(bootAfter(vm, {sata0: DISK}, {isEmptyVolume: true})).to.equal('order=ide2;sata0;net0')
+      expect(bootAfter({...vm, ide2: 'none,media=cdrom'}, {sata0: 'local-lvm:8'})).to.equal('order=sata0;ide2;net0')
+    })
+
+    it('stays if it is given, or the disk is a second one or was there before', () => {
+      expect(bootAfter(vm, {sata0: DISK, boot: 'order=net0'})).to.equal(undefined)
+      expect(bootAfter({...vm, scsi0: DISK}, {sata0: 'local-lvm:8'})).to.equal(undefined)
+      expect(bootAfter({...vm, scsi0: DISK}, {scsi0: `${DISK},ssd=1`})).to.equal(undefined)
+    })
+  })
 })

@@ -33,22 +33,38 @@ export const DISK_FORMATS = ['raw', 'qcow2', 'vmdk'] as const
 
 const number = /^\d+(?:\.\d+)?$/
 const integer = /^\d+$/
+const size = /^\d+(?:\.\d+)?[KMGT]?$/
 const action = ['ignore', 'report', 'stop'] as const
 
-/** The supported options of a VM's disk, see `POST /nodes/{node}/qemu`, `scsi[n]` and the other buses. */
+/** The options of a VM's disk, see `POST /nodes/{node}/qemu`, `scsi[n]` and the other buses. */
 const VM_DISK: OptionGrammar = {
   aio: ['native', 'threads', 'io_uring'],
   backup: 'flag',
+  bps: integer,
+  bps_rd: integer,
+  bps_wr: integer,
+  bps_max_length: integer,
+  bps_rd_max_length: integer,
+  bps_wr_max_length: integer,
+  bps_rd_length: {sameAs: 'bps_rd_max_length'},
+  bps_wr_length: {sameAs: 'bps_wr_max_length'},
   cache: ['none', 'writethrough', 'writeback', 'unsafe', 'directsync'],
+  cyls: integer,
   detect_zeroes: 'flag',
   discard: {on: 'on', off: 'ignore'},
   format: DISK_FORMATS,
+  heads: integer,
   iops: integer,
   iops_rd: integer,
   iops_wr: integer,
   iops_max: integer,
   iops_rd_max: integer,
   iops_wr_max: integer,
+  iops_max_length: integer,
+  iops_rd_max_length: integer,
+  iops_wr_max_length: integer,
+  iops_rd_length: {sameAs: 'iops_rd_max_length'},
+  iops_wr_length: {sameAs: 'iops_wr_max_length'},
   iothread: 'flag',
   mbps: number,
   mbps_rd: number,
@@ -57,24 +73,37 @@ const VM_DISK: OptionGrammar = {
   mbps_rd_max: number,
   mbps_wr_max: number,
   media: ['cdrom', 'disk'],
+  model: /^[^,]{1,120}$/,
+  product: /^[\w -]{1,16}$/,
   queues: integer,
   replicate: 'flag',
   rerror: action,
   ro: 'flag',
+  scsiblock: 'flag',
+  secs: integer,
   serial: /^[^,]{1,60}$/,
   shared: 'flag',
+  size,
   snapshot: 'flag',
   ssd: 'flag',
+  trans: ['none', 'lba', 'auto'],
+  vendor: /^[\w -]{1,8}$/,
   werror: ['enospc', ...action],
   wwn: /^0x[\dA-Fa-f]{16}$/,
 }
 
+const ID_RANGE = String.raw`[ug]:\d+:\d+:[1-9]\d*`
 const MOUNT_OPTION = '(?:discard|lazytime|noatime|nodev|noexec|nosuid)'
 
-/** The supported options of a container's root file system and mount points, see `POST /nodes/{node}/lxc`, `mp[n]`. */
+/** The options of a container's root file system and mount points, see `POST /nodes/{node}/lxc`, `mp[n]`. */
 const CONTAINER_DISK: OptionGrammar = {
   acl: 'flag',
   backup: 'flag',
+  idmap: {
+    matches: new RegExp(`^(?:passthrough|${ID_RANGE}(?:;${ID_RANGE})*)$`),
+    hint: "Use passthrough, or u|g:CONTAINER_ID:DISK_ID:COUNT, e.g. 'idmap=u:1000:1000:1;g:1000:1000:1' in quotes",
+  },
+  keepattrs: 'flag',
   mount: {sameAs: 'mp'},
   mountoptions: new RegExp(`^${MOUNT_OPTION}(?:;${MOUNT_OPTION})*$`),
   mp: /^\/[^,]*$/,
@@ -82,14 +111,17 @@ const CONTAINER_DISK: OptionGrammar = {
   replicate: 'flag',
   ro: 'flag',
   shared: 'flag',
+  size,
 }
+
+const SCSI_ONLY = ['product', 'queues', 'scsiblock', 'vendor']
 
 /** Options that a bus does not support, because they are missing in its schema. */
 const UNSUPPORTED_OPTIONS = dictionary<readonly string[]>({
-  ide: ['iothread', 'queues', 'ro'],
-  sata: ['iothread', 'queues', 'ro'],
-  scsi: [],
-  virtio: ['queues', 'ssd', 'wwn'],
+  ide: [...SCSI_ONLY, 'iothread', 'ro'],
+  sata: [...SCSI_ONLY, 'iothread', 'model', 'ro'],
+  scsi: ['model'],
+  virtio: [...SCSI_ONLY, 'model', 'ssd', 'wwn'],
 })
 
 /** Number of slots of each bus (docs/proxmox/api.md, "Names and limits"). */
@@ -115,6 +147,7 @@ export function parseDiskSpec(text: string, type: GuestType): Result<DiskSpec, F
   return readOptions(options, type === 'qemu' ? VM_DISK : CONTAINER_DISK, what)
     .andThen((read) => checkSlot(place?.value, read, what).map(() => read))
     .andThen((read) => readSource(first.value, imported?.value, what).map((source) => ({...source, options: read})))
+    .andThen((spec) => checkSizeOption(spec, what))
     .map((spec) => (place === undefined ? spec : {...spec, slot: place.value}))
 }
 
@@ -155,6 +188,14 @@ function readSource(
   )
 }
 
+/** `size` only describes a volume. Proxmox VE would silently ignore one that contradicts the size of a new volume. */
+function checkSizeOption(spec: DiskSpec, what: string): Result<DiskSpec, Failure> {
+  const stated = spec.options.get('size')
+  if (stated === undefined || spec.source.kind !== 'new') return ok(spec)
+  if (parseSize(stated, {unit: 'GiB'}).unwrapOr(0) === spec.source.sizeBytes) return ok(spec)
+  return fail('usage', `${what}: size=${stated} differs from the size of the new volume`, {hint: FORMS})
+}
+
 function checkSlot(
   slot: string | undefined,
   options: ReadonlyMap<string, string>,
@@ -181,7 +222,7 @@ export function checkBus(bus: string, options: ReadonlyMap<string, string>, what
   return wrong === undefined
     ? ok(undefined)
     : fail('usage', `${what}: disks on ${bus} have no option "${wrong}"`, {
-        hint: `Leave it out, or use another bus: slot=scsi`,
+        hint: `Leave it out, or use another bus: slot=${wrong === 'model' ? 'ide' : 'scsi'}`,
         details: {option: wrong, bus},
       })
 }
@@ -229,7 +270,8 @@ export function withDiskOptions(
 ): Result<string, Failure> {
   const parts = Object.entries(changes).map(([key, value]) => ({key, value}))
   return readOptions(parts, type === 'qemu' ? VM_DISK : CONTAINER_DISK, slot).andThen((options) => {
-    const unsupported = slot === 'rootfs' ? ['backup', 'mp'] : UNSUPPORTED_OPTIONS[slot.replace(/\d+$/, '')]
+    const unsupported =
+      slot === 'rootfs' ? ['backup', 'keepattrs', 'mp'] : UNSUPPORTED_OPTIONS[slot.replace(/\d+$/, '')]
     const option = unsupported?.find((name) => options.has(name))
     if (option !== undefined) {
       return fail('usage', `${slot} has no option "${option}"`, {hint: 'Leave it out', details: {option}})

@@ -5,7 +5,7 @@ export default class VmDiskAdd extends GuestDiskPlaceCommand {
   static override summary = 'Add a new disk to a VM.'
   static override description = `SCSI and VirtIO disks are hot-plugged into a running VM.
 
-The DISK argument accepts these options: ssd, discard, iothread, cache=MODE, backup=no, ro and format=FORMAT.`
+The DISK argument accepts every disk option of Proxmox VE, such as ssd, discard, iothread, cache=MODE, backup=no, ro and format=FORMAT.`
   static override examples = [
     '<%= config.bin %> <%= command.id %> web local-lvm:32GiB',
     '<%= config.bin %> <%= command.id %> web local-lvm:100GiB,ssd,discard,iothread --slot scsi3',

@@ -1,4 +1,5 @@
-import {Flags} from '@oclif/core'
+import {Args, Flags} from '@oclif/core'
+import {splitPropertyString} from '../../domain/text/property-string.js'
 import {DiskPlaceService} from '../../services/device/add-disk.js'
 import {textFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
@@ -43,21 +44,28 @@ const OPTIONS = {
   ssd: 'ssd',
 }
 
-type DiskArgs = Readonly<Record<'disk' | 'name', string>>
+type DiskArgs = Readonly<{name: string; disk: string; options?: string[]}>
 type SetFlags = Partial<FlagValues<typeof containerDiskFlags>> & Partial<FlagValues<typeof vmDiskFlags>>
 
 /** Changes some options of a disk. */
 export abstract class GuestDiskSetCommand extends DeviceChangeCommand<DiskArgs, SetFlags> {
   static override description = 'Only the options that you pass are changed. The disk keeps its volume and its data.'
-  static override args = {name: guestArg, disk: diskArg}
+  static override args = {
+    name: guestArg,
+    disk: diskArg,
+    options: Args.string({description: 'Any options that "disk add" accepts, as key=value.', multiple: true}),
+  }
 
-  protected async plan({disk, name}: DiskArgs, flags: SetFlags) {
+  protected async plan({disk, name, options: words = []}: DiskArgs, flags: SetFlags) {
     const given = (Object.keys(OPTIONS) as (keyof typeof OPTIONS)[]).filter((flag) => flags[flag] !== undefined)
-    if (given.length === 0) {
+    const options = [
+      ...given.map((flag) => ({key: OPTIONS[flag], value: String(flags[flag])})),
+      ...words.flatMap((word) => splitPropertyString(word)),
+    ]
+    if (options.length === 0) {
       this.fail('usage', `nothing to change on ${disk}`, {hint: 'Add an option, such as --backup'})
     }
 
-    const options = Object.fromEntries(given.map((flag) => [OPTIONS[flag], String(flags[flag])]))
     const disks = await this.use(DiskPlaceService)
     return disks.set(this.guestType, name, disk, options, await createNodeShell(this))
   }

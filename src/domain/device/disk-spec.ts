@@ -257,19 +257,21 @@ function gibibytes(bytes: number): string {
   return (bytes / GIB).toFixed(10).replace(/\.?0+$/, '')
 }
 
+/** Options that describe a volume, with the way to change it. With a wrong `format`, the VM would misread its disk. */
+const VOLUME_OPTIONS = {format: 'Convert it with "disk move --disk-format"', size: 'Grow it with "disk resize"'}
+
 /**
  * Changes some options in the value of a disk, and keeps its volume and the other options. Fails with `usage` for an
- * invalid value, or an option that the slot does not support.
- * @param changes values by the names that `parseDiskSpec` accepts
+ * invalid value, an option that the slot does not support, or one that describes the volume.
+ * @param changes options as `parseDiskSpec` accepts them
  */
 export function withDiskOptions(
   type: GuestType,
   slot: string,
   current: string,
-  changes: Readonly<Record<string, string>>,
+  changes: readonly PropertyPart[],
 ): Result<string, Failure> {
-  const parts = Object.entries(changes).map(([key, value]) => ({key, value}))
-  return readOptions(parts, type === 'qemu' ? VM_DISK : CONTAINER_DISK, slot).andThen((options) => {
+  return readOptions(changes, type === 'qemu' ? VM_DISK : CONTAINER_DISK, slot).andThen((options) => {
     const unsupported =
       slot === 'rootfs' ? ['backup', 'keepattrs', 'mp'] : UNSUPPORTED_OPTIONS[slot.replace(/\d+$/, '')]
     const option = unsupported?.find((name) => options.has(name))
@@ -277,6 +279,16 @@ export function withDiskOptions(
       return fail('usage', `${slot} has no option "${option}"`, {hint: 'Leave it out', details: {option}})
     }
 
-    return ok(formatPropertyString(new Map([...parsePropertyString(current), ...options])))
+    const before = parsePropertyString(current)
+    for (const [name, hint] of Object.entries(VOLUME_OPTIONS)) {
+      if (options.has(name) && options.get(name) !== before.get(name)) {
+        return fail('usage', `${slot}: ${name}=${options.get(name)} would not change the volume`, {
+          hint,
+          details: {option: name},
+        })
+      }
+    }
+
+    return ok(formatPropertyString(new Map([...before, ...options])))
   })
 }

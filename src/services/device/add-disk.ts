@@ -18,6 +18,7 @@ import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
 import {commandTopic, guestLabel, guestNoun, type GuestType} from '../../domain/guest.js'
 import {defaultStorage} from '../../domain/storage/choose.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import type {PropertyPart} from '../../domain/text/property-string.js'
 import type {StorageState, Volume} from '../../repositories/storage/node-storages.js'
 import {ReleaseGate} from '../access/release.js'
 import {checkAsRoot, rootNote, setAsRoot} from '../guest-config/as-root.js'
@@ -70,7 +71,7 @@ export class DiskPlaceService extends Service {
     type: GuestType,
     nameOrId: string,
     key: string,
-    options: Readonly<Record<string, string>>,
+    options: readonly PropertyPart[],
     ssh?: NodeShell,
   ): ResultAsync<DevicePlan, Failure> {
     return this.changes.plan(type, nameOrId, (target) =>

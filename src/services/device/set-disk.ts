@@ -5,6 +5,7 @@ import {diskMountedAt, mountTaken, readDisk, requireDisk} from '../../domain/dev
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, commandTopic} from '../../domain/guest.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {parsePropertyString, type PropertyPart} from '../../domain/text/property-string.js'
 import {checkUnlocked, type DeviceTarget, type PlannedChange} from './change.js'
 
 /**
@@ -14,7 +15,7 @@ import {checkUnlocked, type DeviceTarget, type PlannedChange} from './change.js'
 export function planDiskOptions(
   target: DeviceTarget,
   key: string,
-  options: Readonly<Record<string, string>>,
+  options: readonly PropertyPart[],
 ): Result<PlannedChange, Failure> {
   const {guest, settings} = target
   return safeTry(function* () {
@@ -37,7 +38,7 @@ export function planDiskOptions(
       })
     }
 
-    const path = options['mp']
+    const path = parsePropertyString(value).get('mp')
     if (path !== undefined) {
       const rival = diskMountedAt(settings, path)
       if (rival !== undefined && rival.key !== key) return err(mountTaken(guest, rival, path))

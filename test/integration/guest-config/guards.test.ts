@@ -53,6 +53,7 @@ describe('guards that several commands share', () => {
     await homelab.run('lxc disk set app mp0 --mount /other')
     expect(setting(700, 'mp0')).to.equal(before.replace('/data', '/other'))
     expect((await homelab.run('lxc disk set app mp0 --mount /srv', {exitCode: 6})).output).to.contain('is taken')
+    await homelab.run('lxc disk set app mp0 mount=/srv', {exitCode: 6})
     await homelab.run('lxc disk set app mp1 --read-only')
     expect(setting(700, 'mp1')).to.contain('ro=1')
   })

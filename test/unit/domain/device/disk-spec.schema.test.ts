@@ -35,7 +35,7 @@ function optionsOf(type: GuestType, slot: string): string[] {
 function accepts(type: GuestType, slot: string, name: string): boolean {
   const value = SAMPLES[name] ?? '1'
   const key = slot.replace('[n]', '0')
-  if (key === 'rootfs' && name !== 'size') return withDiskOptions(type, key, 'local:disk', {[name]: value}).isOk()
+  if (key === 'rootfs' && name !== 'size') return withDiskOptions(type, key, 'local:disk', [{key: name, value}]).isOk()
   return parseDiskSpec(`local:disk,${name}=${value}${type === 'qemu' ? `,slot=${key}` : ''}`, type).isOk()
 }
 

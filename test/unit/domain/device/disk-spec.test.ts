@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {checkBus, diskValue, parseDiskSpec} from '../../../../src/domain/device/disk-spec.js'
+import {checkBus, diskValue, parseDiskSpec, withDiskOptions} from '../../../../src/domain/device/disk-spec.js'
 import {expectErr, expectOk} from '../../../helpers/result.js'
 
 const value = (text: string, type: 'lxc' | 'qemu' = 'qemu'): string =>
@@ -61,6 +61,14 @@ describe('disk specifications', () => {
       expect(refusal(text).message).to.match(message)
     })
   }
+
+  it('refuses to relabel the size or format of a volume', () => {
+    const change = (key: string, value: string) =>
+      withDiskOptions('qemu', 'scsi0', 'nas:1/a.qcow2,size=8G', [{key, value}])
+    expect(expectErr(change('size', '9G')).hint).to.contain('disk resize')
+    expect(expectErr(change('format', 'raw')).hint).to.contain('disk move')
+    expect(expectOk(change('size', '8G'))).to.equal('nas:1/a.qcow2,size=8G')
+  })
 
   it('suggests the option that was meant', () => {
     expect(refusal('local-lvm:8,sdd').hint).to.contain('Did you mean "ssd"?')

@@ -6,6 +6,7 @@ export default class LxcDiskSet extends GuestDiskSetCommand {
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns mp0 --backup',
     '<%= config.bin %> <%= command.id %> dns mp0 --mount /srv/data --read-only',
+    '<%= config.bin %> <%= command.id %> dns mp0 mountoptions=noatime',
   ]
   static override flags = containerDiskFlags
 }

@@ -5,6 +5,7 @@ export default class VmDiskSet extends GuestDiskSetCommand {
   static override examples = [
     '<%= config.bin %> <%= command.id %> web scsi0 --ssd --discard',
     '<%= config.bin %> <%= command.id %> web scsi1 --no-backup',
+    '<%= config.bin %> <%= command.id %> web scsi0 aio=threads mbps_wr=100',
   ]
   static override flags = vmDiskFlags
 }

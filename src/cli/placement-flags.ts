@@ -1,9 +1,17 @@
 import {Flags, type Interfaces} from '@oclif/core'
+import {ok} from 'neverthrow'
 import type {ContextSettings} from '../config/configuration.js'
 import {creationOn} from '../domain/create/defaults.js'
+import {parseVmidSpan, splitVmid, type VmidSpan} from '../domain/guest/vmid.js'
 import type {NodeRequirements} from '../domain/placement/placement.js'
 import {PLACEMENT_POLICY, type PlacementPolicy} from '../domain/placement/reach.js'
-import {countFlag} from './flags.js'
+import {countFlag, parsedBy} from './flags.js'
+
+/** The VMID of a new guest, or a range to take the first free one from. */
+export const vmidFlag = Flags.custom<number | VmidSpan>({
+  helpValue: 'N|FIRST-LAST',
+  parse: parsedBy<number | VmidSpan>((text) => (/^\d+$/.test(text) ? ok(Number(text)) : parseVmidSpan(text))),
+})
 
 export const memoryCeilingFlag = {
   'memory-ceiling': countFlag({
@@ -35,13 +43,14 @@ export function policyOf(
 
 /** Placement settings for new guests: the memory limit and the VMID ranges. */
 export function newGuestPlacement(
-  flags: PlacementFlags,
+  flags: PlacementFlags & {readonly vmid?: number | VmidSpan | undefined},
   {defaults, memoryCeiling, nodes}: Pick<ContextSettings, 'defaults' | 'memoryCeiling' | 'nodes'>,
 ): Pick<NodeRequirements, 'memoryCeiling' | 'vmidsOn'> {
   const ceiling = ceilingOf(flags) ?? memoryCeiling
+  const {vmids} = splitVmid(flags.vmid)
   return {
     ...(ceiling !== undefined && {memoryCeiling: ceiling}),
-    vmidsOn: (node) => creationOn(node, {requested: {}, defaults, nodeDefaults: nodes}).vmids,
+    vmidsOn: (node) => vmids ?? creationOn(node, {requested: {}, defaults, nodeDefaults: nodes}).vmids,
   }
 }
 

@@ -4,18 +4,18 @@ import type {ContextSettings} from '../../config/configuration.js'
 import {parseStorageMap} from '../../domain/backup/restore-plan.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {splitVmid} from '../../domain/guest/vmid.js'
 import {MIB} from '../../domain/units.js'
 import type {RestoreRequest} from '../../services/backup/restore-request.js'
 import {bandwidthFlag, countFlag, duplicateFlag, memoryFlag, textFlag, textsFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
-import {memoryCeilingFlag, newGuestPlacement, overcommitDataFlag} from '../placement-flags.js'
+import {memoryCeilingFlag, newGuestPlacement, overcommitDataFlag, vmidFlag} from '../placement-flags.js'
 
 export const restoreFlags = {
   as: textFlag('Restore as a new guest with this name.', 'NAME'),
-  vmid: countFlag({
-    description: 'Unused VMID for the restored guest.',
+  vmid: vmidFlag({
+    description: 'Unused VMID for the restored guest, or a range such as 2000-2999 for its first free one.',
     exclusive: ['in-place'],
-    min: 100,
   }),
   'keep-identity': Flags.boolean({
     description: 'Keep the name, MAC addresses and network under a free VMID, or the one in --vmid.',
@@ -95,6 +95,15 @@ export function restoreRequest(
   const storage = parseStorageMap(flags.storage ?? [])
   if (storage.isErr()) return err(storage.error)
 
+  // Whether the guest keeps its identity must not depend on which VMID happens to be free.
+  const {vmid, vmids} = splitVmid(flags.vmid)
+  if (vmids !== undefined && flags.as === undefined && !flags['keep-identity']) {
+    return fail('usage', `--vmid ${vmids.first}-${vmids.last} needs a name for the restored guest`, {
+      hint: 'Add --as NAME for a new guest, or --keep-identity',
+      details: {field: 'vmid'},
+    })
+  }
+
   const options: Record<string, string> = {}
   for (const pair of flags.set ?? []) {
     const [, key, value] = /^([a-z][\w-]*)=(.*)$/s.exec(pair) ?? []
@@ -121,7 +130,7 @@ export function restoreRequest(
     safetyCopy: flags['safety-copy'],
     live: flags.live,
     settings: {storage: storage.value, options, ...(flags.bridge !== undefined && {bridge: flags.bridge})},
-    ...defined({name: flags.as, vmid: flags.vmid}),
+    ...defined({name: flags.as, vmid}),
     ...(flags.node !== undefined && flags.node !== 'auto' && {node: flags.node}),
     ...newGuestPlacement(flags, context),
     ...defined({

@@ -3,14 +3,15 @@ import type {ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {findGuestsByName, guestLabel, type Guest} from '../../domain/guest.js'
+import {splitVmid} from '../../domain/guest/vmid.js'
 import {planClone, type ClonedGuest, type ClonePreview} from '../../services/create/clone.js'
 import {ExistingGuests, type ExistingGuest} from '../../services/create/existing.js'
 import {TakenCheck} from '../../services/create/taken.js'
 import type {ApplyOptions} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
 import {runChange, applyOptions} from '../change.js'
-import {countFlag, dryRunFlag, ifNotExistsFlag, nativeFlag, waitFlags, warningsFlag, textFlag} from '../flags.js'
-import {overcommitFlag, memoryCeilingFlag, newGuestPlacement} from '../placement-flags.js'
+import {dryRunFlag, ifNotExistsFlag, nativeFlag, waitFlags, warningsFlag, textFlag} from '../flags.js'
+import {overcommitFlag, memoryCeilingFlag, newGuestPlacement, vmidFlag} from '../placement-flags.js'
 import {createdText, existingPreviewText} from './created-text.js'
 
 /** Base of commands that clone a guest or template. */
@@ -39,7 +40,9 @@ export abstract class GuestCloneCommand extends BaseCommand {
     ...overcommitFlag,
     ...memoryCeilingFlag,
     pool: textFlag('Add the clone to this resource pool.', 'POOL'),
-    vmid: countFlag({description: 'VMID of the clone. Default: a free VMID.', min: 0}),
+    vmid: vmidFlag({
+      description: 'VMID of the clone, or a range such as 2000-2999 for its first free one. Default: a free VMID.',
+    }),
     description: textFlag('Description, shown as notes in the Proxmox VE web UI.', 'TEXT'),
     start: Flags.boolean({description: 'Start the clone.'}),
     'allow-duplicate': Flags.boolean({
@@ -54,7 +57,8 @@ export abstract class GuestCloneCommand extends BaseCommand {
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(this.ctor as typeof GuestCloneCommand)
-    const {description, linked, overcommit, pool, snapshot, storage, node: target, vmid} = flags
+    const {description, linked, overcommit, pool, snapshot, storage, node: target} = flags
+    const {vmid} = splitVmid(flags.vmid)
     const node = target === 'auto' ? undefined : target
     const settings = {node, vmid, creation: defined({pool, storage}), options: defined({description})}
     const acceptsTemplate = (template: Guest) =>

@@ -6,6 +6,7 @@ import type {Values} from '../../config/format/parse-checked.js'
 import {problemsFailure} from '../../config/problem.js'
 import {dictionary} from '../../domain/dictionary.js'
 import {withDetails, type Failure} from '../../domain/failure.js'
+import {parseVmidSpan} from '../../domain/guest/vmid.js'
 import {parseSize, type SizeUnit} from '../../domain/text/size.js'
 import {readStdin, readTextFile} from '../process/read-file.js'
 import type {Runtime} from '../process/runtime.js'
@@ -17,6 +18,10 @@ const text = z.string().check(z.minLength(1))
 const count = z.pipe(
   z.transform((value) => (typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value)),
   z.int().check(z.minimum(1)),
+)
+const vmidRange = z.pipe(
+  z.string().check(z.refine((value) => parseVmidSpan(value).isOk(), {message: 'vmids'})),
+  z.transform((value) => parseVmidSpan(value).unwrapOr({first: 0, last: 0})),
 )
 const flag = z.pipe(
   z.transform((value) => (typeof value === 'string' ? (WORDS[value.toLowerCase()] ?? value) : value)),
@@ -39,6 +44,8 @@ const list = z.pipe(
 export const specField = {
   text: z.optional(text),
   count: z.optional(count),
+  /** A VMID, or a range such as `2000-2999`. */
+  vmid: z.optional(z.union([count, vmidRange])),
   flag: z.optional(flag),
   /** A memory size. A plain number means MiB, as in Proxmox VE. */
   memory: z.optional(size('MiB')),

@@ -4,6 +4,7 @@ import type {CreationDefaults} from '../../domain/create/defaults.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestNoun, type GuestType} from '../../domain/guest.js'
+import {splitVmid} from '../../domain/guest/vmid.js'
 import type {WaitCondition} from '../../domain/guest/wait-condition.js'
 import type {Secret} from '../../domain/text/secret.js'
 import type {GuestCreateRequest} from '../../services/create/request.js'
@@ -53,18 +54,8 @@ export function guestRequest(
   options: GuestFileOptions,
   {context, machineClass, password, waitFor}: InputEnvironment,
 ): Result<GuestCreateRequest, Failure> {
-  const {
-    bridge,
-    cores,
-    diskSize,
-    memory,
-    memoryCeiling = context.memoryCeiling,
-    name,
-    pool,
-    storage,
-    tags,
-    vmid,
-  } = options
+  const {bridge, cores, diskSize, memory, memoryCeiling = context.memoryCeiling, name, pool, storage, tags} = options
+  const {vmid, vmids} = splitVmid(options.vmid)
   if (name === undefined) {
     return fail('usage', `missing ${guestNoun(type)} name`, {
       hint: 'Add NAME, or name: in the file',
@@ -79,6 +70,7 @@ export function guestRequest(
     pool,
     storage,
     tags,
+    vmids,
   })
   return requestedNode(options, machineClass).map((node) => ({
     name,

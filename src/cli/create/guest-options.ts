@@ -3,8 +3,9 @@ import {defined} from '../../domain/defined.js'
 import {startupValue} from '../../domain/guest-config/startup-order.js'
 import {dryRunFlag, ifNotExistsFlag, nativeFlag, parallelFlags, waitFlags, warningsFlag} from '../flags.js'
 import {waitForFlag} from '../guest/wait-for-flag.js'
-import {overcommitFlag, ceilingOf, memoryCeilingFlag} from '../placement-flags.js'
-import {asIs, count, inGroup, list, only, text, typedOptions, yesNo} from './options.js'
+import {overcommitFlag, ceilingOf, memoryCeilingFlag, vmidFlag} from '../placement-flags.js'
+import {specField} from './description-file.js'
+import {asIs, count, inGroup, list, only, option, text, typedOptions, yesNo} from './options.js'
 
 /** Options that VMs and containers have in common. */
 export const guestOptions = {
@@ -19,7 +20,13 @@ export const guestOptions = {
     "Storage for the disks. Default: the template's storage, or the disk pool with the most free space.",
     'STORAGE',
   ),
-  vmid: count('VMID of the new guest. Default: a free VMID.', {min: 0}),
+  vmid: option(
+    vmidFlag({
+      description: 'VMID of the new guest, or a range such as 2000-2999 for its first free one. Default: a free VMID.',
+    }),
+    specField.vmid,
+    {},
+  ),
   count: count(
     'Create this many guests, named NAME-1, NAME-2 and so on. Static IP addresses count up from the given one.',
     {max: 100},

@@ -111,7 +111,7 @@ function checkStdin({file, ...flags}: ReadFlags): Result<void, Failure> {
 
 /** Refuses a name or VMID on the command line if the file describes several guests. */
 function checkShared({name, vmid}: GuestFileOptions, guests: number, file = ''): Result<void, Failure> {
-  if (guests === 1 || (name === undefined && vmid === undefined)) return ok(undefined)
+  if (guests === 1 || (name === undefined && typeof vmid !== 'number')) return ok(undefined)
 
   const field = name === undefined ? '--vmid' : 'NAME'
   return fail('usage', `${field} is for one guest, but ${file} describes ${guests}`, {

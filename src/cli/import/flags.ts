@@ -1,15 +1,6 @@
 import {Flags, type Interfaces} from '@oclif/core'
-import {
-  alwaysWaitFlags,
-  countFlag,
-  dryRunFlag,
-  nativeFlag,
-  textFlag,
-  textsFlag,
-  warningsFlag,
-  confirmFlags,
-} from '../flags.js'
-import {memoryCeilingFlag, overcommitFlag} from '../placement-flags.js'
+import {alwaysWaitFlags, dryRunFlag, nativeFlag, textFlag, textsFlag, warningsFlag, confirmFlags} from '../flags.js'
+import {memoryCeilingFlag, overcommitFlag, vmidFlag} from '../placement-flags.js'
 
 /** Default for `--timeout`. ESXi sends thin disks at their full size, at about 100 MB/s. */
 export const IMPORT_TIMEOUT_MS = 24 * 60 * 60 * 1000
@@ -17,7 +8,9 @@ export const IMPORT_TIMEOUT_MS = 24 * 60 * 60 * 1000
 export const importFlags = {
   name: textFlag('Name of the new VM. Default: the name of the original, reduced to a DNS name.', 'NAME'),
   node: textFlag('Node to create the VM on. Default: chosen automatically.', 'NODE'),
-  vmid: countFlag({description: 'VMID of the new VM. Default: a free VMID.', min: 0}),
+  vmid: vmidFlag({
+    description: 'VMID of the new VM, or a range such as 2000-2999 for its first free one. Default: a free VMID.',
+  }),
   pool: textFlag('Add the VM to this resource pool.', 'POOL'),
   storage: textFlag('Storage for the disks. Default: the disk pool with the most free space.', 'STORAGE'),
   disk: textsFlag('Put one disk of the original on another storage, e.g. scsi1=nas; repeatable.', 'SLOT=STORAGE'),

@@ -8,6 +8,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {parseChecksum} from '../../domain/file/image.js'
 import {cloudInitValues} from '../../domain/guest-config/cloud-init.js'
 import {withLoginUser} from '../../domain/guest-config/user-data-accounts.js'
+import {splitVmid} from '../../domain/guest/vmid.js'
 import type {CloudImage} from '../../domain/template/image-catalog.js'
 import type {TemplateBoot} from '../../services/template/boot.js'
 import {templateLayers, type TemplateBuildRequest} from '../../services/template/build.js'
@@ -17,6 +18,7 @@ import {readUserData} from '../create/user-data-flag.js'
 import {parseFirstNic} from '../create/vm.js'
 import {countFlag, diskSizeFlag, memoryFlag, parsedBy, textFlag as text, textsFlag as texts} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
+import {vmidFlag} from '../placement-flags.js'
 import type {Runtime} from '../process/runtime.js'
 import {readSshKeys} from '../process/ssh-keys.js'
 import type {WaitFlagValues} from '../terminal/wait-options.js'
@@ -75,7 +77,9 @@ const nodesFlag = Flags.custom<'all' | readonly string[]>({
 
 export const templateBuildFlags = {
   name: text('Name of the template. Default: the image name.', 'NAME'),
-  vmid: countFlag({description: 'VMID of the template. Default: a free VMID.', min: 0}),
+  vmid: vmidFlag({
+    description: 'VMID of the template, or a range such as 2000-2999 for its first free one. Default: a free VMID.',
+  }),
   'if-not-exists': Flags.boolean({
     description: 'Keep an existing template with this name. Settings are not compared.',
     exclusive: ['print-native'],
@@ -135,6 +139,7 @@ export function readTemplateBuild(
   signal: AbortSignal,
 ): ResultAsync<TemplateBuildRequest, Failure> {
   const {bridge, cores, memory, pool, storage, tag} = flags
+  const {vmid, vmids} = splitVmid(flags.vmid)
   const requested = defined({
     bridge,
     cores,
@@ -142,6 +147,7 @@ export function readTemplateBuild(
     pool,
     storage,
     tags: tag,
+    vmids,
     diskBytes: flags['disk-size'],
   })
   return safeTry(async function* () {
@@ -176,7 +182,7 @@ export function readTemplateBuild(
       nics: yield* readNics(flags),
       keepImage: flags['keep-image'],
       layers: templateLayers(requested, defaults, nodes),
-      ...defined({checksum, vmid: flags.vmid, nodes: flags.nodes, imageStorage: flags['image-storage']}),
+      ...defined({checksum, vmid, nodes: flags.nodes, imageStorage: flags['image-storage']}),
     })
   })
 }

@@ -38,6 +38,12 @@ export function parseVmidSpan(text: string): Result<VmidSpan, Failure> {
   })
 }
 
+/** Splits a requested VMID or range into the fixed `vmid` and the range `vmids`. At most one of them is set. */
+export function splitVmid(requested: number | VmidSpan | undefined): {vmid?: number; vmids?: VmidSpan} {
+  if (requested === undefined) return {}
+  return typeof requested === 'number' ? {vmid: requested} : {vmids: requested}
+}
+
 /** The lowest VMID of a range that is not in use; undefined if all are. */
 export function freeVmid({first, last}: VmidSpan, used: ReadonlySet<number>): number | undefined {
   for (let vmid = first; vmid <= last; vmid++) if (!used.has(vmid)) return vmid

@@ -94,7 +94,7 @@ export class VmidPicker extends Service {
     const lowest = freeVmid(span, new Set([...used, ...lost, ...this.given]))
     if (lowest !== undefined) return ok(this.choose(lowest, lost, used, span.last + 1))
     return fail('no-capacity', `no VMID from ${span.first} to ${span.last} is free`, {
-      hint: 'Choose one with --vmid, or extend the range in the configuration (vmids)',
+      hint: 'Pass another VMID or range to --vmid, or extend vmids in the configuration',
       details: {field: 'vmids', first: span.first, last: span.last},
     })
   }

@@ -83,7 +83,7 @@ function cannotTake(kind: FailureKind, node: string, guest: string, reason: stri
 
 const HINTS = {
   memory: 'Choose less memory, or stop other guests. To overcommit memory, pass a percentage: --memory-ceiling 150',
-  vmids: 'Use --vmid, or enlarge the range in the configuration (vmids)',
+  vmids: 'Pass another VMID or range to --vmid, or extend vmids in the configuration',
 } as const
 
 function noEligibleNode(guest: string, {rejected}: Placement<NodeCandidate>): Failure {

@@ -105,8 +105,8 @@ Every disk in the backup is restored. A VM's disks go either to their original s
     const request = this.unwrap(restoreRequest(args.backup, flags, settings))
     const timedFlags = {...flags, timeout: flags.timeout ?? BACKUP_TIMEOUT_MS}
     if (flags['if-not-exists'] && flags.as !== undefined) {
-      const {'allow-duplicate': allowDuplicate, as: name, vmid} = flags
-      const expected = {allowDuplicate, name, vmid, start: false, waitFor: []}
+      const {'allow-duplicate': allowDuplicate, as: name} = flags
+      const expected = {allowDuplicate, name, vmid: request.vmid, start: false, waitFor: []}
       const guests = await this.use(ExistingGuests)
       const options = applyOptions(this, timedFlags)
       this.unwrap(await awaitRestores(await this.pve(), expected, options))

@@ -11,6 +11,7 @@ import {ceilingOf} from '../../../cli/placement-flags.js'
 import {listingWarning} from '../../../domain/cluster/stalled.js'
 import {withRepeatHint} from '../../../domain/create/unfinished.js'
 import {defined} from '../../../domain/defined.js'
+import {splitVmid} from '../../../domain/guest/vmid.js'
 import {
   parseNetChoices,
   parseStorageChoices,
@@ -67,7 +68,8 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
       isUnique: flags.unique,
     }
     if (flags['if-not-exists'] && flags.name !== undefined) {
-      const {'allow-duplicate': allowDuplicate, name, start, vmid} = flags
+      const {'allow-duplicate': allowDuplicate, name, start} = flags
+      const {vmid} = splitVmid(flags.vmid)
       const expected = {allowDuplicate, name, vmid, start, waitFor: []}
       const guests = await this.use(ExistingGuests)
       const existing = await this.unwrap(guests.plan('qemu', expected, applyOptions(this, flags)))

@@ -25,6 +25,7 @@ export default class Doctor extends BaseCommand<DoctorReport> {
   static override summary = 'Check the cluster for problems and suggest fixes.'
   static override description = [
     'Runs read-only checks on the cluster and prints the commands that fix the problems found. Exits with code 10 if a check finds a problem or cannot run.',
+    'Among other things, it finds degraded or full ZFS pools (pools), and orphaned disks that no guest uses (disks).',
     'If a disk inside a guest is meant to be full, add guest-disk-full:GUEST to audit.ignore of your context.',
     `Available checks: ${CHECK_NAMES.join(', ')}.`,
   ].join('\n\n')

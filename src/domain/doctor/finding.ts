@@ -9,7 +9,7 @@ type DoctorCode =
   | `ceph-${'degraded' | 'failed'}`
   | `certificate-${'expired' | 'expiring'}`
   | 'clock-wrong'
-  | `disk-${'failing' | 'hot' | 'orphaned' | 'unused' | 'worn'}`
+  | `disk-${'failing' | 'hot' | 'orphaned' | 'unreferenced' | 'unused' | 'worn'}`
   | `guest-${'disk-full' | 'frozen'}`
   | `ha-${'disarmed' | 'failed' | 'local-disk' | 'maintenance' | 'waiting'}`
   | `node-${'outdated' | 'silent' | 'stalled'}`

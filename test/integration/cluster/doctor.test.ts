@@ -161,6 +161,28 @@ describe('doctor', () => {
       })
     }
 
+    it("doctor reports a disk with a guest's VMID until a snapshot of any guest names it", async () => {
+      const data = '-d vmid=101 -d filename=vm-101-disk-7.raw -d size=1G'
+      await homelab.run(`api post /nodes/pve1/storage/nas/content ${data}`)
+      const {findings} = await examine('--check disks')
+      expect(findings).to.have.length(1)
+      expect(findings[0]).to.include({
+        code: 'disk-unreferenced',
+        severity: 'notice',
+        subject: 'nas:101/vm-101-disk-7.raw',
+      })
+      expect(findings[0]).not.to.have.property('fix')
+      snapshot('nas:101/vm-101-disk-7.raw')
+      expect(await codes()).to.deep.equal([])
+    })
+
+    it('saved RAM is no reason to read the guests of an offline node', async () => {
+      await homelab.run('snapshot create git with-ram --ram')
+      await homelab.cluster.simulator.faults.add({kind: 'node-offline', node: 'pve3'})
+      const {findings} = await examine('--check disks', {exitCode: 10})
+      expect(findings.map(({message}) => message)).to.deep.equal(['not checked on pve3'])
+    })
+
     it("a disk in another guest's snapshot is neither reported nor deleted", async () => {
       await homelab.run('vm disk detach scratch scsi0')
       snapshot('nas:103/vm-103-disk-0.qcow2')

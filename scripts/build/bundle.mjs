@@ -27,6 +27,7 @@ const programEntries = () => [
   'src/cli/main.ts',
   'src/cli/help.ts',
   'src/cli/help-topics.ts',
+  'src/cli/help-index.ts',
   'src/cli/process/code-cache.ts',
   'src/cli/completion/complete.ts',
   ...sourcesUnder('src/commands'),

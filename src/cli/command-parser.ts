@@ -209,7 +209,15 @@ export class CommandParser {
 
   private async usageFailure(error: unknown): Promise<Failure> {
     const {failureFromError} = await import('./usage-errors.js')
-    return failureFromError(error, this.commandLine())
+    const {helpMatchesHint} = await import('./help-matches.js')
+    const {commonFlags} = await import('./common-flags.js')
+    const flags = Object.entries(this.definition.flags ?? {}).map(([name, flag]) => ({...flag, name}))
+    const common = commonFlags(this.commandId, flags as Command.Flag.Any[])
+    return failureFromError(error, {
+      ...this.commandLine(),
+      valueFlags: common.filter(({hidden, type}) => type === 'option' && !hidden).map(({name}) => name),
+      searchHelp: (query) => helpMatchesHint(this.command.config, query),
+    })
   }
 
   private commandLine(): CommandLine {

@@ -1,35 +1,39 @@
 import {failure, type Failure} from '../domain/failure.js'
-import {homelab, prose, runOn, type Prose} from '../domain/text/advice.js'
+import {homelab, joinProse, prose, runOn, type Prose} from '../domain/text/advice.js'
 import {oneLine} from '../domain/text/lines.js'
 import {shellLine, shellWord} from '../domain/text/shell-words.js'
 import {closest} from '../domain/text/suggest.js'
 import {unquotedTimeHint} from '../domain/time/moment.js'
 import {CommandError} from './command-error.js'
+import type {HelpQuery} from './help-search.js'
 import {READ_ONLY_COMMANDS} from './hooks/other-words.js'
+import {nativeOptionHint} from './native-option.js'
 
 export interface CommandLine {
   /** The words of the command's name, e.g. `proxmox`, `vm`, `create`. */
   readonly command: readonly string[]
   /** Names without dashes. */
   readonly flags: readonly string[]
+  /** The most important flags that take a value, without dashes. */
+  readonly valueFlags?: readonly string[]
   /** Names of arguments. */
   readonly args: readonly string[]
   /** The words typed after the command. */
   readonly argv: readonly string[]
+  /** Returns a hint with the help's matches for an unknown flag, or undefined if there are none. */
+  readonly searchHelp?: (query: HelpQuery) => Prose | undefined
 }
 
 /** Names that other tools use for our flags. The first one that the command has is suggested. */
 const FLAG_WORDS: readonly (readonly [typed: RegExp, meant: readonly string[]])[] = [
-  [/^(mem|ram)$/, ['memory']],
-  [/^(v?cpus?|core)$/, ['cores']],
-  [/^(disk|size)$/, ['disk-size']],
+  [/^ram$/, ['memory']],
+  [/^v?cpus?$/, ['cores']],
   [/^(dest|destination|host|node|target|target-node)$/, ['to', 'node', 'selector node=…']],
-  [/^(autostart|onboot|start-at-boot)$/, ['on-boot']],
-  [/^(comment|desc|notes)$/, ['description', 'comment', 'notes']],
+  [/^onboot$/, ['on-boot']],
+  [/^(comment|notes)$/, ['description', 'comment', 'notes']],
   [/^(L|lines|tail)$/, ['limit']],
   [/^(field-selector|filter|where)$/, ['selector']],
   [/^search$/, ['selector name~…']],
-  [/^sort-by$/, ['sort']],
   [/^(w|watch)$/, ['follow']],
   [/^([Ff]|field|raw-field)$/, ['data']],
   [/^running$/, ['selector status=running']],
@@ -41,8 +45,6 @@ const FLAG_WORDS: readonly (readonly [typed: RegExp, meant: readonly string[]])[
   [/^(label|tag)s?$/, ['tag', 'selector tag=…']],
   [/^(state|status)$/, ['state', 'selector status=…']],
   [/^nameserver$/, ['dns']],
-  [/^network$/, ['net']],
-  [/^password$/, ['password-stdin', 'password-file']],
   [/^today$/, ['newer-than 1d', 'since 1d']],
   [/^yesterday$/, ['newer-than 2d', 'since 2d']],
 ]
@@ -153,10 +155,15 @@ export function unexpectedArguments(values: readonly string[], line: CommandLine
   })
 }
 
-function surplusHint({args, command, flags}: CommandLine): Prose {
+function surplusHint({args, command, flags, valueFlags = []}: CommandLine): Prose {
   const help = prose`see ${homelab`${command} --help`}`
   if (flags.includes('selector')) return prose`to filter: -l name=…, node=…, status=… or tag=…; ${help}`
-  return args.length === 0 ? prose`leave it out: ${homelab`${command}`}; ${help}` : help
+  if (args.length === 0) return prose`leave it out: ${homelab`${command}`}; ${help}`
+  if (valueFlags.length === 0) return help
+
+  // qm, pct and pveam take as arguments what is a flag here, such as a storage or a VMID.
+  const examples = valueFlags.slice(0, 4).map((name) => `--${name}`)
+  return prose`other values need a flag, such as ${examples.join(', ')}; ${help}`
 }
 
 interface OclifError extends Error {
@@ -227,7 +234,12 @@ function unknownFlagHint(flags: readonly string[], line: CommandLine, help: Pros
   if (network !== undefined) return network
 
   const near = meantFlag(typed, line.flags)
-  if (near !== undefined) return prose`did you mean --${near}? ${help}`
+  const native = nativeOptionHint(typed, line.command)
+  if (near !== undefined) {
+    // `--cpu` can mean `--cores`, but it is also the CPU type in Proxmox VE. `--onboot` is just `--on-boot`.
+    const isSameOption = near.replaceAll('-', '') === typed
+    return prose`did you mean --${near}? ${joinProse([!isSameOption && native, help], '; ')}`
+  }
 
   // A hint may repeat the command line, which must not contain other unknown flags.
   const foreign = flags.length === 1 ? foreignFlagHint(first, line) : undefined
@@ -239,10 +251,16 @@ function unknownFlagHint(flags: readonly string[], line: CommandLine, help: Pros
   }
 
   const argument = ARGUMENT_WORDS.get(typed) ?? typed
-  if (!line.args.includes(argument)) return help
+  // The NAME of `lxc set` selects the container, but `pct set --hostname` renames it.
+  const isOption = native !== undefined && line.command.at(-1) === 'set'
+  if (line.args.includes(argument) && !isOption) {
+    const usage = homelab`${line.command} ${line.args.map((arg) => arg.toUpperCase())}`
+    return prose`the ${argument} needs no flag: ${usage}; ${help}`
+  }
 
-  const usage = homelab`${line.command} ${line.args.map((arg) => arg.toUpperCase())}`
-  return prose`the ${argument} needs no flag: ${usage}; ${help}`
+  const known = line.command.filter((word) => word !== 'proxmox').map((word) => (word === 'ct' ? 'lxc' : word))
+  const matches = first.startsWith('--') ? line.searchHelp?.({known, unknown: first}) : undefined
+  return joinProse([matches, native, help], matches === undefined ? '; ' : '\n')
 }
 
 function invalidFlagValue(text: string, line: CommandLine): Failure {

@@ -11,7 +11,7 @@ import {asBytes, asTime} from '../output/human.js'
 
 export const backupArg = Args.string({
   description:
-    'Name or VMID of a guest for its newest backup, GUEST@oldest, GUEST@2026-01-31 or "GUEST@2026-01-31 03:30:05" (local time), or a volume ID.',
+    'Name or VMID of a guest for its latest (newest) backup, GUEST@oldest, GUEST@2026-01-31 or "GUEST@2026-01-31 03:30:05" (local time), or a volume ID.',
   required: true,
 })
 

@@ -1,7 +1,8 @@
-import {Errors, type Command, type Hook} from '@oclif/core'
+import {Errors, type Command, type Hook, type Interfaces} from '@oclif/core'
 import {failureExitCode, failure, type Failure} from '../../domain/failure.js'
-import {homelab, joinProse, prose} from '../../domain/text/advice.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {closest} from '../../domain/text/suggest.js'
+import type {HelpQuery} from '../help-search.js'
 import {splitLeadingContexts, typedContext} from '../leading-context.js'
 import {wantsErrorDocument} from '../output/format.js'
 import {Hints} from '../output/hints.js'
@@ -22,7 +23,7 @@ const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
   const rest = isTyped ? line.slice(typed.length) : argv
   const commands = config.commands.filter((command) => !command.hidden)
   const tree = new CommandTree(commands)
-  const failed = (await tree.surplusWords(words)) ?? unknownCommand(words, tree)
+  const failed = (await tree.surplusWords(words)) ?? (await unknownCommand(words, tree, config))
   await reportFailure(
     new Hints(runtime.platform, typedContext(runtime.argv)).inFields(failed),
     runtime,
@@ -34,7 +35,7 @@ const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
 /** Removes `proxmox`. No other top-level word has the name of a topic below it, so one tree is enough for all commands. */
 const withoutProxmox = (id: string): string => id.replace(/^proxmox:/, '')
 
-function unknownCommand(words: readonly string[], tree: CommandTree): Failure {
+async function unknownCommand(words: Path, tree: CommandTree, config: Interfaces.Config): Promise<Failure> {
   if (/^(-c|--context)=?$/.test(words[0] ?? '')) {
     return failure('usage', '--context needs the name of a context', {
       hint: prose`To list them: ${homelab`context list`}`,
@@ -52,16 +53,34 @@ function unknownCommand(words: readonly string[], tree: CommandTree): Failure {
   }
 
   const known = tree.known(words)
-  const meant = tree.meant(words).map((command) => homelab`${command}`)
+  const guess = tree.meant(words)
+  const meant = guess.commands.map((command) => homelab`${command}`)
+  const list = prose`To list the commands: ${homelab`${known.length === 0 ? [] : tree.inFull(known)} --help`}`
+  const byRule = meant.length === 0 ? list : prose`did you mean: ${joinProse(meant, ', or: ')}`
   return failure('usage', `unknown command "${words.slice(0, known.length + 1).join(' ')}"`, {
-    hint:
-      meant.length === 0
-        ? prose`To list the commands: ${homelab`${known.length === 0 ? [] : tree.inFull(known)} --help`}`
-        : prose`did you mean: ${joinProse(meant, ', or: ')}`,
+    hint: (await searchHint(config, guess, list)) ?? byRule,
   })
 }
 
+/** The help's matches for a word that no rule knows; undefined if there are none. */
+async function searchHint(config: Interfaces.Config, {unsure}: Guess, list: Prose): Promise<Prose | undefined> {
+  if (unsure === undefined) return undefined
+
+  const {helpMatchesHint} = await import('../help-matches.js')
+  const matches = helpMatchesHint(config, unsure.query)
+  if (matches === undefined) return undefined
+
+  const last = unsure.ifName === undefined ? list : prose`If you typed a name: ${homelab`${unsure.ifName}`}`
+  return prose`${matches}\n${last}`
+}
+
 type Path = readonly string[]
+
+interface Guess {
+  readonly commands: readonly Path[]
+  /** Set if no rule knows a word. `ifName` is the command that is meant if the word is a name. */
+  readonly unsure?: {readonly query: HelpQuery; readonly ifName: Path | undefined}
+}
 
 /** Finds the commands that a wrong command line may have meant. */
 class CommandTree {
@@ -101,7 +120,7 @@ class CommandTree {
   }
 
   /** Suggested commands with placeholders. The typed arguments are only included for commands that change nothing. */
-  meant(words: Path): readonly Path[] {
+  meant(words: Path): Guess {
     let topic: Path = []
     let noun = ''
     const given: string[] = []
@@ -141,7 +160,7 @@ class CommandTree {
         continue
       }
 
-      if (commands.length > 0) return commands.map((command) => this.#line(command, [...given, ...rest]))
+      if (commands.length > 0) return {commands: commands.map((command) => this.#line(command, [...given, ...rest]))}
 
       given.push(word)
     }
@@ -150,15 +169,26 @@ class CommandTree {
   }
 
   /** Suggests commands for a topic without a verb: `nodes`, `vm backups db`, `snapshot db`. */
-  #withoutVerb(topic: Path, noun: string, given: readonly string[]): readonly Path[] {
-    const isSingular = noun === topic.at(-1)
-    const namesOneItem = isSingular && given.length > 0
-    if (namesOneItem && this.#isVerb(given[0])) return []
+  #withoutVerb(topic: Path, noun: string, given: readonly string[]): Guess {
+    const command = [...topic, this.#defaultVerb(topic, noun, given) ?? ''].join(' ')
+    const exists = topic.length > 0 && this.#commands.has(command)
+    const commands = exists ? [this.#line(command, given)] : []
+    const [unknown, ...following] = given
+    if (unknown === undefined) return {commands}
 
-    const command = namesOneItem ? TOPIC_COMMANDS.get(noun) : 'list'
-    return topic.length > 0 && command !== undefined && this.isCommand([...topic, command])
-      ? [this.#line([...topic, command].join(' '), given)]
-      : []
+    const ifName = exists ? this.#line(command, []) : undefined
+    return {commands, unsure: {query: {known: topic, unknown, following}, ifName}}
+  }
+
+  #defaultVerb(topic: Path, noun: string, given: readonly string[]): string | undefined {
+    const isSingular = noun === topic.at(-1)
+    if (!isSingular || given.length === 0) return 'list'
+    if (this.#isVerb(given[0])) return undefined
+
+    // Every command below `vm config` or `vm nic` starts with a guest, so a single word is most likely its name.
+    const namesGuest = guestTopic(topic).startsWith('vm ') && given.length === 1
+    const readOnly = ['show', 'list'].find((verb) => namesGuest && this.isCommand([...topic, verb]))
+    return TOPIC_COMMANDS.get(noun) ?? readOnly
   }
 
   /** True for a command of another topic, e.g. `download`. */

@@ -7,7 +7,7 @@ import {asTime} from '../../cli/output/human.js'
 import {joinProse, prose, type Prose} from '../../domain/text/advice.js'
 
 export default class AutopilotRuns extends AutopilotCommand {
-  static override summary = 'List recent runs or show the details of one run.'
+  static override summary = 'List the history of runs, or show the details of one run.'
   static override description =
     'A run is one autopilot operation, such as a backup, restore or update. Pass the ID of an autopilot run to see the result for each service.'
   static override examples = [

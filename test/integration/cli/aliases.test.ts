@@ -23,8 +23,6 @@ const MEANT: Readonly<Record<string, string>> = {
   'vm edit db': 'proxmox vm config edit NAME',
   'vm update db': 'proxmox vm set NAME',
   'vm memory db 4GiB': 'proxmox vm set NAME --memory SIZE',
-  'vm resize db scsi0 +10G': 'proxmox vm disk resize NAME DISK SIZE',
-  'vm pause db': 'proxmox vm suspend NAME',
   'vm shell db': 'proxmox vm ssh NAME',
   'vm logs db': 'proxmox task list --guest db',
   'vm logs': 'proxmox task list --guest NAME',
@@ -65,7 +63,6 @@ const MEANT: Readonly<Record<string, string>> = {
     'proxmox backup prune GUEST, or: homelab proxmox snapshot prune NAME, or: homelab proxmox storage usage',
   'proxmox backups': 'proxmox backup list',
   'proxmox vm snapshot db before': 'proxmox snapshot create NAME',
-  'proxmox vm resize db 20G': 'proxmox vm disk resize NAME DISK SIZE',
   'proxmox vm edit db': 'proxmox vm config edit NAME',
   'proxmox vm restart git': 'proxmox vm reboot NAME',
   'proxmox vm kill git': 'proxmox vm stop NAME',
@@ -92,7 +89,6 @@ const MEANT: Readonly<Record<string, string>> = {
   'vm launch web': 'proxmox vm create NAME TEMPLATE',
   'exec db ls': 'proxmox vm exec NAME',
   'ssh db': 'proxmox vm ssh NAME',
-  'vm connect db': 'proxmox vm ssh NAME',
   'vm login db': 'proxmox vm ssh NAME',
   'start db': 'proxmox vm start NAME',
   'stop db': 'proxmox vm stop NAME',
@@ -109,7 +105,6 @@ const MEANT: Readonly<Record<string, string>> = {
   'vm cpu db 4': 'proxmox vm set NAME --cores N',
   'vm cores db 4': 'proxmox vm set NAME --cores N',
   'vm ram db 8G': 'proxmox vm set NAME --memory SIZE',
-  'vm resize db --memory 8G': 'proxmox vm disk resize NAME DISK SIZE',
   'vm scale db --memory 8G': 'proxmox vm set NAME',
   'vm add web': 'proxmox vm create NAME TEMPLATE',
   'add vm web': 'proxmox vm create NAME TEMPLATE',
@@ -121,10 +116,8 @@ const MEANT: Readonly<Record<string, string>> = {
   'snapshot take db before': 'proxmox snapshot create NAME',
   'snapshot add db before': 'proxmox snapshot create NAME',
   'snapshot remove db before': 'proxmox snapshot delete NAME',
-  'vm rollback db before': 'proxmox snapshot rollback NAME',
   'vm backups db': 'proxmox backup list db',
   'backup db': 'proxmox backup run GUEST',
-  'backup all': 'proxmox backup run GUEST',
   'restore db': 'proxmox snapshot rollback NAME, or: homelab proxmox backup restore BACKUP',
   'backup status': 'proxmox backup list',
   'backup schedule': 'proxmox job create GUEST',
@@ -139,7 +132,6 @@ const MEANT: Readonly<Record<string, string>> = {
   upgrade: 'proxmox node updates NODE, or: homelab autopilot upgrade-nodes',
   'drain pve1': 'proxmox node drain NODE',
   'node undrain pve1': 'proxmox node return NODE',
-  'autopilot find cat': 'autopilot backup find',
   'cordon pve1': 'proxmox node drain NODE',
   'node maintenance pve1': 'proxmox node maintenance on NODE',
   'node evacuate pve1': 'proxmox node drain NODE',
@@ -148,7 +140,6 @@ const MEANT: Readonly<Record<string, string>> = {
   'disk list': 'proxmox vm disk list NAME',
   'disk add db 20G': 'proxmox vm disk add NAME DISK',
   'vm disk create db 20G': 'proxmox vm disk add NAME DISK',
-  'vm disk grow db 20G': 'proxmox vm disk resize NAME DISK SIZE',
   'vm disk extend db 20G': 'proxmox vm disk resize NAME DISK SIZE',
   df: 'proxmox storage usage',
   'storage df': 'proxmox storage usage',
@@ -190,7 +181,6 @@ const MEANT: Readonly<Record<string, string>> = {
   'firewall list': 'proxmox firewall rule list',
   'firewall rules': 'proxmox firewall rule list',
   'vm firewall db': 'proxmox firewall rule list --guest db',
-  'firewall open db 443': 'proxmox firewall allow GUEST PORT',
   'bridge list': 'proxmox network list',
   'vm network db': 'proxmox vm nic list db',
   'vm usb add db': 'proxmox vm config set NAME usb0=host=ID',
@@ -220,7 +210,6 @@ const MEANT: Readonly<Record<string, string>> = {
   'migrate db pve2': 'proxmox vm migrate NAME',
   'vm logs db -f': 'proxmox task list --guest db',
   memory: 'top',
-  'disk usage': 'proxmox storage usage',
   'vm network set db dhcp': 'proxmox vm nic set NAME NIC',
   'vm upgrade db': 'autopilot update',
   'vm add disk db 10G': 'proxmox vm disk add NAME DISK',
@@ -232,7 +221,6 @@ const MEANT: Readonly<Record<string, string>> = {
   'firewall off': 'proxmox firewall options set --no-enabled',
   'firewall add db 22': 'proxmox firewall allow GUEST PORT',
   'node off pve1': 'proxmox node shutdown NODE',
-  'cluster health': 'proxmox cluster status',
   'user grant anna db': 'proxmox acl add GUEST --user USER@pve --role PVEVMUser --create-user',
   'api-key create': 'proxmox token create ID',
   'use home': 'context use',
@@ -254,9 +242,27 @@ const MEANT: Readonly<Record<string, string>> = {
   'snapshot compare db a b': 'proxmox snapshot diff db a b',
   'user disable anna': 'proxmox user set USER --no-enabled',
   'log in': 'auth login',
+  'vm config db': 'proxmox vm config show db',
+  'vm label db prod': 'proxmox vm tag add NAME',
+}
+
+/** Guesses that no rule knows, and the first match in the help. */
+const FOUND: Readonly<Record<string, string>> = {
+  'vm resize db scsi0 +10G': 'proxmox vm disk resize NAME DISK SIZE',
+  'vm pause db': 'proxmox vm suspend NAME',
+  'vm connect db': 'proxmox vm ssh NAME',
+  'vm rollback db before': 'proxmox snapshot rollback NAME',
+  'backup all': 'proxmox backup run GUEST',
+  'autopilot find cat': 'autopilot backup find',
+  'vm disk grow db 20G': 'proxmox vm disk resize NAME DISK SIZE',
+  'firewall open db 443': 'proxmox firewall allow GUEST PORT',
+  'disk usage': 'proxmox storage usage',
+  'cluster health': 'proxmox cluster status',
   'autopilot login': 'autopilot dashboard',
   'job disable nightly': 'proxmox job set JOB --disable',
-  'vm label db prod': 'proxmox vm tag add NAME',
+  'vm create web --size 4G': 'proxmox vm create NAME --disk-size',
+  'vm list --sort-by=.name': 'proxmox vm list --sort',
+  'lxc create dns debian-12 --password x': 'proxmox lxc create NAME --password-stdin',
 }
 
 /** Commands that users might guess without reading the help, and that must work as typed. */
@@ -310,6 +316,14 @@ describe('commands from other tools', () => {
       expect(stderr).to.equal(`error: ${error.message}\nhint: ${error.hint}\n`)
       expect(error).to.include({exitCode: 2, hint: `did you mean: homelab ${meant}`})
       expect(error.message).to.match(/^unknown command "/)
+    })
+  }
+
+  for (const [typed, found] of Object.entries(FOUND)) {
+    it(`${typed}: the help has ${found}`, async () => {
+      const {exitCode, stderr} = await runCommand(typed.split(' '))
+      expect(exitCode).to.equal(2)
+      expect(stderr).to.include(`hint: the help has these matches:\n  homelab ${found}`)
     })
   }
 
@@ -422,6 +436,7 @@ describe('suggested flags', () => {
     'vm list running': 'to filter: -l name=…, node=…, status=… or tag=…; see',
     'vm set db --ram 8G': 'did you mean --memory? see',
     'proxmox backup list --today': 'did you mean --newer-than 1d? see',
+    'template download local debian-12': 'other values need a flag, such as --storage',
     'top memory': 'leave it out: homelab top; see',
   })) {
     it(`${typed}: ${hint}`, async () => {

@@ -161,7 +161,7 @@ describe('every command', () => {
     const rejecting: string[] = []
     for (const {id} of commands.filter(({aliases, flags, id}) => !('yes' in flags) && !aliases.includes(id))) {
       // The unknown flag keeps the command from running.
-      const {exitCode, stderr} = await runCommand([...id.split(':'), '--yes', '-y', '--no-such-flag'])
+      const {exitCode, stderr} = await runCommand([...id.split(':'), '--yes', '-y', '-Z'])
       if (exitCode === 0 || /unknown flag.*-y/.test(stderr)) rejecting.push(id)
     }
 

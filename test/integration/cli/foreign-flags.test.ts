@@ -26,7 +26,6 @@ const HINTS: Readonly<Record<string, string>> = {
   'vm list -o custom-columns=NAME:.name': 'use --columns a,b to choose the columns',
   'vm show db -o custom-columns=NAME:.name': JQ,
   'vm list -q .[].name': "-q means --quiet; use --jq '.[].name'",
-  'vm list --sort-by=.name': 'did you mean --sort?',
   'vm list --field-selector status=running': 'did you mean --selector?',
   'vm list --search db': 'did you mean --selector name~…?',
   'task list -L 3': 'did you mean --limit?',

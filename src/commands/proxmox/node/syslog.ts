@@ -21,7 +21,7 @@ const nodeTimeFlag = (description: string) =>
   })({description})
 
 export default class NodeSyslog extends BaseCommand {
-  static override summary = 'Show the system log of a node.'
+  static override summary = 'Show the system log (journal) of a node.'
   static override description =
     "By default, the command shows the most recent log lines. With --since, --until or --service, the command shows the earliest matching log lines instead of the most recent. All times in the system log are in the node's time zone."
   static override examples = [

@@ -58,7 +58,9 @@ async function describeCommands(stage) {
   }
 
   fs.writeFileSync(path.join(stage, 'oclif.manifest.json'), JSON.stringify({commands, version: pjson.version}))
-  fs.writeFileSync(path.join(stage, 'dist/help.json'), JSON.stringify(details))
+  // Each command has a line of its own, without the comma, so that help can parse that line alone.
+  const lines = Object.entries(details).map(([file, value]) => `\n"${file}":${JSON.stringify(value)}\n`)
+  fs.writeFileSync(path.join(stage, 'dist/help.json'), `{${lines.join(',')}}`)
   const visible = described.filter(({hidden}) => !hidden)
   const load = createRequire(import.meta.url)
   const {buildHelpIndex} = load(path.join(stage, 'dist/cli/help-index.cjs'))

@@ -19,9 +19,22 @@ interface Content {
 export class ProgramHelp extends Help {
   protected override CommandHelpClass = CommandPage
 
-  constructor(config: Interfaces.Config, options?: Partial<Interfaces.HelpOptions>) {
-    describeCommands(config)
-    super(config, options)
+  /** oclif removes duplicates in quadratic time, although its list has none. */
+  protected override get sortedCommands(): Command.Loadable[] {
+    const commands = this.config.commands.filter(({hidden}) => this.opts.all === true || !hidden)
+    return commands.sort((a, b) => (a.id < b.id ? -1 : 1))
+  }
+
+  /** oclif has a topic for each command, and finds those with children in quadratic time. */
+  protected override get sortedTopics(): Interfaces.Topic[] {
+    const {topics} = this.config
+    const parents = new Set(topics.map(({name}) => name.split(':').slice(0, -1).join(':')))
+    const shown = topics.filter(({hidden, name}) => parents.has(name) && (this.opts.all === true || !hidden))
+    return shown.sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  override showCommandHelp(command: Command.Loadable): Promise<void> {
+    return super.showCommandHelp(withDetails(command, this.config))
   }
 
   /** `proxmox api get /nodes --help` describes the API path. */
@@ -35,7 +48,8 @@ export class ProgramHelp extends Help {
 
     // The `-h` of `vm ssh web df -h` is no request for help. The command refuses it.
     const id = argv.slice(0, 3).join(':')
-    const flags = (this.config.findCommand(id)?.flags ?? {}) as Interfaces.FlagInput
+    const command = this.config.findCommand(id)
+    const flags = (command === undefined ? {} : withDetails(command, this.config).flags) as Interfaces.FlagInput
     if (misplacedFlag(id, argv.slice(3), flags) !== undefined) return this.config.runCommand(id, argv.slice(3))
 
     const [topic, noun, method = '', path] = words
@@ -284,12 +298,18 @@ class ShortPage extends CommandPage {
   }
 }
 
-/** Adds flags, arguments and examples to the commands. The build moves these details to a separate file. */
-function describeCommands({commands, plugins, root}: Interfaces.Config): void {
+/**
+ * Returns a command with its flags, arguments and examples. The build moves these details to a JSON file with one
+ * command per line, so that a page parses only its own line.
+ */
+function withDetails(command: Command.Loadable, {plugins, root}: Interfaces.Config): Command.Loadable {
   // Commands from the sources already have their details.
-  if (![...plugins.values()].some((plugin) => plugin.hasManifest)) return
+  if (![...plugins.values()].some((plugin) => plugin.hasManifest)) return command
 
-  const details = JSON.parse(fs.readFileSync(path.join(root, 'dist/help.json'), 'utf8')) as Record<string, object>
+  const lines = fs.readFileSync(path.join(root, 'dist/help.json'))
   // Looked up by file, because aliases share it with their command.
-  for (const command of commands) Object.assign(command, details[command.relativePath?.join('/') ?? ''])
+  const key = `\n"${command.relativePath?.join('/')}":`
+  const start = lines.indexOf(key) + key.length
+  const details = JSON.parse(lines.toString('utf8', start, lines.indexOf('\n', start))) as object
+  return {...command, ...details}
 }

@@ -3,6 +3,7 @@ import type {StorageAccess} from '../../../domain/cluster/stalled.js'
 import type {Failure} from '../../../domain/failure.js'
 import {isWithin} from '../programs/paths.js'
 import type {Damage, FileEntry, Label, ReadResult, Receipt, Summary} from '../state/catalog-records.js'
+import type {PathTest} from './file-lines.js'
 import type {Payload, PayloadForm} from './payload.js'
 
 /**
@@ -129,6 +130,8 @@ export interface ListOptions extends StorageAccess {
 export interface FileQuery {
   /** Limits a backup's file list to these absolute paths and everything below them. */
   readonly paths?: readonly string[]
+  /** Limits the list to the paths that pass this test. Unlike `select`, it saves parsing the other entries. */
+  readonly matches?: PathTest
   /**
    * Set if the caller needs only the direct children of `paths`, including subdirectories. The destination may then
    * skip deeper entries.
@@ -304,20 +307,29 @@ export interface WrittenData {
  * Creates a collector for a backup's file list. Its `add` function appends a file to `files` if the file matches the
  * query.
  */
-export function fileCollector({onStart, paths, select}: FileQuery = {}): {
+export function fileCollector(query: FileQuery = {}): {
   readonly files: FileEntry[]
   readonly add: (file: FileEntry) => void
+  /** False for a path that `add` drops. Undefined if the query has no rule about paths. */
+  readonly isWanted: PathTest | undefined
 } {
+  const {onStart, select} = query
+  const isWanted = pathTestOf(query)
   onStart?.()
   const files: FileEntry[] = []
   function add(file: FileEntry): void {
-    if (paths?.some((folder) => isWithin(file.path, folder)) === false) return
+    if (isWanted?.(file.path) === false) return
 
     const selected = select === undefined ? file : select(file)
     if (selected !== undefined) files.push(selected)
   }
 
-  return {files, add}
+  return {files, add, isWanted}
+}
+
+function pathTestOf({matches, paths}: FileQuery): PathTest | undefined {
+  if (paths === undefined) return matches
+  return (path) => paths.some((folder) => isWithin(path, folder)) && matches?.(path) !== false
 }
 
 /** The warnings that a destination has worded itself, each with its advice if there is any. */

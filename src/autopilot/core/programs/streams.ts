@@ -46,8 +46,13 @@ export async function measure(chunks: Chunks, sink: (chunks: Chunks) => Promise<
 /**
  * Splits a stream into records at a separator, and decodes them as latin1. Throws if a record is too long, or if the
  * last one is incomplete.
+ * @param isWanted drops records here, where that is much cheaper than in the caller's asynchronous loop
  */
-export async function* splitRecords(chunks: Chunks, separator: string): AsyncGenerator<string, undefined> {
+export async function* splitRecords(
+  chunks: Chunks,
+  separator: string,
+  isWanted?: (record: string) => boolean,
+): AsyncGenerator<string, undefined> {
   let rest = ''
   for await (const chunk of chunks) {
     const records = Buffer.from(chunk).toString('latin1').split(separator)
@@ -55,7 +60,7 @@ export async function* splitRecords(chunks: Chunks, separator: string): AsyncGen
     rest = records.pop()!
     if (rest.length > 2 ** 27) throw new Error('a record in the data stream is too long')
 
-    yield* records
+    yield* isWanted === undefined ? records : records.filter(isWanted)
   }
 
   if (rest !== '') throw new Error('the last record in the data stream is incomplete')

@@ -2,6 +2,8 @@ import {Readable} from 'node:stream'
 import {pipeline} from 'node:stream/promises'
 import {createGunzip, gzipSync} from 'node:zlib'
 import {fileCollector, type FileQuery} from '../../core/drivers/destination.js'
+import {fileLines} from '../../core/drivers/file-lines.js'
+import {toText} from '../../core/programs/tar-format.js'
 import {TarListing} from '../../core/programs/tar.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
 import type {SharedFolder} from '../shared-folder.js'
@@ -58,16 +60,10 @@ export async function readFileList(
   seal: Seal,
   query?: FileQuery,
 ): Promise<FileEntry[]> {
-  const {add, files} = fileCollector(query)
+  const {add, files, isWanted} = fileCollector(query)
   const stored = Readable.from(readSealed(folder, name, seal), {objectMode: false})
   await pipeline(stored, createGunzip(), async (chunks: AsyncIterable<Uint8Array>) => {
-    const decoder = new TextDecoder()
-    let rest = ''
-    for await (const chunk of chunks) {
-      const lines = (rest + decoder.decode(chunk, {stream: true})).split('\n')
-      rest = lines.pop() ?? ''
-      for (const line of lines) add(JSON.parse(line) as FileEntry)
-    }
+    for await (const line of fileLines(chunks, isWanted)) add(JSON.parse(toText(line)) as FileEntry)
   })
   return files
 }

@@ -1,6 +1,5 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import {createInterface} from 'node:readline'
 import {pipeline} from 'node:stream/promises'
 import {createGunzip, createGzip} from 'node:zlib'
 import type {ResultAsync} from 'neverthrow'
@@ -8,7 +7,9 @@ import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import {fileCollector, type FileQuery} from '../../core/drivers/destination.js'
+import {fileLines} from '../../core/drivers/file-lines.js'
 import {isWithin} from '../../core/programs/paths.js'
+import {toText} from '../../core/programs/tar-format.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
 import {tryFiles} from '../../platforms/files/unpack.js'
 import {parseJson} from './messages.js'
@@ -160,9 +161,9 @@ export class FileListCache {
 
     const file = path.join(this.#folder, `${id}.gz`)
     try {
-      const gunzip = createGunzip().end(await fs.promises.readFile(file))
-      const {add, files} = fileCollector(query)
-      for await (const line of createInterface({input: gunzip})) add(JSON.parse(line) as FileEntry)
+      const gunzip = createGunzip({chunkSize: 2 ** 18}).end(await fs.promises.readFile(file))
+      const {add, files, isWanted} = fileCollector(query)
+      for await (const line of fileLines(gunzip, isWanted)) add(JSON.parse(toText(line)) as FileEntry)
 
       await markUsed(file)
       return files

@@ -113,7 +113,7 @@ export async function searchFiles(
   const collect = pacedCollection()
   function select(file: FileEntry): FileEntry | undefined {
     collect()
-    return isWanted(file.path) && !isBackupMetadata(file.path) && !isKnownVersion(versions, file) ? file : undefined
+    return isBackupMetadata(file.path) || isKnownVersion(versions, file) ? undefined : file
   }
 
   const {gaps, runs} = await replicasByRun(autopilot, service)
@@ -121,7 +121,7 @@ export async function searchFiles(
   for (const [index, replicas] of runs.entries()) {
     onProgress?.(index + 1, runs.length)
     collectGarbage()
-    const read = await readAny(autopilot, service, replicas, {select})
+    const read = await readAny(autopilot, service, replicas, {matches: isWanted, select})
     if (signal.aborted) return fail('interrupted', 'the search was interrupted')
     if (read.isErr()) {
       const {id, time} = replicas[0]!

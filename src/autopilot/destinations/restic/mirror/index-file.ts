@@ -1,4 +1,5 @@
-import {splitRecords, type Chunks} from '../../../core/programs/streams.js'
+import {fileLines, type PathTest} from '../../../core/drivers/file-lines.js'
+import type {Chunks} from '../../../core/programs/streams.js'
 import type {TarEntry} from '../../../core/programs/tar-entries.js'
 import {toText} from '../../../core/programs/tar-format.js'
 import type {FileEntry} from '../../../core/state/catalog-records.js'
@@ -29,9 +30,12 @@ export function sortKey(path: string): string {
   return path.slice(1).replaceAll('/', '\0')
 }
 
-/** Parses the index file that holds the metadata of a snapshot's files. Throws if it is malformed. */
-export async function* readIndex(chunks: Chunks): AsyncGenerator<IndexEntry, undefined> {
-  for await (const line of splitRecords(chunks, '\n')) {
+/**
+ * Parses the index file that holds the metadata of a snapshot's files. Throws if it is malformed.
+ * @param isWanted allows leaving out other entries: see `fileLines`
+ */
+export async function* readIndex(chunks: Chunks, isWanted?: PathTest): AsyncGenerator<IndexEntry, undefined> {
+  for await (const line of fileLines(chunks, isWanted)) {
     const entry = JSON.parse(line) as IndexEntry
     const hasTexts = [entry.path, entry.type, entry.mtime, entry.sha256 ?? ''].every((text) => typeof text === 'string')
     if (!hasTexts || !Number.isSafeInteger(entry.size)) throw new Error('the file index has an invalid entry')
@@ -64,9 +68,9 @@ export function hardLinker(): (entry: IndexEntry) => IndexEntry {
 /**
  * Converts the metadata index of a restic snapshot to a file list, in the same format as the listing of a tar archive.
  */
-export async function* listIndex(chunks: Chunks): AsyncGenerator<FileEntry> {
+export async function* listIndex(chunks: Chunks, isWanted?: PathTest): AsyncGenerator<FileEntry> {
   const linked = hardLinker()
-  for await (const entry of readIndex(chunks)) {
+  for await (const entry of readIndex(chunks, isWanted)) {
     const {link, mtime, path, sha256, size, type} = linked(entry)
     const modifiedAt = Math.floor(Number(mtime))
     if (sha256 !== undefined) yield {path: toText(path), type, modifiedAt, sizeBytes: size, sha256}

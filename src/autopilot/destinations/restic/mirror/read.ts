@@ -7,7 +7,7 @@ import type {Failure} from '../../../../domain/failure.js'
 import {fileCollector, type FileQuery} from '../../../core/drivers/destination.js'
 import type {IndexedFile, Sink, Stream} from '../../../core/drivers/payload.js'
 import {collectGarbage, pacedCollection} from '../../../core/programs/garbage.js'
-import {isWithin} from '../../../core/programs/paths.js'
+import {isWithin, overlaps} from '../../../core/programs/paths.js'
 import {metered} from '../../../core/programs/progress.js'
 import {drain, type Chunks} from '../../../core/programs/streams.js'
 import {
@@ -72,9 +72,9 @@ export function indexedStream(reader: SnapshotReader, root = '/'): Stream {
  * the failures of `SnapshotReader.dump`.
  */
 export function indexedFiles(reader: SnapshotReader, query?: FileQuery): ResultAsync<readonly FileEntry[], Failure> {
-  const {add, files} = fileCollector(query)
+  const {add, files, isWanted} = fileCollector(query)
   const sink: Sink = async (index) => {
-    for await (const file of listIndex(index)) add(file)
+    for await (const file of listIndex(index, isWanted)) add(file)
   }
 
   return reader.dump(INDEX_FILE, sink).map(() => files)
@@ -98,7 +98,7 @@ function selectEntries(reader: SnapshotReader, root: string): ResultAsync<Select
   let indexBytes = 0
   async function* select(index: Chunks): AsyncGenerator<string> {
     let lines = ''
-    for await (const entry of readIndex(index)) {
+    for await (const entry of readIndex(index, (path) => overlaps(path, root))) {
       const path = toText(entry.path)
       const isParent = entry.type === 'directory' && isWithin(root, path)
       if (!isParent && !isWithin(path, root)) continue

@@ -53,7 +53,10 @@ export abstract class GuestDiskSetCommand extends DeviceChangeCommand<DiskArgs, 
   static override args = {
     name: guestArg,
     disk: diskArg,
-    options: Args.string({description: 'Any options that "disk add" accepts, as key=value.', multiple: true}),
+    options: Args.string({
+      description: 'Any options that "disk add" accepts, as key=value. An empty value removes the option.',
+      multiple: true,
+    }),
   }
 
   protected async plan({disk, name, options: words = []}: DiskArgs, flags: SetFlags) {

@@ -114,6 +114,8 @@ const CONTAINER_DISK: OptionGrammar = {
   size,
 }
 
+const grammarOf = (type: GuestType): OptionGrammar => (type === 'qemu' ? VM_DISK : CONTAINER_DISK)
+
 const SCSI_ONLY = ['product', 'queues', 'scsiblock', 'vendor']
 
 /** Options that a bus does not support, because they are missing in its schema. */
@@ -144,7 +146,7 @@ export function parseDiskSpec(text: string, type: GuestType): Result<DiskSpec, F
   const place = type === 'qemu' ? own(['slot', 'bus']) : undefined
   const imported = type === 'qemu' ? own(['import', 'import-from']) : undefined
   const options = rest.filter((part) => part !== place && part !== imported)
-  return readOptions(options, type === 'qemu' ? VM_DISK : CONTAINER_DISK, what)
+  return readOptions(options, grammarOf(type), what)
     .andThen((read) => checkSlot(place?.value, read, what).map(() => read))
     .andThen((read) => readSource(first.value, imported?.value, what).map((source) => ({...source, options: read})))
     .andThen((spec) => checkSizeOption(spec, what))
@@ -257,13 +259,25 @@ function gibibytes(bytes: number): string {
   return (bytes / GIB).toFixed(10).replace(/\.?0+$/, '')
 }
 
-/** Options that describe a volume, with the way to change it. With a wrong `format`, the VM would misread its disk. */
-const VOLUME_OPTIONS = {format: 'Convert it with "disk move --disk-format"', size: 'Grow it with "disk resize"'}
+/**
+ * Options that describe a volume, with the way to change it. With a wrong `format`, the VM would misread its disk, and
+ * a disk with `media=cdrom` would be left out of backups.
+ */
+const VOLUME_OPTIONS = {
+  format: 'Convert it with "disk move --disk-format"',
+  media: 'Put an ISO image into a drive of its own with "vm config set"',
+  size: 'Grow it with "disk resize"',
+}
+
+/** True if `withDiskOptions` can change the option with this name. */
+export function isChangeableDiskOption(type: GuestType, name: string): boolean {
+  return Object.hasOwn(grammarOf(type), name) && !Object.hasOwn(VOLUME_OPTIONS, name)
+}
 
 /**
  * Changes some options in the value of a disk, and keeps its volume and the other options. Fails with `usage` for an
  * invalid value, an option that the slot does not support, or one that describes the volume.
- * @param changes options as `parseDiskSpec` accepts them
+ * @param changes options as `parseDiskSpec` accepts them. An empty value removes an option, except the mount path.
  */
 export function withDiskOptions(
   type: GuestType,
@@ -271,7 +285,10 @@ export function withDiskOptions(
   current: string,
   changes: readonly PropertyPart[],
 ): Result<string, Failure> {
-  return readOptions(changes, type === 'qemu' ? VM_DISK : CONTAINER_DISK, slot).andThen((options) => {
+  const isRemoval = ({key = '', value}: PropertyPart): boolean =>
+    value === '' && isChangeableDiskOption(type, key) && !['mount', 'mp'].includes(key)
+  const settings = changes.filter((change) => !isRemoval(change))
+  return readOptions(settings, grammarOf(type), slot).andThen((options) => {
     const unsupported =
       slot === 'rootfs' ? ['backup', 'keepattrs', 'mp'] : UNSUPPORTED_OPTIONS[slot.replace(/\d+$/, '')]
     const option = unsupported?.find((name) => options.has(name))
@@ -280,8 +297,9 @@ export function withDiskOptions(
     }
 
     const before = parsePropertyString(current)
+    const described = new Map([['media', 'disk'], ...before])
     for (const [name, hint] of Object.entries(VOLUME_OPTIONS)) {
-      if (options.has(name) && options.get(name) !== before.get(name)) {
+      if (options.has(name) && options.get(name) !== described.get(name)) {
         return fail('usage', `${slot}: ${name}=${options.get(name)} would not change the volume`, {
           hint,
           details: {option: name},
@@ -289,6 +307,8 @@ export function withDiskOptions(
       }
     }
 
-    return ok(formatPropertyString(new Map([...before, ...options])))
+    const removed = changes.filter(isRemoval).map(({key}) => key)
+    const kept = [...before].filter(([key]) => !removed.includes(key))
+    return ok(formatPropertyString(new Map([...kept, ...options])))
   })
 }

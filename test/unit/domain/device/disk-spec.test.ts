@@ -70,6 +70,17 @@ describe('disk specifications', () => {
     expect(expectOk(change('size', '8G'))).to.equal('nas:1/a.qcow2,size=8G')
   })
 
+  it('refuses to turn a disk into a CD-ROM, which backups would leave out', () => {
+    const changed = withDiskOptions('qemu', 'scsi0', 'nas:1/a.qcow2', [{key: 'media', value: 'cdrom'}])
+    expect(expectErr(changed).kind).to.equal('usage')
+  })
+
+  it('an empty value removes an option, but not the size or the mount path', () => {
+    const remove = (key: string) => withDiskOptions('lxc', 'mp0', 'nas:a,mp=/srv,acl=1,size=8G', [{key, value: ''}])
+    expect(expectOk(remove('acl'))).to.equal('nas:a,mp=/srv,size=8G')
+    for (const key of ['size', 'mp', 'mount', 'unknown']) expect(remove(key).isErr(), key).to.equal(true)
+  })
+
   it('suggests the option that was meant', () => {
     expect(refusal('local-lvm:8,sdd').hint).to.contain('Did you mean "ssd"?')
   })

@@ -30,6 +30,8 @@ const ASKS_FOR_LOSS = new Set(
   stemsOf(`apply clean clear del delete destroy discard drop erase force kill overwrite prune purge recover remove
     replace reset restore revert revoke rm rollback stop undo unset wipe`),
 )
+/** These say nothing about what may be lost: `start --force` does not ask for `delete --force`. */
+const VAGUE_WORDS = new Set(stemsOf('apply force'))
 /** Words that reverse or limit the next one. A match for only the other word can be the opposite of what was typed. */
 const QUALIFIERS = new Set(stemsOf('dont exclude keep max min never no non not preserve un without'))
 
@@ -76,7 +78,7 @@ function rank(index: HelpIndex, query: HelpQuery, terms: readonly string[]): Hel
   const matching = new Set(weights.flatMap((byPosition) => [...byPosition.keys()]))
   if (matching.size === 0) return []
 
-  const asksForLoss = terms.some((term) => ASKS_FOR_LOSS.has(term)) && !terms.some((term) => QUALIFIERS.has(term))
+  const lossTerms = terms.some((term) => QUALIFIERS.has(term)) ? [] : terms.filter((term) => ASKS_FOR_LOSS.has(term))
 
   const scored: Scored[] = []
   for (const command of index.commands) {
@@ -89,9 +91,10 @@ function rank(index: HelpIndex, query: HelpQuery, terms: readonly string[]): Hel
       const entry = index.entries[position]
       const found = weights.map((byPosition) => byPosition.get(position) ?? 0).filter((weight) => weight > 0)
       if (entry === undefined) continue
-      if (!asksForLoss && (entry.losesData || (own.losesData && !isTyped))) continue
 
       const missing = terms.filter((_, term) => weights[term]?.has(position) === false)
+      if (isTyped && entry.losesData && lossTerms.length === 0) continue
+      if (!isTyped && ![own, entry].every((part) => isLossWanted(part, lossTerms, missing))) continue
       if (missing.length > found.length || missing.some((term) => QUALIFIERS.has(term))) continue
 
       // The help of `--wait` mentions `--no-wait`, but it is the opposite.
@@ -109,6 +112,20 @@ function rank(index: HelpIndex, query: HelpQuery, terms: readonly string[]): Hel
 
   const hasGoodMatch = scored.some(({isPartial, weight}) => !isPartial && weight >= WEIGHT.partOfName)
   return best(hasGoodMatch ? scored.filter(({isPartial}) => !isPartial) : scored, query)
+}
+
+/**
+ * False if a command or flag of another command loses data in a way that the typed word does not ask for.
+ * @param missing the typed words that its help lacks: `reset-password` does not ask for `reset`
+ */
+function isLossWanted(entry: HelpEntry, lossTerms: readonly string[], missing: readonly string[]): boolean {
+  if (!entry.losesData) return true
+  if (missing.length > 0) return false
+
+  return lossTerms.some((term) => {
+    if (VAGUE_WORDS.has(term)) return entry.part === undefined && entry.inName.includes(term)
+    return weightIn(entry, term, synonymsOf(term)) > 0
+  })
 }
 
 /** Our own words for a word of other tools: `delete` and `remove` for `del`, and `disk` for `volume`. */

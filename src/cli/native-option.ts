@@ -1,3 +1,4 @@
+import {isChangeableDiskOption} from '../domain/device/disk-spec.js'
 import {configKind, isSecretKey} from '../domain/guest-config/keys.js'
 import {STORAGE_TYPES, storageTypeOf} from '../domain/storage/types.js'
 import {homelab, prose, type Prose} from '../domain/text/advice.js'
@@ -25,7 +26,15 @@ function usageOf(key: string, command: readonly string[]): readonly string[] | u
     return (configKind('qemu', key) ?? configKind('lxc', key)) && [...command, 'BACKUP', '--set', pair]
   }
 
-  if (!/^(vm|lxc|ct)$/.test(noun) || configKind(noun === 'vm' ? 'qemu' : 'lxc', key) === undefined) return undefined
+  if (!/^(vm|lxc|ct)$/.test(noun)) return undefined
+
+  const type = noun === 'vm' ? 'qemu' : 'lxc'
+  if (/^disk (add|set)$/.test(verb)) {
+    return isChangeableDiskOption(type, key) ? ['proxmox', noun, 'disk', 'set', 'NAME', 'DISK', pair] : undefined
+  }
+
+  // Proxmox VE's `autostart` is about crashes, and has no effect. People who type it mean `--on-boot`.
+  if (key === 'autostart' || configKind(type, key) === undefined) return undefined
   if (verb === 'create') return [...command, 'NAME', 'TEMPLATE', '--set', pair]
   if (verb === 'config set') return [...command, 'NAME', pair]
   return /^(clone|cloudinit set|import|set)$/.test(verb) ? ['proxmox', noun, 'set', 'NAME', pair] : undefined

@@ -29,7 +29,7 @@ const FLAG_WORDS: readonly (readonly [typed: RegExp, meant: readonly string[]])[
   [/^ram$/, ['memory']],
   [/^v?cpus?$/, ['cores']],
   [/^(dest|destination|host|node|target|target-node)$/, ['to', 'node', 'selector node=…']],
-  [/^onboot$/, ['on-boot']],
+  [/^(autostart|onboot)$/, ['on-boot']],
   [/^(comment|notes)$/, ['description', 'comment', 'notes']],
   [/^(L|lines|tail)$/, ['limit']],
   [/^(field-selector|filter|where)$/, ['selector']],

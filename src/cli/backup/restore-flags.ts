@@ -12,7 +12,7 @@ import type {FlagValues} from '../list-command.js'
 import {memoryCeilingFlag, newGuestPlacement, overcommitDataFlag, vmidFlag} from '../placement-flags.js'
 
 export const restoreFlags = {
-  as: textFlag('Restore as a new guest with this name.', 'NAME'),
+  as: textFlag('Name of a new guest to create from the backup.', 'NAME'),
   vmid: vmidFlag({
     description: 'Unused VMID for the restored guest, or a range such as 2000-2999 for its first free one.',
     exclusive: ['in-place'],

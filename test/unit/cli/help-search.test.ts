@@ -28,6 +28,8 @@ describe('searching the help for an unknown word', () => {
     'lxc move-volume': 'lxc disk move',
     'vm delsnapshot': 'snapshot delete',
     'backup restore --overwrite': 'backup restore --in-place',
+    'backup restore --name': 'backup restore --as',
+    'backup restore --new': 'backup restore --as',
     'node certs': 'node certificates',
     ansible: 'inventory',
   })) {
@@ -43,6 +45,11 @@ describe('searching the help for an unknown word', () => {
     'backup restore --original': /--in-place/,
     'backup restore --no-overwrite': /--in-place/,
     'snapshot old': /prune/,
+    'snapshot apply': /prune/,
+    'snapshot create --force': /delete/,
+    'vm start --force': /delete|shutdown/,
+    'vm reset-password': /vm reset/,
+    'vm stop-backup': /restore/,
     'snapshot create --older-than': /prune/,
   })) {
     it(`"${typed}" finds nothing that loses data`, () => {
@@ -88,6 +95,8 @@ describe('an option of Proxmox VE that is typed as a flag', () => {
     ['lxc config set', 'mp0', 'lxc config set NAME mp0=VALUE'],
     ['vm create', 'scsi0', 'vm create NAME TEMPLATE --set scsi0=VALUE'],
     ['vm clone', 'agent', 'vm set NAME agent=VALUE'],
+    ['vm disk set', 'aio', 'vm disk set NAME DISK aio=VALUE'],
+    ['lxc disk add', 'idmap', 'lxc disk set NAME DISK idmap=VALUE'],
     ['storage set', 'prune-backups', 'storage set STORAGE prune-backups=VALUE'],
   ] as const) {
     it(`"${command} --${key}" is shown as "${usage}"`, () => {
@@ -99,6 +108,11 @@ describe('an option of Proxmox VE that is typed as a flag', () => {
     expect(hint('vm set', 'cipassword')).to.equal(undefined)
     expect(hint('vm set', 'mp0')).to.equal(undefined)
     expect(hint('vm list', 'boot')).to.equal(undefined)
+  })
+
+  it('"--autostart" leads to --on-boot, and not to the option of that name', async () => {
+    const {stderr} = await runCommand('vm set db --autostart'.split(' '))
+    expect(stderr).to.include('did you mean --on-boot?').and.not.include('autostart=')
   })
 
   it('an option that resembles a flag gets both hints', async () => {

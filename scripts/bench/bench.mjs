@@ -25,7 +25,7 @@
  * NODE_EXTRA_CA_CERTS and NODE_OPTIONS are removed from the environment, because they slow down the start of every Node process.
  */
 
-import {spawn, spawnSync} from 'node:child_process'
+import {execFileSync, spawn, spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
@@ -38,6 +38,7 @@ import {AUDIT_TARGETS, benchAudit} from './audit.mjs'
 import {benchBackups, SCENARIO_NAMES} from './backups.mjs'
 import {benchChanges} from './changes.mjs'
 import {benchDiff, MAX_REQUESTS_PER_GUEST} from './diff.mjs'
+import {secondsOfTimes} from './lab.mjs'
 import {benchPause} from './pause.mjs'
 import {benchPlacement} from './placement.mjs'
 import {certificate, recordingProxy, serve} from './servers.mjs'
@@ -66,6 +67,7 @@ const TARGETS = {
   '10,000 guests': 2.5,
   'as one file': 0.6,
   'five servers': 1.5,
+  '--help as one file': 1,
   '--version': 3.2,
   'vm list --json': 4.5,
   ...AGENT_TARGETS,
@@ -250,6 +252,24 @@ async function startUp(env, python) {
   }
 }
 
+/** The CPU time of many runs of the standalone binary, in seconds. One run is too short for the shell's clock. */
+function standaloneCpuSeconds(args) {
+  const script = `for run in $(seq ${runs}); do "$@" >/dev/null || exit; done; times`
+  const output = execFileSync('sh', ['-c', script, 'sh', standalone, ...args], {
+    cwd: scratch,
+    encoding: 'utf8',
+    env: environment,
+  })
+  return secondsOfTimes(output)
+}
+
+function helpCost() {
+  const list = standaloneCpuSeconds(['proxmox', 'vm', 'list', '--context', 'bench'])
+  const ratio = standaloneCpuSeconds(['--help']) / list
+  const result = verdict('--help as one file', ratio)
+  console.log(`As one file, --help takes ${ratio.toFixed(2)} of the CPU time of vm list: ${result}`)
+}
+
 async function large(server) {
   const env = {
     BENCH_AUTHORIZATION: 'PVEAPIToken=bench@pve!bench=none',
@@ -409,6 +429,7 @@ async function benchClient() {
     }
 
     await startUp(env, python)
+    helpCost()
     await large({fingerprint: own.fingerprint, url: canned.url})
     await requests(asked)
   } finally {

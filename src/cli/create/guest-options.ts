@@ -22,7 +22,7 @@ export const guestOptions = {
   ),
   vmid: option(
     vmidFlag({
-      description: 'VMID of the new guest, or a range such as 2000-2999 for its first free one. Default: a free VMID.',
+      description: 'VMID, or a range like 2000-2999. Default: a free VMID.',
     }),
     specField.vmid,
     {},

@@ -145,9 +145,9 @@ export class FileLab {
     return this.restore(id, target).map(() => target)
   }
 
-  /** Replaces a program with a shell script, in which `$real` is the original. */
+  /** Replaces a program with a shell script, in which `$real` is the original, if that is installed. */
   wrap(program: string, script: string): void {
-    const real = execFileSync('sh', ['-c', `command -v ${program}`], {encoding: 'utf8'}).trim()
+    const real = execFileSync('sh', ['-c', `command -v ${program} || true`], {encoding: 'utf8'}).trim()
     fs.mkdirSync(this.at('bin'), {recursive: true})
     fs.writeFileSync(this.at('bin', program), `#!/bin/sh\nreal=${real}\n${script}\n`, {mode: 0o755})
     this.programs = new Programs({...process.env, HOME: this.home, PATH: `${this.at('bin')}:${process.env['PATH']}`})

@@ -186,13 +186,14 @@ describe('while the list of guests is out of date', () => {
   it('restores no copy under a name that another guest has', async () => {
     const {vmid} = await homelab.json('vm create old ubuntu-22.04')
     await homelab.json('backup run old --storage nas')
+    const [{volume}] = await homelab.json('backup list old')
     homelab.cluster.simulator.sendUpdates()
     await homelab.json('vm delete old --yes')
     expect(await homelab.json('vm create new ubuntu-22.04')).to.include({vmid})
-    expect((await homelab.json(`backup restore ${vmid}@latest --as new`, {exitCode: 6})).error.code).to.equal(
+    expect((await homelab.json(`backup restore ${volume} --as new`, {exitCode: 6})).error.code).to.equal(
       'already-exists',
     )
-    expect(await homelab.json(`backup restore ${vmid}@latest --as old`)).to.include({name: 'old', kind: 'copy'})
+    expect(await homelab.json(`backup restore ${volume} --as old`)).to.include({name: 'old', kind: 'copy'})
   })
 
   it('uses a storage that was added a moment ago', async () => {

@@ -141,7 +141,8 @@ describe('every command', () => {
           .filter(Boolean).length
         const required = Object.values(args).filter((arg) => arg.required === true).length
         if (words !== '' && strict !== false) {
-          expect(given, `${id}: ${text}`).to.be.within(required, Object.keys(args).length)
+          const isOpenEnded = Object.values(args).some((arg) => arg.multiple === true)
+          expect(given, `${id}: ${text}`).to.be.within(required, isOpenEnded ? Infinity : Object.keys(args).length)
         }
       }
     }

@@ -15,7 +15,8 @@ const HAND_WRITTEN = ['job set', 'storage set', 'vm nic set', 'lxc nic set', 'vm
 
 /** Flags that select the object or control the run. */
 const NO_FIELDS = new Set(
-  'apply dry-run guest group parallel poll-interval print-native timeout unset wait warnings-as-errors yes'.split(' '),
+  `allow-duplicate apply dry-run guest group parallel poll-interval print-native timeout unset wait warnings-as-errors
+    yes`.split(/\s+/),
 )
 
 /** Values that the server computes from others. */

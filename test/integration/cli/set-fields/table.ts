@@ -866,12 +866,8 @@ const DEVICES: readonly Subject[] = [
       '--no-discard': {'scsi1.discard': 'ignore'},
       '--no-iothread': {'scsi1.iothread': '0'},
       '--no-ssd': {'scsi1.ssd': '0'},
-      '--cache unsafe aio=threads,shared mbps=5': {
-        'scsi1.cache': 'unsafe',
-        'scsi1.aio': 'threads',
-        'scsi1.shared': '1',
-        'scsi1.mbps': '5',
-      },
+      'aio=threads': {'scsi1.aio': 'threads'},
+      'serial=': {'scsi1.serial': null},
     },
   },
   {

@@ -60,7 +60,9 @@ class Home {
     return backup
   }
 
+  /** Time passes, because without the state database, runs of the same second have no order. */
   lose(...names: string[]): void {
+    this.#day += 0.25
     for (const name of names) fs.rmSync(this.at(name), {recursive: true})
   }
 

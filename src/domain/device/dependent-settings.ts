@@ -19,7 +19,7 @@ interface DependentSetting {
   readonly note: string
 }
 
-interface Circumstances {
+interface ChangeContext {
   /** True if the VM is known not to run, so that nothing is hot-plugged. */
   readonly isStopped?: boolean
   /** True if the existing volume that is attached holds no data. */
@@ -27,12 +27,12 @@ interface Circumstances {
 }
 
 /** The settings that must change too if `changes` are made to a VM. Keys in `changes` are never among them. */
-export function dependentSettings(before: Config, changes: Config, facts: Circumstances = {}): DependentSetting[] {
+export function dependentSettings(before: Config, changes: Config, context: ChangeContext = {}): DependentSetting[] {
   const after = Object.fromEntries(Object.entries({...before, ...changes}).filter(([, value]) => value !== null))
   const settings = compact([
     'memory' in changes && balloonFor(after),
-    ('cores' in changes || 'sockets' in changes) && vcpusFor(before, after, facts),
-    bootFor(before, after, facts),
+    ('cores' in changes || 'sockets' in changes) && vcpusFor(before, after, context),
+    bootFor(before, after, context),
   ])
   return settings.filter(({key}) => !(key in changes))
 }
@@ -58,7 +58,7 @@ function balloonFor(after: Config): DependentSetting | undefined {
 }
 
 /** A VM starts with `vcpus` CPUs, however many cores it has, and does not start if they exceed its cores. */
-function vcpusFor(before: Config, after: Config, {isStopped}: Circumstances): DependentSetting | undefined {
+function vcpusFor(before: Config, after: Config, {isStopped}: ChangeContext): DependentSetting | undefined {
   const cpusOf = ({cores = 1, sockets = 1}: Config) => Number(cores) * Number(sockets)
   const cpus = cpusOf(after)
   const vcpus = Number(after['vcpus'] ?? cpus)
@@ -73,7 +73,7 @@ function vcpusFor(before: Config, after: Config, {isStopped}: Circumstances): De
 }
 
 /** A VM boots only from listed devices. Proxmox VE drops a detached disk from the order, and never adds one. */
-function bootFor(before: Config, after: Config, {isEmptyVolume}: Circumstances): DependentSetting | undefined {
+function bootFor(before: Config, after: Config, {isEmptyVolume}: ChangeContext): DependentSetting | undefined {
   const [disk, ...others] = Object.keys(after).filter((key) => isDisk(after, key))
   if (disk === undefined || others.length > 0 || isDisk(before, disk)) return undefined
 

@@ -250,7 +250,7 @@ export class BackupInventoryService extends Service {
     return ok(backup)
   }
 
-  /** A backup that the user has chosen by its date stays usable, whoever it belongs to. */
+  /** A backup that the user has chosen by its date stays usable, even if it belongs to another guest. */
   private async warnIfForeign(
     guest: Guest,
     backup: Backup,

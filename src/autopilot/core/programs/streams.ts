@@ -55,7 +55,8 @@ export async function* splitRecords(
 ): AsyncGenerator<string, undefined> {
   let rest = ''
   for await (const chunk of chunks) {
-    const records = Buffer.from(chunk).toString('latin1').split(separator)
+    const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
+    const records = bytes.toString('latin1').split(separator)
     records[0] = rest + records[0]!
     rest = records.pop()!
     if (rest.length > 2 ** 27) throw new Error('a record in the data stream is too long')

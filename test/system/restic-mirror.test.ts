@@ -9,6 +9,7 @@ import type {FileSet, Stream} from '../../src/autopilot/core/drivers/payload.js'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import {toText} from '../../src/autopilot/core/programs/tar-format.js'
 import {packingProgram, unpackingProgram} from '../../src/autopilot/core/programs/tar.js'
+import {INDEX_FILE} from '../../src/autopilot/destinations/restic/mirror/index-file.js'
 import {fileSet, missingTools, type FileSetSelection} from '../../src/autopilot/platforms/files/file-set/file-set.js'
 import {tarStream} from '../../src/autopilot/platforms/files/tar-stream.js'
 import {filesInTar, pipeInto} from '../../src/autopilot/platforms/files/unpack.js'
@@ -138,6 +139,42 @@ describe('restic backups through a mirror', () => {
     fs.rmSync(lab.at('cache'), {recursive: true})
     expect(await backUp()).to.deep.equal([])
     await expectRestorable()
+  })
+
+  describe('the index for restoring one file', () => {
+    const restoredMode = async (archive: Stream): Promise<string> => shell('stat -c %a note', await extract(archive))
+    const note = async (): Promise<Stream> => (await stream()).subtree!(`${lab.source}/note`)
+    /** Changes the mode of the note from 600 to 644, to show which index a restore has read. */
+    const editMirroredIndex = (): string => shell(`sed -i '/note"/s/"mode":384/"mode":420/' .${INDEX_FILE}`, mirror())
+
+    beforeEach(async () => {
+      shell('echo old >note; chmod 600 note')
+      await backUp()
+    })
+
+    it('comes from the mirror, but that of a whole backup comes from the repository', async () => {
+      editMirroredIndex()
+      shell(`printf '%s %s' $(cut -d' ' -f1 ../state) $(sha256sum <.${INDEX_FILE} | cut -d' ' -f1) >../state`, mirror())
+      expect(await restoredMode(await note())).to.equal('644\n')
+      expect(await restoredMode(await stream())).to.equal('600\n')
+    })
+
+    it('comes from the repository if that of the mirror has changed, is broken or is gone', async () => {
+      editMirroredIndex()
+      expect(await restoredMode(await note())).to.equal('600\n')
+      shell(`echo broken >.${INDEX_FILE}`, mirror())
+      expect(await restoredMode(await note())).to.equal('600\n')
+      shell(`rm .${INDEX_FILE}`, mirror())
+      expect(await restoredMode(await note())).to.equal('600\n')
+    })
+
+    it('comes from the repository for an older backup', async () => {
+      const older = await note()
+      shell('chmod 640 note')
+      await backUp()
+      expect(await restoredMode(older)).to.equal('600\n')
+      expect(await restoredMode(await note())).to.equal('640\n')
+    })
   })
 
   it('files are fetched again if the previous snapshot has lost their data', async () => {

@@ -6,7 +6,7 @@ import {fail, failAsync, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {shareOf} from '../../core/backup-folder.js'
 import type {Destination, FileQuery, Listed, Listing, ListOptions, ProbeResult} from '../../core/drivers/destination.js'
-import {unreadable} from '../../core/drivers/payload.js'
+import {unreadable, type Sink} from '../../core/drivers/payload.js'
 import {hostLocation, repositoryAddress, repositoryHost, withoutLogin} from '../../core/settings/location.js'
 import {storedName} from '../../core/settings/settings.js'
 import type {BackupTarget} from '../../core/settings/target.js'
@@ -17,6 +17,7 @@ import {Connection} from './download.js'
 import {FileListCache, modifiedFiles} from './file-list.js'
 import {deletedSnapshotDamage} from './integrity.js'
 import {repositoryLogin} from './login.js'
+import {readMirroredIndex} from './mirror/location.js'
 import {adoptRepository, ensureRepository, findRepository, locate, type OpenRepository} from './open.js'
 import {listFiles, payloadOf, type SnapshotRead} from './read.js'
 import {watchRepacking} from './repacking.js'
@@ -127,7 +128,10 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
         const {folder, name} = found.opened.repository
         const connection =
           folder === undefined ? new Connection({name, clock, signal, onWarning: installation.onWarning}) : undefined
-        return ok({...found.opened, record: found.record, service, connection, onDamage})
+        const {record} = found
+        const readLocalIndex = (sink: Sink): Promise<boolean> =>
+          readMirroredIndex(autopilot, service, record.tree, sink)
+        return ok({...found.opened, record, service, connection, onDamage, readLocalIndex})
       }
 
       onDamage(found.damage)

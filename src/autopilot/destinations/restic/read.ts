@@ -32,6 +32,7 @@ export interface SnapshotRead extends OpenRepository {
   /** Undefined for a local repository. */
   readonly connection: Connection | undefined
   readonly onDamage: (damage: Damage) => void
+  readonly readLocalIndex: SnapshotReader['readLocalIndex']
   /** Set if the snapshot is read without a lock. */
   readonly checkNotRepacked?: RepackCheck
 }
@@ -127,6 +128,7 @@ function readerOf(reading: SnapshotRead): SnapshotReader {
   return {
     isRemote: reading.connection !== undefined,
     dump: (path, sink) => dump(reading, sink, path),
+    readLocalIndex: reading.readLocalIndex,
     damaged(reason) {
       const message = `the backup is damaged: ${reason}`
       reading.onDamage({message, isStoredWrong: true})

@@ -1,9 +1,11 @@
+import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {ignoreFailure} from '../../../../domain/minor-failure.js'
 import type {Autopilot} from '../../../core/autopilot.js'
+import type {Sink} from '../../../core/drivers/payload.js'
 import {
   chooseWorkFolder,
   hasInodes,
@@ -12,7 +14,7 @@ import {
   WORK_FOLDER_HINT,
   type WorkFolder,
 } from '../../../core/work-folder.js'
-import {DEPLOYED_MIRRORS} from '../../../platforms/files/temporary.js'
+import {DEPLOYED_MIRRORS, mirrorFolder} from '../../../platforms/files/temporary.js'
 import {tryFiles} from '../../../platforms/files/unpack.js'
 import {batchLimit, MAX_BATCH_BYTES, speedIn, type Backlog} from './batches.js'
 import {unpack, type PackedList} from './changes.js'
@@ -53,15 +55,13 @@ interface BatchRoom {
  */
 export async function placeMirror(
   {autopilot, cache, repository}: MirrorSite,
-  name: string,
+  service: string,
   listing: PackedList,
 ): Promise<Result<PlacedMirror, Failure>> {
+  const name = mirrorName(autopilot, service)
   const mirrorIn = (folder: string): Mirror => new Mirror(path.join(folder, name))
   const isDeployed = await autopilot.installation.isDeployed(autopilot)
-  const known = await usedWorkFolders(autopilot.settings)
-  if (isDeployed && isOwnFolder(DEPLOYED_MIRRORS)) known.push(DEPLOYED_MIRRORS)
-
-  const used = [...known, cache].filter((folder) => isOwnFolder(mirrorIn(folder).folder))
+  const used = await foldersWithMirror(autopilot, cache, name)
   // The downloads of a killed backup would count as used space.
   for (const folder of used) await mirrorIn(folder).release()
 
@@ -103,6 +103,42 @@ export async function placeMirror(
   }
 
   return (await moveTo(folder)).map(() => ({mirror, shortage, makeRoomFor}))
+}
+
+/**
+ * Passes the index of a snapshot to `sink` from the service's mirror, which has that of its newest backup. Returns false
+ * if there is no intact copy. `sink` may then have received other data, which the caller must discard.
+ * @param tree the snapshot's tree ID
+ */
+export async function readMirroredIndex(
+  autopilot: Autopilot,
+  service: string,
+  tree: string,
+  sink: Sink,
+): Promise<boolean> {
+  const cache = mirrorFolder(autopilot.installation.cacheFolder)
+  if (cache === undefined) return false
+
+  const name = mirrorName(autopilot, service)
+  const [folder] = await foldersWithMirror(autopilot, cache, name)
+  if (folder === undefined) return false
+
+  return new Mirror(path.join(folder, name)).readIndexOf(tree, sink)
+}
+
+/** Two config files can each define a service with the same name, so the name includes a hash of the file's path. */
+function mirrorName({settings}: Autopilot, service: string): string {
+  const owner = createHash('sha256').update(String(settings.file)).digest('hex').slice(0, 8)
+  return `${encodeURIComponent(service)}-${owner}`
+}
+
+/** Returns the private folders that hold a mirror of this name. The first has the one in use. */
+async function foldersWithMirror(autopilot: Autopilot, cache: string, name: string): Promise<string[]> {
+  const known = await usedWorkFolders(autopilot.settings)
+  const hasDeployedMirrors = isOwnFolder(DEPLOYED_MIRRORS) && (await autopilot.installation.isDeployed(autopilot))
+  if (hasDeployedMirrors) known.push(DEPLOYED_MIRRORS)
+
+  return [...known, cache].filter((folder) => isOwnFolder(path.join(folder, name)))
 }
 
 /** Files are fetched in batches, so only the largest one must fit, beside the index and the folders. */

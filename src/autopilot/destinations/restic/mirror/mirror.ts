@@ -6,9 +6,9 @@ import {okAsync, ResultAsync} from 'neverthrow'
 import {diskSpace, type DiskSpace} from '../../../../config/process/disk-space.js'
 import {failure, type Failure} from '../../../../domain/failure.js'
 import {ignoreFailure} from '../../../../domain/minor-failure.js'
-import type {FileSet} from '../../../core/drivers/payload.js'
+import type {FileSet, Sink} from '../../../core/drivers/payload.js'
 import {hashHole} from '../../../core/programs/holes.js'
-import {sha256Of, type Chunks} from '../../../core/programs/streams.js'
+import {measure, sha256Of, type Chunks} from '../../../core/programs/streams.js'
 import {extentsOf, type Take, type TarEntry} from '../../../core/programs/tar-entries.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
 import {WORK_FOLDER_HINT} from '../../../core/work-folder.js'
@@ -90,7 +90,7 @@ export class Mirror {
     return this.#try(async () => {
       this.#create()
       this.#checksum = await sha256Of(this.readIndex()).catch(() => undefined)
-      const [tree, checksum] = (await fs.promises.readFile(this.#state, 'utf8').catch(() => '')).split(' ')
+      const {checksum, tree} = await this.#readState()
       return {tree, hasIndex: checksum !== undefined && checksum === this.#checksum}
     })
   }
@@ -118,8 +118,26 @@ export class Mirror {
     return this.#try(() => fs.writeFileSync(this.#state, `${tree} ${this.#checksum}`))
   }
 
+  async #readState(): Promise<{tree: string | undefined; checksum: string | undefined}> {
+    const text = await fs.promises.readFile(this.#state, 'utf8').catch(() => '')
+    const [tree, checksum] = text.split(' ')
+    return {tree, checksum}
+  }
+
   readIndex(): Chunks {
     return fs.createReadStream(this.#index)
+  }
+
+  /**
+   * Passes the local index to `sink`, if the last snapshot of the mirror has this tree ID. Returns true only if `sink`
+   * has received exactly that snapshot's index. A backup may change the file meanwhile, so it is checked as it is read.
+   */
+  async readIndexOf(tree: string, sink: Sink): Promise<boolean> {
+    const state = await this.#readState()
+    if (state.tree !== tree) return false
+
+    const read = await this.#try(() => measure(this.readIndex(), sink))
+    return read.isOk() && read.value.sha256 === state.checksum
   }
 
   /**

@@ -2,7 +2,7 @@ import {createHash} from 'node:crypto'
 import {Readable} from 'node:stream'
 import {pipeline} from 'node:stream/promises'
 import {createGunzip, createGzip} from 'node:zlib'
-import {err, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {fileCollector, type FileQuery} from '../../../core/drivers/destination.js'
 import type {IndexedFile, Sink, Stream} from '../../../core/drivers/payload.js'
@@ -32,6 +32,8 @@ export interface SnapshotReader {
   readonly isRemote: boolean
   /** Streams a path from the snapshot to `sink`. A file is sent as it is, and a directory as a tar archive. */
   dump(path: string, sink: Sink): ResultAsync<void, Failure>
+  /** Streams a copy of the snapshot's index on this machine to `sink`. Returns false like `readMirroredIndex`. */
+  readLocalIndex(sink: Sink): Promise<boolean>
   /**
    * Marks the snapshot as damaged, and fails with `check-failed`. Call this if its contents differ from the file list
    * stored in it.
@@ -93,6 +95,23 @@ interface Selection {
 }
 
 function selectEntries(reader: SnapshotReader, root: string): ResultAsync<Selection, Failure> {
+  return safeTry(async function* () {
+    collectGarbage()
+    // The index is often larger than the few files that someone wants back. Reading a whole backup also serves to test
+    // it, so that takes nothing from this machine.
+    if (root !== '/') {
+      const local = selector(root)
+      if (await reader.readLocalIndex(local.sink)) return ok(local.selection())
+    }
+
+    const stored = selector(root)
+    yield* reader.dump(INDEX_FILE, stored.sink)
+    return ok(stored.selection())
+  })
+}
+
+/** Creates a sink for an index, which keeps the entries below `root` and those of its parents. */
+function selector(root: string): {readonly sink: Sink; selection(): Selection} {
   const packed: Buffer[] = []
   let dataBytes = 0
   let indexBytes = 0
@@ -119,8 +138,7 @@ function selectEntries(reader: SnapshotReader, root: string): ResultAsync<Select
     pipeline(select(index), toBuffers, createGzip({level: 1}), async (chunks: AsyncIterable<Buffer>) => {
       for await (const chunk of chunks) packed.push(Buffer.from(chunk))
     })
-  collectGarbage()
-  return reader.dump(INDEX_FILE, sink).map(() => ({packed, dataBytes, indexBytes}))
+  return {sink, selection: () => ({packed, dataBytes, indexBytes})}
 }
 
 function entriesOf({packed}: Selection): AsyncGenerator<IndexEntry, undefined> {

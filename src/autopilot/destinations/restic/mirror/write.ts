@@ -1,4 +1,3 @@
-import {createHash} from 'node:crypto'
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {failAsync, failure, type Failure} from '../../../../domain/failure.js'
 import {formatSize} from '../../../../domain/text/size.js'
@@ -66,10 +65,6 @@ export function writeMirror(
   parentId: string | undefined,
 ): ResultAsync<Draft, Failure> {
   const {label, repository, service} = writing
-  // Two config files can each define a service with the same name. Keep their folders apart with a hash of the config
-  // file's path.
-  const owner = createHash('sha256').update(String(label.configFile)).digest('hex').slice(0, 8)
-  const name = `${encodeURIComponent(service)}-${owner}`
   let mirror: Mirror | undefined
 
   const mirrored = safeTry(async function* () {
@@ -78,7 +73,7 @@ export function writeMirror(
     const previous = snapshots.find(({id}) => id === parentId)
 
     const [listing, listWarnings] = yield* sortedListing(fileSet)
-    const placed = yield* await placeMirror(site, name, listing)
+    const placed = yield* await placeMirror(site, service, listing)
     mirror = placed.mirror
 
     const context = {...placed, writing, source: fileSet, listing, listWarnings}

@@ -61,6 +61,7 @@ function library(faults: Record<string, Fault[]> = {}, changes: Partial<IndexEnt
   const stream = indexedStream({
     isRemote: true,
     dump: (path, sink) => connection.read((receiver) => download(path, receiver), sink),
+    readLocalIndex: () => Promise.resolve(false),
     damaged: (reason) => failAsync('check-failed', reason),
   })
   const read = (source = stream) =>

@@ -222,7 +222,7 @@ export class TrialHome {
   }
 
   /** Returns the uncompressed archive of a guest backup, or the error message. */
-  async read(service: Named, backup: Backup): Promise<string> {
+  async read(service: Named, backup: Backup): Promise<Buffer | string> {
     this.dropCache()
     const chunks: Uint8Array[] = []
     const read = await openBackup(this.autopilot, this.serviceOf(service), backup).andThen(({stream}) =>
@@ -230,7 +230,10 @@ export class TrialHome {
         for await (const chunk of bytes) chunks.push(chunk)
       }),
     )
-    return String(read.match(() => Buffer.concat(chunks), failureText))
+    return read.match(
+      () => Buffer.concat(chunks),
+      (failed) => String(failureText(failed)),
+    )
   }
 
   /** Returns the restored files, or the error message. */

@@ -2,9 +2,11 @@ import {execFileSync} from 'node:child_process'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
+import {ARCHIVE_END, encodeHeader, padding} from '../../../src/autopilot/core/programs/tar-entries.js'
 import type {Backup} from '../../../src/autopilot/core/state/catalog-records.js'
 import {volumeKey} from '../../../src/simulator/kernel/state.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../backup/copy-lab.js'
+import {readVma, writeVma} from '../backup/vma.js'
 import {lab} from '../placement/lab.js'
 import type {Dice} from '../placement/random-clusters.js'
 import {pveFor, startCluster} from '../proxmox/cluster.js'
@@ -79,6 +81,28 @@ async function fileSite(die: Dice, destination: DestinationName, role: Role): Pr
   }
 }
 
+/** A copy to restic rewrites the archive, and warns if it is not in the format of its guest. */
+function guestArchive(type: string, data: string): Buffer {
+  const bytes = Buffer.from(data)
+  if (type === 'vm') return writeVma([bytes])
+
+  const header = encodeHeader({
+    path: '/data',
+    type: 'file',
+    mode: 0o644,
+    uid: 0,
+    gid: 0,
+    mtime: '1',
+    size: bytes.length,
+  })
+  return Buffer.concat([header, bytes, padding(bytes.length), ARCHIVE_END])
+}
+
+function dataInArchive(type: string, archive: Buffer): string {
+  if (type === 'vm') return String(readVma(archive).disks[0])
+  return execFileSync('tar', ['--extract', '--to-stdout'], {input: archive, encoding: 'utf8'})
+}
+
 async function guestSite(die: Dice, destination: DestinationName, role: Role): Promise<Site> {
   const type = die.pick(['lxc', 'vm'])
   const container = {arch: 'amd64', hostname: NAME, memory: 64, rootfs: 'nas:1000/vm-1000-disk-0.raw,size=1G'}
@@ -100,7 +124,7 @@ async function guestSite(die: Dice, destination: DestinationName, role: Role): P
     for (const volume of [...volumes.values()]) {
       if (volume.content !== 'backup' || fs.existsSync(fileOf(volume.volid))) continue
 
-      const archive = execFileSync('zstd', ['-q', '-1'], {input: data})
+      const archive = execFileSync('zstd', ['-q', '-1'], {input: guestArchive(type, data)})
       fs.writeFileSync(fileOf(volume.volid), archive)
       volumes.update(volumeKey(volume), {size: archive.length, used: archive.length})
     }
@@ -140,7 +164,8 @@ async function guestSite(die: Dice, destination: DestinationName, role: Role): P
       const wrong: string[] = []
       for (const backup of backups) {
         const read = await home.read(service, backup)
-        if (read !== dataByRun.get(backup.run)) wrong.push(`${backup.id}: ${read.slice(0, 200)}`)
+        const found = typeof read === 'string' ? read : dataInArchive(type, read)
+        if (found !== dataByRun.get(backup.run)) wrong.push(`${backup.id}: ${found.slice(0, 200)}`)
       }
 
       return wrong

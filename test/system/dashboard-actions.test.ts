@@ -10,6 +10,7 @@ import {Catalog} from '../../src/autopilot/core/state/catalog.js'
 import {Database} from '../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../src/autopilot/core/state/sqlite.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
+import {stopDaemon} from '../helpers/cli/run-process.js'
 import {expectOk} from '../helpers/result.js'
 import {GOOD, UpdateLab} from '../helpers/updates/update-lab.js'
 
@@ -114,8 +115,7 @@ describe('actions of the dashboard', () => {
     readOnly = await Site.open(second, '--read-only')
   })
   after(async () => {
-    for (const child of children) child.kill('SIGKILL')
-
+    await Promise.all(children.map((child) => stopDaemon(child)))
     await lab.stop()
   })
 

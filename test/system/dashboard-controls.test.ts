@@ -8,6 +8,7 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {chromium, type Browser, type Page} from 'playwright-core'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
+import {stopDaemon} from '../helpers/cli/run-process.js'
 import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 
 describe('controls of the dashboard', () => {
@@ -55,8 +56,7 @@ describe('controls of the dashboard', () => {
 
   after(async () => {
     await browser?.close()
-    if (server?.kill('SIGKILL')) await once(server, 'exit')
-
+    await stopDaemon(server)
     await cluster?.stop()
     fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
   })

@@ -6,6 +6,7 @@ import path from 'node:path'
 import {expect} from 'chai'
 import type {Browser, BrowserContextOptions, Locator, Page} from 'playwright-core'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
+import {stopDaemon} from '../helpers/cli/run-process.js'
 import {DESKTOP, expectUsable, launchChromium, PHONE} from '../helpers/programs/browser.js'
 
 const HOSTILE = `<img src=x onerror=alert(1)> "a"\n'b' %0A\r$(id) é.jpg`
@@ -42,8 +43,7 @@ describe('deleted files in the dashboard', () => {
 
   afterEach(async () => {
     await Promise.all(browser.contexts().map((context) => context.close()))
-    if (server?.kill('SIGKILL')) await once(server, 'exit')
-
+    await stopDaemon(server)
     fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
   })
 

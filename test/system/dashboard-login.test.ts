@@ -6,6 +6,7 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {chromium, type Browser, type Page} from 'playwright-core'
 import {PROGRAM, RUNTIME} from '../helpers/cli/program.js'
+import {stopDaemon} from '../helpers/cli/run-process.js'
 
 describe('logging in to the dashboard from another website', () => {
   const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-login-'))
@@ -18,10 +19,6 @@ describe('logging in to the dashboard from another website', () => {
     const words = [PROGRAM, 'autopilot', 'serve', '--listen', '127.0.0.1:0']
     daemon = spawn(RUNTIME, words, {env, stdio: ['ignore', 'pipe', 'ignore']})
     await once(daemon.stdout!, 'data')
-  }
-
-  async function killDaemon(): Promise<void> {
-    if (daemon?.kill('SIGKILL')) await once(daemon, 'exit')
   }
 
   const newLink = (): string =>
@@ -52,7 +49,7 @@ describe('logging in to the dashboard from another website', () => {
   afterEach(() => page.close())
   after(async () => {
     await browser?.close()
-    await killDaemon()
+    await stopDaemon(daemon)
     fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
   })
 
@@ -74,7 +71,8 @@ describe('logging in to the dashboard from another website', () => {
   })
 
   it('a link from an alert opens its page after a login link is pasted, also after a crash of the daemon', async () => {
-    await killDaemon()
+    if (daemon?.kill('SIGKILL')) await once(daemon, 'exit')
+
     expect(newLink()).to.equal('')
     await startDaemon()
     const link = newLink()

@@ -18,6 +18,7 @@ import {DAY_MS} from '../../src/domain/time/duration.js'
 import {recordPast} from '../helpers/autopilot/recorded-past.js'
 import {backupTest} from '../helpers/backup/backup-tests.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
+import {stopDaemon} from '../helpers/cli/run-process.js'
 import {expectUsable} from '../helpers/programs/browser.js'
 import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 import {expectOk} from '../helpers/result.js'
@@ -158,8 +159,7 @@ describe('dashboard', () => {
 
   after(async () => {
     await browser?.close()
-    if (server?.kill('SIGKILL')) await once(server, 'exit')
-
+    await stopDaemon(server)
     await cluster?.stop()
     fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
   })

@@ -7,6 +7,7 @@ import {expect} from 'chai'
 import type {Message} from '../../src/autopilot/core/settings/notification.js'
 import {ConfigFolder} from '../helpers/cli/config-folder.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
+import {stopDaemon} from '../helpers/cli/run-process.js'
 import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 
 describe('autopilot serve', () => {
@@ -18,7 +19,7 @@ describe('autopilot serve', () => {
     folder = new ConfigFolder()
   })
   after(async () => {
-    child.kill('SIGKILL')
+    await stopDaemon(child)
     await cluster.stop()
     folder.remove()
   })

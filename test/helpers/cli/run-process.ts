@@ -1,4 +1,5 @@
-import {spawn} from 'node:child_process'
+import {spawn, type ChildProcess} from 'node:child_process'
+import {once} from 'node:events'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
@@ -32,4 +33,12 @@ export async function runProcess(
   })
   fs.rmSync(home, {recursive: true, maxRetries: 10})
   return {...texts, exitCode}
+}
+
+/**
+ * Stops a daemon, and waits for its workers too, which share its stdout. The worker of a daemon that was only killed
+ * still writes its cache while the test deletes the folder.
+ */
+export async function stopDaemon(daemon: ChildProcess | undefined): Promise<void> {
+  if (daemon?.kill('SIGTERM')) await once(daemon, 'close')
 }

@@ -29,6 +29,15 @@ const HYPERVISOR = `case $(cat) in
   *) exit 1 ;;
 esac`
 
+/** The answers of a program that does not really run. */
+const STAND_IN = `case $1 in
+  # Without the command "compose", the older program is used.
+  compose) exit 1 ;;
+  # The settings of ssh, which lead to a lookup of the server's host keys.
+  -G) printf '%s\\n' 'user me' 'hostname far' 'port 22' ;;
+  *) echo '{}' ;;
+esac`
+
 /** All programs whose names are in the source text of the autopilot. */
 function programsInSource(): string[] {
   const folder = 'src/autopilot'
@@ -49,8 +58,7 @@ describe('programs that the autopilot starts', () => {
       !name.startsWith('own-') && !['apprise', 'docker', 'docker-compose', 'restic', 'ssh', 'virsh'].includes(name)
     // For a builtin such as `true`, `command -v` gives no path, and this program would start itself forever.
     const real = isReal ? execFileSync('bash', ['-c', `type -P ${name} || true`], {encoding: 'utf8'}).trim() : ''
-    // Without the command `compose`, the older program is used.
-    const work = real === '' ? '[ "$1" != compose ] || exit 1; echo "{}"' : `exec ${real} "$@"`
+    const work = real === '' ? STAND_IN : `exec ${real} "$@"`
     const log = `{ printf '%s\\0' "$@"; /bin/cat /proc/$$/environ; } >'${at('log')}/${name}'.$$`
     folder.write(`bin/${name}`, `#!/bin/bash\n${log}\n${work}\n`, 0o755)
   }

@@ -32,7 +32,10 @@ export interface SnapshotReader {
   readonly isRemote: boolean
   /** Streams a path from the snapshot to `sink`. A file is sent as it is, and a directory as a tar archive. */
   dump(path: string, sink: Sink): ResultAsync<void, Failure>
-  /** Streams a copy of the snapshot's index on this machine to `sink`. Returns false like `readMirroredIndex`. */
+  /**
+   * Streams this machine's copy of the snapshot's index to `sink`. Returns false if there is no intact copy. Discard
+   * what `sink` has received then.
+   */
   readLocalIndex(sink: Sink): Promise<boolean>
   /**
    * Marks the snapshot as damaged, and fails with `check-failed`. Call this if its contents differ from the file list

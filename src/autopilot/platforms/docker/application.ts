@@ -12,6 +12,7 @@ import {runOnHost} from '../../core/programs/sudo.js'
 import type {Docker} from './backup/definitions.js'
 import type {RecordedContainer} from './backup/record.js'
 import {renderedServices} from './backup/rendered.js'
+import {UNREADABLE} from './compose/command.js'
 import {distrustOf, traceProject} from './compose/project-files.js'
 import {locateProject, membersOf, rememberStart, renderProject, type ComposeProject} from './compose/project.js'
 import {writableMounts, type MountingContainer, type Route} from './compose/routes.js'
@@ -52,12 +53,6 @@ interface ReadOptions {
   /** The containers of a backup, which count like those that exist. */
   readonly recorded: readonly MountingContainer[]
 }
-
-/**
- * Failure kinds that mean the Compose files cannot be read: they are gone, Compose is not installed, or Compose rejects
- * them (for example over an unset variable).
- */
-const UNREADABLE = new Set<Failure['kind']>(['not-found', 'not-supported', 'task-failed'])
 
 export interface Volume {
   readonly name: string
@@ -136,7 +131,8 @@ function readCompose(
     const {invocation, unreadable} = located
     const containers = yield* await membersOf(invocation.name, located, host, programs)
     const writers = [...(yield* withHostPaths(containers, daemon)), ...recorded]
-    const routes = yield* traceProject(invocation, writableMounts(writers), daemon)
+    const mounts = writableMounts(writers)
+    const routes = yield* traceProject(invocation, mounts, daemon)
     const known = {host, invocation, containers, routes}
     const distrust = distrustOf(routes, host)
     if (unreadable !== undefined) return ok({...known, unreadable, ...defined({distrust})})
@@ -145,7 +141,7 @@ function readCompose(
       return ok({...known, distrust})
     }
 
-    const rendered = await renderProject(location, located, mayReuse, programs)
+    const rendered = await renderProject(location, located, mayReuse, {...daemon, mounts})
     if (rendered.isErr()) return ok({...known, unreadable: rendered.error})
 
     const application = {...known, ...rendered.value, invocation: rendered.value.project.invocation}
@@ -169,7 +165,10 @@ function withLateWriters(
       ? await renderedServices(project, [], yield* await readVolumes({...known, project}, programs))
       : yield* withHostPaths(containers, daemon)
     const routes = yield* traceProject(project.invocation, writableMounts(writers ?? []), daemon)
-    const distrust = distrustOf(isDown ? routes.filter(({isRedirected}) => isRedirected) : routes, host)
+    const distrust = distrustOf(
+      isDown ? routes.map((route) => (route.isRedirected ? route : {...route, writer: undefined})) : routes,
+      host,
+    )
     return ok(distrust === undefined ? {...known, routes, project} : {...known, routes, distrust})
   })
 }

@@ -12,6 +12,7 @@ import {lateMounts} from './backup/late-mounts.js'
 import {dockerRestore} from './backup/restore.js'
 import {mountUsage} from './backup/usage.js'
 import {applicationPaths, linkWarnings} from './compose/files.js'
+import {gapWarnings} from './compose/project-files.js'
 import {containerCheck} from './container-check.js'
 import {discoverApplications, hasData, type DiscoveredApplication} from './discovery.js'
 import {blamePodman, IS_PODMAN} from './podman.js'
@@ -81,8 +82,8 @@ export const compose: ServiceKind = {
       const application = await readApplication(service, programs)
       if (application.isErr()) return []
 
-      const {containers, distrust, unreadable} = application.value
-      const warnings = await linkWarnings(application.value, programs)
+      const {containers, distrust, routes, unreadable} = application.value
+      const warnings = [...(await linkWarnings(application.value, programs)), ...gapWarnings(routes)]
       if (unreadable !== undefined) {
         warnings.push(
           `the Compose files cannot be read, so the backup describes only the existing containers: ${unreadable.message}`,

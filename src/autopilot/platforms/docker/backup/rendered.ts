@@ -1,5 +1,6 @@
 import {posix} from 'node:path'
 import * as z from 'zod/mini'
+import {ALIAS_LIMIT} from '../compose/config.js'
 import type {ComposeProject} from '../compose/project.js'
 import type {Container} from '../compose/types.js'
 import {isPlainPath, type RecordedVolume, type RenderedService} from './record.js'
@@ -41,7 +42,9 @@ export async function renderedServices(
 ): Promise<RenderedService[] | undefined> {
   const {parseDocument} = await import('yaml')
   // Compose escapes `$` as `$$` in its output.
-  const config = configSchema.safeParse(parseDocument(project.rendered?.replaceAll('$$', '$') ?? '').toJS()).data
+  const config = configSchema.safeParse(
+    parseDocument(project.rendered?.replaceAll('$$', '$') ?? '').toJS(ALIAS_LIMIT),
+  ).data
   if (config === undefined) return undefined
 
   const services: RenderedService[] = []

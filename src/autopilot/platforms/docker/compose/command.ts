@@ -1,20 +1,23 @@
 import {posix} from 'node:path'
-import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
 import {prose} from '../../../../domain/text/advice.js'
 import {query} from '../../../core/programs/paths.js'
-import type {Program, Programs} from '../../../core/programs/program.js'
+import type {Program} from '../../../core/programs/program.js'
 import {addressOf, type RemoteHost} from '../../../core/programs/remote-host.js'
 import {LOGIN_HOME, runOnHost} from '../../../core/programs/sudo.js'
-import {parseConfig, type ComposeConfig} from './config.js'
+import type {Docker} from '../backup/definitions.js'
+import {parseConfig, unescaped, type ComposeConfig} from './config.js'
 import {DEFAULT_FILES} from './invocations.js'
 import prepare from './prepare.sh'
+import type {WritableMount} from './routes.js'
 import type {ComposeInvocation} from './types.js'
 
 const PREPARE = shellScript([prepare])
 
-const CHECKSUM = `for file; do [ ! -f "$file" ] || cksum "$file"; done 2>&1; printf '\\0'`
+/** Shell script that prints one record for each file, which is empty if the file is missing. */
+const CHECKSUM = `for file; do [ ! -f "$file" ] || cksum "$file" 2>&1; printf '\\0'; done`
 
 /**
  * Shell script that prints the variables for Compose under sudo: `~` and `$USER` mean the user who logged in, but
@@ -22,14 +25,35 @@ const CHECKSUM = `for file; do [ ! -f "$file" ] || cksum "$file"; done 2>&1; pri
  */
 const SUDO_VARIABLES = `printf '%s\\0' "HOME=$${LOGIN_HOME}" "USER=$SUDO_USER" "DOCKER_CONFIG=\${DOCKER_CONFIG:-$HOME/.docker}"`
 
-/** The result of `docker compose config`. */
-interface Rendering {
+/**
+ * Failure kinds that mean the Compose files cannot be read: they are gone, Compose is not installed, or Compose rejects
+ * them (for example over an unset variable).
+ */
+export const UNREADABLE = new Set<Failure['kind']>(['not-found', 'not-supported', 'task-failed'])
+
+/** Matches `$$`, and a variable without a default. */
+const PLAIN_VARIABLE = /\$\$|\$\{(\w+)\}|\$([A-Za-z_]\w*)/g
+/** The default that reveals a variable without a value, for which Compose would insert nothing. */
+const UNSET = 'homelab-unset-variable'
+
+/** How Compose is started for a project. */
+interface ComposeCommand {
   /** The command that starts Compose, such as `docker compose`. */
   readonly compose: readonly string[]
   readonly isOld: boolean
+  readonly folderName: string
+}
+
+/** The result of `docker compose config`. */
+interface Rendering extends ComposeCommand {
   readonly name: string
   readonly rendered: string
   readonly config: ComposeConfig
+}
+
+/** The host on which Compose runs, and the project's writable mounts. */
+export interface ComposeHost extends Docker {
+  readonly mounts: readonly WritableMount[]
 }
 
 /**
@@ -40,21 +64,104 @@ interface Rendering {
 export function runConfig(
   invocation: ComposeInvocation,
   containerIds: readonly string[],
-  host: RemoteHost | undefined,
-  programs: Programs,
+  site: ComposeHost,
 ): ResultAsync<Rendering, Failure> {
-  return safeTry(async function* () {
-    const {envFiles, files, folder} = invocation
-    const read = [...files, ...envFiles, ...['.env', ...DEFAULT_FILES].map((name) => posix.join(folder, name))]
-    const checksums = containerIds.length === 0 ? [] : yield* query(CHECKSUM, ['sh', ...read], host, programs)
-    // Cache the result, because Compose takes up to a second to start, and backups and health checks call it
-    // repeatedly.
-    const key = `compose ${addressOf(host)} ${invocation.name}`
-    const version = JSON.stringify([invocation, containerIds, checksums, host?.sudo])
-    const known = programs.memory?.results.get(key) as {version: string; rendering: Rendering} | undefined
-    if (known?.version === version) return ok(known.rendering)
+  const {host, programs} = site
+  const render = () =>
+    safeTry(async function* () {
+      const command = yield* findCompose(invocation, site)
+      // Compose v1 always includes the services of all profiles, so it needs no `--profile`.
+      const {config, rendered} = yield* printConfig(
+        command,
+        {...invocation, profiles: command.isOld ? [] : ['*']},
+        site,
+      )
+      const name = invocation.name || (config.name ?? projectNameOf(command.folderName))
+      return ok({...command, name, rendered, config})
+    })
+  if (containerIds.length === 0) return render()
 
-    const [kind, folderName = '', pwd] = yield* query(PREPARE, ['sh', folder, ...read], host, programs)
+  return query(CHECKSUM, ['sh', ...ownFiles(invocation)], host, programs).andThen((checksums) =>
+    cached(invocation.name, [invocation, containerIds, checksums], site, render),
+  )
+}
+
+/**
+ * Lets Compose expand the variables and `~` in file names, without showing it the project's Compose files. The result
+ * lacks the names with a variable that is not set. Relative names stay relative. Fails like `runConfig`.
+ * @param envFiles the files with the variables, which need not exist. No container may be able to change them.
+ */
+export function expandNames(
+  names: readonly string[],
+  envFiles: readonly string[],
+  invocation: ComposeInvocation,
+  site: ComposeHost,
+): ResultAsync<ReadonlyMap<string, string>, Failure> {
+  const expand = (existing: readonly string[]) =>
+    safeTry(async function* () {
+      const command = yield* findCompose(invocation, site)
+      const options = {...invocation, files: ['-'], envFiles: existing, profiles: []}
+      const {config} = yield* printConfig(command, options, site, fileWithNames(names))
+      const expanded = new Map<string, string>()
+      for (const [index, name] of names.entries()) {
+        const value = config.services['names']?.environment?.[`name${index}`]
+        if (typeof value !== 'string' || value.includes(UNSET)) continue
+
+        const path = value.startsWith('~') ? config.secrets?.[`name${index}`]?.file?.slice(0, -'/_'.length) : value
+        if (path !== undefined) expanded.set(name, unescaped(path))
+      }
+
+      return ok(expanded)
+    })
+
+  return query(CHECKSUM, ['sh', ...envFiles, ...ownFiles(invocation)], site.host, site.programs).andThen((checksums) =>
+    cached(JSON.stringify([invocation.name, invocation.folder, names, envFiles]), checksums, site, () =>
+      expand(envFiles.filter((_file, index) => checksums[index] !== '')),
+    ),
+  )
+}
+
+/**
+ * Returns a Compose file that has each name as a variable's value, and as the folder of a secret. Compose expands `~`
+ * only in the latter, and opens neither.
+ */
+function fileWithNames(names: readonly string[]): string {
+  const environment: Record<string, string> = {}
+  const secrets: Record<string, {file: string}> = {}
+  for (const [index, name] of names.entries()) {
+    const marked = name.replaceAll(PLAIN_VARIABLE, (text, braced?: string, bare?: string) =>
+      text === '$$' ? text : `\${${braced ?? bare}-${UNSET}}`,
+    )
+    environment[`name${index}`] = marked
+    secrets[`name${index}`] = {file: `${marked}/_`}
+  }
+
+  return JSON.stringify({services: {names: {image: 'none', environment, secrets: Object.keys(secrets)}}, secrets})
+}
+
+/** Caches a result, because Compose takes up to a second to start, and backups and health checks call it repeatedly. */
+function cached<T>(
+  name: string,
+  inputs: unknown,
+  {host, programs}: Docker,
+  compute: () => ResultAsync<T, Failure>,
+): ResultAsync<T, Failure> {
+  const key = `compose ${addressOf(host)} ${name}`
+  const version = JSON.stringify([inputs, host?.sudo])
+  const known = programs.memory?.results.get(key) as {version: string; value: T} | undefined
+  if (known?.version === version) return okAsync(known.value)
+
+  return compute().andTee((value) => programs.memory?.results.set(key, {version, value}))
+}
+
+function ownFiles({envFiles, files, folder}: ComposeInvocation): string[] {
+  return [...files, ...envFiles, ...['.env', ...DEFAULT_FILES].map((name) => posix.join(folder, name))]
+}
+
+function findCompose(invocation: ComposeInvocation, {host, programs}: Docker): ResultAsync<ComposeCommand, Failure> {
+  return safeTry(async function* () {
+    const {folder} = invocation
+    const [kind, folderName = '', pwd] = yield* query(PREPARE, ['sh', folder, ...ownFiles(invocation)], host, programs)
     if (kind === '') return notInstalled('Compose', 'docker-compose', host)
 
     const variables = host?.sudo ? yield* query(SUDO_VARIABLES, ['sh'], host, programs) : []
@@ -64,18 +171,26 @@ export function runConfig(
     if (pwd !== undefined) variables.push(`PWD=${folder}`)
 
     const setVariables = variables.length === 0 ? [] : ['env', ...variables]
-    const compose = [...setVariables, ...(isOld ? ['docker-compose'] : ['docker', 'compose'])]
-    // Compose v1 always includes the services of all profiles, so it needs no `--profile`.
-    const options = optionsOf({...invocation, profiles: isOld ? [] : ['*']})
-    const printed = await programs.run({...programOf([...compose, ...options, 'config']), host})
+    return ok({compose: [...setVariables, ...(isOld ? ['docker-compose'] : ['docker', 'compose'])], isOld, folderName})
+  })
+}
+
+function printConfig(
+  {compose}: ComposeCommand,
+  invocation: ComposeInvocation,
+  {host, programs}: ComposeHost,
+  input = '',
+): ResultAsync<Pick<Rendering, 'config' | 'rendered'>, Failure> {
+  return safeTry(async function* () {
+    const program = programOf([...compose, ...optionsOf(invocation), 'config'])
+    const printed = await programs.run({...program, host}, {input})
     const rendered = yield* printed.mapErr((failed) => ({...failed, message: withoutValues(failed.message)}))
     const config = await parseConfig(rendered)
-    if (config === undefined) return fail('unexpected', `cannot parse the Compose configuration in ${folder}`)
+    if (config === undefined) {
+      return fail('unexpected', `cannot parse the Compose configuration in ${invocation.folder}`)
+    }
 
-    const name = invocation.name || (config.name ?? projectNameOf(folderName))
-    const rendering = {compose, isOld, name, rendered, config}
-    if (containerIds.length > 0) programs.memory?.results.set(key, {version, rendering})
-    return ok(rendering)
+    return ok({config, rendered})
   })
 }
 

@@ -46,23 +46,42 @@ interface ConfiguredMount {
   readonly mode: string
 }
 
+/** Large projects use an anchor more often than the default of 100. The limit stops aliases that multiply each other. */
+export const ALIAS_LIMIT = {maxAliasCount: 100_000}
+
 /** Parses the output of `docker compose config`; undefined if it is not what was expected. */
 export async function parseConfig(text: string): Promise<ComposeConfig | undefined> {
   const {parseDocument} = await import('yaml')
-  return configSchema.safeParse(parseDocument(text).toJS()).data
+  return configSchema.safeParse(parseDocument(text).toJS(ALIAS_LIMIT)).data
 }
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** Parses a Compose file without expanding its variables. Returns no services for text that is not a Compose file. */
-export async function parseComposeFile(text: string): Promise<{include?: unknown; services: Map<string, Fields>}> {
-  const {parse} = await import('yaml')
+/** The entries of all YAML documents in a Compose file. */
+interface ComposeFile {
+  readonly includes: readonly unknown[]
+  readonly services: readonly (readonly [string, Fields])[]
+}
+
+/** Parses a Compose file without expanding its variables. Returns undefined for text that is not a Compose file. */
+export async function parseComposeFile(text: string): Promise<ComposeFile | undefined> {
+  const {parseAllDocuments} = await import('yaml')
+  // Compose v1 accepts duplicate keys.
+  const documents = parseAllDocuments(text, {logLevel: 'silent', merge: true, uniqueKeys: false})
+  if (documents.some(({errors}) => errors.length > 0)) return undefined
+
   try {
-    const {include, services} = Object(parse(text, {logLevel: 'silent', merge: true})) as Fields
-    const entries = Object.entries(Object(services) as Fields)
-    return {include, services: new Map(entries.map(([name, service]) => [name, Object(service) as Fields]))}
+    const contents = documents.map((document) => (document.toJS(ALIAS_LIMIT) ?? {}) as Fields)
+    if (contents.some((content) => typeof content !== 'object')) return undefined
+
+    // The oldest format has its services at the top level.
+    const services = contents.flatMap((content) => Object.entries(Object(content['services'] ?? content) as Fields))
+    return {
+      includes: contents.flatMap(({include}) => include ?? []),
+      services: services.map(([name, service]) => [name, Object(service) as Fields]),
+    }
   } catch {
-    return {services: new Map()}
+    return undefined
   }
 }
 
@@ -107,7 +126,7 @@ export function servicesOf({services, volumes = {}}: ComposeConfig, invocation: 
 /**
  * Converts `$$` back to `$`. `docker compose config` escapes dollar signs so that its output is a valid Compose file.
  */
-function unescaped(text: string): string {
+export function unescaped(text: string): string {
   return text.replaceAll('$$', '$')
 }
 

@@ -117,7 +117,7 @@ function undefinedVariables(
 
     const found = new Map<string, string | undefined>()
     for (const text of texts.slice(envFiles.length)) {
-      for (const [name, {environment, image}] of (await parseComposeFile(text)).services) {
+      for (const [name, {environment, image}] of (await parseComposeFile(text))?.services ?? []) {
         if (image !== undefined) found.set(name, firstUndefined(image))
 
         const entries = Array.isArray(environment)

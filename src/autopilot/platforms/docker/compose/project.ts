@@ -8,7 +8,7 @@ import type {Program, Programs} from '../../../core/programs/program.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import {inspectContainers, LABEL, listContainers, withFinishedJobs} from '../containers.js'
-import {notInstalled, optionsOf, programOf, runConfig} from './command.js'
+import {notInstalled, optionsOf, programOf, runConfig, type ComposeHost} from './command.js'
 import {enabledProfiles, mountOverride, servicesOf} from './config.js'
 import {DEFAULT_FILES, labeledInvocations, type LabeledInvocation} from './invocations.js'
 import {loadProjectMemory, saveProjectMemory} from './memory.js'
@@ -136,18 +136,13 @@ export async function renderProject(
   location: ComposeLocation,
   located: LocatedProject,
   mayReuse: boolean,
-  programs: Programs,
+  site: ComposeHost,
 ): Promise<Result<{project: ComposeProject; containers: Container[]}, Failure>> {
   return safeTry(async function* () {
-    const {host} = location
+    const {host, programs} = site
     const {folder, name: knownName} = located.invocation
     const ids = located.hostContainers.filter(({project}) => project === knownName).map(({id}) => id)
-    const {compose, config, isOld, name, rendered} = yield* runConfig(
-      located.invocation,
-      mayReuse ? ids : [],
-      host,
-      programs,
-    )
+    const {compose, config, isOld, name, rendered} = yield* runConfig(located.invocation, mayReuse ? ids : [], site)
     const containers = yield* await membersOf(name, located, host, programs)
     const hasStarted = containers.some(({service}) => service !== undefined)
     const profiles = hasStarted ? enabledProfiles(config, containers) : located.invocation.profiles

@@ -25,6 +25,8 @@ export interface Route {
   readonly writer: WritableMount | undefined
   /** True if a link on the way is inside a writable mount, so a container may have chosen `realPath`. */
   readonly isRedirected: boolean
+  /** Set for a Compose file if some of the files that it names are unknown. They could be in `mount`. */
+  readonly gap?: {readonly reason: string; readonly mount: WritableMount | undefined}
 }
 
 /** The way from a path to its real path. */

@@ -157,6 +157,38 @@ describe('a Compose project', () => {
       })
     }
 
+    const withInside = (script = ''): Programs =>
+      stubs({docker: `${script}\n${docker({}, [{Type: 'bind', Source: at('project/inside'), RW: true}], labels())}`})
+
+    it('has its file names expanded only if they need it, and again only after .env has changed', async () => {
+      const names = `echo >> ${at('calls')}; echo '{services: {names: {environment: {name0: /web.env}}}}'; exit`
+      withInside(`case "$*" in *--file=-*) ${names} ;; esac`)
+      const memory = {folder: at('state'), results: new Map()}
+      const programs = new Programs({PATH: `${at('bin')}:/usr/bin:/bin`}, {memory})
+      fs.writeFileSync(at('calls'), '')
+      const callsAfter = async (name: string, text: string): Promise<number> => {
+        fs.writeFileSync(at(`project/${name}`), text)
+        expectOk(await readProject({path: at('project')}, programs))
+        return fs.statSync(at('calls')).size
+      }
+
+      expect(await callsAfter('compose.yaml', 'services: {web: {image: $A, env_file: web.env}}')).to.equal(0)
+      expect(await callsAfter('compose.yaml', 'services: {web: {env_file: $A/web.env}}')).to.equal(1)
+      expect(await callsAfter('other', '')).to.equal(1)
+      expect(await callsAfter('.env', 'A=b')).to.equal(2)
+    })
+
+    it('does not have its file names expanded with an env file in a writable mount', async () => {
+      fs.writeFileSync(at('project/compose.yaml'), 'services: {web: {env_file: $A/web.env}}')
+      fs.symlinkSync('inside/env', at('project/.env'))
+      const programs = withInside(`[ "$1" != compose ] || touch ${at('called')}`)
+
+      const warnings = await kindOf(project({})).layout!.warnings!(project({}), programs)
+
+      expect(warnings.join()).to.contain('cannot resolve $A/web.env')
+      expect(fs.existsSync(at('called'))).to.equal(false)
+    })
+
     it('is trusted without containers, unless a link is left in a mount', async () => {
       const programs = stubs({docker: `[ "$1" != ps ] || exit 0\n${docker()}`})
       fs.writeFileSync(at('config'), `{name: app, services: {web: {volumes: ['${at('project')}:/app']}}}`)
@@ -189,7 +221,7 @@ describe('a Compose project', () => {
     for (const [name, text] of Object.entries(texts)) fs.writeFileSync(at(name), text)
 
     fs.symlinkSync('../git/compose.yml', at('project/compose.yml'))
-    const mounts = [{Type: 'bind', Source: at('old')}]
+    const mounts = [{Type: 'bind', Source: at('old'), RW: false}]
     const labels = {
       'com.docker.compose.oneoff': 'False',
       'com.docker.compose.service': 'migrate',

@@ -15,7 +15,7 @@ import {renderedServices} from './backup/rendered.js'
 import {UNREADABLE} from './compose/command.js'
 import {distrustOf, traceProject} from './compose/project-files.js'
 import {locateProject, membersOf, rememberStart, renderProject, type ComposeProject} from './compose/project.js'
-import {writableMounts, type MountingContainer, type Route} from './compose/routes.js'
+import {traceRoutes, writableMounts, type MountingContainer, type Route, type WritableMount} from './compose/routes.js'
 import type {ComposeInvocation, ComposeLocation, Container} from './compose/types.js'
 import {inspectContainers, LABEL, parseDockerJson} from './containers.js'
 
@@ -145,31 +145,52 @@ function readCompose(
     if (rendered.isErr()) return ok({...known, unreadable: rendered.error})
 
     const application = {...known, ...rendered.value, invocation: rendered.value.project.invocation}
-    return writers.length > 0 ? ok(application) : withLateWriters(application, programs)
+    return writers.length > 0
+      ? judgeRendered(application, mounts, false, programs)
+      : withLateWriters(application, programs)
   })
 }
 
-/**
- * Judges a project whose containers were unknown until Compose had read its files. If it has none, no container can
- * change it any more, and the files are all that describes it. But the links of removed containers are still there.
- */
-function withLateWriters(
-  {project, ...known}: Application & {readonly project: ComposeProject},
-  programs: Programs,
-): ResultAsync<Application, Failure> {
-  const {containers, host} = known
+type RenderedApplication = Application & {readonly project: ComposeProject}
+
+/** Judges a project whose containers were unknown until Compose had read its files. */
+function withLateWriters(application: RenderedApplication, programs: Programs): ResultAsync<Application, Failure> {
+  const {containers, host, project} = application
   const daemon = {host, programs}
   return safeTry<Application, Failure>(async function* () {
     const isDown = containers.length === 0
     const writers = isDown
-      ? await renderedServices(project, [], yield* await readVolumes({...known, project}, programs))
+      ? await renderedServices(project, [], yield* await readVolumes(application, programs))
       : yield* withHostPaths(containers, daemon)
-    const routes = yield* traceProject(project.invocation, writableMounts(writers ?? []), daemon)
-    const distrust = distrustOf(
-      isDown ? routes.map((route) => (route.isRedirected ? route : {...route, writer: undefined})) : routes,
-      host,
-    )
-    return ok(distrust === undefined ? {...known, routes, project} : {...known, routes, distrust})
+    const mounts = writableMounts(writers ?? [])
+    const routes = yield* traceProject(project.invocation, mounts, daemon)
+    return judgeRendered({...application, routes}, mounts, isDown, programs)
+  })
+}
+
+/**
+ * Judges a project again with its secrets, configs and build paths, which `config` prints but does not open.
+ * @param isDown true if the project has no containers. Then none can change it any more, and the files are all that
+ * describes it. But the links of removed containers are still there.
+ */
+function judgeRendered(
+  {project, ...known}: RenderedApplication,
+  mounts: readonly WritableMount[],
+  isDown: boolean,
+  programs: Programs,
+): ResultAsync<Application, Failure> {
+  const {host} = known
+  const paths = [...project.files.filter((file) => file.startsWith('/')), ...project.buildPaths]
+  return traceRoutes(mounts.length === 0 ? [] : paths, mounts, {host, programs}).map((traced) => {
+    // Routes are backed up, which a build context outside of the project should not be.
+    const routes = [...known.routes, ...traced.filter(({writer}) => writer !== undefined)]
+    const relevant = isDown
+      ? routes.map((route) => (route.isRedirected ? route : {...route, writer: undefined}))
+      : routes
+    const distrust = distrustOf(relevant, host)
+    if (distrust !== undefined) return {...known, routes, distrust}
+
+    return {...known, routes, project}
   })
 }
 

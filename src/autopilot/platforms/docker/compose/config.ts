@@ -85,6 +85,25 @@ export async function parseComposeFile(text: string): Promise<ComposeFile | unde
   }
 }
 
+const buildSchema = z.object({
+  context: z.string(),
+  dockerfile: z.optional(z.string()),
+  additional_contexts: z.optional(z.record(z.string(), z.string())),
+})
+
+/** Returns the build contexts and Dockerfiles on the host. Other contexts are URLs, images or services. */
+export function buildPaths({services}: ComposeConfig): string[] {
+  const paths = Object.values(services).flatMap(({build}) => {
+    const parsed = buildSchema.safeParse(build).data
+    if (parsed === undefined) return []
+
+    const {additional_contexts: others = {}, context, dockerfile = 'Dockerfile'} = parsed
+    const file = dockerfile.startsWith('/') ? dockerfile : `${context}/${dockerfile}`
+    return [context, file, ...Object.values(others).map((other) => other.replace('oci-layout://', ''))]
+  })
+  return paths.filter((path) => path.startsWith('/')).map((path) => unescaped(path))
+}
+
 export function servicesOf({services, volumes = {}}: ComposeConfig, invocation: ComposeInvocation): ComposeService[] {
   const all = Object.entries(services)
   const jobs = new Set(

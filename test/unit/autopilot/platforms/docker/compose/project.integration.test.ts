@@ -160,6 +160,30 @@ describe('a Compose project', () => {
     const withInside = (script = ''): Programs =>
       stubs({docker: `${script}\n${docker({}, [{Type: 'bind', Source: at('project/inside'), RW: true}], labels())}`})
 
+    for (const [title, text] of [
+      ['secret', 'services: {}, secrets: {a: {file: INSIDE/a}}'],
+      ['config', 'services: {}, configs: {a: {file: INSIDE/a}}'],
+      ['build context', 'services: {web: {build: {context: INSIDE/a}}}'],
+      ['Dockerfile', 'services: {web: {build: {context: INSIDE/.., dockerfile: inside/a}}}'],
+      ['additional build context', 'services: {web: {build: {context: /src, additional_contexts: {a: INSIDE}}}}'],
+    ] as const) {
+      it(`is refused if a writable mount has its ${title}`, async () => {
+        fs.writeFileSync(at('config'), `{${text.replace('INSIDE', at('project/inside'))}}`)
+
+        const {message} = expectErr(await readProject({path: at('project')}, withInside()))
+
+        expect(message).to.contain(`because it can write to ${at('project/inside')}`)
+      })
+    }
+
+    it('is trusted with a build context around a writable mount, and backs up no other context', async () => {
+      const build = {context: at('project'), additional_contexts: {a: at('media'), b: 'docker-image://a'}}
+      fs.writeFileSync(at('config'), JSON.stringify({services: {web: {build}}}))
+
+      expectOk(await readProject({path: at('project')}, withInside()))
+      expect(expectOk(await paths(withInside()))).to.deep.equal([at('project')])
+    })
+
     it('has its file names expanded only if they need it, and again only after .env has changed', async () => {
       const names = `echo >> ${at('calls')}; echo '{services: {names: {environment: {name0: /web.env}}}}'; exit`
       withInside(`case "$*" in *--file=-*) ${names} ;; esac`)

@@ -1,3 +1,4 @@
+import fs from 'node:fs'
 import {expect} from 'chai'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import {readApplication, readProject} from '../../src/autopilot/platforms/docker/application.js'
@@ -43,6 +44,12 @@ for (const generation of ['current', 'classic'] as const) {
       const application = expectOk(await readApplication({compose: site.at('app')}, programs()))
       expect(application.distrust ?? application.unreadable).to.equal(undefined)
       return expectOk(await applicationPaths(application, {exclude: []}, programs()))
+    }
+
+    /** Runs Compose as an update does. */
+    async function compose(...words: readonly string[]): Promise<void> {
+      const {program} = expectOk(await read())
+      expectOk(await programs().run({...program, args: [...program.args, ...words]}))
     }
 
     it('a file name with a variable or ~ that leads into a writable mount is refused', async () => {
@@ -94,6 +101,61 @@ for (const generation of ['current', 'classic'] as const) {
       expect(exitCode).to.equal(0)
       expect(stdout + stderr).to.contain('cannot resolve web${FROM_SHELL}.env')
       expect(await refusal()).to.contain('the container web may be able to change its own Compose project')
+    })
+
+    it('Compose cannot read a file in a writable mount, even if no Compose file names it', async () => {
+      site.write('appdata/web/compose.yaml', 'services: {web: {ports: [hunter2]}}')
+      site.write('app/.env', `COMPOSE_FILE=${site.at('appdata/web/compose.yaml')}`)
+      const invocation = {name: 'app', folder: site.at('app'), files: [], envFiles: [], profiles: []}
+      const recorded = [{name: 'web', mounts: [{source: site.at('appdata/web'), isReadOnly: false}]}]
+
+      const {kind, message} = expectErr(await readProject({path: site.at('app'), invocation}, programs(), recorded))
+
+      expect(kind, message).to.equal('refused')
+      expect(message).to.contain('a file in a writable mount').and.not.contain('hunter2')
+    })
+
+    it('up cannot read a mounted folder or file, but the container gets both', async () => {
+      site.write('appdata/single.env', 'B=2\n')
+      // Compose itself needs Docker's settings.
+      fs.mkdirSync(docker.at('config'), {recursive: true})
+      const volumes = ['${APPDATA}/web:/config', '${APPDATA}/single.env:/single', `${docker.at('config')}:/docker`]
+      define({volumes})
+      await compose('up', '--detach')
+      await compose('up', '--detach', '--force-recreate')
+      expect(docker.run('docker', 'exec', 'web', '/busybox', 'cat', '/config/web.env', '/single')).to.equal(
+        'A=1\nB=2\n',
+      )
+
+      const {program} = expectOk(await read())
+      for (const name of ['web/web.env', 'single.env']) {
+        define({volumes, env_file: site.at(`appdata/${name}`)})
+        const {message} = expectErr(await programs().run({...program, args: [...program.args, 'up', '--detach']}))
+        expect(message).to.match(/no such process|Couldn't find env file/i)
+      }
+
+      expect(fs.readFileSync('/proc/self/mounts', 'utf8')).not.to.contain(site.home)
+    })
+
+    it('Compose still runs for a root that cannot mount', async () => {
+      const {program} = expectOk(await read())
+      const wrapper = ['setpriv', '--bounding-set=-sys_admin', '--inh-caps=-sys_admin', ...program.wrapper!]
+
+      const printed = await programs().run({...program, wrapper, args: [...program.args, 'config', '--services']})
+
+      expect(expectOk(printed)).to.equal('web\n')
+    })
+
+    it('a build context may have a writable mount in it', async () => {
+      site.write('app/Dockerfile', `FROM ${docker.image('box')}\nCOPY data/file /file\n`)
+      site.write('app/data/file', 'built')
+      define({volumes: ['./data:/data']})
+      await compose('up', '--detach')
+      define({volumes: ['./data:/data'], build: '.', image: 'built'})
+
+      await compose('build')
+
+      expect(docker.run('docker', 'run', '--rm', '--network=none', 'built', '/busybox cat /file')).to.equal('built')
     })
   })
 }

@@ -6,6 +6,7 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {prose} from '../../../domain/text/advice.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
+import {isWithin} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 import {runOnHost} from '../../core/programs/sudo.js'
@@ -13,7 +14,8 @@ import type {Docker} from './backup/definitions.js'
 import type {RecordedContainer} from './backup/record.js'
 import {renderedServices} from './backup/rendered.js'
 import {UNREADABLE} from './compose/command.js'
-import {distrustOf, traceProject} from './compose/project-files.js'
+import {hidingWrapper, needsHiddenFile} from './compose/hiding.js'
+import {distrustOf, exposedFileRefusal, traceProject} from './compose/project-files.js'
 import {locateProject, membersOf, rememberStart, renderProject, type ComposeProject} from './compose/project.js'
 import {traceRoutes, writableMounts, type MountingContainer, type Route, type WritableMount} from './compose/routes.js'
 import type {ComposeInvocation, ComposeLocation, Container} from './compose/types.js'
@@ -142,7 +144,12 @@ function readCompose(
     }
 
     const rendered = await renderProject(location, located, mayReuse, {...daemon, mounts})
-    if (rendered.isErr()) return ok({...known, unreadable: rendered.error})
+    if (rendered.isErr()) {
+      if (!needsHiddenFile(rendered.error, mounts)) return ok({...known, unreadable: rendered.error})
+
+      const message = `a container can change its own Compose project, because Compose needs a file in a writable mount, which is hidden from it: ${rendered.error.message}`
+      return ok({...known, distrust: exposedFileRefusal(message, host)})
+    }
 
     const application = {...known, ...rendered.value, invocation: rendered.value.project.invocation}
     return writers.length > 0
@@ -190,7 +197,10 @@ function judgeRendered(
     const distrust = distrustOf(relevant, host)
     if (distrust !== undefined) return {...known, routes, distrust}
 
-    return {...known, routes, project}
+    // A build reads all of its context, as with `build: .` and `./data`, but follows no link in it.
+    const contexts = traced.flatMap(({path, realPath}) => [path, realPath])
+    const hidden = isDown ? [] : mounts.filter(({source}) => !contexts.some((context) => isWithin(source, context)))
+    return {...known, routes, project: {...project, program: {...project.program, wrapper: hidingWrapper(hidden)}}}
   })
 }
 

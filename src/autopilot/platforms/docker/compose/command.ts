@@ -9,6 +9,7 @@ import {addressOf, type RemoteHost} from '../../../core/programs/remote-host.js'
 import {LOGIN_HOME, runOnHost} from '../../../core/programs/sudo.js'
 import type {Docker} from '../backup/definitions.js'
 import {parseConfig, unescaped, type ComposeConfig} from './config.js'
+import {hidingWrapper} from './hiding.js'
 import {DEFAULT_FILES} from './invocations.js'
 import prepare from './prepare.sh'
 import type {WritableMount} from './routes.js'
@@ -51,7 +52,7 @@ interface Rendering extends ComposeCommand {
   readonly config: ComposeConfig
 }
 
-/** The host on which Compose runs, and the project's writable mounts. */
+/** The host on which Compose runs, and the mounts that are hidden from it. */
 export interface ComposeHost extends Docker {
   readonly mounts: readonly WritableMount[]
 }
@@ -178,12 +179,12 @@ function findCompose(invocation: ComposeInvocation, {host, programs}: Docker): R
 function printConfig(
   {compose}: ComposeCommand,
   invocation: ComposeInvocation,
-  {host, programs}: ComposeHost,
+  {host, mounts, programs}: ComposeHost,
   input = '',
 ): ResultAsync<Pick<Rendering, 'config' | 'rendered'>, Failure> {
   return safeTry(async function* () {
     const program = programOf([...compose, ...optionsOf(invocation), 'config'])
-    const printed = await programs.run({...program, host}, {input})
+    const printed = await programs.run({...program, host, wrapper: hidingWrapper(mounts)}, {input})
     const rendered = yield* printed.mapErr((failed) => ({...failed, message: withoutValues(failed.message)}))
     const config = await parseConfig(rendered)
     if (config === undefined) {

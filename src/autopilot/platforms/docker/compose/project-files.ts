@@ -33,7 +33,7 @@ export function distrustOf(routes: readonly Route[], host: RemoteHost | undefine
 }
 
 /** Returns the `refused` failure for a project that has one of its files in a writable mount. */
-function exposedFileRefusal(message: string, host: RemoteHost | undefined): Failure {
+export function exposedFileRefusal(message: string, host: RemoteHost | undefined): Failure {
   return failure('refused', message, {
     hint: prose`Check the Compose, env, secret and build files for changes that are not yours. Keep them outside of that mount, or make it read-only. Then run ${runOnHost(host)`docker compose up -d`}`,
   })

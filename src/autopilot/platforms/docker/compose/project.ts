@@ -28,7 +28,7 @@ export interface ComposeProject extends ComposeLocation {
    * The Compose command with this project's options, ready for a subcommand to be appended. It is `docker compose`, or
    * `docker-compose` on Debian 12.
    */
-  readonly program: Pick<Program, 'args' | 'command'>
+  readonly program: Pick<Program, 'args' | 'command' | 'wrapper'>
   readonly isOld: boolean
   readonly services: readonly ComposeService[]
   /** The files that the Compose project provides to its containers as `configs` and `secrets`. */

@@ -128,7 +128,7 @@ describeAsRoot('reading the folders that a container can write to', () => {
     const {wrapper} = await plan()
 
     const failed = expectErr(await lab.programs.run({command: 'true', args: [], wrapper}, {accepted: [0, 1]}))
-    expect(failed.message).to.contain(`cannot set nosymfollow on a mount in ${lab.source}`)
+    expect(failed.message).to.contain(`cannot set nosymfollow and nodev on the mount at ${point}`)
   })
 
   for (const [program, script] of [

@@ -1,3 +1,4 @@
+import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
@@ -38,12 +39,44 @@ describeAsRoot('restores into a folder that a container can write to', () => {
     })
   }
 
+  describe('with another disk beside the folder', () => {
+    const disk = (): string => lab.at('disks/usb')
+
+    beforeEach(() => {
+      // As under systemd, mounts are shared.
+      const script = 'mkdir "$0"; mount -t tmpfs --make-shared none "$0"; mkdir "$1"; mount -t tmpfs none "$1"'
+      execFileSync('sh', ['-ec', script, lab.at('disks'), disk()])
+      lab.runContainer(lab.home)
+    })
+    afterEach(() => execFileSync('umount', ['--recursive', lab.at('disks')]))
+
+    it('a restore works in a user namespace, which locks that mount, and follows no link in it', async () => {
+      fs.symlinkSync(lab.at('victim'), `${disk()}/link`)
+      lab.wrap('unshare', 'exec $real --user --map-root-user "$@"')
+      // The moves reach the common parent of their folders at descriptor 7.
+      lab.wrap('mv', `touch /proc/self/fd/7/disks/usb/file /proc/self/fd/7/disks/usb/link/file; exec $real "$@"`)
+
+      expectOk(await lab.putBack())
+      expect(fs.readFileSync(photo, 'utf8')).to.equal('pixels')
+      expect(fs.readdirSync(disk())).to.have.members(['file', 'link'])
+      expect(fs.readdirSync(lab.at('victim'))).to.deep.equal([])
+    })
+
+    it('a restore releases that disk when the host unmounts it', async () => {
+      const holders = `grep -lsF " ${disk()} " /proc/[0-9]*/mountinfo >${lab.at('holders')}`
+      lab.wrap('tar', `[ -e ${lab.at('holders')} ] || { umount ${disk()}; ${holders}; }; exec $real "$@"`)
+
+      expectOk(await lab.putBack())
+      expect(fs.readFileSync(lab.at('holders'), 'utf8')).to.equal('')
+    })
+  })
+
   it('a host without private mounts refuses only while a container can write to the staging folder', async () => {
-    lab.wrap('unshare', 'exit 1')
+    lab.wrap('unshare', 'echo "unshare: not permitted" >&2; exit 1')
     lab.runContainer(lab.home)
     const {hint, kind} = expectErr(await lab.putBack())
     expect(kind).to.equal('refused')
-    expect(String(hint)).to.contain('docker stop gallery')
+    expect(String(hint)).to.contain('docker stop gallery').and.contain('(unshare: not permitted)')
     expect(fs.existsSync(lab.at('.homelab-displaced'))).to.equal(false)
 
     lab.runContainer(lab.at('source/other'))

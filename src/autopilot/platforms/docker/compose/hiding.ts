@@ -2,6 +2,7 @@
 
 import type {Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
+import {NEW_NAMESPACE} from '../../../core/programs/no-follow.js'
 import hideMounts from './hide-mounts.sh'
 import type {WritableMount} from './routes.js'
 import {isSystemPath} from './types.js'
@@ -12,8 +13,8 @@ const HIDE = shellScript([hideMounts])
  * Shell script that runs the script `$0` in a new mount namespace, or only the command after `--` if this login cannot
  * mount. The trial must not use a folder of a container, which could make it fail on purpose.
  */
-const IF_ABLE = `unshare --mount --propagation slave mount --no-mtab --no-canonicalize --bind /proc/self /tmp 2>/dev/null &&
-  exec unshare --mount --propagation slave sh -c "$0" sh "$@"
+const IF_ABLE = `${NEW_NAMESPACE} mount --no-mtab --no-canonicalize --bind /proc/self /tmp 2>/dev/null &&
+  exec ${NEW_NAMESPACE} sh -c "$0" sh "$@"
 while [ "$1" != -- ]; do shift; done; shift; exec "$@"`
 
 /**

@@ -7,7 +7,7 @@ import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
 import {automountPoints} from '../../../core/backup-folder.js'
 import type {Remedies} from '../../../core/drivers/destination.js'
 import type {FileTree} from '../../../core/drivers/payload.js'
-import {FORBID_LINKS, NO_FOLLOW} from '../../../core/programs/no-follow.js'
+import {FORBID_LINKS} from '../../../core/programs/no-follow.js'
 import {isWithin, outermost, overlaps, query} from '../../../core/programs/paths.js'
 import {toBytes} from '../../../core/programs/tar-format.js'
 import {TEMPORARY} from '../../../core/work-folder.js'
@@ -17,7 +17,7 @@ import {backupFilter} from '../selection.js'
 import confine from './confine.sh'
 import inspectHost from './inspect-host.sh'
 
-const CONFINE = shellScript([NO_FOLLOW, FORBID_LINKS, confine])
+const CONFINE = shellScript([FORBID_LINKS, confine], {UNPROTECTED: 125})
 const INSPECT_HOST = shellScript([inspectHost], {CONFINE, TEMPORARY})
 
 /** Shell script that triggers the automounts before `--`, and runs the command after it. Listing one is enough. */

@@ -4,9 +4,10 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, failAsync, type Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
 import {prose} from '../../../../domain/text/advice.js'
+import {trimmedLines} from '../../../../domain/text/lines.js'
 import {shellLine} from '../../../../domain/text/shell-words.js'
 import {commonTree} from '../../../backup/changes/paths.js'
-import {FORBID_LINKS, NO_FOLLOW} from '../../../core/programs/no-follow.js'
+import {FORBID_LINKS, NEW_NAMESPACE, NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import {overlaps} from '../../../core/programs/paths.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
@@ -23,7 +24,7 @@ import {parentOf} from './tree.js'
 
 const MOUNT_PRIVATELY = shellScript([FORBID_LINKS, keepOpen, mountPrivately], {TEMPORARY})
 
-const HOLD = shellScript([keepOpen, hold], {MOUNT_PRIVATELY})
+const HOLD = shellScript([keepOpen, hold], {MOUNT_PRIVATELY, NEW_NAMESPACE})
 
 /** Shell functions that move files. They need `NO_FOLLOW`, and a command of `withMoveMounts`. */
 export const MOVE = shellScript([move])
@@ -38,8 +39,8 @@ interface HeldFolder {
   readonly folder: ByteString
   /** The path through which programs on the host reach the folder. */
   readonly heldAt: string
-  /** False if the host cannot make a private mount, so that links below `heldAt` still work. */
-  readonly isMounted: boolean
+  /** Why the host cannot make a private mount, so that links below `heldAt` still work. Absent if it has made one. */
+  readonly obstacle: string | undefined
 }
 
 /** The old and the new path of a file. Both are free of links, and on one mount. */
@@ -64,9 +65,9 @@ export function withPrivateMounts<T>(
 ): ResultAsync<T, Failure> {
   return withHeldFolders(host, folders, (held) =>
     safeTry(async function* () {
-      for (const {folder} of held.filter(({isMounted}) => !isMounted)) {
+      for (const plain of held.filter(({obstacle}) => obstacle !== undefined)) {
         const isRoot = yield* isRootOn(shellOf(host))
-        yield* checkNoWriters(host, folder, isRoot ? targets : [])
+        yield* checkNoWriters(host, plain, isRoot ? targets : [])
       }
 
       return use(held.map(({heldAt}) => heldAt))
@@ -96,11 +97,11 @@ export function withMoveMounts<T>(
   // Ctrl-C does not stop moves, so it must not take their mounts away.
   return withHeldFolders({...host, programs: host.programs.uninterruptible()}, folders, (held) =>
     safeTry(async function* () {
-      for (const {folder} of held.filter(({isMounted}) => !isMounted)) {
+      for (const plain of held.filter(({obstacle}) => obstacle !== undefined)) {
         if (!(yield* isRootOn(shellOf(host)))) break
 
-        const below = [...moves()].filter((paths) => topOf(paths) === folder)
-        yield* checkNoWriters(host, folder, below.flat())
+        const below = [...moves()].filter((paths) => topOf(paths) === plain.folder)
+        yield* checkNoWriters(host, plain, below.flat())
       }
 
       const commands = new Map(held.map(({folder, heldAt}) => [folder, `use_mount ${quote(folder)} ${heldAt}`]))
@@ -121,10 +122,10 @@ function withHeldFolders<T>(
   return withRunningShell(host, commands, ({records}) => {
     const held: HeldFolder[] = []
     for (const [index, {path}] of folders.entries()) {
-      const [, kind, pid] = /^(mounted|plain) (\d+)$/.exec(records[index] ?? '') ?? []
+      const [, pid, obstacle] = /^held (\d+)(?: plain (.*))?$/s.exec(records[index] ?? '') ?? []
       if (pid === undefined) return failAsync('task-failed', `cannot open ${toText(path)} for the restore`)
 
-      held.push({folder: path, heldAt: `/proc/${pid}/cwd`, isMounted: kind === 'mounted'})
+      held.push({folder: path, heldAt: `/proc/${pid}/cwd`, obstacle: obstacle && toText(obstacle)})
     }
 
     return use(held)
@@ -132,7 +133,11 @@ function withHeldFolders<T>(
 }
 
 /** Fails with `refused` if a running container can write to a folder, or to anything at or below some other paths. */
-function checkNoWriters(host: Host, folder: ByteString, paths: readonly ByteString[]): ResultAsync<void, Failure> {
+function checkNoWriters(
+  host: Host,
+  {folder, obstacle}: HeldFolder,
+  paths: readonly ByteString[],
+): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     const ofFolder = yield* confinedWritersOf(toText(folder), shellOf(host))
     const mounts = paths.length === 0 ? [] : yield* writableFolders(host, 'running')
@@ -144,9 +149,11 @@ function checkNoWriters(host: Host, folder: ByteString, paths: readonly ByteStri
     if (names.length === 0) return ok()
 
     const place = ofPaths[0]?.realPath ?? toText(folder)
+    const [firstLine] = trimmedLines(obstacle ?? '')
+    const reason = firstLine === undefined ? '' : ` (${firstLine})`
     const stop = runOnHost(host.host)`docker stop ${names}`
     return fail('refused', `cannot safely restore files in ${place} while ${names.join(', ')} can write there`, {
-      hint: prose`The host cannot make a private mount with the option nosymfollow, so a container could redirect the files. Run the same command again after: ${stop}`,
+      hint: prose`The host cannot make a private mount with the option nosymfollow${reason}, so a container could redirect the files. Run the same command again after: ${stop}`,
     })
   })
 }

@@ -50,6 +50,7 @@ describe('staged files in a backup', () => {
       keys: [],
       linkTargets: [],
       redirected: [],
+      exposure: new Map(),
     }
     return payloadOf(service, listedFiles, selection, overlay, programs, (file) => expect.fail(`cannot read ${file}`))
       .payload

@@ -172,7 +172,7 @@ describe('shared SSH connections', () => {
     await startServer('MaxSessions 1')
     const programs = sharingPrograms()
     expectOk(await programs.run(script('true')))
-    const running = [1, 2, 3].map(() => programs.start(script('echo here; cat; echo own >&2')))
+    const running = await Promise.all([1, 2, 3].map(() => programs.start(script('echo here; cat; echo own >&2'))))
     await Promise.all(running.map(({process: child}) => once(child.stdout, 'data')))
     for (const {process: child} of running) child.stdin.end()
 
@@ -225,7 +225,7 @@ describe('shared SSH connections', () => {
     await startServer()
     const programs = sharingPrograms()
     expectOk(await programs.run(script('true')))
-    const running = programs.start(script(`echo here; while [ -e ${at('config')} ]; do sleep 1; done`))
+    const running = await programs.start(script(`echo here; while [ -e ${at('config')} ]; do sleep 1; done`))
     await once(running.process.stdout, 'data')
     running.stop()
     expect((await running.ended).code).not.to.equal(0)

@@ -23,6 +23,7 @@ import {Transfers} from '../core/runs/transfers.js'
 import {isHostFolder} from '../core/settings/host-folder.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Backup} from '../core/state/catalog-records.js'
+import {confined} from '../platforms/files/confinement/confinement.js'
 import {checkFolderSpace} from '../platforms/files/folder-space.js'
 import {clearFolder, isEmptyOrNew} from '../platforms/files/restore-files.js'
 import {isReplicaAtFault} from '../platforms/files/unpack.js'
@@ -257,7 +258,7 @@ export async function restoreBackup(context: RestoreCommand, chosen: Backup, whe
   const restoreFrom = (from: Backup): ResultAsync<object, Failure> =>
     safeTry(async function* () {
       // Clear the target folder before trying a copy, because the damaged backup may have left incomplete files.
-      if (from !== backup && wasEmpty) yield* clearFolder(target, autopilot.programs)
+      if (from !== backup && wasEmpty) yield* clearFolder(target, confined(autopilot, service).programs)
 
       // Look up the confirmed path again in a copy, because the copy may store hard links differently.
       const current = from === backup ? order : yield* orderFor(from, part && {wanted: part.path, isExact: true})
@@ -287,7 +288,8 @@ export async function restorePath(context: RestoreCommand, chosen: Backup, wante
     planPathRestore(autopilot, service, backup, choice).map((plan) => ({...plan, backup}))
   const planned = await command.unwrap(withCopies(context, chosen, planFrom))
   const needed = {backup: planned.backup, part: planned.preview, overcommit: flags.overcommit === true}
-  await command.unwrap(checkFolderSpace({host: undefined, programs: autopilot.programs}, choice.folder, needed))
+  const {programs} = confined(autopilot, service)
+  await command.unwrap(checkFolderSpace({host: undefined, programs}, choice.folder, needed))
 
   // If restoring fails, try the backup's other copies. Planning checks just the file list, so damaged file contents
   // might first be noticed here.

@@ -38,6 +38,7 @@ import {programEnvironment, storageVariables} from '../core/programs/environment
 import {Programs, type ProcessGroupListener} from '../core/programs/program.js'
 import {SshConnections} from '../core/programs/ssh-connections.js'
 import {checkLinux, checkThisMachine, type LinuxWork} from '../core/programs/system.js'
+import {Views} from '../core/programs/view.js'
 import type {RunResult} from '../core/runs/service-runs.js'
 import {newServiceName} from '../core/settings/known-guest.js'
 import type {AutopilotSettings, ServiceSettings} from '../core/settings/settings.js'
@@ -482,6 +483,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       onWarning,
       waitOptions: (timeout) => this.waitOptions({...flags, timeout}),
     })
+    this.onClose(() => autopilot.part(Views).closeAll())
     if (this.#isRebuilding) await expectCopyDisks(autopilot)
 
     this.#isRebuilding = false

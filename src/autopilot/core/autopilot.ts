@@ -223,4 +223,34 @@ export class Autopilot {
     fresh.#lastingParts = this.#lastingParts
     return fresh
   }
+
+  /** Returns this installation with another program runner. Its parts, such as destinations, keep the first runner. */
+  withPrograms(programs: Programs): Autopilot {
+    return new WithPrograms(this, programs)
+  }
+}
+
+class WithPrograms extends Autopilot {
+  constructor(
+    private readonly original: Autopilot,
+    programs: Programs,
+  ) {
+    super({...original.installation, programs})
+  }
+
+  override part<T>(type: new (autopilot: Autopilot) => T): T {
+    return this.original.part(type)
+  }
+
+  override lastingPart<T>(type: new () => T): T {
+    return this.original.lastingPart(type)
+  }
+
+  override cluster(): Promise<Result<Pve, Failure>> {
+    return this.original.cluster()
+  }
+
+  override fresh(): Autopilot {
+    return this.original.fresh()
+  }
 }

@@ -6,6 +6,7 @@ import type {Destination} from '../core/drivers/destination.js'
 import type {Drivers, Source, RestoreDemand, UncoveredData, Unrestorable} from '../core/drivers/source.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {sharedDestination, targetsBefore, type BackupTarget} from '../core/settings/target.js'
+import {confined} from '../platforms/files/confinement/confinement.js'
 import {kindOf} from '../platforms/service-kinds.js'
 import {uncoveredData} from '../platforms/uncovered.js'
 import {archiveFolder} from './archive/destination.js'
@@ -21,7 +22,7 @@ export class BuiltInDrivers implements Drivers {
   constructor(private readonly autopilot: Autopilot) {}
 
   source(service: ServiceSettings): Source {
-    return kindOf(service).source(service, this.autopilot)
+    return kindOf(service).source(service, confined(this.autopilot, service))
   }
 
   destination(target: BackupTarget): ResultAsync<Destination, Failure> {

@@ -6,6 +6,7 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import {isImageUpdate, type Updater} from '../core/settings/update.js'
 import {hostUpdater} from '../updates/hosts.js'
 import {composeUpdater} from './docker/updates/compose.js'
+import {confined} from './files/confinement/confinement.js'
 import {kindOf} from './service-kinds.js'
 import {unraidUpdater} from './unraid/updates.js'
 
@@ -26,15 +27,13 @@ export class Updaters {
       })
     }
 
-    const checked = await kindOf(service).checkHost?.(service, this.autopilot)
+    const autopilot = confined(this.autopilot, service)
+    const checked = await kindOf(service).checkHost?.(service, autopilot)
     if (checked?.isErr() === true) return err(checked.error)
 
-    const {programs, signal, timing} = this.autopilot
+    const {programs, signal, timing} = autopilot
     if (update.strategy === 'unraid') return ok(unraidUpdater(service, programs, timing))
     if (isImageUpdate(update)) return ok(composeUpdater(service, programs, timing))
-    return (
-      kindOf(service).updater?.(service, update, this.autopilot) ??
-      ok(hostUpdater(service, update, this.autopilot, signal))
-    )
+    return kindOf(service).updater?.(service, update, autopilot) ?? ok(hostUpdater(service, update, autopilot, signal))
   }
 }

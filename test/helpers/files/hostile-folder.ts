@@ -100,7 +100,7 @@ function readJson(file: string): string | undefined {
 class WatchedPrograms extends Programs {
   onStart = (): void => {}
 
-  override start(program: Program): Running {
+  override start(program: Program): Promise<Running> {
     this.onStart()
     return super.start(program)
   }

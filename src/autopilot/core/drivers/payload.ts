@@ -3,6 +3,7 @@ import {failure, type Failure} from '../../../domain/failure.js'
 import type {Chunks} from '../programs/streams.js'
 import type {Take, TarEntry} from '../programs/tar-entries.js'
 import type {ByteString} from '../programs/tar-format.js'
+import type {ServiceTree, View} from '../programs/view.js'
 import type {Compression} from '../settings/settings.js'
 import type {Receipt} from '../state/catalog-records.js'
 
@@ -31,12 +32,7 @@ export type PayloadForm = Exclude<keyof Payload, 'describeOriginal'>
 export type OnUnreadable = (path: string, reason: string) => void
 
 /** The files to back up, if they are on this machine. The destination can then read them directly. */
-export interface FileTree {
-  readonly paths: readonly string[]
-  /** Exclude patterns from the config file. */
-  readonly exclude: readonly string[]
-  /** Exact paths to leave out of the backup, such as the backup folders and the signing key. */
-  readonly excludedPaths: readonly string[]
+export interface FileTree extends ServiceTree {
   /**
    * A temporary folder with generated files such as database dumps. Its subfolder `METADATA_FOLDER` is stored at the
    * top of the backup, regardless of exclude patterns.
@@ -44,8 +40,8 @@ export interface FileTree {
   readonly stagingFolder?: string
   /** Without it, an unreadable file fails the backup. */
   readonly onUnreadable?: OnUnreadable
-  /** Every program that reads the files must have this `Program.wrapper`, so that it follows no link of a container. */
-  readonly wrapper?: readonly string[] | undefined
+  /** A destination's program that reads the files must run in this view, so that it follows no link of a container. */
+  readonly view?: View | undefined
 }
 
 /**

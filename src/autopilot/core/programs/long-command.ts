@@ -8,10 +8,10 @@ const MAX_REMOTE_COMMAND_BYTES = 100_000
  * Starts a program that reads no input. A remote command that is too long for ssh is sent through stdin, so it may have
  * thousands of arguments.
  */
-export function startWithoutInput(program: Program, programs: Programs): Running {
+export async function startWithoutInput(program: Program, programs: Programs): Promise<Running> {
   const line = shellLine([program.command, ...program.args])
   const isTooLong = program.host !== undefined && Buffer.byteLength(line) > MAX_REMOTE_COMMAND_BYTES
-  const running = programs.start(isTooLong ? {...program, command: 'sh', args: []} : program)
+  const running = await programs.start(isTooLong ? {...program, command: 'sh', args: []} : program)
   running.process.stdin.end(isTooLong ? `exec ${line}\n` : undefined)
   return running
 }

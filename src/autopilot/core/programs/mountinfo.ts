@@ -3,6 +3,12 @@
 import {posix} from 'node:path'
 import {isWithin} from './paths.js'
 
+/**
+ * For shell scripts, the folder in /proc that has the mount tables of the host. In a view, those of `self` also list the
+ * protected folders, which would look like disks.
+ */
+export const HOST_PROCESS = '/proc/${VIEW_HOST_PID:-self}'
+
 /** An entry of /proc/mounts or /etc/fstab. */
 export interface Mount {
   readonly source: string

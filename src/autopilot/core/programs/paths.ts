@@ -1,5 +1,5 @@
 import path from 'node:path'
-import {ResultAsync} from 'neverthrow'
+import {okAsync, ResultAsync} from 'neverthrow'
 import {expandHome, type AppEnvironment} from '../../../config/locations.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Programs} from './program.js'
@@ -17,6 +17,20 @@ export function query(
 ): ResultAsync<string[], Failure> {
   const printed = new ResultAsync(programs.run({command: 'sh', args: ['-c', script, ...args], host}))
   return printed.map((text) => text.split('\0').slice(0, -1))
+}
+
+/**
+ * Returns paths at which programs reach what some paths lead to, in the same order. No link works in a view, not even
+ * one of the owner, so there these are the real paths. Returns the failures of `Programs.run`.
+ */
+export function linkFreePaths(
+  paths: readonly string[],
+  {host, programs}: {readonly host: RemoteHost | undefined; readonly programs: Programs},
+): ResultAsync<readonly string[], Failure> {
+  if (paths.length === 0 || programs.viewOn(host) === undefined) return okAsync(paths)
+
+  const script = `for path; do readlink -mz -- "$path" 2>/dev/null || printf '%s\\0' "$path"; done`
+  return query(script, ['sh', ...paths], host, programs)
 }
 
 /** Selects the output records of a shell script that start with `tag` and a space. Returns them without that prefix. */

@@ -117,7 +117,7 @@ export async function callPlugin<Keys extends z.core.$ZodShape>(
   let bytes = 0
   let problem: string | undefined
   const result = await programs.within(movedBytes === undefined ? timeoutMs : Infinity, async (limited) => {
-    const running = limited.start({command: file.value, args: [], env: NO_CACHE})
+    const running = await limited.start({command: file.value, args: [], env: NO_CACHE})
     const {ended, process: child, stop} = running
     for (const stream of [child.stdout, child.stderr]) {
       stream.on('data', ({length}: Buffer | string) => {

@@ -3,6 +3,7 @@ import {randomUUID} from 'node:crypto'
 import {once} from 'node:events'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {notSimulated, type SimulatedHosts} from '../../../domain/shell/simulation.js'
 import {parseSshAddress} from '../../../domain/shell/ssh-address.js'
 import {homelab, prose, runOn} from '../../../domain/text/advice.js'
@@ -15,7 +16,9 @@ import {currentTransfer} from './progress.js'
 import {addressOf, sshOptions, UNATTENDED_SSH, type RemoteHost} from './remote-host.js'
 import {SSH_FAILED, withoutFallbackLines, type Session, type SshConnections} from './ssh-connections.js'
 import {countOutput, pipedBytes, StallWatch, usageOf} from './stall.js'
+import startInView from './start-in-view.sh'
 import {rootAdvice, runOnHost, SUDO_NOISE, SUDO_PREFIX, sudoFailure} from './sudo.js'
+import type {View} from './view.js'
 
 export interface Program {
   readonly command: string
@@ -69,6 +72,7 @@ export interface Ended {
   readonly refusal?: Failure
 }
 
+const START_IN_VIEW = shellScript([startInView])
 const DEFAULT_TIMEOUT_MS = 12 * 3_600_000
 const MAX_STDERR_LENGTH = 4096
 /** How long a program waits for a shared connection before it logs in by itself. */
@@ -116,6 +120,7 @@ interface ProgramsOptions {
   readonly onWarning?: (text: string) => void
   /** Told about each program that gets a process group of its own, and so is not ended with the group of this process. */
   readonly onProcessGroup?: ProcessGroupListener | undefined
+  readonly view?: View | undefined
 }
 
 /** Runs external programs on this machine, or on other hosts over SSH. */
@@ -123,15 +128,18 @@ export class Programs {
   readonly simulation: () => SimulatedHosts | undefined
   readonly memory: ProgramsOptions['memory']
   readonly onWarning: ProgramsOptions['onWarning']
-  private readonly last = new Set<Promise<unknown>>()
+  /** The view in which the programs on its host run. Absent unless they work on a Docker service. */
+  readonly view: View | undefined
 
   constructor(
     private readonly environment: Readonly<Record<string, string | undefined>>,
     private readonly options: ProgramsOptions = {},
+    private readonly last = new Set<Promise<unknown>>(),
   ) {
     this.simulation = options.simulation ?? (() => undefined)
     this.memory = options.memory
     this.onWarning = options.onWarning
+    this.view = options.view
   }
 
   /**
@@ -140,6 +148,25 @@ export class Programs {
    */
   withSimulation(simulation: Programs['simulation']): Programs {
     return this.with({simulation})
+  }
+
+  /** Returns a program runner whose programs on the host of a view run in it. So do those of all derived runners. */
+  inView(view: View): Programs {
+    return this.with({view})
+  }
+
+  /**
+   * Returns a program runner whose programs follow the links of containers. `test/project/outside-view.test.ts` must
+   * list each call, with its reason.
+   */
+  outsideView(): Programs {
+    return this.view === undefined ? this : this.with({view: undefined})
+  }
+
+  /** Returns the view in which programs on a host run, if there is one. */
+  viewOn(host: RemoteHost | undefined): View | undefined {
+    const {view} = this
+    return view !== undefined && addressOf(view.host) === addressOf(host) ? view : undefined
   }
 
   /** Returns a program runner whose programs keep running after an interruption such as Ctrl-C. */
@@ -194,19 +221,30 @@ export class Programs {
    * Starts a program that streams data. By default, it times out only if the data stops flowing.
    * @param hasFixedLimit true to limit its total running time
    */
-  start(program: Program, hasFixedLimit = false): Running {
+  async start(program: Program, hasFixedLimit = false): Promise<Running> {
     const action = this.simulation() && sshAction(program)
-    if (action === undefined) return this.spawn(program, hasFixedLimit)
+    if (action !== undefined) return this.refuse(notSimulated(action))
 
-    const refusal = notSimulated(action)
-    // Simulate a failed SSH connection with a dummy process that exits with an error. A real process is needed, because
-    // callers use its streams.
+    const view = this.viewOn(program.host)
+    const prefix = view === undefined ? ok([]) : await view.enter(this)
+    if (prefix.isErr()) return this.refuse(prefix.error)
+    if (prefix.value.length === 0) return this.spawn(program, hasFixedLimit)
+
+    const running = this.spawn(withViewPrefix(program, prefix.value), hasFixedLimit)
+    // The view's shell starts the program, so Node cannot report that it is missing.
+    const isMissing = ({code, stderr}: Ended): boolean =>
+      program.host === undefined && code === 127 && stderr === `${program.command}: not found`
+    return {...running, ended: running.ended.then((end) => (isMissing(end) ? {...end, notFound: true} : end))}
+  }
+
+  /** Returns a dummy process that exits with an error. A real process is needed, because callers use its streams. */
+  private refuse(refusal: Failure): Running {
     const running = this.spawn({command: '/bin/sh', args: ['-c', 'exit 1']}, true)
     return {...running, ended: running.ended.then((end) => ({...end, stderr: refusal.message, refusal}))}
   }
 
   private with(changes: ProgramsOptions): Programs {
-    return new Programs(this.environment, {...this.options, ...changes})
+    return new Programs(this.environment, {...this.options, ...changes}, this.last)
   }
 
   private spawn(program: Program, hasFixedLimit: boolean): Running {
@@ -347,7 +385,7 @@ export class Programs {
     const loginFailure = program.host && connections && (await this.#connect(program, program.host, connections))
     if (loginFailure !== undefined) return err(loginFailure)
 
-    const {ended, process: child, stop} = this.start(program, true)
+    const {ended, process: child, stop} = await this.start(program, true)
     const parts: Buffer[] = []
     let left = mostBytes
     child.stdout.on('data', (part: Buffer) => {
@@ -373,6 +411,11 @@ export class Programs {
     const stderr = await withTimeLimit(Math.min(timeoutMs, MAX_LOGIN_MS), wait, signal)
     return stderr === undefined ? undefined : failureOfProgram(program, {code: SSH_FAILED, stderr, notFound: false})
   }
+}
+
+function withViewPrefix(program: Program, prefix: readonly string[]): Program {
+  const {cwd = '', wrapper = []} = program
+  return {...program, wrapper: [...prefix, 'sh', '-c', START_IN_VIEW, cwd, ...wrapper]}
 }
 
 /**

@@ -33,7 +33,6 @@ interface Selection {
   readonly exclude: readonly string[]
   readonly staged?: StagedFiles | undefined
   readonly host?: Program['host']
-  readonly wrapper?: Program['wrapper']
 }
 
 /**
@@ -47,7 +46,7 @@ export function packingProgram(
   root = '/',
   nameFile?: string,
 ): Program {
-  const {host, paths, staged, wrapper} = selection
+  const {host, paths, staged} = selection
   const options = ['--create', '--file=-', '--format=posix', '--sparse', ...ATTRIBUTES, `--directory=${root}`]
   // List temporary files such as database dumps first, so that they are never excluded. tar applies exclude patterns
   // only to the paths that follow them.
@@ -58,7 +57,6 @@ export function packingProgram(
   return {
     command: 'tar',
     host,
-    wrapper,
     args: [
       ...options,
       REPRODUCIBLE,

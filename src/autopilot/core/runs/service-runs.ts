@@ -9,6 +9,7 @@ import {counted} from '../../../domain/text/lines.js'
 import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
 import {alertAdvice, nextStep} from '../alert.js'
 import type {Autopilot} from '../autopilot.js'
+import {Views} from '../programs/view.js'
 import {withNamesake} from '../settings/known-guest.js'
 import {monitored} from '../settings/monitored.js'
 import type {GoodNewsEvent, ProblemEvent, Topic} from '../settings/notification.js'
@@ -335,6 +336,8 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     }
 
     const worked = await this.work(run, target, {...options, onPhase}, before as Step<Kind>)
+    await this.autopilot.part(Views).close(name)
+
     const result = worked.mapErr((failed) =>
       options.signal.aborted ? this.interrupted(name, failed) : withNamesake(failed, state.guests(), name),
     )

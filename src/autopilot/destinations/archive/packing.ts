@@ -73,7 +73,7 @@ export function testedByDecompressor(input: Chunks, compression: Compression, pr
  * @param validates if true, a non-zero exit code means that the input is damaged
  */
 async function* pipeThrough(input: Chunks, program: Program, programs: Programs, validates: boolean): Chunks {
-  const {ended, process: child, stop} = programs.start(program)
+  const {ended, process: child, stop} = await programs.start(program)
   let inputError: Error | undefined
   async function feed(): Promise<void> {
     for await (const chunk of input) {

@@ -8,6 +8,7 @@ import type {Clock} from '../../../domain/time/clock.js'
 import type {Sink} from '../../core/drivers/payload.js'
 import {failureOfProgram, type Program, type Programs} from '../../core/programs/program.js'
 import {metered} from '../../core/programs/progress.js'
+import type {View} from '../../core/programs/view.js'
 import {codeOf} from '../shared-folder.js'
 import {guardInput, type GuardedProgram} from './immutable/input-guard.js'
 import {FIRST_PAUSE_MS, lockRetries, lockText} from './lock-wait.js'
@@ -66,7 +67,7 @@ export interface RunOptions {
   readonly variables?: Login
   readonly cwd?: string
   readonly stallMs?: number
-  readonly wrapper?: Program['wrapper']
+  readonly view?: View
   /**
    * If true, the restic command fails instead of waiting for a locked repository. Set this when a user is waiting for
    * the result.
@@ -140,7 +141,8 @@ export class Restic {
    * repository.
    */
   attempt(args: readonly string[], options: RunOptions = {}): ResultAsync<ResticExit, Failure> {
-    const {isImmutable, programs} = this.context
+    const {isImmutable} = this.context
+    const programs = options.view === undefined ? this.context.programs : this.context.programs.inView(options.view)
     if (isImmutable && DELETING_COMMANDS.has(args[0])) {
       return failAsync('refused', `cannot run restic ${args[0]}: it deletes files, and the repository is immutable`)
     }
@@ -193,7 +195,7 @@ export class Restic {
   }
 
   private async program(args: readonly string[], options: RunOptions): Promise<Program> {
-    const {cwd, stallMs = STALL_MS, variables, wrapper} = options
+    const {cwd, stallMs = STALL_MS, variables} = options
     const skipsLock = READ_ONLY_COMMANDS.has(args[0]) && !(await this.context.canLock())
     const env: Login = {...ENVIRONMENT, ...this.login, ...statusVariables(args[0]), ...variables}
     const addresses = compact([env['RESTIC_REPOSITORY'], env['RESTIC_FROM_REPOSITORY']])
@@ -207,7 +209,7 @@ export class Restic {
       env,
       withoutTerminal: addresses.some((address) => TAKES_TERMINAL.test(address)),
       stallMs,
-      ...defined({cwd, wrapper, cause: CAUSE_PATTERNS.get(args[0])}),
+      ...defined({cwd, cause: CAUSE_PATTERNS.get(args[0])}),
     }
   }
 }
@@ -218,7 +220,7 @@ async function collect(
   {feed, onLine}: RunOptions,
   guard: GuardedProgram | undefined,
 ): Promise<ResticExit> {
-  const {ended, process: child} = programs.start(guard?.program ?? program)
+  const {ended, process: child} = await programs.start(guard?.program ?? program)
   const chunks: Buffer[] = []
   let stderr = ''
   child.stderr.on('data', (text: string) => {
@@ -241,7 +243,7 @@ async function collect(
 }
 
 async function pipeOutput(programs: Programs, program: Program, sink: Sink): Promise<ResticExit> {
-  const {ended, process: child} = programs.start(program)
+  const {ended, process: child} = await programs.start(program)
   child.stdin.end()
   const output = child.stdout[Symbol.asyncIterator]() as AsyncIterator<Uint8Array, undefined>
   const read = async (): Promise<Uint8Array | undefined> => (await output.next().catch(() => undefined))?.value

@@ -152,13 +152,13 @@ export function writeTree(
   })
 }
 
-function readingOptions({stagingFolder, wrapper = []}: FileTree, {folder}: Repository): RunOptions {
+function readingOptions({stagingFolder, view}: FileTree, {folder}: Repository): RunOptions {
   const options = {...TREE_WALK_OPTIONS, ...defined({cwd: stagingFolder})}
-  if (wrapper.length === 0) return options
+  if (view === undefined) return options
 
-  // A link on the way to the repository may be among those that the wrapper forbids.
+  // A link on the way to the repository may be among those that the view forbids.
   const repository = defined({RESTIC_REPOSITORY: folder && realPathOf(folder.path)})
-  return {...options, wrapper, variables: {...options.variables, ...repository}}
+  return {...options, view, variables: {...options.variables, ...repository}}
 }
 
 /**

@@ -29,6 +29,10 @@ export function filesOf({engine, path}: Database): string[] {
   return engine === 'sqlite' ? [path, ...JOURNALS.map((suffix) => path + suffix)] : [path]
 }
 
+function realFilesOf(database: Database): string[] {
+  return filesOf(database.realPath === undefined ? database : {...database, path: database.realPath})
+}
+
 /**
  * Reads the sizes and change times of all database files in one call. Returns a function that looks up the result for
  * one database. Passes on the failures of `Shell.run`.
@@ -37,7 +41,7 @@ export function readActivity(
   databases: readonly Database[],
   host: Shell,
 ): ResultAsync<(database: Database) => Activity, Failure> {
-  const input = databases.flatMap((database) => filesOf(database).map((file) => `${file}\0`)).join('')
+  const input = databases.flatMap((database) => realFilesOf(database).map((file) => `${file}\0`)).join('')
   return (input === '' ? okAsync('') : host.run(LIST, {input})).map((text) => {
     const [now = '', ...records] = text.split('\0')
     const states = new Map<string, string[]>()
@@ -49,8 +53,8 @@ export function readActivity(
     }
 
     return (database) => {
-      const [, ...journals] = filesOf(database)
-      const own = filesOf(database).flatMap((root) => states.get(root) ?? [])
+      const [, ...journals] = realFilesOf(database)
+      const own = realFilesOf(database).flatMap((root) => states.get(root) ?? [])
       const fields = own.map((state) => state.split(' ', 2).map(Number))
       return {
         fingerprint: own.toSorted().join('\0'),

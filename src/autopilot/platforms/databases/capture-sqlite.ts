@@ -87,7 +87,7 @@ export function captureSqlite(database: Database, path: string, stage: Stage): R
  */
 export function checkIdleSqlite(database: Database, path: string, stage: Stage): ResultAsync<DatabaseCapture, Failure> {
   return safeTry(async function* () {
-    const check = yield* checkSqlite(database.realPath ?? path, {isQuick: true, mergesWal: false}, stage.reader)
+    const check = yield* checkSqlite(database.realPath ?? path, {isQuick: true, mergesWal: false}, stage.host)
     const writers = check.unchecked === NO_PYTHON ? yield* writersOf(path, stage.host) : []
     return writers.length === 0 ? ok(outcomeOf(database, check, stage)) : captureSqlite(database, path, stage)
   })

@@ -156,7 +156,7 @@ function captureDuringInterruption(
   stage: Stage,
   options: CaptureOptions,
 ): ResultAsync<DatabaseCapture[], Failure> {
-  const {folder, host, reader, service} = stage
+  const {folder, host, service} = stage
   return safeTry(async function* () {
     const reachable: DatabaseCapture[] = []
     const writers: Writer[] = []
@@ -172,10 +172,8 @@ function captureDuringInterruption(
 
     // The copy of an outer path has the inner ones, or links that the application has put in their place.
     const files = outermost(reachable.flatMap(({database}) => filesOf(database)))
-    yield* reader.run(READ_AHEAD, {args: files})
-    const copied = await whileInterrupted(interruption, host, options, () =>
-      reader.run(COPY, {args: [folder, ...files]}),
-    )
+    yield* host.run(READ_AHEAD, {args: files})
+    const copied = await whileInterrupted(interruption, host, options, () => host.run(COPY, {args: [folder, ...files]}))
     if (copied.isErr()) {
       const removed = await host.run('rm -rf -- "$@"', {args: files.map((file) => folder + file)})
       warnOnFailure(removed, `delete the incomplete copies in ${folder}`, host.programs)

@@ -5,7 +5,7 @@ import * as z from 'zod/mini'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {withCleanup} from '../../core/drivers/payload.js'
-import {isWithin} from '../../core/programs/paths.js'
+import {isWithin, linkFreePaths} from '../../core/programs/paths.js'
 import {failureOfProgram} from '../../core/programs/program.js'
 import {WORK_SUBFOLDER} from '../../core/work-folder.js'
 import {inspectContainers, parseDockerJson} from '../docker/containers.js'
@@ -19,7 +19,8 @@ const RUNNING = `ids=$(docker ps --quiet "$@" 2>/dev/null) && [ -n "$ids" ] || e
 docker inspect --format '{"id":{{json .Id}},"name":{{json .Name}},"image":{{json .Image}},"user":{{json .Config.User}},"isPaused":{{.State.Paused}},"isDisposable":{{.HostConfig.AutoRemove}},"mounts":{{json .Mounts}}}' $ids || true`
 
 /**
- * Shell script that prints the device and inode of each path. These identify a file even through links and bind mounts.
+ * Shell script that prints the device and inode of each path. These identify a file even through bind mounts, and
+ * outside a view through links.
  */
 const IDENTIFY = 'for path; do stat -L -c %d:%i -- "$path" 2>/dev/null || echo; done'
 
@@ -119,7 +120,12 @@ export function writersOf(path: string, host: Shell, includesStopped = false): R
     const ancestors: string[] = []
     for (let ancestor = path; ancestor !== '/'; ancestor = posix.dirname(ancestor)) ancestors.push(ancestor)
 
-    const args = [...ancestors, ...mounts.map(({Source}) => Source)]
+    // A mount may lead through the owner's link. The path may not: a link there could lead to another project's data.
+    const sources = yield* linkFreePaths(
+      mounts.map(({Source}) => Source),
+      host,
+    )
+    const args = [...ancestors, ...sources]
     const identities = (yield* host.run(IDENTIFY, {args})).split('\n')
     const writers = mounts.flatMap(({container, Destination, Source}, index): Writer[] => {
       const identity = identities[ancestors.length + index]
@@ -151,7 +157,14 @@ function confinedMounts(host: Shell): ResultAsync<Mount[], Failure> {
 export function confinedWritersOf(folder: string, host: Shell): ResultAsync<Writer[], Failure> {
   return safeTry(async function* () {
     const confined = new Set((yield* confinedMounts(host)).map(({container}) => container.id))
-    const writers = confined.size === 0 ? [] : yield* writersOf(folder, host)
+    if (confined.size === 0) return ok([])
+
+    // A container can redirect a write to the folder as it is named, and to where that leads.
+    const writers: Writer[] = []
+    for (const name of new Set([folder, ...(yield* linkFreePaths([folder], host))])) {
+      writers.push(...(yield* writersOf(name, host)))
+    }
+
     return ok(writers.filter(({id, path}) => confined.has(id) && path !== undefined))
   })
 }
@@ -220,7 +233,7 @@ export function withScratchContainer<T>(
   const program = {command: 'docker', args, host: host.host}
   return safeTry(async function* () {
     await removeScratchContainer(key, host)
-    const running = host.programs.start(program)
+    const running = await host.programs.start(program)
     if (!(await watchOutput(running, 'ready').hasPrinted)) {
       return err(
         failureOfProgram(program, await running.ended) ?? failure('task-failed', `the image ${image} has no shell`),

@@ -71,7 +71,7 @@ export function whileInterrupted<T>(
 
     // In a process group of its own, the script survives a signal to the autopilot's whole group. ssh needs the terminal.
     const program = {command: 'sh', args: ['-c', script, 'sh', ...targets], host, withoutTerminal: host === undefined}
-    const running = programs.uninterruptible().start(program)
+    const running = await programs.uninterruptible().start(program)
     const ended = programs.finish(running.ended)
     const output = watchOutput(running, 'interrupted')
     let result: Result<T, Failure> | undefined

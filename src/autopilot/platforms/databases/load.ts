@@ -136,9 +136,9 @@ export function moveLoaded(loaded: string, directory: string, host: Shell): Resu
   return withMoveMounts(
     host,
     () => [contents],
-    (chooseMount) => {
+    (chooseMount, programs) => {
       const script = shellScript([NEW_DIRECTORY, MOVE, toText(chooseMount(contents)), moveContents])
-      return host.uninterruptible().run(script, {args: [directory, loaded]})
+      return new Shell(programs.uninterruptible(), host.host, undefined).run(script, {args: [directory, loaded]})
     },
   )
 }

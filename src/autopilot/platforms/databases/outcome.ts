@@ -12,8 +12,6 @@ import type {Shell} from './shell.js'
 export interface Stage {
   readonly service: ServiceSettings
   readonly host: Shell
-  /** Like `host`, for scripts that open the service's files by their paths. See `FileTree.wrapper`. */
-  readonly reader: Shell
   /** The private staging folder on the host. The staged file `folder + path` appears in the backup as `path`. */
   readonly folder: string
 }

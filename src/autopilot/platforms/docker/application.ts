@@ -124,8 +124,9 @@ export function readProject(
 function readCompose(
   location: ComposeLocation,
   {mayReuse, recorded}: ReadOptions,
-  programs: Programs,
+  runner: Programs,
 ): ResultAsync<Application, Failure> {
+  const programs = runner.outsideView()
   const {host} = location
   const daemon = {host, programs}
   return safeTry<Application, Failure>(async function* () {

@@ -70,7 +70,7 @@ export const compose: ServiceKind = {
       discoverApplications(host, programs).map((found) => found.map((application) => toService(application))),
   },
   power: async (change, service, {programs}) =>
-    (change === 'start' ? startApplication : stopApplication)(service, programs),
+    (change === 'start' ? startApplication : stopApplication)(service, programs.outsideView()),
   activity: applicationActivity,
   ...fromFiles({
     paths: async (service, programs, onRedirected) =>

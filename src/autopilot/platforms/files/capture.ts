@@ -10,7 +10,6 @@ import type {DatabasePlan} from '../../core/settings/database.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {PAUSE_PHASE} from '../../core/state/state.js'
 import {ignoredExclusions} from '../docker/backup/mount-warnings.js'
-import {planConfinement, UNCONFINED} from './confinement/confinement.js'
 import {readConsistently, type ConsistentRead} from './consistency/read.js'
 import {databasePlans, withDatabases} from './databases.js'
 import {missingTools} from './file-set/file-set.js'
@@ -52,11 +51,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
   function capturePaths<T>(context: CaptureContext, use: Use<T>): ResultAsync<Captured<T>, Failure> {
     const {earlier, onPaused, run} = context
     return safeTry(async function* () {
-      const selected = yield* selectFiles(service, files, autopilot)
-      const confinement = files.containers
-        ? yield* planConfinement(selected, {host: service.host, programs})
-        : UNCONFINED
-      const selection = {...selected, wrapper: confinement.wrapper}
+      const selection = yield* selectFiles(service, files, autopilot)
       const sources = {service, files, selection, programs}
       const previous = earlier[0] && (earlier[0].components ?? [])
       const roots = yield* rootComponents(service, selection, previous ?? [], programs)
@@ -85,8 +80,8 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
         ...cleanup,
         ...defined({retired: usage?.retired}),
         components: withUnreadable(checked, unreadable, selection.paths, advise),
-        warnings: [...warnings, ...ignored, ...ofDatabases, ...read.warnings, ...confinement.remedies.keys()],
-        remedies: new Map([...remedies, ...confinement.remedies]),
+        warnings: [...warnings, ...ignored, ...ofDatabases, ...read.warnings, ...selection.exposure.keys()],
+        remedies: new Map([...remedies, ...selection.exposure]),
       })
     })
   }

@@ -74,8 +74,7 @@ export function withDatabases<T>(
 ): ResultAsync<Captured<T>, Failure> {
   const {files, programs, selection, service} = sources
   const host = new Shell(programs, service.host, undefined)
-  const reader = new Shell(programs, service.host, undefined, selection.wrapper)
-  const stage = {service, host, reader, folder: temporaryFolder(run, service.name)}
+  const stage = {service, host, folder: temporaryFolder(run, service.name)}
   let cleanupFailure: Failure | undefined
   const onNotResumed = (failed: Failure): void => void (cleanupFailure = failed)
 

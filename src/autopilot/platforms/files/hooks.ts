@@ -26,8 +26,10 @@ export function withHooks<T>(
     const line = service[hook]
     if (line === undefined) return ok()
 
+    // The hook may unmount a disk, which the view would keep in use.
+    await runner.view?.close()
     const program = {command: 'sh', args: strictShellArguments(line, files.hookFolder?.(service)), host}
-    const ended = await runner.within(commandMs, (limited) => limited.run(program))
+    const ended = await runner.outsideView().within(commandMs, (limited) => limited.run(program))
     return ended.mapErr((failed) => ({...failed, message: `${hook}: ${failed.message}`}))
   }
 

@@ -2,12 +2,13 @@ import {ok, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {prose} from '../../../domain/text/advice.js'
 import {missingDisks, mountedDisks} from '../../core/backup-folder.js'
+import {HOST_PROCESS} from '../../core/programs/mountinfo.js'
 import {overlaps, query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 import {runOnHost} from '../../core/programs/sudo.js'
 
-const TABLES = `for file in /proc/self/mounts /etc/fstab; do cat "$file" 2>/dev/null; printf '\\0'; done`
+const TABLES = `for file in ${HOST_PROCESS}/mounts /etc/fstab; do cat "$file" 2>/dev/null; printf '\\0'; done`
 
 interface Disks {
   /** The mount points of all disks and network shares of the host. */

@@ -1,3 +1,4 @@
+import {defined} from '../../../domain/defined.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {OnUnreadable, Payload} from '../../core/drivers/payload.js'
 import {isWithin} from '../../core/programs/paths.js'
@@ -59,7 +60,6 @@ export function payloadOf(
     paths,
     exclude: selection.exclude,
     excludedPaths: [...selection.excludedPaths, ...skipped],
-    wrapper: selection.wrapper,
   }
 
   const packed = {...originals, host: service.host, staged}
@@ -68,7 +68,7 @@ export function payloadOf(
   // When restic reads files directly from disk, it cannot substitute a temporary copy for a live file, such as a
   // database. So allow direct reading only if the backup has no temporary files other than its metadata.
   const isDirect = allowsDirectRead(service, files) && overlay.paths.every((path) => path === METADATA_FOLDER)
-  const tree = staged === undefined ? originals : {...originals, stagingFolder: staged.folder}
+  const tree = {...originals, ...defined({stagingFolder: staged?.folder, view: programs.view})}
   const payload = {
     stream,
     ...(isDirect && {tree}),

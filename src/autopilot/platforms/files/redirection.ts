@@ -4,7 +4,7 @@ import {posix} from 'node:path'
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
-import {aliasesOf, parseMountinfo} from '../../core/programs/mountinfo.js'
+import {aliasesOf, HOST_PROCESS, parseMountinfo} from '../../core/programs/mountinfo.js'
 import {isWithin, query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
@@ -61,7 +61,7 @@ const CONTAINER_STORAGE = [
   /\/io\.containerd\./,
 ]
 
-const MOUNTINFO = String.raw`cat /proc/self/mountinfo; printf '\0'`
+const MOUNTINFO = String.raw`cat ${HOST_PROCESS}/mountinfo; printf '\0'`
 
 /** True for a real path in a container's own file system. */
 export function isInContainerStorage(path: string): boolean {

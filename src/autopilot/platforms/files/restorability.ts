@@ -33,7 +33,7 @@ export function findRestoreObstacles(
   const site = {host, programs, service: name}
   return safeTry(async function* () {
     if (!files.needsOwners || files.sharing === undefined) return ok([])
-    if (scope === 'owners' && (yield* isRootOn(new Shell(programs, host, undefined)))) return ok([])
+    if (scope === 'owners' && (yield* isRootOn(new Shell(programs.outsideView(), host, undefined)))) return ok([])
 
     const selection = yield* selectFiles(service, files, autopilot)
     const {writable} = yield* files.sharing(service, [], programs)

@@ -22,6 +22,7 @@ import {unpackingProgram} from '../../core/programs/tar.js'
 import {isHostFolder, parseHostFolder, resolveTarget} from '../../core/settings/host-folder.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {DUMPS} from '../databases/manifest.js'
+import {storedFolders} from './confinement/confinement.js'
 import {checkFolderSpace, isDiskFull} from './folder-space.js'
 import {changedDatabases, isWritten, newerDatabaseText, storedDatabases} from './in-place/ages.js'
 import {findMissing, missingText, restoreMissing} from './in-place/missing.js'
@@ -111,11 +112,10 @@ export function fileRestorer(service: ServiceSettings, files: ServiceFiles, auto
 export function clearFolder(folder: string, programs: Programs): ResultAsync<void, Failure> {
   return tryFiles(`clear ${folder}`, async () => {
     // `restoreToHost` cleans up after itself, and the container could have made the folder a link since.
-    if (await isInContainerMount(folder, programs)) return
+    if (!fs.existsSync(folder) || (await isInContainerMount(folder, programs))) return
 
-    await unlockFiles(folder, programs)
-    const names = fs.existsSync(folder) ? fs.readdirSync(folder) : []
-    for (const name of names) fs.rmSync(path.join(folder, name), {force: true, recursive: true})
+    await unlockFiles(fs.realpathSync(folder), programs)
+    for (const name of fs.readdirSync(folder)) fs.rmSync(path.join(folder, name), {force: true, recursive: true})
   })
 }
 
@@ -216,7 +216,11 @@ function resultOf({name}: ServiceSettings, request: RestoreRequest): RestoredFil
 }
 
 function checkRequest(context: Context, request: RestoreRequest): ResultAsync<void, Failure> {
-  const {inPlace, isResumed, missing, target} = request
+  const {backup, inPlace, isResumed, missing, target} = request
+  const {programs} = context.autopilot
+  if (target === undefined) programs.view?.cover(storedFolders(backup))
+  else if (!isHostFolder(target)) programs.viewOn(undefined)?.coverTarget(target)
+
   return safeTry(async function* () {
     if (target === undefined && !inPlace && missing === undefined) {
       return fail('usage', 'missing target for the restore', {
@@ -405,7 +409,7 @@ export function extract(
     if (payload.snapshot?.files !== undefined) return payload.snapshot.files.extract(folder, part && [part.path])
 
     const stream = yield* tarOfPart(payload, backup.id, part)
-    const unpacked = await pipeInto(stream, unpackingProgram(folder, undefined), programs)
+    const unpacked = await pipeInto(stream, unpackingProgram(fs.realpathSync(folder), undefined), programs)
     // restic verifies data before it outputs it, but other backup formats may be verified only at the end. If that
     // verification fails, the files extracted so far cannot be trusted.
     const isUntrusted = unpacked.isErr() && isReplicaAtFault(unpacked.error) && payload.snapshot === undefined

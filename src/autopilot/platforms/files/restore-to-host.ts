@@ -66,6 +66,7 @@ export function checkHostFolder(
     const folder = posix.join(toText(parent), posix.basename(typed))
     if (!isPlainPath(part?.path ?? '/')) return fail('refused', `${part?.path} is not a valid path in a backup`)
 
+    site.programs.viewOn(site.host)?.coverTarget(folder)
     const name = posix.basename(part?.path ?? '/')
     const test = `${name === '' ? 'if_used' : 'if_exists'} ${quote(toBytes(posix.join(folder, name)))}`
     const found = yield* queryScript(site, action, [IF_EXISTS, IF_USED, test])

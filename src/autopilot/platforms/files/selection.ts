@@ -1,6 +1,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import type {Remedies} from '../../core/drivers/destination.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
 import type {FileTree} from '../../core/drivers/payload.js'
 import {literalPattern} from '../../core/programs/exclude-patterns.js'
@@ -49,6 +50,8 @@ export interface Selection extends FileTree {
   readonly linkTargets: readonly string[]
   /** The paths that are left out, because a container may have redirected them. */
   readonly redirected: readonly Redirection[]
+  /** A warning with its remedy if the files cannot be protected from the links of a container. */
+  readonly exposure: Remedies
 }
 
 /**
@@ -67,7 +70,7 @@ export function selectFiles(
     const exclude = [...service.exclude, DISPLACED_FOLDER]
     const isLocal = host === undefined
     const redirected: Redirection[] = []
-    const paths = yield* await files.paths(service, programs, (found) => redirected.push(found))
+    const paths = yield* await files.paths(service, programs.outsideView(), (found) => redirected.push(found))
     const folders = isLocal ? await backupFolders(settings) : []
     const excluded = yield* excludedFolders(service, paths, folders)
     const keyFile = isLocal ? installation.keyFile : undefined
@@ -77,9 +80,12 @@ export function selectFiles(
       .filter((folder) => paths.some((root) => isWithin(folder, root)))
       .filter((folder) => !excluded.some((parent) => isWithin(folder, parent)))
 
+    const tree = {paths, exclude, excludedPaths: [...excluded, ...cached]}
+    const exposure = yield* programs.view?.coverTree(tree, programs) ?? ok(new Map())
+
     // Let `find` skip excluded paths, but only those without wildcards, because it matches wildcards differently than
     // tar.
-    const skipped = [...excluded, ...cached, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
+    const skipped = [...tree.excludedPaths, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
     const tests = [['-name', DISPLACED_FOLDER], ...skipped.map((file) => ['-path', literalPattern(file)])]
     const pruning = tests.flatMap((test) => [...test, '-prune', '-o'])
     const args = [isLocal ? LOCAL_KEYS : REMOTE_KEYS, keyFile ?? '', ...paths, ...pruning]
@@ -102,6 +108,7 @@ export function selectFiles(
       markedFolders: unlisted,
       keys,
       redirected,
+      exposure,
       linkTargets: records.filter((record) => record.startsWith('/')),
     })
   })

@@ -1,12 +1,13 @@
 /** Advice for a network share that refuses root. No permission on the host can fix that. */
 
 import {parseSshAddress} from '../../../domain/shell/ssh-address.js'
+import {HOST_PROCESS} from '../../core/programs/mountinfo.js'
 import {isWithin, query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 import {shareMount} from '../../core/settings/location.js'
 
-const DESCRIBE = String.raw`printf '%s\0' "$(id -u)" "$(cat /proc/self/mounts)"
+const DESCRIBE = String.raw`printf '%s\0' "$(id -u)" "$(cat ${HOST_PROCESS}/mounts)"
 for path; do printf '%s\0' "$(readlink -m -- "$path")"; done`
 
 /** Returns the advice for a file that the login may not access, or undefined if no share is to blame. */

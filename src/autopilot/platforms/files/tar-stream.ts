@@ -38,7 +38,7 @@ async function readTar(
   reading: Reading,
   prefix: string | undefined,
 ): Promise<Result<string[], Failure>> {
-  let tar = start(
+  let tar = await start(
     prefix === undefined ? {...program, args: [SORTED, ...program.args]} : appendedTo(prefix, program),
     programs,
   )
@@ -51,7 +51,7 @@ async function readTar(
 
     if (!isSilent || !(await tar.ended).stderr.includes(SORTED)) return
 
-    tar = start(program, programs)
+    tar = await start(program, programs)
     yield* tar.process.stdout as Chunks
   }
 
@@ -104,10 +104,10 @@ function appendedTo(archive: string, program: Program): Program {
   return {...program, command: 'sh', args: ['-c', script, archive, program.command, ...program.args]}
 }
 
-function start(program: Program, programs: Programs): Running {
+async function start(program: Program, programs: Programs): Promise<Running> {
   // Local programs print English messages anyway, but a remote host uses its own language.
   const english = {...program, command: 'env', args: ['LANGUAGE=C', program.command, ...program.args]}
-  const running = withAllMessages(startWithoutInput(program.host === undefined ? program : english, programs))
+  const running = withAllMessages(await startWithoutInput(program.host === undefined ? program : english, programs))
   // Add an empty listener. Without one, Node discards the output if the program exits before the backup destination
   // starts reading.
   running.process.stdout.on('readable', () => {})

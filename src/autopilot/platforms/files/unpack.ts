@@ -55,7 +55,7 @@ export function pipeInto(
     // to clean up.
     const started: {running?: Running} = {}
     const read = await stream.read(async (bytes) => {
-      const running = programs.start(program)
+      const running = await programs.start(program)
       started.running = running
       running.process.stdout.resume()
       const {stdin} = running.process

@@ -9,7 +9,7 @@ import {quotedPath} from '../../backup/changes/wording.js'
 import {knownBackups} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {RestoreRequest} from '../../core/drivers/restorer.js'
-import {mountOf, parseMounts} from '../../core/programs/mountinfo.js'
+import {HOST_PROCESS, mountOf, parseMounts} from '../../core/programs/mountinfo.js'
 import {isWithin, overlaps, query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
@@ -20,7 +20,7 @@ import type {Context} from './in-place/steps.js'
 
 /** Prints the real paths, and then the mount table. Entering each path first triggers an automount. */
 const LOCATE = `for path; do (cd -- "$path"); printf '%s\\0' "$(readlink -m -- "$path")"; done 2>/dev/null
-cat /proc/self/mounts 2>/dev/null; printf '\\0'`
+cat ${HOST_PROCESS}/mounts 2>/dev/null; printf '\\0'`
 
 interface Location {
   readonly realPath: string

@@ -153,7 +153,7 @@ function withChannel<T>(
   use: (channel: Channel) => Promise<Result<T, Failure>>,
 ): ResultAsync<T, Failure> {
   const connect = async (pipe: string, cancellable: Programs, cancel: () => void) => {
-    const relay = cancellable.start({command: 'sh', args: ['-c', script, pipe]})
+    const relay = await cancellable.start({command: 'sh', args: ['-c', script, pipe]})
     // Killing the shell would leave its `cat` child process running, so stop that too.
     relay.process.once('exit', (code) => code !== 0 && relay.stop())
     const result = await use({pipe, relay, host: new PluginHost(plugin, cancellable), cancel})

@@ -69,7 +69,7 @@ export function streamVolume(
   const command = readCommand(volume, filter, withChecksum)
   return safeTry(async function* () {
     const program = yield* onNode(autopilot, node, command).mapErr(unreadable)
-    const reader = autopilot.programs.start(program)
+    const reader = await autopilot.programs.start(program)
     const {stdin, stdout} = reader.process
     stdin.end()
     const consumed = await ResultAsync.fromThrowable(sink, sinkFailure)(metered(stdout))

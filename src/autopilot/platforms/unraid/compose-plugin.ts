@@ -39,7 +39,7 @@ export function readComposePlugin(
     const [settings = ''] = yield* query(SETTINGS, [], host, programs)
     const configured = parseIni(settings).get('')!.get('PROJECTS_FOLDER') ?? ''
     const projectsFolder = /^\/[^/]/.test(configured) ? posix.resolve(configured) : `${PLUGIN}/projects`
-    const records = yield* query(PROJECTS, [projectsFolder], host, programs)
+    const records = yield* query(PROJECTS, [projectsFolder], host, programs.outsideView())
     const projects: PluginProject[] = []
     while (records.length >= 4) {
       const [folder = '', title = '', envFile = '', lines = ''] = records.splice(0, 4)

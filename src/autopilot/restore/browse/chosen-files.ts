@@ -9,6 +9,7 @@ import {withCleanup} from '../../core/drivers/payload.js'
 import type {BackupPart} from '../../core/drivers/restorer.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {confined} from '../../platforms/files/confinement/confinement.js'
 import {extract} from '../../platforms/files/restore-files.js'
 import {isInContainerMount, restoreToHost} from '../../platforms/files/restore-to-host.js'
 import {discardFolder} from '../../platforms/files/temporary.js'
@@ -46,8 +47,9 @@ export function planPathRestore(
   backup: Backup,
   choice: PathChoice,
 ): ResultAsync<PathPlan, Failure> {
-  const {programs} = autopilot
+  const {programs} = confined(autopilot, service)
   const {folder} = choice
+  programs.viewOn(undefined)?.coverTarget(folder)
   return safeTry(async function* () {
     const part = choice.part ?? (yield* findPart(autopilot, service, backup, choice))
     const {files, path: chosen, sizeBytes} = part
@@ -70,7 +72,7 @@ export function planPathRestore(
         // data has been verified.
         const temporary = yield* tryFiles(`write to ${folder}`, () => {
           fs.mkdirSync(folder, {recursive: true})
-          return fs.mkdtempSync(path.join(folder, '.homelab-'))
+          return fs.mkdtempSync(path.join(fs.realpathSync(folder), '.homelab-'))
         })
         const restored = extract(payload, {backup, part}, temporary, programs).andThen(() =>
           tryFiles(`write ${target}`, () => moveOut(temporary, chosen, target)),

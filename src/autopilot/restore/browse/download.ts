@@ -84,7 +84,7 @@ function openDownload(file: string, programs: Programs): Download {
 export async function* archiveOf(file: string, programs: Programs): AsyncGenerator<Uint8Array> {
   const args = ['--create', '--file=-', `--directory=${path.dirname(file)}`, '--', `./${path.basename(file)}`]
   const program = {command: 'tar', args}
-  const tar = programs.start(program)
+  const tar = await programs.start(program)
   let withheld = Buffer.alloc(0)
   let isRead = false
   try {

@@ -20,6 +20,7 @@ import {isWithin} from '../../core/programs/paths.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {targetsOf} from '../../core/settings/target.js'
 import type {Backup, FileEntry} from '../../core/state/catalog-records.js'
+import {confined} from '../../platforms/files/confinement/confinement.js'
 import {listFiles} from '../../platforms/files/restore-part.js'
 import printGone from './print-gone.sh'
 
@@ -134,7 +135,7 @@ export async function searchFiles(
     searched++
   }
 
-  const unmarked = await markDeleted(autopilot, service, versions).match(
+  const unmarked = await markDeleted(confined(autopilot, service), service, versions).match(
     () => undefined,
     ({message}) => `files that were deleted since the newest backup are not marked: ${message}`,
   )

@@ -6,7 +6,7 @@ import {openBackup} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
 import {literalPattern} from '../../core/programs/exclude-patterns.js'
-import {isWithin, query} from '../../core/programs/paths.js'
+import {isWithin, linkFreePaths, query} from '../../core/programs/paths.js'
 import {toBytes} from '../../core/programs/tar-format.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
@@ -52,7 +52,8 @@ export function surveyHost(
   const {programs} = autopilot
   const paths = writtenPaths(service, backup).filter((path) => !own.some((written) => isWithin(path, written)))
   return safeTry(async function* () {
-    const [hostname = '', ...occupied] = yield* query(SURVEY, ['sh', ...paths], service.host, programs)
+    const reachable = yield* linkFreePaths(paths, {host: service.host, programs})
+    const [hostname = '', ...occupied] = yield* query(SURVEY, ['sh', ...reachable], service.host, programs)
     if (occupied.length > 0) return ok({hostname, conflict: `${occupied[0]} is not empty`})
     if (service.type === 'plugin') return ok({hostname, conflict: "the service's plugin may overwrite existing data"})
     if (yield* replacesGuest(autopilot, service, backup, own)) return ok({hostname, conflict: 'the guest exists'})
@@ -112,13 +113,19 @@ export function pathsWithData(
 ): ResultAsync<string[], Failure> {
   if (paths.length === 0) return okAsync([])
 
-  const commands = paths.map((path) => {
+  function commandFor(path: string, reachable: string): string {
     const inner = [...paths, ...ignored].filter((other) => other !== path && isWithin(other, path))
-    const skipped = inner.map((other) => `-o -path ${quote(literalPattern(toBytes(other)))}`).join(' ')
-    return String.raw`if has_data ${quote(toBytes(path))} ${skipped}; then printf 'data\0'; else printf 'empty\0'; fi`
+    const patterns = inner.map((other) => literalPattern(toBytes(reachable + other.slice(path.length))))
+    const skipped = patterns.map((pattern) => `-o -path ${quote(pattern)}`).join(' ')
+    return String.raw`if has_data ${quote(toBytes(reachable))} ${skipped}; then printf 'data\0'; else printf 'empty\0'; fi`
+  }
+
+  return safeTry(async function* () {
+    const reachable = yield* linkFreePaths(paths, {host, programs})
+    const commands = paths.map((path, index) => commandFor(path, reachable[index] ?? path))
+    const answers = yield* queryScript({host, programs}, `inspect the folders of ${name}`, [HAS_DATA, ...commands])
+    return ok(paths.filter((_, index) => answers[index] !== 'empty'))
   })
-  const answered = queryScript({host, programs}, `inspect the folders of ${name}`, [HAS_DATA, ...commands])
-  return answered.map((answers) => paths.filter((_, index) => answers[index] !== 'empty'))
 }
 
 /** Returns the paths that the host mounts from another machine. Passes on the failures of `Programs.run`. */
@@ -127,7 +134,11 @@ export function sharePaths(
   {host}: ServiceSettings,
   paths: readonly string[],
 ): ResultAsync<string[], Failure> {
-  return query(ON_SHARE, ['sh', ...paths], host, programs)
+  return safeTry(async function* () {
+    const reachable = yield* linkFreePaths(paths, {host, programs})
+    const shared = yield* query(ON_SHARE, ['sh', ...reachable], host, programs)
+    return ok(paths.filter((path, index) => shared.includes(reachable[index] ?? path)))
+  })
 }
 
 /** True if a service runs inside this guest, judging by the guest's host name or static IP address. */

@@ -17,7 +17,7 @@ import {incompleteDatabase} from '../../backup/changes/rows.js'
 import {pathOfSubject, quotedPath} from '../../backup/changes/wording.js'
 import {readFileList} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {outermost} from '../../core/programs/paths.js'
+import {linkFreePaths, outermost} from '../../core/programs/paths.js'
 import {toBytes, toText} from '../../core/programs/tar-format.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -400,8 +400,9 @@ function listFiles(
   const site = {host: service.host, programs: autopilot.programs, service: service.name, protectedPaths: []}
   return safeTry(async function* () {
     for (const folder of folders) {
-      const current = movedPath(folder, moves)
+      const moved = movedPath(folder, moves)
       const isDirectory = !stored.some(({path, type}) => path === folder && type !== 'directory')
+      const [current = moved] = isDirectory ? yield* linkFreePaths([moved], site) : []
       // The slash follows a folder that is a symbolic link.
       const roots = [{path: toBytes(isDirectory ? `${current}/` : current)}]
       yield* listHost({...site, roots}, ({ctime, mtime, path: found, size, type}) => {

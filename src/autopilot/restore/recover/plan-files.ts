@@ -6,6 +6,7 @@ import {outermost} from '../../core/programs/paths.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster} from '../../core/settings/target.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {confined} from '../../platforms/files/confinement/confinement.js'
 import {findShareAdvice} from '../../platforms/files/share-advice.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import type {Bundle} from '../bundle/bundle.js'
@@ -85,9 +86,10 @@ async function planFiles(
   chosen: ChosenBackup,
   earlier: ReadonlyMap<string, Split>,
 ): Promise<PlannedService> {
-  const {autopilot, bundle, cluster, isRehearsal} = planning
-  const {state, timing} = autopilot
+  const {bundle, cluster, isRehearsal} = planning
   const {backup, service} = chosen
+  const autopilot = confined(planning.autopilot, service, backup)
+  const {state, timing} = autopilot
   const {name} = service
   if (kindOf(service).system) return {name, kind: 'system', action: 'restore', backup}
 

@@ -11,6 +11,7 @@ import {inDependencyOrder} from '../../core/settings/drill.js'
 import type {StepOutcome} from '../../core/settings/run.js'
 import {adoptCommand, requireAdoption} from '../../destinations/marker.js'
 import {RepositoryFolder} from '../../destinations/restic/folder.js'
+import {confined} from '../../platforms/files/confinement/confinement.js'
 import type {Bundle} from '../bundle/bundle.js'
 import {applyLeniently} from './cluster/apply.js'
 import type {Note} from './cluster/types.js'
@@ -123,7 +124,8 @@ export class RecoveryRuns extends Runs<Target, 'recover', RecoveryOptions> {
       return fail('not-found', `the service ${planned.name} is no longer in the recovery bundle (config backup)`)
     }
 
-    const work = {autopilot, bundle: options.bundle, since: options.since, run, plan, planned, service}
+    const {bundle, since} = options
+    const work = {autopilot: confined(autopilot, service, planned.backup), bundle, since, run, plan, planned, service}
     if (name === startStep(planned.name)) return startService(work)
 
     const {startsService} = autopilot.drivers.source(service).capabilities

@@ -22,6 +22,7 @@ import {ServiceRuns, type Notice, type RunOptions} from '../../core/runs/service
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, primaryTarget} from '../../core/settings/target.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {confined} from '../../platforms/files/confinement/confinement.js'
 import {namedChecks, proofOf, remarksOf, unstartedTest} from './cluster-guests.js'
 import {dueForTest, longestUntested, type TestCandidate} from './due.js'
 import {testInFolder} from './files.js'
@@ -216,7 +217,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
       (phase) => onPhase?.(`${name}: ${phase}`),
     )
     const trial: RunningTest = {
-      autopilot,
+      autopilot: confined(autopilot, service),
       run,
       service,
       backup,

@@ -19,6 +19,7 @@ import {sshAddress} from '../../core/settings/fields.js'
 import {validName} from '../../core/settings/known-guest.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {primaryTarget, storesFiles} from '../../core/settings/target.js'
+import {confined} from '../../platforms/files/confinement/confinement.js'
 import {chooseLogin} from '../../platforms/files/host-login.js'
 import type {Fields} from '../../platforms/service-kind.js'
 import {chooseBackend} from '../init/backend.js'
@@ -178,11 +179,9 @@ export abstract class AddServiceCommand extends AddCommand {
     const addition = this.serviceAddition(service, flags)
     if (flags['skip-test']) return this.add(addition, flags)
 
-    const {programs, settings} = await this.openWith(await this.settingsWith(addition), 'read')
-    const folders = await findSnapshotFolders(
-      settings.services.find(({name}) => name === service.name)!,
-      programs,
-    )
+    const autopilot = await this.openWith(await this.settingsWith(addition), 'read')
+    const added = autopilot.settings.services.find(({name}) => name === service.name)!
+    const folders = await findSnapshotFolders(added, confined(autopilot, added).programs)
     const patterns = await offerSnapshotExclusion(this, folders, !flags['dry-run'])
     if (patterns.length === 0) return this.add(addition, flags)
 

@@ -11,6 +11,7 @@ import {checkTar} from '../../core/programs/system.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {measureApplication, type ApplicationSize} from '../../platforms/docker/sizes.js'
 import {esxiLogin, type EsxiFlags} from '../../platforms/esxi/login.js'
+import {withConfinement} from '../../platforms/files/confinement/confinement.js'
 import type {FoundService, HostSetup} from '../../platforms/host-kind.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import {checkReadable} from '../add/folders.js'
@@ -107,32 +108,48 @@ async function inspectServices(
   hosted: readonly FoundService[],
   programs: Programs,
 ): Promise<MeasuredService[]> {
-  const {command, file} = init
+  const {file} = init
   if (hosted.length === 0) return []
 
   const draft = await init.load({file, text: draftText(undefined, {hosted, root: '/'})})
   const completed: MeasuredService[] = []
   for (const [index, found] of hosted.entries()) {
     const service = draft.unwrapOr(undefined)?.services[index]
-    const hasRemoteFiles = service?.host !== undefined && kindOf(service).layout !== undefined
-    if (hasRemoteFiles) command.unwrap(await checkTar(programs, service.host))
+    if (service === undefined) {
+      if (found.note !== undefined) init.command.note(`${found.name}: ${found.note}`)
 
-    command.progress.start(`look for databases in ${found.name}`)
-    const proposal = service && (await proposeDatabases(service, programs))
-    const snapshotFolders = service && (await findSnapshotFolders(service, programs))
-    command.progress.stop()
-    if (proposal?.isErr() === true) await command.warning(proposal.error.message)
-
-    const {folders = [], isPaused = false, plans = []} = proposal?.unwrapOr(undefined) ?? {}
-    const size = service && (await reportSize(init, service, folders, programs))
-    if (found.note !== undefined) command.note(`${service?.name ?? found.name}: ${found.note}`)
-
-    for (const line of databaseLines(service?.name ?? found.name, plans)) command.note(line)
-
-    completed.push({...found, size, snapshotFolders, ...(isPaused && {consistency: 'pause'})})
+      completed.push(found)
+    } else {
+      completed.push(await withConfinement(service, programs, (own) => inspectService(init, found, service, own)))
+    }
   }
 
   return completed
+}
+
+async function inspectService(
+  init: InitContext,
+  found: FoundService,
+  service: ServiceSettings,
+  programs: Programs,
+): Promise<MeasuredService> {
+  const {command} = init
+  const hasRemoteFiles = service.host !== undefined && kindOf(service).layout !== undefined
+  if (hasRemoteFiles) command.unwrap(await checkTar(programs, service.host))
+
+  command.progress.start(`look for databases in ${found.name}`)
+  const proposal = await proposeDatabases(service, programs)
+  const snapshotFolders = await findSnapshotFolders(service, programs)
+  command.progress.stop()
+  if (proposal.isErr()) await command.warning(proposal.error.message)
+
+  const {folders = [], isPaused = false, plans = []} = proposal.unwrapOr(undefined) ?? {}
+  const size = await reportSize(init, service, folders, programs)
+  if (found.note !== undefined) command.note(`${service.name}: ${found.note}`)
+
+  for (const line of databaseLines(service.name, plans)) command.note(line)
+
+  return {...found, size, snapshotFolders, ...(isPaused && {consistency: 'pause'})}
 }
 
 /** Measures a Docker application, and prints its size. Mounts with a database are never offered for exclusion. */

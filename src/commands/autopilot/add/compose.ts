@@ -4,6 +4,7 @@ import {databaseLines} from '../../../autopilot/cli/output/databases.js'
 import {hostOf} from '../../../autopilot/core/programs/remote-host.js'
 import {discoverApplications} from '../../../autopilot/platforms/docker/discovery.js'
 import {refusePodman} from '../../../autopilot/platforms/docker/podman.js'
+import {confined} from '../../../autopilot/platforms/files/confinement/confinement.js'
 import type {Addition} from '../../../autopilot/setup/add/command.js'
 import {
   AddServiceCommand,
@@ -70,8 +71,9 @@ export default class AutopilotAddCompose extends AddServiceCommand {
 
   /** Lists the databases of the project. Returns true if one has no dump, so that it must be paused during backups. */
   private async needsPause(addition: Addition): Promise<boolean> {
-    const {programs, settings} = await this.openWith(await this.settingsWith(addition), 'read')
-    const service = settings.services.find(({name}) => name === addition.name)!
+    const autopilot = await this.openWith(await this.settingsWith(addition), 'read')
+    const service = autopilot.settings.services.find(({name}) => name === addition.name)!
+    const {programs} = confined(autopilot, service)
     await this.unwrap(refusePodman(service.host, programs))
 
     this.progress.start(`find the databases of ${service.name}`)

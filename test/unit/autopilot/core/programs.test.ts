@@ -37,7 +37,7 @@ describe('programs', () => {
     const script = `trap 'echo INT; exit' INT; test $$ = "$(cut -d' ' -f6 /proc/$$/stat)" && echo own || echo shared
       while :; do sleep 0.05; done`
     const programs = new Programs(process.env, {signal: interruption.signal})
-    const {process: child} = programs.start({command: 'sh', args: ['-c', script], withoutTerminal: true})
+    const {process: child} = await programs.start({command: 'sh', args: ['-c', script], withoutTerminal: true})
     let output = ''
     for await (const text of child.stdout) {
       output += text

@@ -9,7 +9,9 @@ while [ $# -gt 0 ]; do
   path=$1 location=$2 target=$3
   shift 3
   [ -e "$target" ] || continue
-  if [ ! -e "$path" ] && [ ! -L "$path" ]; then
+  # No link works in a view, not even one of the owner on the way.
+  name=$(readlink -m -- "$(dirname -- "$path")")/${path##*/}
+  if [ ! -e "$name" ] && [ ! -L "$name" ]; then
     make_and_enter "$(dirname -- "$location")"
     ln -sT -- "$target" "./${location##*/}" || exit
   elif [ "$(readlink -m -- "$path")" != "$target" ]; then

@@ -35,7 +35,7 @@ export function trustedPart(
     const whole: TrustedPart = {record, storedPaths, foreign: []}
     if (compose === undefined || writable.length === 0) return ok(whole)
 
-    const routes = yield* traceProject(compose, writable, daemon)
+    const routes = yield* traceProject(compose, writable, {...daemon, programs: daemon.programs.outsideView()})
     const safe = routes.filter(({path, writer}) => writer === undefined && !wasWritable(path, record))
     if (safe.length === routes.length && protectedPaths === undefined) return ok(whole)
 

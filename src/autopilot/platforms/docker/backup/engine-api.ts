@@ -24,7 +24,7 @@ export function post(path: string, body: object, action: string, {host, programs
   ]
 
   async function send(): Promise<Result<void, Failure>> {
-    const {ended, process: child} = programs.start(program, true)
+    const {ended, process: child} = await programs.start(program, true)
     let response = ''
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
       response = (response + text).slice(0, MAX_RESPONSE_LENGTH)

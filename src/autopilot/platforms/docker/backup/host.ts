@@ -18,7 +18,7 @@ import {PERMIT, type Neighbor, type RestoreLocation} from './roots.js'
 
 const EXAMINE = shellScript([examinePaths], {PERMIT})
 
-const EXISTING = `for path; do [ ! -e "$path" ] || printf '%s\\0' "$path"; done`
+const EXISTING = `for path; do [ ! -e "$(readlink -m -- "$path")" ] || printf '%s\\0' "$path"; done`
 
 export interface RestoreHost extends Docker, Pick<StoredPaths, 'unfinished'> {
   readonly service: LinkSettings

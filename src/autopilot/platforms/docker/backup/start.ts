@@ -138,7 +138,7 @@ function compose(
   args: readonly string[],
   {programs}: Docker,
 ): ResultAsync<unknown, Failure> {
-  return new ResultAsync(programs.run({...program, args: [...program.args, ...args], host}))
+  return new ResultAsync(programs.outsideView().run({...program, args: [...program.args, ...args], host}))
 }
 
 /** Starts the restored containers with `docker compose up`, which follows their dependency order. */

@@ -106,7 +106,7 @@ function undefinedVariables(
 ): ResultAsync<ReadonlyMap<string, string | undefined>, Failure> {
   return safeTry(async function* () {
     const {envFiles, files} = filesToRead(invocation)
-    const texts = yield* query(TEXTS, ['sh', ...envFiles, ...files], host, programs)
+    const texts = yield* query(TEXTS, ['sh', ...envFiles, ...files], host, programs.outsideView())
     const definitions = texts.slice(0, envFiles.length).join('\n')
     const known = new Set(definitions.match(/(?<=^(?:export )?)\w+(?= *[:=])/gm))
     const firstUndefined = (value: unknown): string | undefined =>

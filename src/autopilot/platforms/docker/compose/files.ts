@@ -22,6 +22,14 @@ if [ -d "$path" ] || [ -f "$path" ]; then printf 'file\\0'
 elif [ -e "$path" ]; then printf 'other\\0'; else printf 'missing\\0'; fi
 done`
 
+type Exclusions = Pick<ServiceSettings, 'exclude' | 'excludedMounts'>
+
+/** Returns a function that tells whether a mount or a project file is none of an application's data. */
+export function exclusionTest({exclude, excludedMounts = []}: Exclusions): (path: string) => boolean {
+  const matchesPattern = absolutePatternTest(exclude)
+  return (path) => isSystemPath(path) || excludedMounts.includes(posix.resolve(path)) || matchesPattern(path)
+}
+
 /**
  * Returns the paths to back up for a Docker application: its project folder, Compose files, bind mounts and volumes.
  * System paths of the host are excluded. Fails with `not-found` if a path is missing, and with `refused` if all are
@@ -30,16 +38,13 @@ done`
  */
 export function applicationPaths(
   application: Application,
-  service: LinkSettings & Pick<ServiceSettings, 'exclude' | 'excludedMounts'>,
+  service: LinkSettings & Exclusions,
   programs: Programs,
   onRedirected?: OnRedirected,
 ): ResultAsync<readonly string[], Failure> {
-  const {exclude, excludedMounts = []} = service
-  const matchesPattern = absolutePatternTest(exclude)
+  const isExcluded = exclusionTest(service)
   return safeTry(async function* () {
     const {containers, host, invocation, project, routes, unreadable} = application
-    const isExcluded = (path: string): boolean =>
-      isSystemPath(path) || excludedMounts.includes(posix.resolve(path)) || matchesPattern(path)
     const existing = yield* await readVolumes(application, programs)
     // Prefer the mounts of existing containers to those in the Compose files, which may have changed or depend on shell
     // variables.
@@ -99,6 +104,7 @@ export function applicationPaths(
     const roots = outermost(paths.filter((path) => !isSystemPath(path)))
     if (roots.length === 0 && leftOut[0] !== undefined) return err(redirectionFailure(leftOut[0]))
 
+    programs.view?.cover(roots)
     return roots.length > 0
       ? ok(roots)
       : fail('config-invalid', 'the service has no volumes or bind mounts with data', {
@@ -145,7 +151,7 @@ function volumePaths(
       ({mountpoint, options, path}) => options['device'] !== undefined && path === mountpoint,
     )
     const args = ['-c', UNMOUNTED, 'sh', ...devices.map(({path}) => path)]
-    const printed = devices.length === 0 ? '' : yield* await programs.run({command: 'sh', args, host})
+    const printed = devices.length === 0 ? '' : yield* await programs.outsideView().run({command: 'sh', args, host})
     const unmounted = devices.find(({path}) => printed.split('\n').includes(path))
     return unmounted === undefined
       ? ok(volumes.map(({path}) => path))

@@ -190,6 +190,6 @@ async function composeUp(
   // `pull_policy: always` in the Compose file would otherwise pull newer images. Compose v1 never pulls here.
   const pullOptions = isOld ? [] : ['--pull', 'missing']
   const args = [...program.args, 'up', '--detach', ...pullOptions, ...words]
-  const result = await programs.run({...program, args, host})
+  const result = await programs.outsideView().run({...program, args, host})
   return result.map(() => undefined)
 }

@@ -34,12 +34,12 @@ export function copyFiles(
   selection: FileSetSelection,
   programs: Programs,
 ): ResultAsync<unknown, Failure> {
-  const {host, onUnreadable, wrapper} = selection
+  const {host, onUnreadable} = selection
   const {args} = packingProgram({paths: [], exclude: []}, [], '/', '-')
   // With one block per record, the end marker has a fixed size, so that another archive can be appended.
   const options = ['--blocking-factor=1', '--hard-dereference', ...args]
   const script = `${READ} >"$0"`
-  const program = {command: 'sh', args: ['-c', script, archiveIn(instant.folder), ...options], host, wrapper}
+  const program = {command: 'sh', args: ['-c', script, archiveIn(instant.folder), ...options], host}
   const paths = [...instant.listing.keys()].filter((path) => instant.copied.has(path))
   return runScript(program, programs, drain, {onUnreadable, isFromListing: true}, nameList(paths))
 }
@@ -50,10 +50,10 @@ export function payloadAt(instant: Instant, selection: FileSetSelection, program
 }
 
 function streamAt({copied, folder, listing}: Instant, selection: FileSetSelection, programs: Programs): Stream {
-  const {host, onUnreadable, staged, wrapper} = selection
+  const {host, onUnreadable, staged} = selection
   const list = `${folder}/names`
   const writeList = {command: 'sh', args: ['-c', 'cat >"$0"', list], host}
-  const program = packingProgram({paths: [], exclude: [], staged, host, wrapper}, [], '/', list)
+  const program = packingProgram({paths: [], exclude: [], staged, host}, [], '/', list)
   const tops = [...selection.paths, ...(staged?.paths ?? [])]
   const stream = tarStream(program, programs, {onUnreadable, isFromListing: true, tops}, archiveIn(folder))
   return {

@@ -52,8 +52,6 @@ export interface FileSetSelection {
   readonly staged?: StagedFiles | undefined
   /** Without it, an unreadable file fails the backup. */
   readonly onUnreadable?: OnUnreadable | undefined
-  /** See `FileTree.wrapper`. */
-  readonly wrapper?: Program['wrapper']
 }
 
 /**
@@ -70,15 +68,7 @@ export async function missingTools(host: RemoteHost | undefined, programs: Progr
  * changed ones.
  */
 export function fileSet(selection: FileSetSelection, programs: Programs): FileSet {
-  const {
-    excludedPaths = [],
-    host,
-    onUnreadable,
-    paths,
-    root = '/',
-    staged = {folder: '', paths: []},
-    wrapper,
-  } = selection
+  const {excludedPaths = [], host, onUnreadable, paths, root = '/', staged = {folder: '', paths: []}} = selection
   const folder = toBytes(staged.folder)
   const stagedPaths = staged.paths.map((path) => toBytes(path))
   const isStaged = (path: ByteString): boolean => stagedPaths.some((top) => isWithin(path, top))
@@ -118,7 +108,7 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
     }
 
     const sink: Sink = (bytes) => pipeline(bytes, createGunzip(), (text) => parse(splitRecords(text, '\0')))
-    return runScript({command: 'sh', args, host, wrapper}, programs, sink, {onUnreadable}).andThen(({warnings}) =>
+    return runScript({command: 'sh', args, host}, programs, sink, {onUnreadable}).andThen(({warnings}) =>
       isForeign ? fail('refused', 'the host listed a file outside of the paths to back up') : ok(warnings),
     )
   }
@@ -136,7 +126,7 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
       }
     }
 
-    const program = {command: 'sh', args: ['-c', READ, 'sh', ...options, ...names], host, wrapper}
+    const program = {command: 'sh', args: ['-c', READ, 'sh', ...options, ...names], host}
     const reading = {onUnreadable, isFromListing: true}
     return runScript(program, programs, sink, reading, input).andThen(({exitCode, warnings}) => {
       // A file may be missing only if tar has reported it. A missing database dump or copy is always an error.
@@ -204,7 +194,8 @@ export function runScript(
   input?: Buffer,
 ): ResultAsync<ScriptResult, Failure> {
   async function run(): Promise<Result<ScriptResult, Failure>> {
-    const script = withAllMessages(input === undefined ? startWithoutInput(program, programs) : programs.start(program))
+    const starting = input === undefined ? startWithoutInput(program, programs) : programs.start(program)
+    const script = withAllMessages(await starting)
     const {stdin, stdout} = script.process
     if (input !== undefined) stdin.end(input)
 

@@ -9,7 +9,7 @@ import {isWithinAny} from '../../../backup/changes/paths.js'
 import {quotedPath} from '../../../backup/changes/wording.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import {METADATA_FOLDER} from '../../../core/drivers/metadata.js'
-import {isWithin} from '../../../core/programs/paths.js'
+import {isWithin, linkFreePaths} from '../../../core/programs/paths.js'
 import {toBytes} from '../../../core/programs/tar-format.js'
 import type {Component} from '../../../core/settings/component.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
@@ -76,7 +76,8 @@ export function changedDatabases(
   return safeTry(async function* () {
     const changed = new Set<StoredDatabase>()
     for (const database of databases) {
-      const current = locate(database.path)
+      const located = locate(database.path)
+      const [current = located] = yield* linkFreePaths([located], site)
       // The slash follows a folder that is a symbolic link.
       const paths = database.isFile ? [current, `${current}-wal`] : [`${current}/`]
       yield* listHost({...site, roots: paths.map((path) => ({path: toBytes(path)}))}, ({mtime, size, type}) => {

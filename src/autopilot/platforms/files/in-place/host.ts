@@ -3,7 +3,7 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {withCleanup} from '../../../core/drivers/payload.js'
 import {asUser, WITHOUT_TERMINAL} from '../../../core/programs/as-user.js'
-import {failureOfProgram, type Programs} from '../../../core/programs/program.js'
+import {failureOfProgram, type Programs, type Running} from '../../../core/programs/program.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import {splitRecords, type Chunks} from '../../../core/programs/streams.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
@@ -55,7 +55,7 @@ export function runCommand(
   const {action, input, separator = '\0', words} = command
   async function run(): Promise<Result<void, Failure>> {
     const program = {command: 'env', args: ['LC_ALL=C', ...words], host, wrapper: userPrefix(site)}
-    const running = programs.start(program)
+    const running = await programs.start(program)
     const {stdin, stdout} = running.process
     // Ignore a broken pipe. If the program stops reading, its exit code gives the reason.
     const written = pipeline(batches(input), stdin).catch(() => {})
@@ -115,11 +115,8 @@ export function withRunningShell<T>(
   use: (shell: {readonly pid: string; readonly records: readonly ByteString[]}) => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
   const program = {command: 'sh', args: ['-e'], host}
-  const {ended, process} = programs.start(program)
-  // Ignore a broken pipe. The exit code gives the reason.
-  process.stdin.on('error', () => {})
-  process.stdin.write(`{ ${commands.join('\n')}\nprintf '%s\\0' $$\n}\n`, 'latin1')
-  async function run(): Promise<Result<T, Failure>> {
+  async function run({ended, process}: Running): Promise<Result<T, Failure>> {
+    process.stdin.write(`{ ${commands.join('\n')}\nprintf '%s\\0' $$\n}\n`, 'latin1')
     const records: ByteString[] = []
     for await (const record of splitRecords(process.stdout as Chunks, '\0')) {
       if (/^\d+$/.test(record)) return await use({pid: record, records})
@@ -131,10 +128,12 @@ export function withRunningShell<T>(
     return failed === undefined ? fail('task-failed', 'cannot open a folder for the restore') : err(failed)
   }
 
-  return withCleanup(new ResultAsync(run()), () => {
-    process.stdin.end()
-    return ended
-  })
+  return ResultAsync.fromSafePromise(programs.start(program)).andThen((shell) =>
+    withCleanup(new ResultAsync(run(shell)), () => {
+      shell.process.stdin.end()
+      return shell.ended
+    }),
+  )
 }
 
 function* batches(texts: Iterable<ByteString>): Generator<Buffer> {

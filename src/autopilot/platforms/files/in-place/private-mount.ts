@@ -9,6 +9,7 @@ import {shellLine} from '../../../../domain/text/shell-words.js'
 import {commonTree} from '../../../backup/changes/paths.js'
 import {FORBID_LINKS, NEW_NAMESPACE, NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import {overlaps} from '../../../core/programs/paths.js'
+import type {Programs} from '../../../core/programs/program.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {TEMPORARY} from '../../../core/work-folder.js'
@@ -82,11 +83,12 @@ export function withPrivateMounts<T>(
  * If root cannot make one, fails with `refused` while a running container can write to a moved path. Also fails like
  * `runCommand` and `use`.
  * @param moves yields the moves one by one, because there may be a million
+ * @param use gets the runner for the moves. In a view, the kernel would refuse to move a protected folder.
  */
 export function withMoveMounts<T>(
   host: Host,
   moves: () => Iterable<Move>,
-  use: (chooseMount: ChooseMount) => ResultAsync<T, Failure>,
+  use: (chooseMount: ChooseMount, programs: Programs) => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
   const topOf = ([from, to]: Move): ByteString => commonTree([parentOf(from), parentOf(to)])
   const tops = new Set<ByteString>()
@@ -105,7 +107,7 @@ export function withMoveMounts<T>(
       }
 
       const commands = new Map(held.map(({folder, heldAt}) => [folder, `use_mount ${quote(folder)} ${heldAt}`]))
-      return use((paths) => commands.get(topOf(paths))!)
+      return use((paths) => commands.get(topOf(paths))!, host.programs.outsideView())
     }),
   )
 }
@@ -119,7 +121,7 @@ function withHeldFolders<T>(
 
   const holdFolder = shellLine(['hold', ...userPrefix(host, '.')])
   const commands = [NO_FOLLOW, HOLD, ...folders.flatMap(({open}) => [open, holdFolder])]
-  return withRunningShell(host, commands, ({records}) => {
+  return withRunningShell({...host, programs: host.programs.outsideView()}, commands, ({records}) => {
     const held: HeldFolder[] = []
     for (const [index, {path}] of folders.entries()) {
       const [, pid, obstacle] = /^held (\d+)(?: plain (.*))?$/s.exec(records[index] ?? '') ?? []

@@ -197,8 +197,8 @@ export function stage(
     if (implied.length + links.length + renames.length === 0) return okAsync()
 
     const moves = (): Move[] => [...links, ...renames]
-    return withMoveMounts(site, moves, (chooseMount) =>
-      runScript(site, 'prepare the restored files', [
+    return withMoveMounts(site, moves, (chooseMount, programs) =>
+      runScript({...site, programs}, 'prepare the restored files', [
         NO_FOLLOW,
         MOVE,
         ...implied.map((path) => `make_and_enter ${quote(path)}`),

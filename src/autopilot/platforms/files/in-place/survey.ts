@@ -5,7 +5,7 @@ import {shellScript} from '../../../../domain/shell/script.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import {literalPattern} from '../../../core/programs/exclude-patterns.js'
 import {pacedCollection} from '../../../core/programs/garbage.js'
-import {parseMounts} from '../../../core/programs/mountinfo.js'
+import {HOST_PROCESS, parseMounts} from '../../../core/programs/mountinfo.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {excludedBy} from './exclusions.js'
@@ -32,7 +32,7 @@ const RECORD = /^(\S) ([0-7]+) (\d+) (\d+) ([\d.-]+) ([\d.-]+) (\d+) (\d+) (\d+)
 const TYPES = dictionary<string>({f: 'file', d: 'directory', l: 'symlink', p: 'fifo', s: 'socket', P: 'protected'})
 
 const DESCRIBE_HOST = String.raw`find / -maxdepth 0 -printf '' 2>/dev/null || { echo 'GNU find is missing' >&2; exit 1; }
-printf '%s\0' "$(id -u)" "$(cat /proc/self/mounts 2>/dev/null)"`
+printf '%s\0' "$(id -u)" "$(cat ${HOST_PROCESS}/mounts 2>/dev/null)"`
 
 export interface RestoreSite extends Host, Scope {
   readonly service: string

@@ -103,12 +103,12 @@ export function swap(
     for (const path of incoming.keys()) yield arrivalOf(path)
   }
 
-  return withMoveMounts(site, moves, (chooseMount) =>
+  return withMoveMounts(site, moves, (chooseMount, programs) =>
     safeTry(async function* () {
       const stores = yield* createDisplacedFolders(site, new Set(displaced.map((path) => baseOf(path))), id)
       await onStart({stores, displaced: displaced.map((path) => departureOf(path))})
 
-      const lasting = {...site, programs: site.programs.uninterruptible()}
+      const lasting = {...site, programs: programs.uninterruptible()}
       return runScript(lasting, `replace the files of ${site.service}`, commands(chooseMount))
     }),
   )
@@ -162,10 +162,10 @@ export function moveIntoGaps(
     for (const path of incoming.keys()) yield arrivalOf(path)
   }
 
-  const lasting = {...site, programs: site.programs.uninterruptible()}
-  const left = withMoveMounts(site, moves, (chooseMount) =>
-    queryScript(lasting, `put back the files of ${site.service}`, commands(chooseMount)),
-  )
+  const left = withMoveMounts(site, moves, (chooseMount, programs) => {
+    const lasting = {...site, programs: programs.uninterruptible()}
+    return queryScript(lasting, `put back the files of ${site.service}`, commands(chooseMount))
+  })
   return left.map((paths) => paths.map((path) => posix.normalize(path)))
 }
 

@@ -196,7 +196,7 @@ describe('program_timeout', () => {
 
   /** Keeps `cat` busy for twice the timeout, and then lets it finish. */
   async function stream(hasFixedLimit: boolean) {
-    const {ended, process: child} = programs.start({command: 'cat', args: []}, hasFixedLimit)
+    const {ended, process: child} = await programs.start({command: 'cat', args: []}, hasFixedLimit)
     child.stdout.resume()
     const timer = setInterval(() => child.stdin.write(Buffer.alloc(4096)), 20)
     await (hasFixedLimit ? ended : pause(2 * TIMEOUT_MS))
@@ -214,7 +214,7 @@ describe('program_timeout', () => {
   })
 
   it('stops a stream that stalls after some progress', async () => {
-    const {ended, process: child} = programs.start({command: 'cat', args: []})
+    const {ended, process: child} = await programs.start({command: 'cat', args: []})
     child.stdout.resume()
     child.stdin.write(Buffer.alloc(MIB))
     expect(await ended).to.include({hasTimedOut: true})
@@ -222,7 +222,7 @@ describe('program_timeout', () => {
 
   it('accepts the progress that a program reports, which needs no /proc', async () => {
     const end = await new Transfer().run(async () => {
-      const {ended, process: child} = programs.start({command: 'cat', args: []})
+      const {ended, process: child} = await programs.start({command: 'cat', args: []})
       const meter = startMeter()
       let bytes = 0
       const timer = setInterval(() => meter.set((bytes += 4096)), 20)

@@ -106,6 +106,7 @@ esac`
       keys: [],
       linkTargets: [],
       redirected: [],
+      exposure: new Map(),
     }
     const overlay = {folder: `${home}/stage`, paths: ['/_homelab'], omitted: []}
     const {packed, payload} = payloadOf(service, listedFiles, selection, overlay, programs, (file) => expect.fail(file))

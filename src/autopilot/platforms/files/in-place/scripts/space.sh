@@ -6,7 +6,8 @@
 # Runs: on the host of a service, as its login, which is often root
 
 space() {
-  folder=$1
+  # No link works in a view, not even the owner's.
+  folder=$(readlink -m -- "$1") || folder=$1
   while [ ! -d "$folder" ]; do
     folder=$(dirname -- "$folder")
   done

@@ -108,7 +108,7 @@ describe('a program with guarded input', () => {
         const saved = path.join(folder, 'saved')
         const script = 'read -r first; read -r second || echo "$first" >"$0"'
         const guard = expectOk(guardInput({command: 'sh', args: ['-c', script, saved]}))
-        const {ended, process: child} = new Programs(process.env).start(guard.program)
+        const {ended, process: child} = await new Programs(process.env).start(guard.program)
         if (isConfirmed) guard.confirm()
 
         child.stdin.end('data\n')

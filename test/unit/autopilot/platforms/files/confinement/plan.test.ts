@@ -1,9 +1,9 @@
 import {expect} from 'chai'
-import {foldersToConfine} from '../../../../../../src/autopilot/platforms/files/confinement/confinement.js'
+import {foldersToConfine} from '../../../../../../src/autopilot/platforms/files/confinement/plan.js'
 
 const PROGRAMS = ['/etc', '/usr', '/root', '/usr/bin', '/opt/restic/bin']
 
-describe('the folders in which a backup follows no links', () => {
+describe('the folders in which the programs of a Docker service follow no links', () => {
   it("has a neighbor's mount in place of the roots inside it", () => {
     const folders = foldersToConfine(['/data/media', '/srv/player'], ['/data', '/srv/player/config'], PROGRAMS)
     expect(folders).to.have.members(['/data', '/srv/player'])

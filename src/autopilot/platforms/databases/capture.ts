@@ -4,7 +4,7 @@ import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {shellScript} from '../../../domain/shell/script.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
 import {NO_FOLLOW} from '../../core/programs/no-follow.js'
-import {outermost} from '../../core/programs/paths.js'
+import {isWithin, outermost} from '../../core/programs/paths.js'
 import {inPhase} from '../../core/programs/progress.js'
 import type {Component} from '../../core/settings/component.js'
 import {filesOf, readActivity, type Activity} from './activity.js'
@@ -52,8 +52,9 @@ export function captureDatabases(
     }
 
     const inUse = outcomes.filter((outcome) => needsInterruption(outcome, activityOf(outcome.database)))
+    const others = outcomes.filter((outcome) => !inUse.includes(outcome))
     const copied =
-      stage.service.consistency === undefined ? [] : yield* captureDuringInterruption(inUse, stage, options)
+      stage.service.consistency === undefined ? [] : yield* captureDuringInterruption(inUse, others, stage, options)
     const best = outcomes.map((outcome) => copied.find(({database}) => database === outcome.database) ?? outcome)
     return reportHiddenWals(best, stage.host)
   })
@@ -150,9 +151,11 @@ function needsInterruption({database: {engine, path}, method, obstacle}: Databas
 /**
  * Pauses or stops these databases together, and copies their files to the staging folder while they are inactive.
  * Returns the updated result for each database.
+ * @param others the databases that need no interruption
  */
 function captureDuringInterruption(
   outcomes: readonly DatabaseCapture[],
+  others: readonly DatabaseCapture[],
   stage: Stage,
   options: CaptureOptions,
 ): ResultAsync<DatabaseCapture[], Failure> {
@@ -185,9 +188,12 @@ function captureDuringInterruption(
       return ok(reachable.map((outcome) => ({...outcome, problem})))
     }
 
-    const existing = copied.value.split('\0')
+    const existing = copied.value.split('\0').slice(0, -1)
+    // These copies have taken the place of the earlier ones inside them, so the row counts of those no longer hold.
+    const isReplaced = ({staged = []}: DatabaseCapture): boolean =>
+      staged.some((file) => existing.some((outer) => isWithin(file, outer)))
     return ok(
-      reachable.map(({database, problem}) => ({
+      [...reachable, ...others.filter(isReplaced)].map(({database, problem}) => ({
         database,
         method: interruption.consistency,
         staged: filesOf(database).filter((file) => existing.includes(file)),

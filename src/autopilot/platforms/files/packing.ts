@@ -1,7 +1,7 @@
 import {defined} from '../../../domain/defined.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {OnUnreadable, Payload} from '../../core/drivers/payload.js'
-import {isWithin} from '../../core/programs/paths.js'
+import {isWithin, outermost} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import {packingProgram} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -18,7 +18,7 @@ export interface Overlay {
   readonly folder: string
   /**
    * The paths at which the temporary files appear in the backup, replacing any real files there. Exclude patterns do
-   * not apply to them. The paths must not be nested.
+   * not apply to them. A path inside another one is ignored.
    */
   readonly paths: readonly string[]
   /**
@@ -49,8 +49,10 @@ export function payloadOf(
   programs: Programs,
   onUnreadable: OnUnreadable,
 ): {readonly payload: Payload; readonly packed: FileSetSelection} {
-  const replaced = [...overlay.paths, ...overlay.omitted]
-  const staged = overlay.paths.length === 0 ? undefined : {folder: overlay.folder, paths: overlay.paths}
+  // The copy of an outer path may have a container's link on the way to an inner one, and links work in that folder.
+  const stagedPaths = outermost(overlay.paths)
+  const replaced = [...stagedPaths, ...overlay.omitted]
+  const staged = stagedPaths.length === 0 ? undefined : {folder: overlay.folder, paths: stagedPaths}
   const paths = selection.paths.filter((root) => !replaced.some((path) => isWithin(root, path)))
   const hidden = staged === undefined ? replaced : [...replaced, staged.folder]
   const skipped = hidden.filter((path) => paths.some((root) => isWithin(path, root)))
@@ -63,11 +65,11 @@ export function payloadOf(
   }
 
   const packed = {...originals, host: service.host, staged}
-  const tops = [...paths, ...overlay.paths]
+  const tops = [...paths, ...stagedPaths]
   const stream = tarStream(packingProgram(packed, packed.excludedPaths), programs, {...reading, tops})
   // When restic reads files directly from disk, it cannot substitute a temporary copy for a live file, such as a
   // database. So allow direct reading only if the backup has no temporary files other than its metadata.
-  const isDirect = allowsDirectRead(service, files) && overlay.paths.every((path) => path === METADATA_FOLDER)
+  const isDirect = allowsDirectRead(service, files) && stagedPaths.every((path) => path === METADATA_FOLDER)
   const tree = {...originals, ...defined({stagingFolder: staged?.folder, view: programs.view})}
   const payload = {
     stream,

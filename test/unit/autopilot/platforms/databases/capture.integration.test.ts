@@ -1,4 +1,4 @@
-import {spawn} from 'node:child_process'
+import {execFileSync, spawn} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
 import {expect} from 'chai'
@@ -154,6 +154,23 @@ esac`
       expect(fs.readFileSync(`${restored}${lab.source}/db/table`, 'utf8')).to.equal('first')
     })
   }
+
+  it('reads nothing through a link that a paused copy has put above an earlier copy', async () => {
+    writeServer()
+    lab.write('db/sub/own.db', sqliteFile())
+    fs.mkdirSync(lab.at('host'))
+    fs.writeFileSync(lab.at('host/own.db'), 'only for the host')
+    const inner = `${lab.source}/db/sub`
+    const swap = `[ "$1" != pause ] || { rm -r ${inner}; ln -s ${lab.at('host')} ${inner}; }`
+    stub({docker: `${swap}\n${docker()}`})
+    lab.service = {...lab.service, consistency: 'pause', databases: [{engine: 'sqlite', path: `${inner}/own.db`}]}
+
+    const {backup} = expectOk(await lab.backUp())
+
+    const stored = execFileSync('sh', ['-c', 'find "$0" -type f -exec cat {} +', lab.root], {encoding: 'latin1'})
+    expect(stored.includes('only for the host')).to.equal(false)
+    expect(fs.readlinkSync(expectOk(await lab.extract(backup)) + inner)).to.equal(lab.at('host'))
+  })
 
   it('interrupts a service without a known database while all of its files are read', async () => {
     lab.write('db/table', 'first')

@@ -56,7 +56,7 @@ export interface Search extends FileTree {
  * listed database to a path outside of the files.
  */
 export function findDatabases(search: Search, programs: Programs): ResultAsync<Database[], Failure> {
-  const {declared = [], exclude, excludedPaths, host, knownFiles = [], paths, sqliteName = ''} = search
+  const {exclude, excludedPaths, host, knownFiles = [], paths, sqliteName = ''} = search
   const isSelected = (path: string): boolean =>
     paths.some((root) => isWithin(path, root)) && !excludedPaths.some((excluded) => isWithin(path, excluded))
   return safeTry(async function* () {
@@ -75,8 +75,9 @@ export function findDatabases(search: Search, programs: Programs): ResultAsync<D
       ...IS_MARKER,
     ]
     const records = paths.length === 0 ? [] : yield* query(DETECT, args, host, programs)
-    const declaredPaths = compact(declared.map(({path}) => path))
+    const declaredPaths = compact((search.declared ?? []).map(({path}) => path))
     yield* checkLinks(declaredPaths, search, programs)
+    const declared = yield* declaredAsStored(search, programs)
 
     const directories = ENGINES.flatMap(({name: engine}) => tagged(records, engine).map((path) => ({engine, path})))
     const files = [...new Set(tagged(records, 'sqlite'))]
@@ -102,7 +103,7 @@ export function findDatabases(search: Search, programs: Programs): ResultAsync<D
   })
 }
 
-/** Resolves the links that may lead to an SQLite file: those above a backed-up path, and those in a configured path. */
+/** Resolves the links above a backed-up path that lead to an SQLite file. */
 function withRealPaths(
   databases: Database[],
   {host, paths}: Search,
@@ -111,9 +112,8 @@ function withRealPaths(
   const files = databases.filter(({engine}) => engine === 'sqlite')
   if (files.length === 0) return okAsync(databases)
 
-  function folderToResolve({declared, name}: Database): string {
-    const root = declared === undefined ? paths.find((path) => isWithin(name, path)) : undefined
-    return posix.dirname(root ?? name)
+  function folderToResolve({name}: Database): string {
+    return posix.dirname(paths.find((path) => isWithin(name, path)) ?? name)
   }
 
   const folders = [...new Set(files.map((file) => folderToResolve(file)))]
@@ -133,17 +133,51 @@ function withRealPaths(
 /** Fails with `refused` if a symbolic link leads from the path of a database out of the backed-up paths. */
 export function checkLinks(
   databases: readonly string[],
-  {host, paths}: Search,
+  search: Search,
   programs: Programs,
 ): ResultAsync<void, Failure> {
-  if (databases.length === 0) return okAsync()
-  return query('readlink -mz -- "$@"', ['sh', ...databases, ...paths], host, programs).andThen((resolved) => {
-    const roots = resolved.slice(databases.length)
-    const outside = databases.find((_, index) => !roots.some((root) => isWithin(resolved[index]!, root)))
+  return storedPaths(databases, search, programs).andThen((stored) => {
+    const outside = databases.find((path) => !stored.has(path))
     if (outside === undefined) return ok()
     return fail('refused', `a symbolic link leads from the database ${outside} out of the files to back up`, {
       hint: 'If you created the link, add its target to backup_paths. Otherwise, remove the link',
     })
+  })
+}
+
+/**
+ * Returns the databases of the config file with the paths that they have in a backup. A backup stores a link as a link,
+ * so nothing can be stored below its name. Returns the failures of `Programs.run`.
+ */
+export function declaredAsStored(
+  search: Pick<Search, 'declared' | 'host' | 'paths'>,
+  programs: Programs,
+): ResultAsync<DeclaredDatabase[], Failure> {
+  const {declared = []} = search
+  return storedPaths(compact(declared.map(({path}) => path)), search, programs).map((stored) =>
+    declared.map((entry) => ({...entry, ...defined({path: entry.path && stored.get(entry.path)})})),
+  )
+}
+
+/** Maps each path to the place in the backed-up paths that it leads to. Omits one that leads out of them. */
+function storedPaths(
+  wanted: readonly string[],
+  {host, paths}: Pick<Search, 'host' | 'paths'>,
+  programs: Programs,
+): ResultAsync<Map<string, string>, Failure> {
+  if (wanted.length === 0) return okAsync(new Map())
+
+  return query('readlink -mz -- "$@"', ['sh', ...wanted, ...paths], host, programs).map((resolved) => {
+    const roots = paths.map((path, index) => ({path, realPath: resolved[wanted.length + index]!}))
+    const stored = new Map<string, string>()
+    for (const [index, path] of wanted.entries()) {
+      const realPath = resolved[index]!
+      const around = roots.filter((root) => isWithin(realPath, root.realPath))
+      const root = around.find((candidate) => candidate.path === candidate.realPath) ?? around[0]
+      if (root !== undefined) stored.set(path, posix.join(root.path, posix.relative(root.realPath, realPath)))
+    }
+
+    return stored
   })
 }
 

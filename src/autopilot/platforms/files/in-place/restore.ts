@@ -10,6 +10,7 @@ import {inPhase} from '../../../core/programs/progress.js'
 import {drain} from '../../../core/programs/streams.js'
 import {toBytes, type ByteString} from '../../../core/programs/tar-format.js'
 import {newRunId} from '../../../core/settings/run.js'
+import {declaredAsStored} from '../../databases/detect.js'
 import {prepareDatabases, type LoadedDatabases} from '../../databases/restore.js'
 import {readContents, withHostFolder, withSource, type BackupSource} from './contents.js'
 import {checkRestore, restoreExactly} from './exact.js'
@@ -86,7 +87,9 @@ function restore(
     const dataDirectories: ByteString[] = []
     const pathOf = (stored: string): string | undefined =>
       claimDataDirectory(toBytes(stored), contents, allowed, dataDirectories)
-    const targets = {pathOf, imageOf: steps.imageOf, declared: service.databases, selection}
+    const search = {paths: [...steps.roots.values()], host: service.host, declared: service.databases}
+    const declared = yield* declaredAsStored(search, programs)
+    const targets = {pathOf, imageOf: steps.imageOf, declared, selection}
     const databases = metadata && (yield* prepareDatabases(metadata, targets, programs))
     const scoped = yield* siteOf(context, request, {
       allowed,

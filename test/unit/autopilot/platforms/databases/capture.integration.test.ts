@@ -121,7 +121,12 @@ esac`
     const declared = [{engine: 'sqlite' as const, path: `${lab.source}/data/app.db`}]
     const find = (...paths: string[]) => findDatabases({paths, exclude: [], excludedPaths: [], declared}, lab.programs)
     expect(expectErr(await find(lab.source)).kind).to.equal('refused')
-    expect(expectOk(await find(lab.source, lab.at('foreign')))).to.have.length(1)
+
+    // An archive that has a link, and a file below the name of that link, cannot be extracted.
+    const found = expectOk(await find(lab.source, lab.at('foreign')))
+    expect(found.map(({name, path}) => [name, path])).to.deep.equal([
+      [lab.at('foreign/app.db'), lab.at('foreign/app.db')],
+    ])
   })
 
   it('accepts the files of a database that does not change during the backup', async () => {

@@ -3,7 +3,7 @@ import {withoutComments} from '../../src/domain/shell/script.js'
 import {embeddedScripts, shellScripts} from '../helpers/files/script-files.js'
 
 /** What a shell, awk, a login or sudo sets. */
-const STANDARD_VARIABLES = ['HOME', 'NF', 'PATH', 'PWD', 'SUDO_UID']
+const STANDARD_VARIABLES = ['HOME', 'NF', 'PATH', 'PPID', 'PWD', 'SUDO_UID']
 
 describe('script files', () => {
   const scripts = embeddedScripts()

@@ -12,7 +12,7 @@ import {draftText} from '../../config/draft.js'
 import type {Insertion} from '../../config/insert.js'
 import {existingText, findAutopilotFile} from '../../config/load.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {isWithin, localPath} from '../../core/programs/paths.js'
+import {isWithin, linkFreePaths, localPath} from '../../core/programs/paths.js'
 import {addressOf, hostOf} from '../../core/programs/remote-host.js'
 import {checkTar} from '../../core/programs/system.js'
 import {sshAddress} from '../../core/settings/fields.js'
@@ -231,7 +231,9 @@ export abstract class AddServiceCommand extends AddCommand {
         })
       }
 
-      warnings.push(...(yield* checkReadable(folder, service.host, programs)))
+      const inView = confined(autopilot, service).programs
+      const [reachable = folder] = yield* linkFreePaths([folder], {host: service.host, programs: inView})
+      warnings.push(...(yield* checkReadable(reachable, service.host, inView)))
       if (service.host !== undefined) yield* await checkTar(programs, service.host)
 
       yield* drivers.source(service).check()

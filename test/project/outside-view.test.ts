@@ -25,6 +25,7 @@ const REASONS: Readonly<Record<string, readonly string[]>> = {
   'files/restorability.ts': ['It only asks who the login is, which is not worth a view.'],
   'files/selection.ts': ['It finds the folders that the view must protect, and opens no file in them.'],
   'unraid/compose-plugin.ts': [COMPOSE_FILES],
+  'updaters.ts': ["The owner's scripts and plugins, package managers and Unraid's own updater may need any link."],
 }
 
 describe('the programs of a Docker service that run outside its view', () => {

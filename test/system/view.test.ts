@@ -6,10 +6,12 @@ import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 import {query} from '../../src/autopilot/core/programs/paths.js'
 import type {Programs} from '../../src/autopilot/core/programs/program.js'
+import type {UpdateSettings} from '../../src/autopilot/core/settings/update.js'
 import {confined} from '../../src/autopilot/platforms/files/confinement/confinement.js'
 import {withHooks} from '../../src/autopilot/platforms/files/hooks.js'
 import {disksOf} from '../../src/autopilot/platforms/files/mounts.js'
 import {resolvePaths} from '../../src/autopilot/platforms/files/redirection.js'
+import {Updaters} from '../../src/autopilot/platforms/updaters.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {describeAsRoot} from '../helpers/programs/docker.js'
 import {expectErr, expectOk} from '../helpers/result.js'
@@ -302,6 +304,22 @@ describeAsRoot('the view of a Docker service', () => {
     const post = `cd ${lab.home}; { cat source/link/secret; grep -lsF " $PWD/source " /proc/[0-9]*/mountinfo || :; } >out`
 
     expectOk(await withHooks({...lab.service, post}, {}, programs, () => okAsync()))
+    expect(fs.readFileSync(lab.at('out'), 'utf8')).to.equal('secret')
+  })
+
+  it("leaves the owner's update script outside", async () => {
+    fs.symlinkSync(lab.at('host'), lab.at('source/link'))
+    const command = ['cp', lab.at('source/link/secret'), lab.at('out')]
+    const update: UpdateSettings = {strategy: 'script', command, undo: command, snapshot: false, restart: false}
+    const autopilot = lab.open()
+    const service = {...lab.service, type: 'docker', paths: [], container: 'gallery', update}
+    const {programs} = confined(autopilot, service)
+    opened.push(programs)
+    programs.view!.cover([lab.source])
+    expect(await read(programs, 'cat source/link/secret')).to.contain(FOLLOWED)
+
+    const updater = expectOk(await new Updaters(autopilot).of(service))
+    expectOk(await updater.rollBack({id: 'undo', run: 'earlier', time: 0}))
     expect(fs.readFileSync(lab.at('out'), 'utf8')).to.equal('secret')
   })
 

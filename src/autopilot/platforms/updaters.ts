@@ -32,8 +32,9 @@ export class Updaters {
     if (checked?.isErr() === true) return err(checked.error)
 
     const {programs, signal, timing} = autopilot
-    if (update.strategy === 'unraid') return ok(unraidUpdater(service, programs, timing))
+    const outside = autopilot.withPrograms(programs.outsideView())
+    if (update.strategy === 'unraid') return ok(unraidUpdater(service, outside.programs, timing))
     if (isImageUpdate(update)) return ok(composeUpdater(service, programs, timing))
-    return kindOf(service).updater?.(service, update, autopilot) ?? ok(hostUpdater(service, update, autopilot, signal))
+    return kindOf(service).updater?.(service, update, autopilot) ?? ok(hostUpdater(service, update, outside, signal))
   }
 }

@@ -11,6 +11,8 @@
 # Output: that of the command
 # Runs: on the host of a service, as root
 
+# shellcheck disable=SC2154 # The functions of view-state.sh set "start_time" and "folder_kinds".
+
 keeper=$1 keeper_start_time=$2 kept_state=$3
 shift 3
 

@@ -8,6 +8,8 @@
 # Output: three records, each ending with NUL: the ID and the start time of this process, and the state of the mounts
 # Runs: on the host of a service, as root of the view that enter-view.sh has made
 
+# shellcheck disable=SC2154 # read_start_time sets "start_time".
+
 set -e
 cd /
 nsenter --mount=/proc/$$/ns/mnt true

@@ -89,6 +89,8 @@ function stepsOf(site: HostileSite, setup: Round): Step[] {
     {line: 'check'},
     {line: 'status'},
     {line: 'stop app --yes'},
+    // A stopped container can start at any time.
+    {line: `restore app --path ${site.at('media/album/trip')} --to ${target}-stopped --yes`},
     {line: 'start app'},
     {prepare: losePhotos, line: 'restore app --yes'},
     {prepare: losePhotos, line: `restore app --path ${site.at('app/data/album/trip')} --in-place --yes`},

@@ -146,23 +146,27 @@ export function writersOf(path: string, host: Shell, includesStopped = false): R
  * Returns the writable mounts of the containers that would gain from redirecting our writes. One that has Docker's
  * socket controls the host anyway, and may be the autopilot itself. Fails like `Shell.run`.
  */
-function confinedMounts(host: Shell): ResultAsync<Mount[], Failure> {
-  return writableMounts(host).map((mounts) => {
+function confinedMounts(host: Shell, includesStopped: boolean): ResultAsync<Mount[], Failure> {
+  return writableMounts(host, includesStopped).map((mounts) => {
     const sockets = mounts.filter(({Source}) => posix.basename(Source) === 'docker.sock')
     return mounts.filter(({container}) => !sockets.some((socket) => socket.container.id === container.id))
   })
 }
 
-/** Returns the running containers whose `confinedMounts` include a folder. Fails like `Shell.run`. */
-export function confinedWritersOf(folder: string, host: Shell): ResultAsync<Writer[], Failure> {
+/** Returns the containers whose `confinedMounts` include a folder. Fails like `Shell.run`. */
+export function confinedWritersOf(
+  folder: string,
+  host: Shell,
+  includesStopped = false,
+): ResultAsync<Writer[], Failure> {
   return safeTry(async function* () {
-    const confined = new Set((yield* confinedMounts(host)).map(({container}) => container.id))
+    const confined = new Set((yield* confinedMounts(host, includesStopped)).map(({container}) => container.id))
     if (confined.size === 0) return ok([])
 
     // A container can redirect a write to the folder as it is named, and to where that leads.
     const writers: Writer[] = []
     for (const name of new Set([folder, ...(yield* linkFreePaths([folder], host))])) {
-      writers.push(...(yield* writersOf(name, host)))
+      writers.push(...(yield* writersOf(name, host, includesStopped)))
     }
 
     return ok(writers.filter(({id, path}) => confined.has(id) && path !== undefined))

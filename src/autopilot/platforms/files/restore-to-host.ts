@@ -38,9 +38,12 @@ const IF_EXISTS = String.raw`if_exists() {
 
 type FolderRequest = Pick<RestoreRequest, 'backup' | 'open' | 'part' | 'target'>
 
-/** True if a running container can write to a folder on this machine, so that only `restoreToHost` is safe there. */
+/**
+ * True if a container can write to a folder on this machine, so that only `restoreToHost` is safe there. A stopped
+ * container counts, because Docker may start it during the restore.
+ */
 export async function isInContainerMount(folder: string, programs: Programs): Promise<boolean> {
-  const writers = await confinedWritersOf(folder, new Shell(programs, undefined, undefined))
+  const writers = await confinedWritersOf(folder, new Shell(programs, undefined, undefined), true)
   return writers.isOk() && writers.value.length > 0
 }
 

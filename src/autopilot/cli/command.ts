@@ -35,6 +35,7 @@ import {
 import {stateAlert} from '../core/alert.js'
 import {Autopilot, type FolderUse, type Installation} from '../core/autopilot.js'
 import {programEnvironment, storageVariables} from '../core/programs/environment.js'
+import {addressesOf} from '../core/programs/lookup.js'
 import {Programs, type ProcessGroupListener} from '../core/programs/program.js'
 import {SshConnections} from '../core/programs/ssh-connections.js'
 import {checkLinux, checkThisMachine, type LinuxWork} from '../core/programs/system.js'
@@ -479,6 +480,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       login,
       ssh,
       nodeRoute: nodeRouteOf(this.runtime, {login, ssh}),
+      ...(this.runtime.usesDns && {addressesOf}),
       auditIgnore: async () => (await this.clusterContext(settings)).unwrapOr(undefined)?.auditIgnore,
       onWarning,
       waitOptions: (timeout) => this.waitOptions({...flags, timeout}),

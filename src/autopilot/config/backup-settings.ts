@@ -27,6 +27,7 @@ export function backupOf(raw: RawBackup, reading: ConfigContext): BackupSettings
       storage: raw.storage,
       fallbackStorage: raw.fallback_storage,
       root: raw.root,
+      location: raw.place,
       workFolder: raw.work_folder,
       path: enabled(direct)?.path,
       server: enabled(server) && {server: server?.server ?? '', datastore: server?.datastore ?? ''},

@@ -295,6 +295,10 @@ const backup = z.strictObject({
   ),
   schedule: optional(schedule, 'Schedule on which the daemon runs backups.', '03:30'),
   ...destinationKeys,
+  place: optional(
+    text,
+    'Physical location of the first destination, such as `office`. It describes `root` or `repository`, or else the storage of the guests. If the folder is on this machine and `storage` is set, it describes that storage. Default: derived from the address.',
+  ),
   fallback_storage: optional(
     text,
     'Proxmox storage for the guests that no enabled backup job covers. All other guests follow the storage of their job. `backup.storage` overrides both.',

@@ -100,6 +100,8 @@ export interface Installation extends Wiring {
   /** Returns the context's SSH settings, for suggested commands. Connections use `nodeRoute`. */
   ssh(): Promise<SshSettings | undefined>
   readonly nodeRoute: NodeRoute
+  /** Looks up the addresses of a host name. Never fails. Absent if no names are looked up. */
+  addressesOf?(name: string): Promise<readonly string[]>
   /** Returns `audit.ignore` of the cluster's context. */
   auditIgnore?(): Promise<readonly IgnoreRule[] | undefined>
   waitOptions(timeoutMs: number): WaitOptions

@@ -172,6 +172,16 @@ export function mountTable(): string {
   return readTable('/proc/self/mounts')
 }
 
+/** The contents of /proc/self/mounts and /etc/fstab of a host. */
+export interface MountTables {
+  readonly mounts: string
+  readonly fstab: string
+}
+
+export function localMountTables(): MountTables {
+  return {mounts: mountTable(), fstab: readTable('/etc/fstab')}
+}
+
 function readTable(file: string): string {
   try {
     return fs.readFileSync(file, 'utf8')

@@ -54,6 +54,8 @@ export interface Runtime extends Clock {
   readonly uid?: number
   /** Connects child processes to our streams with pipes, instead of inheriting those of the process. For tests, which use other streams. */
   readonly pipesChildren?: boolean
+  /** True if host names may be looked up only to learn where they are. */
+  readonly usesDns?: boolean
   /** Raw streams, which only consoles need. */
   rawStreams?(): RawStreams
   /** A random number in [0, 1); not for secrets. */
@@ -89,6 +91,7 @@ export function processRuntime(): Runtime {
     stderr: outputStream(() => process.stderr),
     cwd: process.cwd(),
     platform: process.platform,
+    usesDns: true,
     ...(process.getuid ? {uid: process.getuid()} : {}),
     now: systemClock.now,
     sleep: systemClock.sleep,

@@ -38,7 +38,7 @@ export default class AutopilotStatus extends AutopilotCommand {
   static override flags = {
     ...listFlags,
     lost: textFlag(
-      'Show which backups would survive the loss of a node, storage, backup destination, this machine (this-computer) or your whole site (home).',
+      'Show what would come back after the loss of a node, storage, backup destination, this machine (this-computer) or your whole site (home).',
       'PLACE',
     ),
   }
@@ -67,7 +67,8 @@ export default class AutopilotStatus extends AutopilotCommand {
     // reports that.
     if (settings.approved?.isCurrent === false) this.endWith(EXIT_CODES['check-failed'])
     if (flags.lost !== undefined) {
-      return this.showLeft(await this.unwrap(new Survival(autopilot).after(asked, flags.lost)))
+      const only = args.service === undefined ? undefined : asked
+      return this.showLeft(await this.unwrap(new Survival(autopilot).after(flags.lost, only)))
     }
 
     await this.warnAboutUnlistedGuests(autopilot)

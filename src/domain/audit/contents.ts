@@ -1,24 +1,21 @@
 /** Question 3: is everything in the backup? */
 
 import {isAutopilotDisk} from '../backup/autopilot-disk.js'
-import {excludedDisks, nodeFolders} from '../backup/coverage.js'
+import {excludedDisks} from '../backup/coverage.js'
 import {asSavedValues, PRIVILEGED, rootSettings, settingNames} from '../backup/root-settings.js'
+import {compact} from '../compact.js'
 import {attachCommand} from '../device/disk-rules.js'
 import {readDisk, type DiskLine} from '../device/disks.js'
 import {isOutcomeUnknown} from '../failure.js'
-import {isDiskKey} from '../guest-config/keys.js'
 import {commandTopic, type Guest, type GuestType} from '../guest.js'
 import {homelab, inSequence, joinProse, prose} from '../text/advice.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {shellWord} from '../text/shell-words.js'
 import {workingJobs} from './coverage.js'
-import {newestGood, type AuditFacts, type GuestConfig, type GuestFacts} from './facts.js'
+import {dataDisks, dataFolders, disksIn, isSystemPath} from './disks.js'
+import {newestGood, type AuditedJob, type AuditFacts, type GuestConfig, type GuestFacts} from './facts.js'
 import {backUpNow, problem, warning, type Fault} from './finding.js'
 import {ignoreRuleText, ruleFor} from './ignore.js'
-
-/** Paths whose contents the system creates again. Removable disks are mounted under `/run/media`. */
-const SYSTEM_PATH =
-  /^\/(?:proc|sys|(?:var\/)?(?:tmp|run(?!\/media))|dev\/(?:dri|shm|snd)|(?:usr\/)?lib\/modules|etc\/(?:localtime|timezone))(?:\/|$)/
 
 export function contentFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   const {config} = subject
@@ -32,7 +29,8 @@ export function contentFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   ]
 }
 
-function excludedFaults({backups, guest, service}: GuestFacts, config: GuestConfig): Fault[] {
+function excludedFaults(subject: GuestFacts, config: GuestConfig): Fault[] {
+  const {backups, guest} = subject
   const {type} = guest
   const disks = leftOutDisks(type, config)
   const keys = disks.filter(({kind}) => kind !== 'unused').map(({key}) => key)
@@ -44,15 +42,22 @@ function excludedFaults({backups, guest, service}: GuestFacts, config: GuestConf
   const hasGap = backups.some(({unreadable}) => unreadable !== undefined && isOutcomeUnknown(unreadable))
   const unchecked = hasGap ? [warning('not-checked', 'the disks in earlier backups cannot be read')] : []
   return disks.flatMap((disk) => {
-    const fault = leftOutFault(guest, config, disk)
-    const isRemembered = fault.paths?.some((path) => service?.droppedDisks.includes(path))
-    if (isRemembered || backups.some(({saved = {}}) => wasSaved(type, config, disk, saved))) {
-      return asDroppedOut(fault, guest.vmid, service !== undefined)
-    }
-
-    if (isAutopilotDisk(guest, disk)) return []
-    return disk.kind === 'unused' ? unchecked : [fault, ...unchecked]
+    const fault = omittedDiskFault(subject, config, disk)
+    if (fault?.severity === 'problem') return fault
+    return isAutopilotDisk(guest, disk) ? [] : [...compact([fault]), ...unchecked]
   })
+}
+
+/** The fault for one of `leftOutDisks`. None for the autopilot's own, or for a detached one that no backup ever had. */
+export function omittedDiskFault(subject: GuestFacts, config: GuestConfig, disk: DiskLine): Fault | undefined {
+  const {backups, guest, service} = subject
+  const fault = leftOutFault(guest, config, disk)
+  const isRemembered = fault.paths?.some((path) => service?.droppedDisks.includes(path))
+  if (isRemembered || backups.some(({saved = {}}) => wasSaved(guest.type, config, disk, saved))) {
+    return asDroppedOut(fault, guest.vmid, service !== undefined)
+  }
+
+  return isAutopilotDisk(guest, disk) || disk.kind === 'unused' ? undefined : fault
 }
 
 function leftOutFault(guest: Guest, config: GuestConfig, {key, kind, volume}: DiskLine): Fault {
@@ -155,35 +160,45 @@ export function unsavedDisks(type: GuestType, config: GuestConfig, saved: GuestC
 function excludedPathFaults({guest}: GuestFacts, facts: AuditFacts): Fault[] {
   if (guest.type !== 'lxc') return []
 
-  const byJob = workingJobs(guest, facts).map(({excludedPaths = []}) =>
-    excludedPaths.filter((path) => !isSystemPath(path)),
-  )
-  if (byJob.length === 0 || byJob.some((paths) => paths.length === 0)) return []
+  const byJob = workingJobs(guest, facts).map(excludedPathsOf)
+  return byJob.length === 0 || byJob.some((paths) => paths.length === 0) ? [] : [excludedPathFault(byJob.flat())]
+}
 
+/** The paths in a job's `exclude-path` that may hold data. */
+export function excludedPathsOf({excludedPaths = []}: AuditedJob): string[] {
+  return excludedPaths.filter((path) => !isSystemPath(path))
+}
+
+export function excludedPathFault(paths: readonly string[]): Fault {
   const advice =
     'If these paths hold data, such as Docker volumes, narrow exclude-path in the job or in /etc/vzdump.conf.'
-  return [warning('path-excluded', 'backups leave out the paths in exclude-path', {advice, paths: byJob.flat()})]
+  return warning('path-excluded', 'backups leave out the paths in exclude-path', {advice, paths})
 }
 
 function hostDataFaults({controllers, guest}: GuestFacts, config: GuestConfig): Fault[] {
-  const advice = prose`Back up these files separately, for example with "${homelab`autopilot add folder`}".`
-  const folderFault = (path: string) =>
-    warning('host-data', 'no backup contains what is mounted from the node', {advice, paths: [path]})
-  const mounts = disksIn(guest.type, config)
-    .filter(({kind, mountPath, volume}) => kind === 'bind' && !isSystemPath(volume) && !isDeviceNode(volume, mountPath))
-    .map(({options, volume}) => {
-      if (options['backup'] !== true) return folderFault(volume)
+  const mounts = dataDisks(guest.type, config).filter(({kind}) => kind === 'bind')
+  return [
+    ...mounts.map(bindMountFault),
+    ...dataFolders(config).map(nodeFolderFault),
+    ...controllers.map(controllerFault),
+  ]
+}
 
-      const reason = 'backup=1 has no effect on bind mounts, so no backup contains them'
-      return problem('host-data', reason, {advice, paths: [volume]})
-    })
-  const folders = nodeFolders(config).filter((path) => !isSystemPath(path))
-  const devices = controllers.map((key) =>
-    warning('host-data', `no backup contains the disks on the passed-through controller ${key}`, {
-      advice: 'Back them up from inside the VM.',
-    }),
-  )
-  return [...mounts, ...folders.map(folderFault), ...devices]
+export function bindMountFault({options, volume}: DiskLine): Fault {
+  const fault = nodeFolderFault(volume)
+  if (options['backup'] !== true) return fault
+  return {...fault, severity: 'problem', reason: 'backup=1 has no effect on bind mounts, so no backup contains them'}
+}
+
+export function nodeFolderFault(path: string): Fault {
+  const advice = prose`Back up these files separately, for example with "${homelab`autopilot add folder`}".`
+  return warning('host-data', 'no backup contains what is mounted from the node', {advice, paths: [path]})
+}
+
+export function controllerFault(key: string): Fault {
+  return warning('host-data', `no backup contains the disks on the passed-through controller ${key}`, {
+    advice: 'Back them up from inside the VM.',
+  })
 }
 
 function rootFaults({guest}: GuestFacts, config: GuestConfig): Fault[] {
@@ -197,21 +212,6 @@ function rootFaults({guest}: GuestFacts, config: GuestConfig): Fault[] {
   return [...names].map((name) =>
     warning('restore-needs-root', 'only root@pam can restore some settings', {advice, paths: [name]}),
   )
-}
-
-function isSystemPath(path: string): boolean {
-  return SYSTEM_PATH.test(path)
-}
-
-/** A device that is mounted outside the container's `/dev` is a disk with data. */
-function isDeviceNode(source: string, target = ''): boolean {
-  return [source, target].every((path) => /^\/dev(?:\/|$)/.test(path))
-}
-
-export function disksIn(type: GuestType, config: GuestConfig): DiskLine[] {
-  return Object.keys(config)
-    .filter((key) => isDiskKey(type, key))
-    .map((key) => readDisk(type, key, String(config[key])))
 }
 
 /** The data disks that a backup with this configuration contains. */

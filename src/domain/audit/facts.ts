@@ -107,8 +107,17 @@ export interface AuditFacts extends ClusterFacts {
   readonly audited: readonly GuestFacts[]
   /** The temporary guests of restore tests, which are not audited. */
   readonly testGuests: readonly Guest[]
-  /** By storage: the guest that runs its server, such as a Proxmox Backup Server in a container. */
-  readonly servers: ReadonlyMap<string, Guest>
+  /** By VMID: the addresses that running guests have reported. Not all guests are asked. */
+  readonly reportedAddresses: ReadonlyMap<number, readonly string[]>
+  /** What the names of servers resolve to. Only the autopilot looks them up. */
+  readonly lookups?: ReadonlyMap<string, Lookup>
+}
+
+export interface Lookup {
+  /** The addresses in a home network. */
+  readonly privateAddresses: readonly string[]
+  /** True if the name has only other addresses. */
+  readonly isPublic: boolean
 }
 
 /** The newest backup of the guest that is not known to be damaged. */

@@ -3,22 +3,13 @@
 import type {Guest} from '../guest.js'
 import type {StorageDefinition} from '../storage/definition.js'
 import {homelab} from '../text/advice.js'
-import {storageNamed, type AuditFacts} from './facts.js'
+import type {AuditFacts} from './facts.js'
 import {backUpNow, type Fault} from './finding.js'
+import {dependsOnNode} from './whereabouts.js'
 
 /** The used share of a storage from which it counts as nearly full. */
 export const NEARLY_FULL = 0.9
 export const SUGGESTED_RETENTION = ['--keep-daily', '7', '--keep-weekly', '4']
-
-/** True if the storage is lost together with the node: a local disk, or a server that runs on the node. */
-export function dependsOnNode(name: string, node: string, facts: AuditFacts): boolean {
-  const storage = storageNamed(facts, name)
-  if (storage === undefined) return false
-  if (!storage.shared || facts.servers.get(name)?.node === node) return true
-
-  const server = String(storage.options['server'] ?? '')
-  return ['localhost', '127.0.0.1', facts.nodes.get(node)?.address].includes(server) || server.split('.')[0] === node
-}
 
 /** The best storage that all these guests can use, and that survives their nodes. Prefers a backup server, then free space. */
 export function safeStorage(guests: readonly Guest[], facts: AuditFacts): string | undefined {

@@ -4,18 +4,14 @@ import type {Backup} from '../backup/backup.js'
 import {formatRetention, KEEP_RULES, keepsAll} from '../backup/retention.js'
 import {compact} from '../compact.js'
 import type {Guest} from '../guest.js'
-import type {StorageDefinition} from '../storage/definition.js'
 import {homelab} from '../text/advice.js'
 import {savedDisks} from './contents.js'
 import {workingJobs} from './coverage.js'
 import {storageNamed, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
 import {backUpNow, problem, warning, type Fault} from './finding.js'
-import {dependsOnNode, NEARLY_FULL, scheduleBackups, SUGGESTED_RETENTION} from './remedies.js'
+import {NEARLY_FULL, scheduleBackups, SUGGESTED_RETENTION} from './remedies.js'
+import {isUnmounted, whereIsStorage, type Whereabouts} from './whereabouts.js'
 
-/** On ZFS, the size of the root file system changes slightly between two requests. */
-const SIZE_TOLERANCE = 0.0005
-/** Stands for the server of Ceph storages without `monhost`. No host or storage can have this name. */
-const OWN_CEPH = 'the Ceph of this cluster'
 const FINGERPRINT = /^[\da-f]{2}(?::[\da-f]{2})+$/i
 
 /** The storages of the guest's scheduled backups and of its newest backup. Leftovers on other storages are not judged. */
@@ -32,7 +28,7 @@ export function hasOtherKey(backup: Backup, facts: AuditFacts): boolean {
 
 /** Like `hasOtherKey`, for a storage with these options. */
 export function lacksKeyOf(
-  {encrypted, keyFingerprint = ''}: Backup,
+  {encrypted, keyFingerprint = ''}: Pick<Backup, 'encrypted' | 'keyFingerprint'>,
   options: Readonly<Record<string, unknown>>,
 ): boolean {
   if (encrypted !== true) return false
@@ -56,21 +52,12 @@ export function survivalFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   ]
 }
 
-/** Without `is_mountpoint`, Proxmox VE writes into the empty mount point and reports success. Only the size reveals that. */
 function mountFault(name: string, {node}: Guest, facts: AuditFacts): Fault | undefined {
-  const {options = {}, type} = storageNamed(facts, name) ?? {}
-  const path = String(options['path'] ?? '')
-  const isGuarded = !/^(?:0|no|off|false)$/.test(String(options['is_mountpoint'] ?? 0))
-  if (type !== 'dir' || isGuarded || path.startsWith('/var/')) return undefined
-
-  const sizeOf = (storage: string) =>
-    facts.usage.find((usage) => usage.storage === storage && usage.node === node)?.totalBytes
-  const size = sizeOf(name) ?? 0
-  const systemSizes = [facts.nodes.get(node)?.rootBytes, sizeOf('local')]
-  if (!systemSizes.some((system = 0) => Math.abs(system - size) < size * SIZE_TOLERANCE)) return undefined
+  const storage = storageNamed(facts, name)
+  if (storage === undefined || !isUnmounted(storage, node, facts)) return undefined
   return warning(
     'not-mounted',
-    `backups on ${name} land on the node's system disk, because nothing is mounted at ${path}`,
+    `backups on ${name} land on the node's system disk, because nothing is mounted at ${storage.options['path']}`,
     {
       advice:
         'Mount the disk or share. Then set the storage option is_mountpoint, so that backups fail when it is missing.',
@@ -82,52 +69,27 @@ function locationFaults(storages: readonly string[], subject: GuestFacts, facts:
   const {guest} = subject
   if (storages.length === 0) return []
 
-  const underlying = storages.map((storage) => cephMountOf(storage, facts)?.storage ?? storage)
-  if (!underlying.every((storage) => dependsOnNode(storage, guest.node, facts))) {
-    return sameStorageFaults(storages, subject, facts)
+  const places = storages.map((storage) => whereIsStorage(storage, guest.node, facts))
+  const isKnown = storages.every((storage) => storageNamed(facts, storage) !== undefined)
+  if (!isKnown || !places.every(({nodes}) => nodes.includes(guest.node))) {
+    return sameStorageFaults(storages, places, subject)
   }
 
   const names = storages.join(' and ')
   const remedy = scheduleBackups(guest, facts)
-  if (storages.every((storage) => facts.servers.get(storage)?.vmid === guest.vmid)) {
+  if (places.every(({guests}) => guests.includes(guest))) {
     return [problem('stored-in-itself', `runs the server of ${names}, which holds its only backups`, remedy)]
   }
 
   return [warning('same-node', `backed up only to ${names}, which would be lost together with the node`, remedy)]
 }
 
-/** Two shares of one NAS are lost together, and so are two pools of one Ceph cluster. */
-function serversOf(name: string, facts: AuditFacts): string[] {
-  const {options = {}, storage = name, type} = cephMountOf(name, facts) ?? storageNamed(facts, name) ?? {}
-  if (type !== 'rbd' && type !== 'cephfs') return [String(options['server'] ?? options['portal'] ?? storage)]
-
-  const monitors = String(options['monhost'] ?? '').match(/[^\s,;]+/g)
-  if (monitors === null) return [OWN_CEPH]
-
-  const nodeAddresses = new Set([...facts.nodes.values()].map(({address}) => address))
-  return monitors.map(withoutPort).map((host) => (nodeAddresses.has(host) ? OWN_CEPH : host))
-}
-
-function withoutPort(address: string): string {
-  return /^\[(.+)\]/.exec(address)?.[1] ?? /^([^:]+):\d+$/.exec(address)?.[1] ?? address
-}
-
-/** The CephFS storage whose mount contains this directory storage. */
-function cephMountOf(name: string, facts: AuditFacts): StorageDefinition | undefined {
-  const directory = storageNamed(facts, name)
-  if (directory?.type !== 'dir') return undefined
-  return facts.storages.find(({options, storage, type}) => {
-    const mount = String(options['path'] ?? `/mnt/pve/${storage}`).replace(/\/$/, '')
-    return type === 'cephfs' && `${directory.options['path']}/`.startsWith(`${mount}/`)
-  })
-}
-
-function sameStorageFaults(storages: readonly string[], {config = {}, guest}: GuestFacts, facts: AuditFacts): Fault[] {
-  const holdsAllBackups = (name: string) => {
-    const servers = serversOf(name, facts)
-    return storages.every((storage) => serversOf(storage, facts).some((server) => servers.includes(server)))
-  }
-
+function sameStorageFaults(
+  storages: readonly string[],
+  places: readonly Whereabouts[],
+  {config = {}, guest}: GuestFacts,
+): Fault[] {
+  const holdsAllBackups = (name: string) => places.every((place) => place.storages.includes(name))
   if (!savedDisks(guest.type, config).some(({storage}) => storage !== undefined && holdsAllBackups(storage))) return []
 
   const reason = `backed up only to ${storages.join(' and ')}, whose server also holds the original disks`

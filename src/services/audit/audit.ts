@@ -11,9 +11,9 @@ import {AccessRepository} from '../../repositories/access/access.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
 import {ClusterFactsReader} from './cluster-facts.js'
+import {reportedAddresses} from './guest-addresses.js'
 import {GuestFactsReader} from './guest-facts.js'
 import {AuditRequests} from './requests.js'
-import {storageServers} from './storage-servers.js'
 
 const TIMEOUT_MS = 60_000
 /** Reading the current guests and storages takes several requests in a row. */
@@ -26,6 +26,8 @@ interface AuditQuery extends Omit<AuditOptions, 'isSelection'> {
   readonly templates?: boolean
   /** The VMIDs of the autopilot's test guests. Default: `AUTOPILOT_TEST_VMIDS`. */
   readonly testVmids?: VmidSpan
+  /** True to ask every guest for its addresses, because any of them may be the host of other data. */
+  readonly allAddresses?: boolean
   /** The time limit for each request. */
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
@@ -46,6 +48,7 @@ export class BackupAuditService extends Service {
    * Any other failure leaves a gap in the facts.
    */
   collect({
+    allAddresses = false,
     onProgress,
     signal,
     skip,
@@ -79,9 +82,10 @@ export class BackupAuditService extends Service {
       )
       const audited = read.filter(({config, guest}) => vmids !== undefined || !isTestGuest(guest, config, testVmids))
       const testGuests = read.filter((subject) => !audited.includes(subject)).map(({guest}) => guest)
-      const servers = await storageServers(pve, requests, facts, audited)
+      const known: AuditFacts = {...facts, audited, testGuests, reportedAddresses: new Map()}
+      const addresses = await reportedAddresses(pve, requests, known, allAddresses)
       if (signal?.aborted) return fail('interrupted', 'the audit was interrupted')
-      return ok({...facts, audited, servers, testGuests})
+      return ok({...known, reportedAddresses: addresses})
     })
   }
 }

@@ -116,7 +116,7 @@ export function auditFacts(scenario: Scenario = {}): AuditFacts {
     backups,
     notifications: {matchers: [{...matchAll, ...matcher}], targets: new Set(['mail'])},
     skipped: [],
-    servers: new Map(),
+    reportedAddresses: new Map(),
     testGuests: [],
     audited: guests.map((guest) => ({guest, config: CONFIG, backups, foreign: [], controllers: [], ...subject})),
     ...cluster,

@@ -272,7 +272,7 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   'same-node': [
     ['a local disk', 'warning', {nas: {shared: false}}],
     ['a share of the node', 'warning', {nas: {options: {server: 'pve1.lan'}}}],
-    ['a server in another guest', 'warning', {cluster: {servers: new Map([['nas', {...WEB, vmid: 200}]])}}],
+    ['a server in another guest', 'warning', nasInGuest()],
   ],
   'same-storage': [
     ['disks and backups on one share', 'warning', {config: {scsi0: 'nas:100/vm-100-disk-0.qcow2'}}],
@@ -287,7 +287,13 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
     ],
   ],
   'not-mounted': [['the size of the system disk', 'warning', {nas: usbDisk}]],
-  'stored-in-itself': [['a backup server', 'problem', {cluster: {servers: new Map([['nas', WEB]])}}]],
+  'stored-in-itself': [
+    [
+      'a backup server',
+      'problem',
+      {nas: {options: {server: '10.0.0.5'}}, cluster: {reportedAddresses: new Map([[100, ['10.0.0.5/24']]])}},
+    ],
+  ],
   'sync-behind': [['three nights', 'warning', secondServer(82, 106)]],
   'key-mismatch': [
     ['no key', 'problem', {backups: [backup(10, encrypted('11:22'))]}],
@@ -418,6 +424,16 @@ describe('the last test in the backup audit', () => {
     expect(lastTest({backups: [], guests: [{name: 'mail'}]})).to.equal(undefined)
   })
 })
+
+/** The guest that serves the share has no backups to judge. */
+function nasInGuest(): Scenario {
+  const omv = {guest: {...WEB, vmid: 200, name: 'omv', template: true}, backups: [], foreign: [], controllers: []}
+  return {
+    nas: {options: {server: 'omv.lan'}},
+    jobs: [{vmids: [100]}],
+    cluster: {audited: [...auditFacts().audited, omv]},
+  }
+}
 
 describe('the rules of the backup audit', () => {
   for (const code of AUDIT_CODES) {

@@ -1,8 +1,8 @@
 /** Decides which faults of the backup audit the autopilot reports. */
 
 import type {AuditCode} from '../../../domain/audit/codes.js'
-import {disksIn} from '../../../domain/audit/contents.js'
 import {enabledJobs} from '../../../domain/audit/coverage.js'
+import {disksIn} from '../../../domain/audit/disks.js'
 import type {AuditFacts} from '../../../domain/audit/facts.js'
 import type {Fault} from '../../../domain/audit/finding.js'
 import type {Guest} from '../../../domain/guest.js'
@@ -69,7 +69,7 @@ export function applies(autopilot: Autopilot, fault: Fault, facts: AuditFacts): 
 }
 
 /** True if the service's `not_backed_up` names the disk or folder of a fault, by its key or by its path. */
-function isNotBackedUp({notBackedUp = []}: ServiceSettings, fault: Fault, facts: AuditFacts): boolean {
+export function isNotBackedUp({notBackedUp = []}: ServiceSettings, fault: Fault, facts: AuditFacts): boolean {
   const {code, guest, paths, reason} = fault
   if (guest === undefined || (code !== 'disk-excluded' && code !== 'host-data')) return false
   // Only the reason names a passed-through controller.

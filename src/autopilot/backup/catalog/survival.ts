@@ -1,120 +1,231 @@
+/**
+ * The one rule for what a disaster destroys. A service is a list of parts. A part comes back if its place survives, or
+ * if a surviving backup holds it, is good and recent, and has a surviving key.
+ */
+
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
-import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
+import {groupBy} from '../../../domain/group-by.js'
+import {joinProse, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {isLost, type Location} from '../../core/settings/location.js'
 
-/** Predicts whether a service or one of its backups would survive the loss of a machine or site. */
-export interface Survivor {
-  readonly service: string
-  /** `ok` if the service or one of its backups would survive the disaster. `unknown` if that cannot be confirmed. */
-  readonly state: 'ok' | 'problem' | 'unknown'
-  /**
-   * Whether the live service would survive a disaster scenario, such as the loss of a node. False if any part of it
-   * would be lost. Absent if its location is unknown.
-   */
-  readonly isThere?: boolean
-  /**
-   * The destination of the newest surviving backup: a name from `backup.copies`, `backup` for the primary
-   * destination, or the name of another Proxmox storage.
-   */
-  readonly place?: string
-  readonly createdAt?: string
-  readonly ageSeconds?: number
-  /** Why no backup of the service would be usable after the disaster, or why that is uncertain. */
-  readonly problem?: Prose
-}
-
-/** The newest intact backup of a service at one destination. */
+/** A backup of a service at one destination. */
 export interface LocatedReplica {
   readonly destination: string
   /** Time of the backup, in ms since 1970. */
   readonly time: number
   readonly location: Location
-  /** Where the backup's password or encryption key is kept. Absent if it is in the printed recovery kit. */
-  readonly keyLocation?: Location
-  /** The reason why the autopilot cannot confirm that this backup still exists. */
+  /** Absent if the backup needs no key, or the key is in the printed recovery kit. */
+  readonly key?: Key
+  /** Why the backup is not good or not recent. */
+  readonly flaw?: Prose
+  /** Why the autopilot cannot confirm that this backup still exists. */
   readonly unseen?: string
+  /** How to say that its server is off-site, if only the address suggests that it is at home. */
+  readonly placeHint?: string
 }
 
-/** Where a service runs and where its backups are stored, for predicting what survives a disaster. */
+/** The password or encryption key of a backup. */
+export interface Key {
+  /** Where it is kept. One is enough. */
+  readonly locations: readonly Location[]
+  /** What to say if none of them survives. */
+  readonly problem: Prose
+}
+
+/** A disk, mount, folder or database of a service. */
+export interface Part {
+  readonly name: string
+  /** The folder on the node, for a bind mount. */
+  readonly path?: string
+  /** Absent if the part no longer exists. */
+  readonly location?: Location
+  /** The backups that hold the part. They may be those of another service. */
+  readonly replicas: readonly LocatedReplica[]
+  readonly omission?: Omission
+  /** True if the owner has said that the part needs no backup. */
+  readonly isWaived?: boolean
+}
+
+/** Why some or all backups of a service lack a part, and what to do about it. */
+export interface Omission {
+  readonly reason: Prose
+  readonly hint?: Prose | undefined
+}
+
+/** A service with its parts and its backups. */
 export interface Placement {
   readonly service: string
-  readonly location: Location
-  /**
-   * How much is known about where the service runs.
-   * - `known`: `location` is complete.
-   * - `uncertain`: `location` may lack some machines or storages.
-   * - `deleted`: the service no longer exists.
-   */
-  readonly presence: 'deleted' | 'known' | 'uncertain'
+  readonly parts: readonly Part[]
   readonly replicas: readonly LocatedReplica[]
+  /** Why the service may have more parts than those. */
+  readonly uncertainty?: string
+  /** Set for a guest that the config file does not list. */
+  readonly isUnlisted?: true
+}
+
+/** A part that would not come back, or may not. */
+export interface LostPart {
+  readonly name: string
+  readonly path?: string
+  /** `intended` if the owner has waived the part. That leaves the service ok. */
+  readonly state: 'intended' | 'lost' | 'unknown'
+  readonly reason: Prose
+  readonly hint?: Prose
+}
+
+/** What would become of a service in a disaster. */
+export interface Survivor extends Pick<Placement, 'isUnlisted' | 'service'> {
+  /** `ok` if every part would come back or is waived. `unknown` if that cannot be confirmed. */
+  readonly state: 'ok' | 'problem' | 'unknown'
+  /** Whether the live service would survive. False if a part of it would not. Absent if that is unknown. */
+  readonly isThere?: boolean
+  /**
+   * The destination of the newest usable backup that survives: a name from `backup.copies`, `backup` for the primary
+   * destination, or the name of another Proxmox storage.
+   */
+  readonly place?: string
+  readonly createdAt?: string
+  readonly ageSeconds?: number
+  readonly lostParts: readonly LostPart[]
+  /** Sums up the lost parts. If there are none, it says why no backup would be left. */
+  readonly problem?: Prose
+}
+
+/** Tells whether a disaster leaves a location intact. Undefined if that is unknown. */
+export type Disaster = (location: Location) => boolean | undefined
+
+/** Why a backup would not help after a disaster. */
+interface Obstacle {
+  readonly kind: 'destroyed' | 'unknown' | 'unusable'
+  readonly reason: Prose
+  readonly hint?: string | undefined
+}
+
+const NO_SURVIVOR = 'no backup would survive'
+const UNKNOWN_PLACE = 'cannot tell where it is stored; check that its host or node is online'
+
+/** @param lost the names of the destroyed machines, storages or destinations; `home` means everything on-site */
+export function lossOf(lost: readonly string[]): Disaster {
+  return (location) => {
+    if (lost.some((name) => isLost(location, name))) return false
+    return location.isUncertain ? undefined : true
+  }
 }
 
 /**
- * Predicts whether a service or one of its backups would survive a disaster.
- * @param lost the names of the destroyed machines, storages or destinations; `home` means everything on-site
+ * Predicts what comes back of a service after a disaster.
  * @param now ms since 1970
  */
-export function survivorOf(placement: Placement, lost: readonly string[], now: number): Survivor {
-  const {location, presence, replicas, service} = placement
-  const survives = (where: Location | undefined): boolean => !lost.some((name) => where && isLost(where, name))
-  const remaining = replicas.filter((replica) => survives(replica.location)).sort((a, b) => b.time - a.time)
-  const usable = remaining.filter(({keyLocation}) => survives(keyLocation))
-  const best = usable.find(({unseen}) => unseen === undefined) ?? usable[0]
-  const locked = remaining.find(({keyLocation}) => !survives(keyLocation))
+export function survivorOf(placement: Placement, survives: Disaster, now: number): Survivor {
+  const {isUnlisted, parts, replicas, service, uncertainty} = placement
+  const lostParts = compact(parts.map((part) => lossOfPart(part, survives)))
+  const obstacles = replicas.map((replica) => obstacleOf(replica, survives))
+  const newest = (kind: Obstacle['kind'] | undefined): LocatedReplica | undefined =>
+    replicas.filter((_, index) => obstacles[index]?.kind === kind).sort((a, b) => b.time - a.time)[0]
+  const usable = newest(undefined)
+  const best = usable ?? newest('unknown')
 
-  let originalSurvives: boolean | undefined = false
-  if (presence !== 'deleted' && survives(location)) originalSurvives = presence === 'known' || undefined
-
+  const unprotected = usable === undefined ? mainObstacle(compact(obstacles))?.reason : undefined
   return {
     service,
-    state: stateOf(originalSurvives, best),
+    state: stateOf(lostParts, uncertainty),
     ...defined({
-      isThere: originalSurvives,
+      isUnlisted,
+      isThere: isThere(placement, survives),
       place: best?.destination,
       createdAt: best && new Date(best.time).toISOString(),
       ageSeconds: best && Math.max(0, Math.round((now - best.time) / 1000)),
-      problem: locked
-        ? prose`the password of ${locked.destination} might exist only on this machine; to print it: ${homelab`autopilot recovery-kit`}`
-        : problemOf(originalSurvives, best, replicas),
+      problem: summaryOf(lostParts, parts.length) ?? uncertainty ?? unprotected,
     }),
+    lostParts,
   }
 }
 
-/**
- * Returns a single point of failure: a machine or storage that has both a service and all of its backups. Undefined if
- * there is none, or if the service has no backups.
- */
-export function singlePointOfLoss(service: Location, backups: readonly Location[]): string | undefined {
-  if (backups.length === 0) return undefined
-  return service.with.find((name) => backups.every((backup) => isLost(backup, name)))
-}
+/** Returns a machine or storage that has a part of a service together with all backups of that part. */
+export function singlePointOfLoss({parts}: Placement): string | undefined {
+  for (const {isWaived, location, replicas} of parts) {
+    if (isWaived || replicas.length === 0) continue
 
-/**
- * Returns the location of a service that needs several machines, such as its host and a NAS. Losing any one of them
- * means losing the service.
- */
-export function lostWithAny(locations: readonly Location[]): Location {
-  return {
-    with: [...new Set(locations.flatMap((location) => location.with))],
-    isElsewhere: locations.every(({isElsewhere}) => isElsewhere),
-  }
-}
-
-function stateOf(originalSurvives: boolean | undefined, best: LocatedReplica | undefined): Survivor['state'] {
-  if (originalSurvives === true || (best !== undefined && best.unseen === undefined)) return 'ok'
-  return originalSurvives === false && best === undefined ? 'problem' : 'unknown'
-}
-
-function problemOf(
-  originalSurvives: boolean | undefined,
-  best: LocatedReplica | undefined,
-  replicas: readonly LocatedReplica[],
-): string | undefined {
-  if (best?.unseen !== undefined) return `cannot check ${best.destination}: ${best.unseen}`
-  if (originalSurvives === undefined) {
-    return "cannot tell where the guest's disks are stored; check that its node is online"
+    const isFatal = (name: string): boolean =>
+      replicas.every((replica) => obstacleOf(replica, lossOf([name]))?.kind === 'destroyed')
+    const found = location?.with.find(isFatal)
+    if (found !== undefined) return found
   }
 
-  if (best !== undefined || replicas.length === 0) return undefined
-  return 'no backup would survive'
+  return undefined
+}
+
+function lossOfPart(part: Part, survives: Disaster): LostPart | undefined {
+  const {isWaived, location, name, omission, path, replicas} = part
+  const isIntact = location === undefined ? false : survives(location)
+  const obstacles = compact(replicas.map((replica) => obstacleOf(replica, survives)))
+  if (isIntact === true || obstacles.length < replicas.length) return undefined
+
+  const named = {name, ...defined({path})}
+  if (isWaived) return isIntact === false ? {...named, state: 'intended', reason: 'it needs no backup'} : undefined
+
+  const obstacle = mainObstacle(obstacles)
+  if (obstacle?.kind === 'unknown') return {...named, state: 'unknown', reason: obstacle.reason}
+  if (isIntact === undefined) return {...named, state: 'unknown', reason: UNKNOWN_PLACE}
+
+  const cause = obstacle?.kind === 'unusable' ? obstacle : (omission ?? obstacle)
+  return {...named, state: 'lost', reason: cause?.reason ?? 'it has no intact backup', ...defined({hint: cause?.hint})}
+}
+
+/** Undefined if the backup would bring back what it holds. */
+function obstacleOf(replica: LocatedReplica, survives: Disaster): Obstacle | undefined {
+  const {destination, flaw, key, location, placeHint, unseen} = replica
+  const isIntact = survives(location)
+  if (isIntact === false) {
+    const isSavedByPlace = survives({...location, isElsewhere: true}) !== false
+    return {kind: 'destroyed', reason: NO_SURVIVOR, hint: isSavedByPlace ? placeHint : undefined}
+  }
+
+  if (flaw !== undefined) return {kind: 'unusable', reason: flaw}
+
+  const keys = key?.locations.map(survives) ?? [true]
+  if (key !== undefined && !keys.includes(true)) {
+    return {kind: keys.includes(undefined) ? 'unknown' : 'unusable', reason: key.problem}
+  }
+
+  const doubt = isIntact === undefined ? UNKNOWN_PLACE : unseen
+  return doubt === undefined ? undefined : {kind: 'unknown', reason: `cannot check ${destination}: ${doubt}`}
+}
+
+/** The obstacle of the backup that comes closest to helping. */
+function mainObstacle(obstacles: readonly Obstacle[]): Obstacle | undefined {
+  return (
+    obstacles.find(({kind}) => kind === 'unknown') ??
+    obstacles.find(({kind}) => kind === 'unusable') ??
+    obstacles.find(({hint}) => hint !== undefined) ??
+    obstacles[0]
+  )
+}
+
+function stateOf(lostParts: readonly LostPart[], uncertainty: string | undefined): Survivor['state'] {
+  if (lostParts.some(({state}) => state === 'lost')) return 'problem'
+  return uncertainty !== undefined || lostParts.some(({state}) => state === 'unknown') ? 'unknown' : 'ok'
+}
+
+/** A service runs on without a waived part, unless it has no other. */
+function isThere({parts, uncertainty}: Placement, survives: Disaster): boolean | undefined {
+  const needed = parts.filter(({isWaived}) => !isWaived)
+  const answers = (needed.length > 0 ? needed : parts).map(({location}) => location !== undefined && survives(location))
+  if (answers.includes(false)) return false
+  return uncertainty === undefined && !answers.includes(undefined) ? true : undefined
+}
+
+/** Names each cause once, with its parts. A cause for the whole service needs no names. */
+function summaryOf(lostParts: readonly LostPart[], total: number): Prose | undefined {
+  const counted = lostParts.filter(({state}) => state !== 'intended')
+  if (counted.length === 0) return undefined
+
+  const causes = [...groupBy(counted, ({hint, reason}) => `${reason} ${hint}`).values()].map((group) => {
+    const {hint, reason} = group[0]!
+    const names = group.map(({name, path}) => (path === undefined || path === name ? name : `${name} (${path})`))
+    const text = group.length === total ? reason : prose`${names.join(', ')}: ${reason}`
+    return hint === undefined ? text : sentences(text, hint)
+  })
+  return joinProse(causes, '; ')
 }

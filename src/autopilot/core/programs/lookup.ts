@@ -30,6 +30,17 @@ export async function publicLookup(signal: AbortSignal): Promise<LookupFunction>
   return lookupWith(resolver, fs.existsSync('/etc/hosts') ? fs.readFileSync('/etc/hosts', 'utf8') : '')
 }
 
+/** A slow name server must not hold up a forecast. */
+const PATIENCE_MS = 2000
+
+/** Returns the addresses of a name in `/etc/hosts` or DNS. Returns none if there is no prompt answer. */
+export async function addressesOf(name: string): Promise<string[]> {
+  const lookup = await publicLookup(AbortSignal.timeout(PATIENCE_MS))
+  return new Promise((resolve) => {
+    lookup(name, {all: true}, (_error, found) => resolve(Array.isArray(found) ? found.map(({address}) => address) : []))
+  })
+}
+
 function addressesIn(hosts: string, name: string): LookupAddress[] {
   return hosts.split('\n').flatMap((line) => {
     const [address = '', ...names] = line.replace(/#.*/, '').trim().split(/\s+/)

@@ -11,6 +11,8 @@ export interface Location {
   readonly with: readonly string[]
   /** True if the location is off-site, and so survives the loss of everything at home. */
   readonly isElsewhere: boolean
+  /** True if the data may depend on more, because a guest's settings or a host's mounts could not be read. */
+  readonly isUncertain?: true
 }
 
 /** The name that disaster scenarios use for the machine that runs the autopilot. */
@@ -19,6 +21,15 @@ export const HOME = 'home'
 
 export function isLost({isElsewhere, with: names}: Location, lost: string): boolean {
   return lost === HOME ? !isElsewhere : names.includes(lost)
+}
+
+/** Returns the location of data that needs several machines, such as a host and a NAS, and is lost with any of them. */
+export function lostWithAny(locations: readonly Location[]): Location {
+  return {
+    with: [...new Set(locations.flatMap((location) => location.with))],
+    isElsewhere: locations.every(({isElsewhere}) => isElsewhere),
+    ...(locations.some(({isUncertain}) => isUncertain) && {isUncertain: true}),
+  }
 }
 
 /** Networks that cannot be reached from the internet (IANA IPv4 Special-Purpose Address Registry). */

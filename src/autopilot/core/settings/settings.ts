@@ -213,6 +213,8 @@ export interface BackupSettings {
   /** Path of the storage for backups of guests. A different path can be set for each node. */
   readonly path?: string
   readonly nodePaths: Readonly<Record<string, string>>
+  /** Physical location of the primary destination. A copy has its own in `DestinationSettings`. */
+  readonly location?: string
   /** Local folder for backups of files. */
   readonly root?: string
   /** The parent of mirrors and temporary copies. See `chooseWorkFolder`. */

@@ -1,3 +1,4 @@
+import {defined} from '../../../domain/defined.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import type {AutopilotSettings, BackupSettings, DestinationSettings, ServiceSettings} from './settings.js'
@@ -25,7 +26,7 @@ export interface BackupTarget {
 type Destinations = Pick<AutopilotSettings, 'backup' | 'copies'>
 
 function primaryDestination({backup}: Pick<Destinations, 'backup'>): DestinationSettings {
-  return {name: PRIMARY, isPrimary: true, prune: true, backup}
+  return {name: PRIMARY, isPrimary: true, prune: true, backup, ...defined({location: backup.location})}
 }
 
 /** Returns all destinations, the primary one first. */

@@ -1,7 +1,7 @@
 import {ok, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {prose} from '../../../domain/text/advice.js'
-import {missingDisks, mountedDisks} from '../../core/backup-folder.js'
+import {missingDisks, mountedDisks, type MountTables} from '../../core/backup-folder.js'
 import {HOST_PROCESS} from '../../core/programs/mountinfo.js'
 import {overlaps, query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
@@ -18,13 +18,18 @@ interface Disks {
 }
 
 /** Reads the mount tables of a host. Fails with `unreachable` if the host is offline. */
+export function mountTablesOf(host: RemoteHost | undefined, programs: Programs): ResultAsync<MountTables, Failure> {
+  return query(TABLES, [], host, programs).map(([mounts = '', fstab = '']) => ({mounts, fstab}))
+}
+
+/** Tells which disks of a host are mounted. Fails like `mountTablesOf`. */
 export function disksOf(
   host: RemoteHost | undefined,
   paths: readonly string[],
   programs: Programs,
 ): ResultAsync<Disks, Failure> {
   const isRelated = (disk: string): boolean => paths.some((path) => overlaps(disk, path))
-  return query(TABLES, [], host, programs).map(([mounts = '', fstab = '']) => ({
+  return mountTablesOf(host, programs).map(({fstab, mounts}) => ({
     mounted: mountedDisks(mounts),
     missing: missingDisks(fstab, mounts).filter((disk) => isRelated(disk)),
   }))

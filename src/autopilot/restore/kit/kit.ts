@@ -9,7 +9,7 @@ import {homelab, prose, runOn, type Prose} from '../../../domain/text/advice.js'
 import {formatTimeWithZone} from '../../../domain/time/format.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {THIS_MACHINE, repositoryAddress} from '../../core/settings/location.js'
+import {repositoryAddress} from '../../core/settings/location.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
 import {bundleTargets, destinationsOf, isEncrypted, isInCluster, localFolder} from '../../core/settings/target.js'
 import {repositoryLogin} from '../../destinations/restic/login.js'
@@ -150,10 +150,7 @@ function kitDestination(
     // Rank the backup destinations only by their settings, and ignore what is mounted. Otherwise, the recovery kit
     // could name a different destination whenever a disk is plugged in.
     const isRemote = repository !== undefined && !repository.startsWith('/')
-    const location = locations.ofCopy(
-      destination,
-      isRemote ? locations.ofFolder(backup) : {with: [THIS_MACHINE], isElsewhere: false},
-    )
+    const location = locations.ofDestination(destination)
     const merits = [
       location.isElsewhere,
       services === undefined,

@@ -64,6 +64,16 @@ export function sectionDigest(section: unknown): string {
  */
 export async function unprintedPasswords(autopilot: Autopilot): Promise<string[]> {
   const encrypted = destinationsOf(autopilot.settings).filter(({backup}) => isEncrypted(backup))
+  return (await printedPasswords(autopilot)).length > 0 ? [] : encrypted.map(({name}) => name)
+}
+
+export function printedKey({state}: Autopilot, storage: string): string | undefined {
+  return PRINTED_KEY.get(state, storage)
+}
+
+export async function printedPasswords(autopilot: Autopilot): Promise<string[]> {
+  const encrypted = destinationsOf(autopilot.settings).filter(({backup}) => isEncrypted(backup))
+  const names: string[] = []
   for (const {destination: name, digests} of encrypted.length === 0 ? [] : (printedKits(autopilot) ?? [])) {
     const opened = encrypted.filter((destination) => name === undefined || destination.name === name)
     if (opened.length === 0) continue
@@ -71,10 +81,10 @@ export async function unprintedPasswords(autopilot: Autopilot): Promise<string[]
     const access = Result.combine(
       await Promise.all(opened.map(async (destination) => accessTo(autopilot, destination))),
     )
-    if (access.isErr() || sectionDigest(access.value) === digests['access']) return []
+    if (access.isErr() || sectionDigest(access.value) === digests['access']) names.push(...opened.map(({name}) => name))
   }
 
-  return encrypted.map(({name}) => name)
+  return names
 }
 
 /**

@@ -1,65 +1,62 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-import type {AuditFacts, GuestFacts} from '../../../domain/audit/facts.js'
+import type {AuditFacts, Lookup} from '../../../domain/audit/facts.js'
+import {serverOfStorage} from '../../../domain/audit/whereabouts.js'
 import {compact} from '../../../domain/compact.js'
-import {listGuestDisks} from '../../../domain/device/disks.js'
 import type {Failure} from '../../../domain/failure.js'
-import type {Guest} from '../../../domain/guest.js'
-import type {StorageDefinition} from '../../../domain/storage/definition.js'
+import {parseIp} from '../../../domain/text/ip-address.js'
 import {BackupAuditService} from '../../../services/audit/audit.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {hostLocation} from '../../core/settings/location.js'
 import {isInCluster} from '../../core/settings/target.js'
 
-/** The locations of the guests, disks and backups in the Proxmox VE cluster. */
-export interface ClusterMap {
-  readonly nodes: readonly string[]
-  readonly guests: readonly Guest[]
-  readonly storages: readonly StorageDefinition[]
-  /** The node of each backup, by volume ID. */
-  readonly backups: ReadonlyMap<string, string>
-  /** The configuration of each guest, except for guests whose node does not answer. */
-  readonly configs: ReadonlyMap<Guest, GuestConfig>
-  /** The input of the audit's rules. Absent without a cluster. */
-  readonly facts?: AuditFacts
+/** The facts of a home without a Proxmox VE cluster. */
+export const NO_CLUSTER: AuditFacts = {
+  nowMs: 0,
+  guests: [],
+  seesAllGuests: true,
+  seesAllStorages: true,
+  nodes: new Map(),
+  storages: [],
+  usage: [],
+  unlisted: [],
+  backups: [],
+  skipped: [],
+  audited: [],
+  testGuests: [],
+  reportedAddresses: new Map(),
 }
-
-interface GuestConfig {
-  /** The storages that hold the guest's disks. */
-  readonly storages: readonly string[]
-  readonly addresses: readonly string[]
-}
-
-export const NO_CLUSTER: ClusterMap = {nodes: [], guests: [], storages: [], backups: new Map(), configs: new Map()}
 
 /**
- * Reads the locations of the cluster's guests, disks and backups. Returns an empty map if no cluster is configured.
- * Fails if the API cannot be reached.
+ * Reads the cluster's guests, disks and backups, as the audit does. Returns `NO_CLUSTER` if none is configured. Fails if
+ * the API cannot be reached.
  */
-export function readClusterMap(autopilot: Autopilot): ResultAsync<ClusterMap, Failure> {
+export function readCluster(autopilot: Autopilot): ResultAsync<AuditFacts, Failure> {
   return safeTry(async function* () {
-    const {monitoring, services} = autopilot.settings
+    const {monitoring, restoreTests, services} = autopilot.settings
     if (!monitoring.cluster && !services.some((service) => isInCluster(service))) return ok(NO_CLUSTER)
 
     const pve = yield* await autopilot.cluster()
-    const facts = yield* pve.service(BackupAuditService).collect({signal: autopilot.signal, templates: true})
-    const {audited, backups, guests, nodes, storages} = facts
-    return ok({
-      facts,
-      nodes: [...nodes.keys()],
-      guests,
-      storages,
-      backups: new Map(backups.map(({node, volume}) => [volume, node])),
-      configs: new Map(audited.flatMap(configEntry)),
-    })
+    const query = {signal: autopilot.signal, templates: true, allAddresses: true, testVmids: restoreTests.vmids}
+    return pve.service(BackupAuditService).collect(query)
   })
 }
 
-function configEntry({config, guest}: GuestFacts): (readonly [Guest, GuestConfig])[] {
-  if (config === undefined) return []
+/** Adds what the names of the storages' servers and of `hosts` resolve to. A name without an answer is left out. */
+export async function withLookups(
+  {installation}: Autopilot,
+  facts: AuditFacts,
+  hosts: readonly string[],
+): Promise<AuditFacts> {
+  const servers = compact(facts.storages.map(({storage}) => serverOfStorage(storage, facts)))
+  const names = [...new Set([...hosts, ...servers])].filter((name) => parseIp(name) === undefined)
 
-  const now = Object.fromEntries(Object.entries(config).map(([key, value]) => [key, String(value)]))
-  const storages = compact(listGuestDisks(guest.type, {now, next: now}).map(({storage}) => storage))
-  const addresses = Object.values(now).flatMap((value) =>
-    [...value.matchAll(/\bip6?=([\d.]+|[\da-f:]+)/gi)].flatMap(([, ip = '']) => ip),
-  )
-  return [[guest, {storages, addresses}]]
+  const lookups = new Map<string, Lookup>()
+  async function lookUp(name: string): Promise<void> {
+    const addresses = (await installation.addressesOf?.(name)) ?? []
+    const privateAddresses = addresses.filter((address) => !hostLocation(address).isElsewhere)
+    if (addresses.length > 0) lookups.set(name, {privateAddresses, isPublic: privateAddresses.length === 0})
+  }
+
+  await Promise.all(names.map(lookUp))
+  return {...facts, lookups}
 }

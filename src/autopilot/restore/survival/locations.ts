@@ -1,143 +1,213 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {dependsOnNode} from '../../../domain/audit/remedies.js'
-import {storagesInUse} from '../../../domain/audit/survival.js'
+import type {AuditFacts, GuestFacts} from '../../../domain/audit/facts.js'
+import {
+  namesOf,
+  nodeAt,
+  serverOfStorage,
+  whereIsFolder,
+  whereIsServer,
+  whereIsStorage,
+  type Whereabouts,
+} from '../../../domain/audit/whereabouts.js'
 import {compact} from '../../../domain/compact.js'
-import type {Guest} from '../../../domain/guest.js'
-import {lostWithAny} from '../../backup/catalog/survival.js'
+import {isGuest} from '../../backup/audit/scope.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {shareOf} from '../../core/backup-folder.js'
+import {localMountTables, shareOf} from '../../core/backup-folder.js'
+import {addressOf} from '../../core/programs/remote-host.js'
 import {
   THIS_MACHINE,
   HOME,
   hostLocation,
+  lostWithAny,
   repositoryHost,
   serviceHost,
-  shareServer,
   type Location,
 } from '../../core/settings/location.js'
+import type {BackupSettings, DestinationSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {
-  guestSelector,
-  type BackupSettings,
-  type DestinationSettings,
-  type ServiceSettings,
-} from '../../core/settings/settings.js'
-import {copyTargets, isInCluster, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
+  copyTargets,
+  destinationsOf,
+  isInCluster,
+  primaryTarget,
+  storesFiles,
+  type BackupTarget,
+} from '../../core/settings/target.js'
 import {esxiHostname, type EsxiHost} from '../../platforms/esxi/settings.js'
-import type {ClusterMap} from './cluster-map.js'
+import {serverOfPath, serversBelow, type HostMounts} from './host-mounts.js'
 
-/** Finds out which machines and storages a service or a destination depends on. */
+/** The Proxmox storage that holds a guest's backup, and the node through which it is reached. */
+export interface StoragePlace {
+  readonly storage: string
+  readonly node?: string | undefined
+}
+
+/** Places the services and destinations of the config file. What lies in the cluster is known to `whereabouts.ts`. */
 export class Locations {
-  /**
-   * Caches the results of `#onSameFilesystem` by destination name, because each call reads the records of all services.
-   */
+  /** The results of `onSameFilesystem` by destination name, because each call reads the records of all services. */
   private readonly sharing = new Map<string, readonly Location[]>()
 
   constructor(
     private readonly autopilot: Autopilot,
-    readonly cluster: ClusterMap,
+    readonly facts: AuditFacts,
+    private readonly mounts: HostMounts = new Map(),
   ) {}
 
-  /** A list with this machine's node name if it is a node of the cluster, and an empty list otherwise. */
-  get ownNodes(): string[] {
-    return this.cluster.nodes.filter((node) => node === ownName())
-  }
-
   get here(): Location {
-    return this.asGuest({with: [THIS_MACHINE, ...this.ownNodes], isElsewhere: false}, [ownName()])
+    const machine = this.of({...whereIsServer(ownName(), this.facts), servers: []})
+    return lostWithAny([{with: [THIS_MACHINE], isElsewhere: false}, machine, ...this.hypervisorsOf([ownName()])])
   }
 
-  guestOf(service: ServiceSettings): Guest | undefined {
-    if (!isInCluster(service)) return undefined
-
-    const [type, selector] = guestSelector(service)
-    return this.cluster.guests.find(
-      (guest) => guest.type === type && (selector === `vmid=${guest.vmid}` || selector === guest.name),
-    )
+  /** Converts the audit's answer. Data is off-site only if it depends on nothing but off-site servers. */
+  of({isUncertain, nodes, servers, storages}: Whereabouts): Location {
+    const isElsewhere = servers.length > 0 && nodes.length === 0
+    const own: Location = {with: [...nodes, ...storages], isElsewhere, ...(isUncertain && {isUncertain})}
+    return lostWithAny([own, ...servers.map((server) => this.ofAddress(server))])
   }
 
-  ofService(service: ServiceSettings): Location {
+  guestOf(service: ServiceSettings): GuestFacts | undefined {
+    return service.isGone ? undefined : this.facts.audited.find(({guest}) => isGuest(service, guest))
+  }
+
+  /** The node that runs a service outside the cluster's guests, if it is one. */
+  nodeOf(service: ServiceSettings): string | undefined {
+    return nodeAt(serviceHost(service) ?? ownName(), this.facts)
+  }
+
+  /** The machine that runs a service which is no guest of the cluster. */
+  ofMachine(service: ServiceSettings): Location {
     if (service.esxi !== undefined) return this.ofEsxiHost(service.esxi.host)
-    if (!isInCluster(service)) {
-      const host = serviceHost(service)
-      return host === undefined ? this.here : this.ofHost(host)
-    }
 
-    const guest = this.guestOf(service)
-    if (guest === undefined) return {with: [], isElsewhere: false}
-
-    const {storages = []} = this.cluster.configs.get(guest) ?? {}
-    const disks = storages.map((storage) => this.ofStorage(storage, guest.node))
-    return lostWithAny([{with: [guest.node], isElsewhere: false}, ...disks])
+    const host = serviceHost(service)
+    return host === undefined ? this.here : this.ofHost(host)
   }
 
-  ofHost(host: string): Location {
-    const location = hostLocation(host)
-    return location.isElsewhere ? location : this.asGuest(location, location.with)
+  /** A path of a service, with the shares that are mounted below it. */
+  ofPath(service: ServiceSettings, file: string): Location {
+    const tables = this.mounts.get(addressOf(service.host))
+    if (tables === undefined) return {...this.ofMachine(service), isUncertain: true}
+
+    const server = serverOfPath(file, tables)
+    const own = server === undefined ? this.onDisk(this.ofMachine(service), this.nodeOf(service), file) : undefined
+    const servers = compact([server, ...serversBelow(file, tables)])
+    return lostWithAny(compact([own, ...servers.map((name) => this.ofHost(name))]))
   }
 
-  /** Returns the physical location of a backup folder or restic repository, such as this machine or a file server. */
-  ofFolder({repository, root = '/'}: BackupSettings): Location {
-    if (repository !== undefined && !path.isAbsolute(repository)) {
-      const host = repositoryHost(repository)
-      return host === undefined ? {with: [], isElsewhere: true} : this.ofHost(host)
-    }
-
-    const share = shareOf(repository ?? root)
-    const server = share === undefined ? undefined : shareServer(share)
-    return server === undefined ? this.here : this.ofHost(server)
+  ofStorage({node, storage}: StoragePlace): Location {
+    return this.of(whereIsStorage(storage, node, this.facts))
   }
 
-  ofStorage(name: string, node: string | undefined): Location {
-    const {facts, nodes, storages} = this.cluster
-    const storage = storages.find((candidate) => candidate.storage === name)
-    // Every node has its own instance of a storage that is not shared.
-    let needed = node === undefined ? [] : [node]
-    if (facts !== undefined && storage?.shared) needed = nodes.filter((other) => dependsOnNode(name, other, facts))
-
-    const server = storage?.options['server']
-    const host = server === undefined ? {with: [], isElsewhere: false} : this.ofHost(String(server))
-    return {with: [...new Set([name, ...host.with, ...needed])], isElsewhere: host.isElsewhere && needed.length === 0}
-  }
-
-  /** Returns the locations of the storages by which the audit judges a guest: those of its jobs and its newest backup. */
-  ofStoragesInUse(service: ServiceSettings): Location[] {
-    const {facts} = this.cluster
-    const vmid = this.guestOf(service)?.vmid
-    const subject = facts?.audited.find(({guest}) => guest.vmid === vmid)
-    if (facts === undefined || subject === undefined) return []
-    return storagesInUse(subject, facts).map((storage) => this.ofStorage(storage, subject.guest.node))
+  /** The cluster's own settings, with the keys of its storages. Every node has a copy. */
+  get ofClusterSettings(): Location {
+    const [node, ...others] = this.facts.nodes.keys()
+    const isAlone = node !== undefined && others.length === 0
+    return isAlone ? this.of(whereIsFolder('/etc/pve', node, this.facts)) : {with: [], isElsewhere: false}
   }
 
   /**
-   * Returns the physical location of a copy destination. Also considers which filesystem the copies are really on: if a
-   * USB disk was not mounted, they may be on the system disk.
-   * @param implied the location derived from the destination's address; used if the config file sets none
+   * Returns where the backups of a destination are. `place` says in which building, and the server stays the same. If a
+   * USB disk was not mounted, its copies may really be on the system disk.
+   * @param stored for a guest's backup on a Proxmox storage
    */
-  ofCopy(destination: DestinationSettings, implied: Location): Location {
-    const declared = destination.location === undefined ? implied : this.ofName(destination.location)
-    const named = {...declared, with: [...declared.with, destination.name]}
+  ofDestination(destination: DestinationSettings, stored?: StoragePlace): Location {
+    const server = this.serverOf(destination, stored)
+    const implied = this.impliedBy(destination, stored)
+    const place = this.placeOf(destination, stored)
+    const kept = server === undefined ? [] : implied.with
+    const declared = place === undefined ? implied : this.ofName(place)
+    const located = {...declared, with: [...declared.with, ...kept]}
+    if (destination.isPrimary && (place === undefined || stored !== undefined)) return located
+
     const sharing = this.sharing.get(destination.name) ?? this.onSameFilesystem(destination)
     this.sharing.set(destination.name, sharing)
-    return lostWithAny([named, ...sharing])
+    const names = destination.isPrimary ? located.with : [...located.with, destination.name]
+    return lostWithAny([{...located, with: names}, ...sharing])
+  }
+
+  /** The server that holds the backups of a destination, unless they are on a disk of this machine or of a node. */
+  serverOf({backup}: DestinationSettings, stored?: StoragePlace): string | undefined {
+    if (stored !== undefined) return serverOfStorage(stored.storage, this.facts)
+    if (storesFiles(backup)) return serverOfFiles(backup)
+    return backup.server?.server ?? serverOfStorage(backup.storage ?? '', this.facts)
+  }
+
+  /** Returns everything that is lost with a name. A storage takes its server along, and this machine its node. */
+  lostWith(name: string): string[] {
+    if (name === THIS_MACHINE) return compact([name, nodeAt(ownName(), this.facts)])
+
+    const server = serverOfStorage(name, this.facts)
+    const addresses = namesOf(name, this.facts).flatMap((address) =>
+      address === name ? [] : hostLocation(address).with,
+    )
+    return [name, ...(server === undefined ? addresses : this.ofAddress(server).with)]
+  }
+
+  /** The first destination can be a folder and a storage in different buildings, and `place` describes only one. */
+  private placeOf({backup, isPrimary, location}: DestinationSettings, stored?: StoragePlace): string | undefined {
+    if (!isPrimary || !storesFiles(backup)) return location
+
+    const isFolderHere = path.isAbsolute(backup.repository ?? '/') && serverOfFiles(backup) === undefined
+    const describesStorage = isFolderHere && (backup.storage ?? backup.server) !== undefined
+    return describesStorage === (stored !== undefined) ? location : undefined
+  }
+
+  private impliedBy({backup}: DestinationSettings, stored: StoragePlace | undefined): Location {
+    if (stored !== undefined) return this.ofStorage(stored)
+    if (storesFiles(backup)) return this.ofFolder(backup)
+    if (backup.server !== undefined) return this.ofHost(backup.server.server)
+    return backup.storage === undefined ? this.here : this.ofStorage({storage: backup.storage})
+  }
+
+  private ofFolder(backup: BackupSettings): Location {
+    const server = serverOfFiles(backup)
+    if (server !== undefined) return this.ofHost(server)
+
+    const folder = backup.repository ?? backup.root ?? '/'
+    if (!path.isAbsolute(folder)) return {with: [], isElsewhere: true}
+    return this.onDisk(this.here, nodeAt(ownName(), this.facts), folder)
+  }
+
+  /** On a node, the storages tell which pool holds a folder. */
+  private onDisk(machine: Location, node: string | undefined, folder: string): Location {
+    return node === undefined ? machine : lostWithAny([machine, this.of(whereIsFolder(folder, node, this.facts))])
+  }
+
+  /** A machine such as a NAS may itself be a node or a guest. */
+  private ofHost(host: string): Location {
+    const location = this.ofAddress(host)
+    if (location.isElsewhere) return location
+    if (location.with.includes(THIS_MACHINE)) return lostWithAny([location, this.here])
+
+    return lostWithAny([location, this.of(whereIsServer(host, this.facts)), ...this.hypervisorsOf(location.with)])
+  }
+
+  /** A name with a private address is at home. */
+  private ofAddress(host: string): Location {
+    return lostWithAny([host, ...namesOf(host, this.facts)].map((name) => hostLocation(name)))
+  }
+
+  private hypervisorsOf(names: readonly string[]): Location[] {
+    const vms = compact(this.autopilot.settings.services.map(({esxi}) => esxi))
+    return vms.filter(({vm}) => names.includes(vm)).map(({host}) => this.ofEsxiHost(host))
   }
 
   private ofEsxiHost(host: EsxiHost): Location {
-    const location = hostLocation(esxiHostname(host))
+    const location = this.ofAddress(esxiHostname(host))
     return {...location, with: [...new Set([host.name, ...location.with])]}
   }
 
   private ofName(name: string): Location {
-    const {guests, nodes, storages} = this.cluster
+    const {guests, nodes, storages} = this.facts
     if (name === THIS_MACHINE) return this.here
-    if (storages.some(({storage}) => storage === name)) return this.ofStorage(name, undefined)
+    if (storages.some(({storage}) => storage === name)) return this.ofStorage({storage: name})
 
     const {backup, services} = this.autopilot.settings
-    const used = [this.ofFolder(backup), ...services.map((service) => this.ofService(service))]
+    const machines = services.filter((service) => !isInCluster(service)).map((service) => this.ofMachine(service))
+    const used = [...(backup.location === undefined ? [this.ofFolder(backup)] : []), ...machines]
     const atHome = [
       HOME,
-      ...nodes,
+      ...nodes.keys(),
       ...guests.map(({node}) => node),
       ...used.flatMap((location) => (location.isElsewhere ? [] : location.with)),
     ]
@@ -148,29 +218,25 @@ export class Locations {
     const {catalog, settings} = this.autopilot
     const scannedDevices = (targets: readonly BackupTarget[]): number[] =>
       compact(targets.map((target) => catalog.scan(target)?.device))
-    const devices = new Set(scannedDevices(copyTargets({copies: [destination]}, settings.services)))
+    const primary = scannedDevices(settings.services.map((service) => primaryTarget(settings, service)))
+    const copies = scannedDevices(copyTargets({copies: [destination]}, settings.services))
+    const devices = new Set(destination.isPrimary ? primary : copies)
     if (devices.size === 0) return []
 
-    const primary = scannedDevices(settings.services.map((service) => primaryTarget(settings, service)))
     const locations: Location[] = []
     if (localDevices(settings.services).some((device) => devices.has(device))) locations.push(this.here)
-    if (primary.some((device) => devices.has(device))) locations.push(this.ofFolder(settings.backup))
+    if (copies.some((device) => primary.includes(device)) && !destination.isPrimary) {
+      locations.push(this.ofDestination(destinationsOf(settings)[0]!))
+    }
+
     return locations
   }
+}
 
-  /**
-   * A machine such as a NAS may itself be a VM or container. In that case, records that it would be lost along with its
-   * hypervisor or storages.
-   */
-  private asGuest(location: Location, names: readonly string[]): Location {
-    const {configs, guests} = this.cluster
-    const matching = guests.filter((guest) =>
-      names.some((name) => name === guest.name || configs.get(guest)?.addresses.includes(name)),
-    )
-    const needed = matching.flatMap((guest) => [guest.node, ...(configs.get(guest)?.storages ?? [])])
-    const vms = compact(this.autopilot.settings.services.map(({esxi}) => esxi)).filter(({vm}) => names.includes(vm))
-    return {...location, with: [...location.with, ...needed, ...vms.flatMap(({host}) => this.ofEsxiHost(host).with)]}
-  }
+/** The server of a remote repository, or of the share that holds a backup folder. */
+export function serverOfFiles({repository, root = '/'}: BackupSettings): string | undefined {
+  if (repository !== undefined && !path.isAbsolute(repository)) return repositoryHost(repository)
+  return serverOfPath(repository ?? root, localMountTables())
 }
 
 const ownName = (): string => os.hostname().split('.')[0] ?? ''

@@ -1,26 +1,17 @@
 import {err, ok, type Result} from 'neverthrow'
-import {parseBackupVolume} from '../../../domain/backup/backup.js'
+import type {AuditFacts} from '../../../domain/audit/facts.js'
+import {storagesBeside} from '../../../domain/audit/whereabouts.js'
 import {compact} from '../../../domain/compact.js'
-import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
-import {isTrusted} from '../../backup/catalog/selection.js'
-import {
-  singlePointOfLoss,
-  survivorOf,
-  type LocatedReplica,
-  type Placement,
-  type Survivor,
-} from '../../backup/catalog/survival.js'
-import {isRecentlyVerified, newestIntact, searchOtherStorages} from '../../backup/lookup.js'
+import {lossOf, singlePointOfLoss, survivorOf, type Placement, type Survivor} from '../../backup/catalog/survival.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {THIS_MACHINE, HOME, hostLocation, type Location} from '../../core/settings/location.js'
-import type {BackupSettings, ServiceSettings} from '../../core/settings/settings.js'
-import {pinnedSetting} from '../../core/settings/storage-setting.js'
-import {isInCluster, targetsOf, type BackupTarget} from '../../core/settings/target.js'
-import {unprintedKeys, unprintedPasswords} from '../kit/printed.js'
-import {NO_CLUSTER, readClusterMap, type ClusterMap} from './cluster-map.js'
-import {Locations} from './locations.js'
+import {THIS_MACHINE, HOME, hostLocation} from '../../core/settings/location.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {isInCluster, targetsOf} from '../../core/settings/target.js'
+import {NO_CLUSTER, readCluster} from './cluster-map.js'
+import type {Locations} from './locations.js'
+import {locate, readPlacements, unlistedServices} from './placements.js'
 
 /** The predicted outcome for each service after one disaster. */
 export interface Scenario {
@@ -28,89 +19,81 @@ export interface Scenario {
   readonly survivors: readonly Survivor[]
 }
 
-/**
- * Predicts which services and backups would survive the loss of a machine, a storage, a destination or everything at
- * home.
- */
+interface Home {
+  readonly locations: Locations
+  readonly placements: readonly Placement[]
+}
+
+/** Predicts what comes back after the loss of a machine, a storage, a destination or everything at home. */
 export class Survival {
-  /**
-   * The cluster's nodes, guests and storages. They are cached, because reading them costs one API request per guest.
-   */
-  private cluster: Promise<ClusterMap> | undefined
+  /** Cached, because reading it costs several API requests per guest. */
+  private cluster: Promise<Result<AuditFacts, Failure>> | undefined
 
   constructor(private readonly autopilot: Autopilot) {}
 
   /**
-   * Predicts, for each service, whether the service or one of its backups would survive a disaster. Fails with
-   * `not-found` if nothing depends on `lost`, and with the cluster's failure if guests cannot be located.
-   * @param lost what the disaster destroys: `home`, `this-computer`, or the name of a node, host,
-   * storage or destination
+   * Predicts one disaster. Fails with `not-found` if nothing depends on `lost`, and with the cluster's failure if guests
+   * cannot be located.
+   * @param lost `home`, `this-computer`, or the name of a node, host, storage or destination
+   * @param only default: all services, and the guests outside the config file
    */
-  async after(services: readonly ServiceSettings[], lost: string): Promise<Result<readonly Survivor[], Failure>> {
-    const cluster = await readClusterMap(this.autopilot)
-    // Even a service outside the cluster may store its backups on a guest, such as a NAS VM. So use the cluster's
-    // layout whenever it is available.
-    if (cluster.isErr() && services.some(isInCluster)) return err(cluster.error)
+  async after(lost: string, only?: readonly ServiceSettings[]): Promise<Result<readonly Survivor[], Failure>> {
+    const home = await this.home(only)
+    if (home.isErr()) return err(home.error)
 
-    const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
-    const placements = await this.placements(services, locations)
-    const known = knownNames(placements)
+    const {nodes, storages} = home.value.locations.facts
+    const names = [...namesIn(home.value.placements), ...nodes.keys(), ...storages.map(({storage}) => storage)]
+    const known = [...new Set(names)].sort()
     if (!known.includes(lost)) {
       return fail('not-found', `no service or backup is at a host or location named "${lost}"`, {
         hint: didYouMean(lost, known) || `Use one of: ${known.join(', ')}`,
       })
     }
 
-    return ok(this.survivors(placements, lost, locations))
+    return ok(this.survivors(home.value, lost))
+  }
+
+  /** Predicts the loss of each machine, storage and site. The results are `unknown` if the cluster is unreachable. */
+  async scenarios(): Promise<Scenario[]> {
+    const home = await this.home()
+    if (home.isOk()) {
+      return distinctNames(home.value).map((lost) => ({lost, survivors: this.survivors(home.value, lost)}))
+    }
+
+    const unknown = {state: 'unknown' as const, problem: home.error.message, lostParts: []}
+    const survivors = this.autopilot.settings.services.map(({name}) => ({service: name, ...unknown}))
+    return [THIS_MACHINE, HOME].map((lost) => ({lost, survivors}))
   }
 
   /**
-   * Predicts what would survive for each machine, storage or site that could be lost. The results are `unknown` if the
-   * cluster is unreachable.
+   * Predicts the loss of every original, for the services that have backups turned on. Fails like `after`.
+   * @param destinations those that are lost too
    */
-  async scenarios(services: readonly ServiceSettings[]): Promise<Scenario[]> {
-    const cluster = await readClusterMap(this.autopilot)
-    const general = [THIS_MACHINE, HOME]
-    if (cluster.isErr() && services.some(isInCluster)) {
-      const problem = cluster.error.message
-      const survivors = services.map(({name}): Survivor => ({service: name, state: 'unknown', problem}))
-      return general.map((lost) => ({lost, survivors}))
-    }
-
-    const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
-    const placements = await this.placements(services, locations)
-    const names = new Set([...general, ...knownNames(placements)])
-    // The scenario of a network storage includes its server, so the server's address would only repeat it.
-    const {nodes, storages} = locations.cluster
-    const storageNames = storages.map(({storage}) => storage).filter((storage) => names.has(storage))
-    const kept = new Set([...general, ...nodes, ...storageNames])
-    for (const name of storageNames.flatMap((storage) => lostTogether(storage, locations))) {
-      if (!kept.has(name)) names.delete(name)
-    }
-
-    return [...names].map((lost) => ({lost, survivors: this.survivors(placements, lost, locations)}))
+  async withoutOriginals(destinations: readonly string[] = []): Promise<Result<Survivor[], Failure>> {
+    const {settings, timing} = this.autopilot
+    const home = await this.home(settings.services.filter(({backup}) => backup))
+    return home.map(({placements}) =>
+      placements.map((placement) => {
+        const parts = placement.parts.map(({location: _location, replicas, ...part}) => ({
+          ...part,
+          replicas: replicas.filter(({destination}) => !destinations.includes(destination)),
+        }))
+        return survivorOf({...placement, parts}, () => true, timing.now())
+      }),
+    )
   }
 
-  private survivors(placements: readonly Placement[], lost: string, locations: Locations): Survivor[] {
-    const allLost = lostTogether(lost, locations)
-    return placements.map((placement) => survivorOf(placement, allLost, this.autopilot.timing.now()))
-  }
-
-  /**
-   * Returns the services that one failure would destroy together with all their backups. Each result names the machine
-   * or storage that is the single point of failure.
-   */
+  /** Returns the services that one failure would destroy together with their backups, and what would have to fail. */
   async unprotected(services: readonly ServiceSettings[]): Promise<{service: string; lost: string}[]> {
-    const locations = await this.locations()
-    return services.flatMap((service) => {
-      const {location, replicas} = this.placement(service, locations, [])
-      // The first run will also make the configured copies.
-      if (replicas.length === 0 && this.autopilot.settings.copies.length > 0) return []
-
-      const backups =
-        replicas.length > 0 ? replicas.map((replica) => replica.location) : this.planned(service, locations)
-      const lost = singlePointOfLoss(location, [...backups, ...locations.ofStoragesInUse(service)])
-      return lost === undefined ? [] : [{service: service.name, lost}]
+    const {catalog, settings} = this.autopilot
+    // The first run will also make the configured copies.
+    const isJudged = (service: ServiceSettings): boolean =>
+      settings.copies.length === 0 || targetsOf(settings, service).some((target) => catalog.replicas(target).length > 0)
+    const facts = (await this.facts()).unwrapOr(NO_CLUSTER)
+    const {placements} = await readPlacements(this.autopilot, services.filter(isJudged), facts, {withPlanned: true})
+    return placements.flatMap((placement) => {
+      const lost = singlePointOfLoss(placement)
+      return lost === undefined ? [] : [{service: placement.service, lost}]
     })
   }
 
@@ -119,11 +102,11 @@ export class Survival {
    * a disk in this machine that has no configured location, because nothing about it is guessed.
    */
   async assumptions(): Promise<string[]> {
-    const locations = await this.locations()
+    const locations = await locate(this.autopilot, (await this.facts()).unwrapOr(NO_CLUSTER))
     const destinations = this.autopilot.settings.copies.filter(({location}) => location !== HOME)
     const assumptions = destinations.map((destination) => {
-      const {backup, name} = destination
-      const location = locations.ofCopy(destination, impliedLocation(backup, locations))
+      const {name} = destination
+      const location = locations.ofDestination(destination)
       const others = location.with.filter((other) => other !== name)
       if (location.isElsewhere) return `${name} is elsewhere${others.length === 0 ? '' : ` (${others.join(', ')})`}`
       if (destination.location === undefined && others.includes(THIS_MACHINE)) return undefined
@@ -134,133 +117,54 @@ export class Survival {
     return compact(assumptions)
   }
 
-  private async locations(): Promise<Locations> {
-    this.cluster ??= readClusterMap(this.autopilot).unwrapOr(NO_CLUSTER)
-    return new Locations(this.autopilot, await this.cluster)
+  private survivors({locations, placements}: Home, lost: string): Survivor[] {
+    const disaster = lossOf(locations.lostWith(lost))
+    return placements.map((placement) => survivorOf(placement, disaster, this.autopilot.timing.now()))
   }
 
-  /** Returns the future backup location of a service that has no backups yet. */
-  private planned(service: ServiceSettings, locations: Locations): Location[] {
-    const {backup} = this.autopilot.settings
-    if (!isInCluster(service)) return [locations.ofFolder(backup)]
-
-    const fallback = locations.ofStoragesInUse(service).length === 0 ? backup.fallbackStorage : undefined
-    const storage = pinnedSetting(backup, service)?.storage ?? fallback
-    return storage === undefined ? [] : [locations.ofStorage(storage, locations.guestOf(service)?.node)]
-  }
-
-  /** Like `#placement`, but adds the newest intact backup of a guest on each storage that is no destination. */
-  private async placements(services: readonly ServiceSettings[], locations: Locations): Promise<Placement[]> {
-    const unprinted = await unprintedPasswords(this.autopilot)
-    const batch = {}
-    const placements: Placement[] = []
-    for (const service of services) {
-      const placement = this.placement(service, locations, unprinted)
-      const {found} = await searchOtherStorages(this.autopilot, service, batch)
-      const byStorage = new Map<string, LocatedReplica>()
-      for (const {id, time} of found.filter(isTrusted)) {
-        const storage = parseBackupVolume(id)?.storage
-        if (storage === undefined || byStorage.has(storage)) continue
-
-        const location = locations.ofStorage(
-          storage,
-          locations.cluster.backups.get(id) ?? locations.guestOf(service)?.node,
-        )
-        const keyLocation = this.keyLocation(storage, locations.cluster)
-        byStorage.set(storage, {destination: storage, time, location, ...defined({keyLocation})})
-      }
-
-      placements.push({...placement, replicas: [...placement.replicas, ...byStorage.values()]})
-    }
-
-    return placements
-  }
-
-  /** A storage's encryption key that was not printed exists only on the nodes, so a one-node cluster can lose it. */
-  private keyLocation(storage: string, {nodes, storages}: ClusterMap): Location | undefined {
-    if (!unprintedKeys(this.autopilot, storages).includes(storage)) return undefined
-    return {with: nodes.length === 1 ? nodes : [], isElsewhere: false}
-  }
-
-  /**
-   * Returns the physical locations of a service and of its backups.
-   * @param unprinted the encrypted destinations whose passwords cannot be recovered with any printed recovery kit
-   */
-  private placement(service: ServiceSettings, locations: Locations, unprinted: readonly string[]): Placement {
-    const targets = targetsOf(this.autopilot.settings, service)
-    return {
-      service: service.name,
-      location: locations.ofService(service),
-      presence: presenceOf(service, locations),
-      replicas: compact(targets.map((target) => this.newestReplica(target, locations, unprinted))),
-    }
-  }
-
-  private newestReplica(
-    target: BackupTarget,
-    locations: Locations,
-    unprinted: readonly string[],
-  ): LocatedReplica | undefined {
+  private async home(only?: readonly ServiceSettings[]): Promise<Result<Home, Failure>> {
     const {autopilot} = this
-    const {destination, service} = target
-    const newest = newestIntact(autopilot, target)
-    if (newest === undefined) return undefined
+    const cluster = await this.facts()
+    const listed = only ?? autopilot.settings.services
+    // A service outside the cluster may store its backups on a guest, so the cluster is used whenever it answers.
+    if (cluster.isErr() && listed.some(isInCluster)) return err(cluster.error)
 
-    const {backups} = locations.cluster
-    const storage = isInCluster(service) ? parseBackupVolume(newest.id)?.storage : undefined
-    let implied: Location
-    let keyLocation: Location | undefined
-    if (storage === undefined) {
-      implied = locations.ofFolder(destination.backup)
-      if (unprinted.includes(destination.name)) keyLocation = locations.here
-    } else {
-      implied = locations.ofStorage(storage, backups.get(newest.id) ?? locations.guestOf(service)?.node)
-      keyLocation = this.keyLocation(storage, locations.cluster)
-    }
+    const facts = cluster.unwrapOr(NO_CLUSTER)
+    return ok(await readPlacements(autopilot, only ?? [...listed, ...unlistedServices(autopilot, facts)], facts))
+  }
 
-    const scanProblem =
-      autopilot.catalog.scan(target)?.failure?.message ??
-      'the newest backup at this destination has not been checked recently'
-    return {
-      destination: destination.name,
-      time: newest.time,
-      location: destination.isPrimary ? implied : locations.ofCopy(destination, implied),
-      ...defined({keyLocation, unseen: isRecentlyVerified(autopilot, target) ? undefined : scanProblem}),
-    }
+  private facts(): Promise<Result<AuditFacts, Failure>> {
+    this.cluster ??= Promise.resolve(readCluster(this.autopilot))
+    return this.cluster
   }
 }
 
-function presenceOf(service: ServiceSettings, locations: Locations): Placement['presence'] {
-  if (service.isGone) return 'deleted'
-  if (!isInCluster(service)) return 'known'
-
-  const guest = locations.guestOf(service)
-  return guest !== undefined && locations.cluster.configs.has(guest) ? 'known' : 'uncertain'
+/** Returns the names of the machines, storages and sites that something depends on. */
+function namesIn(placements: readonly Placement[]): string[] {
+  const replicas = placements.flatMap((placement) => placement.replicas)
+  const locations = [
+    ...compact(placements.flatMap(({parts}) => parts.map(({location}) => location))),
+    ...replicas.flatMap(({key, location}) => [location, ...(key?.locations ?? [])]),
+  ]
+  return [...new Set([THIS_MACHINE, HOME, ...locations.flatMap((location) => location.with)])]
 }
 
-function impliedLocation(backup: BackupSettings, locations: Locations): Location {
-  if (backup.server !== undefined) return locations.ofHost(backup.server.server)
+/** Leaves out the names that would only repeat a disaster, such as the server of a storage, or a storage beside it. */
+function distinctNames({locations, placements}: Home): string[] {
+  const {nodes, storages} = locations.facts
+  const isStorage = (name: string): boolean => storages.some(({storage}) => storage === name)
+  const general = [THIS_MACHINE, HOME]
+  const others = namesIn(placements).filter((name) => !general.includes(name))
 
-  const isStorage = backup.root === undefined && backup.repository === undefined
-  return isStorage ? locations.ofStorage(backup.storage ?? '', undefined) : locations.ofFolder(backup)
-}
+  const kept: string[] = []
+  const repeated = new Set<string>()
+  for (const name of [...others.filter(isStorage), ...others.filter((other) => !isStorage(other))]) {
+    if (repeated.has(name) && !nodes.has(name)) continue
 
-/** Returns the sorted names of the machines, storages and sites whose loss can be simulated. */
-function knownNames(placements: readonly Placement[]): string[] {
-  const locations = placements.flatMap(({location, replicas}) => [
-    location,
-    ...replicas.flatMap((replica) => [replica.location, replica.keyLocation]),
-  ])
-  return [...new Set([HOME, THIS_MACHINE, ...locations.flatMap((location) => location?.with ?? [])])].sort()
-}
+    kept.push(name)
+    const beside = isStorage(name) ? storagesBeside(name, undefined, locations.facts) : hostLocation(name).with
+    for (const other of [...locations.lostWith(name), ...beside]) repeated.add(other)
+  }
 
-/**
- * Returns the names of everything that a simulated disaster destroys. Losing a network storage also means losing its
- * server. If this machine is a cluster node, losing it also means losing that node.
- */
-function lostTogether(lost: string, {cluster, ownNodes}: Locations): string[] {
-  if (lost === THIS_MACHINE) return [lost, ...ownNodes]
-
-  const server = cluster.storages.find(({storage}) => storage === lost)?.options['server']
-  return server === undefined ? [lost] : [lost, ...hostLocation(String(server)).with]
+  return [...general, ...kept.sort()]
 }

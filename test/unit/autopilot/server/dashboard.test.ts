@@ -418,7 +418,7 @@ describe('dashboard', () => {
   })
 
   it('shows what would survive each disaster', async () => {
-    const survivors = [{service: 'db', state: 'problem', isThere: false, problem: HOSTILE}] as const
+    const survivors = [{service: 'db', state: 'problem', isThere: false, problem: HOSTILE, lostParts: []}] as const
     const scenarios = Promise.resolve([{lost: 'home', survivors}])
     const stub = sinon.stub(Survival.prototype, 'scenarios').returns(scenarios)
     try {

@@ -63,17 +63,13 @@ const losesBackups = ({isThere: survives, place, problem}: Survivor): boolean =>
   survives === true && place === undefined && problem !== undefined
 
 const isAffected = (survivor: Survivor): boolean =>
-  survivor.isThere !== true || survivor.state !== 'ok' || losesBackups(survivor)
+  survivor.isThere !== true || survivor.lostParts.length > 0 || survivor.state !== 'ok' || losesBackups(survivor)
 
 function Outcome({clock, survivors}: {readonly survivors: readonly Survivor[]; readonly clock: PageClock}) {
   const affected = survivors.filter((survivor) => isAffected(survivor))
   const groups = new Map<string, {text: Prose; members: Survivor[]}>()
   for (const survivor of affected.toSorted((a, b) => Number(a.state === 'ok') - Number(b.state === 'ok'))) {
-    const {place, problem = 'no backup to restore from', state} = survivor
-    const text =
-      state === 'ok' && !losesBackups(survivor)
-        ? `restore from ${place === PRIMARY ? 'the primary destination' : place}`
-        : problem
+    const text = outcomeText(survivor)
     groups.set(String(text), {text, members: [...(groups.get(String(text))?.members ?? []), survivor]})
   }
 
@@ -86,7 +82,7 @@ function Outcome({clock, survivors}: {readonly survivors: readonly Survivor[]; r
         const times = compact(intact.map(({createdAt}) => createdAt)).map(Date.parse)
         return (
           <p class="detail">
-            <ServiceLinks names={members.map(({service}) => service)} />: <Text text={text} />
+            <Names survivors={members} />: <Text text={text} />
             {times.length > 0 && ` (backed up ${clock.ago(Math.min(...times))})`}
           </p>
         )
@@ -95,10 +91,33 @@ function Outcome({clock, survivors}: {readonly survivors: readonly Survivor[]; r
   )
 }
 
+function outcomeText(survivor: Survivor): Prose {
+  const {isThere, lostParts, place, problem = 'no backup to restore from', state} = survivor
+  if (state !== 'ok' || losesBackups(survivor)) return problem
+
+  const source = place === PRIMARY ? 'the primary destination' : place
+  const restore = isThere !== true && source !== undefined && `restore from ${source}`
+  const intended = lostParts.length > 0 && `lost as intended: ${lostParts.map(({name}) => name).join(', ')}`
+  return compact([restore, intended]).join('; ')
+}
+
+/** A guest outside the config file has no page. */
+function Names({survivors}: {readonly survivors: readonly Survivor[]}) {
+  const listed = survivors.filter(({isUnlisted}) => !isUnlisted).map(({service}) => service)
+  const unlisted = survivors.filter(({isUnlisted}) => isUnlisted).map(({service}) => service)
+  return (
+    <>
+      <ServiceLinks names={listed} />
+      {listed.length > 0 && unlisted.length > 0 && ', '}
+      {unlisted.length > 0 && `${unlisted.join(', ')} (not in the config file)`}
+    </>
+  )
+}
+
 function summaryOf(affected: readonly Survivor[]): [Tone, string] {
   const lost = affected.filter(({state}) => state === 'problem').length
   const unknown = affected.filter(({state}) => state === 'unknown').length
-  if (lost > 0) return ['bad', `${counted(lost, 'service')} would be lost`]
+  if (lost > 0) return ['bad', `${counted(lost, 'service')} would be lost, wholly or in part`]
   if (unknown > 0) return ['warn', `Unknown for ${counted(unknown, 'service')}`]
 
   const unprotected = affected.filter((survivor) => losesBackups(survivor)).length

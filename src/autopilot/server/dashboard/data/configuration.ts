@@ -1,4 +1,5 @@
 import {Document, isCollection, visit} from 'yaml'
+import {defined} from '../../../../domain/defined.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {formatDuration} from '../../../../domain/time/duration.js'
 import {hostSetting} from '../../../core/programs/remote-host.js'
@@ -125,6 +126,7 @@ function storageOf(backup: BackupSettings): object {
     fallbackCompression: _fallback,
     fallbackStorage,
     isShared,
+    location,
     maxAgeMs,
     readBack,
     retention,
@@ -144,6 +146,7 @@ function storageOf(backup: BackupSettings): object {
     storage,
     fallback_storage: fallbackStorage,
     root,
+    ...defined({place: location}),
     work_folder: workFolder,
     backend,
     // The address of a remote repository can contain credentials anywhere, so only its protocol is shown.

@@ -69,8 +69,7 @@ export class SlowFacts {
 
   private async scenarios(): Promise<readonly Scenario[]> {
     const {Survival} = await import('../../../restore/survival/survival.js')
-    const services = this.backedUpServices()
-    return services.length === 0 ? [] : new Survival(this.autopilot.fresh()).scenarios(services)
+    return this.autopilot.settings.services.length === 0 ? [] : new Survival(this.autopilot.fresh()).scenarios()
   }
 
   private backedUpServices(): ServiceSettings[] {

@@ -12,111 +12,19 @@ import {
   repositoryHost,
   shareServer,
 } from '../../../../../src/autopilot/core/settings/location.js'
-import type {
-  BackupSettings,
-  DestinationSettings,
-  ServiceSettings,
-} from '../../../../../src/autopilot/core/settings/settings.js'
+import type {BackupSettings} from '../../../../../src/autopilot/core/settings/settings.js'
 import {targetsOf} from '../../../../../src/autopilot/core/settings/target.js'
 import {accessTo} from '../../../../../src/autopilot/restore/kit/access.js'
 import {rememberKit, sectionDigest} from '../../../../../src/autopilot/restore/kit/printed.js'
+import {NO_CLUSTER} from '../../../../../src/autopilot/restore/survival/cluster-map.js'
 import {Survival} from '../../../../../src/autopilot/restore/survival/survival.js'
 import {Secret} from '../../../../../src/domain/text/secret.js'
 import {BackupAuditService} from '../../../../../src/services/audit/audit.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
-import {dice, type Dice} from '../../../../helpers/placement/random-clusters.js'
 import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
 import {expectOk} from '../../../../helpers/result.js'
-import {scaled} from '../../../../helpers/rounds/scale.js'
-
-const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? scaled({small: 100, full: 1000}))
-
-const NODES = ['pve1', 'pve2', 'pve3']
-/** Storages, and what each is lost with. `local` is a different disk on each node. */
-const STORAGES = [
-  {storage: 'local', type: 'dir', shared: false, options: {}, lost: []},
-  {storage: 'nas', type: 'nfs', shared: true, options: {server: '10.0.0.5'}, lost: ['10.0.0.5']},
-  {storage: 'offsite', type: 'pbs', shared: true, options: {server: 'pbs.example.org'}, lost: ['pbs.example.org']},
-]
-/** Addresses of repositories, and what each is lost with. */
-const REPOSITORIES = [
-  {repository: 's3:https://s3.example.org/lab', lost: ['s3.example.org'], isElsewhere: true},
-  {repository: 'sftp:backup@attic:/lab', lost: ['attic'], isElsewhere: false},
-  {repository: 'rest:https://me:secret@192.168.7.7:8000/', lost: ['192.168.7.7'], isElsewhere: false},
-  {repository: 'b2:bucket:lab', lost: [], isElsewhere: true},
-  {repository: '/srv/restic', lost: [THIS_MACHINE], isElsewhere: false},
-]
-
-/** Something that exists, with everything whose loss it does not survive. */
-interface Thing {
-  readonly lost: ReadonlySet<string>
-  readonly time?: number
-  readonly place?: string
-}
-
-/** Arranges a service with its backups, and says where each of them really is. */
-function arrange(
-  die: Dice,
-  name: string,
-  copies: readonly (DestinationSettings & {readonly lost: readonly string[]})[],
-) {
-  const at = (names: readonly string[], isElsewhere = false): ReadonlySet<string> =>
-    new Set([...names, ...(isElsewhere ? [] : [HOME])])
-  const onStorage = (node: string): {readonly storage: string; readonly lost: ReadonlySet<string>} => {
-    const storage = die.pick(STORAGES)
-    const own = storage.shared ? [] : [node]
-    return {
-      storage: storage.storage,
-      lost: at([storage.storage, ...own, ...storage.lost], storage.storage === 'offsite'),
-    }
-  }
-
-  const isGuest = die.chance(0.6)
-  const host = isGuest || die.chance(0.5) ? undefined : die.pick(['attic', 'pve2'])
-  const service: ServiceSettings = {
-    name,
-    type: isGuest ? 'vm' : 'generic',
-    backup: true,
-    exclude: [],
-    paths: isGuest ? [] : ['/srv'],
-    ...(host !== undefined && {host: {destination: `root@${host}`}}),
-  }
-  const node = die.pick(NODES)
-  const disk = onStorage(node)
-  const itself: Thing = {lost: isGuest ? new Set([node, ...disk.lost, HOME]) : at([host ?? THIS_MACHINE])}
-  const backupNode = die.pick(NODES)
-  const backup = onStorage(backupNode)
-  const volume = `${backup.storage}:backup/vzdump-qemu-100-2026_01_01-00_00_0${name.length % 10}.vma.zst`
-  const stored: (Thing & {readonly id: string; readonly key: string})[] = [
-    ...(die.chance(0.9)
-      ? [
-          {
-            key: name,
-            id: isGuest ? `${volume}${name}` : name,
-            place: 'backup',
-            time: die.between(1, 1e6),
-            lost: isGuest ? backup.lost : at([THIS_MACHINE]),
-          },
-        ]
-      : []),
-    ...copies.flatMap((copy) =>
-      die.chance(0.7)
-        ? [
-            {
-              key: `${name}@${copy.name}`,
-              id: `${name}-${copy.name}`,
-              place: copy.name,
-              time: die.between(1, 1e6),
-              lost: new Set(copy.lost),
-            },
-          ]
-        : [],
-    ),
-  ]
-  return {service, node, disk: disk.storage, itself, stored, backupNode}
-}
 
 function targetNamed({settings}: StubAutopilot, name: string) {
   return settings.services.flatMap((service) => targetsOf(settings, service)).find((target) => target.name === name)!
@@ -126,12 +34,12 @@ function targetNamed({settings}: StubAutopilot, name: string) {
 function store(
   autopilot: StubAutopilot,
   name: string,
-  {id = 'a', time = 1, device = undefined as number | undefined} = {},
+  {id = 'a', ageMs = 0, device = undefined as number | undefined} = {},
 ): void {
   const target = targetNamed(autopilot, name)
   autopilot.catalog.recordScan(target, {address: name, replicas: [], ...(device !== undefined && {device})})
   autopilot.catalog.save(target, {
-    receipt: {id, run: id, time, sizeBytes: 1},
+    receipt: {id, run: id, time: autopilot.timing.now() - ageMs, sizeBytes: 1},
     observations: [{kind: 'read', at: autopilot.timing.now(), sizeBytes: 1}],
   })
 }
@@ -142,84 +50,12 @@ class EmptyDrivers {
 }
 
 function clusterOf<G>(guests: readonly G[], configOf: (guest: G) => object, more: object): StubPve {
-  const audited = guests.map((guest) => ({guest, config: configOf(guest), backups: []}))
-  const facts = {guests, audited, storages: STORAGES, backups: [], nodes: new Map(), servers: new Map(), ...more}
+  const audited = guests.map((guest) => ({guest, config: configOf(guest), backups: [], controllers: []}))
+  const facts = {...NO_CLUSTER, guests, audited, ...more}
   return new StubPve().with(BackupAuditService, {collect: () => okAsync(facts)})
 }
 
 describe('surviving backups after a loss', () => {
-  it('the survival analysis is correct for random services, storages, nodes and copies', async () => {
-    const database = await memoryDatabase()
-    for (let seed = 1; seed <= ROUNDS; seed++) {
-      database.run('delete from replicas')
-      const die = dice(seed)
-      const copies = Array.from({length: die.between(0, 3)}, (_, index) => {
-        const name = `copy${index}`
-        const {isElsewhere, lost, repository} = die.pick(REPOSITORIES)
-        const location = die.pick([undefined, undefined, 'office', HOME])
-        const backup: BackupSettings = {...DEFAULTS.backup, backend: 'restic', repository}
-        const real = location === undefined ? lost : [location]
-        const isNear = location === undefined ? !isElsewhere : location === HOME
-        return {
-          name,
-          prune: true,
-          backup,
-          ...(location !== undefined && {location}),
-          lost: [...real, name, ...(isNear ? [HOME] : [])],
-        }
-      })
-      const all = ['a', 'bb', 'ccc', 'dddd'].map((name) => arrange(die, name, copies))
-      const guests = all
-        .filter(({service}) => service.type === 'vm')
-        .map(({node, service}, index) => ({
-          type: 'qemu',
-          vmid: 100 + index,
-          name: service.name,
-          node,
-          status: 'running',
-        }))
-      const pve = clusterOf(
-        guests,
-        ({name}) => ({scsi0: `${all.find(({service}) => service.name === name)!.disk}:vm-100-disk-0,size=8G`}),
-        {backups: all.flatMap(({backupNode, stored}) => stored.map(({id}) => ({volume: id, node: backupNode})))},
-      )
-      const settings = {...DEFAULTS, copies, services: all.map(({service}) => service)}
-      const autopilot = new StubAutopilot({settings, database, drivers: EmptyDrivers, connect: async () => ok(pve)})
-      for (const {stored} of all) for (const {id, key, time} of stored) store(autopilot, key, {id, time: time ?? 0})
-
-      const names = new Set(
-        all.flatMap(({itself, stored}) => [...itself.lost, ...stored.flatMap(({lost}) => [...lost])]),
-      )
-      const alone = all.filter(({itself, stored}) =>
-        [...itself.lost].some(
-          (name) => name !== HOME && stored.length > 0 && stored.every((replica) => replica.lost.has(name)),
-        ),
-      )
-      const services = all.filter(({stored}) => stored.length > 0).map(({service}) => service)
-      expect(
-        (await new Survival(autopilot).unprotected(services)).map(({service}) => service),
-        `seed ${seed}`,
-      ).to.deep.equal(alone.map(({service}) => service.name))
-      for (const lost of names) {
-        const found = expectOk(await new Survival(autopilot).after(settings.services, lost))
-        const expected = all.map(({itself, service, stored}) => {
-          const left = stored
-            .filter((replica) => !replica.lost.has(lost))
-            .sort((a, b) => (b.time ?? 0) - (a.time ?? 0))[0]
-          return {service: service.name, isThere: !itself.lost.has(lost), time: left?.time}
-        })
-        expect(
-          found.map(({createdAt, isThere: survives, service}) => ({
-            service,
-            isThere: survives,
-            time: createdAt && Date.parse(createdAt),
-          })),
-          `seed ${seed}, without ${lost}`,
-        ).to.deep.equal(expected)
-      }
-    }
-  })
-
   it('few backups survive if hosts are guests of the lost node or storage, or everything is on one server', async () => {
     const [own] = os.hostname().split('.')
     const guests = [
@@ -250,9 +86,9 @@ describe('surviving backups after a loss', () => {
       const copies = [{name: 'nas', prune: true, backup: {...DEFAULTS.backup, repository: `sftp:me@${host}:/lab`}}]
       const settings = {...DEFAULTS, backup: {...DEFAULTS.backup, root: '/srv/backups'}, copies, services}
       const autopilot = new StubAutopilot({settings, database, drivers: EmptyDrivers, connect: async () => ok(pve)})
-      store(autopilot, 'photos', {time: 1})
-      store(autopilot, 'photos@nas', {time: 2})
-      const [photos] = expectOk(await new Survival(autopilot).after(services, lost))
+      store(autopilot, 'photos', {ageMs: 2})
+      store(autopilot, 'photos@nas', {ageMs: 1})
+      const [photos] = expectOk(await new Survival(autopilot).after(lost, services))
       return [photos?.isThere, photos?.place]
     }
 
@@ -286,7 +122,7 @@ describe('surviving backups after a loss', () => {
     const settings = {...DEFAULTS, services}
     const database = await memoryDatabase()
     const autopilot = new StubAutopilot({settings, database, drivers: EmptyDrivers, connect: async () => ok(pve)})
-    const scenarios = await new Survival(autopilot).scenarios(services)
+    const scenarios = await new Survival(autopilot).scenarios()
     expect(scenarios.map(({lost}) => lost)).to.deep.equal([THIS_MACHINE, HOME, 'pve1', 'tank'])
   })
 
@@ -309,7 +145,7 @@ describe('surviving backups after a loss', () => {
       connect: async () => ok(pve),
     })
     for (const lost of [node, THIS_MACHINE]) {
-      const found = expectOk(await new Survival(autopilot).after(services, lost))
+      const found = expectOk(await new Survival(autopilot).after(lost, services))
       expect(found.map(({isThere: survives}) => survives)).to.deep.equal([false, false])
     }
   })
@@ -332,7 +168,7 @@ describe('surviving backups after a loss', () => {
     const copies = [{name: 'cloud', prune: true, backup}]
     const autopilot = new StubAutopilot({settings: {...DEFAULTS, copies, services}, database})
     store(autopilot, 'photos@cloud')
-    const left = async (lost: string) => expectOk(await new Survival(autopilot).after(services, lost))[0]?.place
+    const left = async (lost: string) => expectOk(await new Survival(autopilot).after(lost, services))[0]?.place
     expect(await left(HOME)).to.equal(undefined)
     const access = expectOk(await accessTo(autopilot, copies[0]!))
     rememberKit(autopilot, {destination: 'cloud', digests: {access: sectionDigest([access])}})
@@ -351,12 +187,13 @@ describe('surviving backups after a loss', () => {
     const autopilot = new StubAutopilot({settings: {...DEFAULTS, copies, services}, database})
     for (const target of ['photos', 'photos@usb']) store(autopilot, target)
 
-    const [left] = expectOk(await new Survival(autopilot).after(services, THIS_MACHINE))
+    const [left] = expectOk(await new Survival(autopilot).after(THIS_MACHINE, services))
     expect(left).to.deep.equal({
       service: 'photos',
       state: 'problem',
       isThere: false,
       problem: 'no backup would survive',
+      lostParts: [{name: '/srv', state: 'lost', reason: 'no backup would survive'}],
     })
   })
 
@@ -375,7 +212,7 @@ describe('surviving backups after a loss', () => {
     }
 
     async function survivor(autopilot: StubAutopilot, lost = THIS_MACHINE) {
-      return expectOk(await new Survival(autopilot).after(autopilot.settings.services, lost))[0]
+      return expectOk(await new Survival(autopilot).after(lost, autopilot.settings.services))[0]
     }
 
     it('a copy on its own disk survives', async () => {

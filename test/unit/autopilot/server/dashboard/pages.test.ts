@@ -3,7 +3,7 @@ import type {Hono} from 'hono'
 import {okAsync} from 'neverthrow'
 import sinon from 'sinon'
 import {serviceStatus} from '../../../../../src/autopilot/backup/catalog/status.js'
-import {survivorOf} from '../../../../../src/autopilot/backup/catalog/survival.js'
+import {lossOf, survivorOf} from '../../../../../src/autopilot/backup/catalog/survival.js'
 import {actionsOf} from '../../../../../src/autopilot/cli/actions.js'
 import type {Health} from '../../../../../src/autopilot/core/settings/health.js'
 import {monitored, type Monitored} from '../../../../../src/autopilot/core/settings/monitored.js'
@@ -340,7 +340,8 @@ describe('pages of the dashboard', () => {
   it('the backups page warns about a storage that has every backup of a service', async () => {
     const at = (name: string) => ({with: [name], isElsewhere: false})
     const replicas = [{destination: 'backup', time: NOW, location: at('nas')}]
-    const survivors = [survivorOf({service: 'db', location: at('pve1'), presence: 'known', replicas}, ['nas'], NOW)]
+    const parts = [{name: 'scsi0', location: at('pve1'), replicas}]
+    const survivors = [survivorOf({service: 'db', parts, replicas}, lossOf(['nas']), NOW)]
     ;(Survival.prototype.scenarios as sinon.SinonStub).resolves([{lost: 'nas', survivors}])
     while (!(await get('/backups')).includes('If you lose')) await new Promise(setImmediate)
     expect(await get('/backups'))
@@ -349,7 +350,7 @@ describe('pages of the dashboard', () => {
   })
 
   it('the backups page does not show an outdated survival result while it computes a new one', async () => {
-    const survivors = [{service: 'db', state: 'ok', isThere: true}] as const
+    const survivors = [{service: 'db', state: 'ok', isThere: true, lostParts: []}] as const
     ;(Survival.prototype.scenarios as sinon.SinonStub).resolves([{lost: 'pve2', survivors}])
     while (!(await get('/backups')).includes('No service is affected')) await new Promise(setImmediate)
     ;(Survival.prototype.scenarios as sinon.SinonStub).returns(new Promise(() => {}))

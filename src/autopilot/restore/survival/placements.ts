@@ -1,0 +1,155 @@
+/** Collects the input of the rule in `backup/catalog/survival.ts`. */
+
+import type {AuditFacts} from '../../../domain/audit/facts.js'
+import type {GuestPart} from '../../../domain/audit/parts.js'
+import {storagesInUse} from '../../../domain/audit/survival.js'
+import {compact} from '../../../domain/compact.js'
+import {guestNameOrId, type Guest} from '../../../domain/guest.js'
+import {isGuest} from '../../backup/audit/scope.js'
+import type {LocatedReplica, Placement} from '../../backup/catalog/survival.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {isWithin} from '../../core/programs/paths.js'
+import {serviceHost} from '../../core/settings/location.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {pinnedSetting} from '../../core/settings/storage-setting.js'
+import {destinationsOf, isInCluster, primaryTarget} from '../../core/settings/target.js'
+import {printedPasswords} from '../kit/printed.js'
+import {withLookups} from './cluster-map.js'
+import {currentPaths, fileParts, holdsPath} from './file-parts.js'
+import {guestParts} from './guest-parts.js'
+import {readHostMounts, serversBelow, type HostMounts} from './host-mounts.js'
+import {Locations, serverOfFiles} from './locations.js'
+import {Candidates, type Candidate} from './replicas.js'
+
+const UNKNOWN_DISKS = "cannot tell where the guest's disks are stored; check that its node is online"
+
+/** Looks up the names of all hosts and servers. With `mounts`, that includes the servers of the hosts' shares. */
+export async function locate(
+  autopilot: Autopilot,
+  facts: AuditFacts,
+  mounts: HostMounts = new Map(),
+): Promise<Locations> {
+  const {settings} = autopilot
+  const hosts = [
+    ...settings.services.map((service) => serviceHost(service)),
+    ...destinationsOf(settings).flatMap(({backup}) => [serverOfFiles(backup), backup.server?.server]),
+    ...[...mounts.values()].flatMap((tables) => serversBelow('/', tables)),
+  ]
+  return new Locations(autopilot, await withLookups(autopilot, facts, compact(hosts)), mounts)
+}
+
+/**
+ * Returns the guests outside the config file, as services without backups. Templates are left out: a backup of a linked
+ * clone is complete.
+ */
+export function unlistedServices({settings}: Autopilot, {audited}: AuditFacts): ServiceSettings[] {
+  const isListed = (guest: Guest): boolean => settings.services.some((service) => isGuest(service, guest))
+  return audited
+    .filter(({guest}) => !guest.template && !isListed(guest))
+    .map(({guest}) => ({
+      name: guestNameOrId(guest),
+      type: guest.type === 'qemu' ? 'vm' : 'lxc',
+      vmid: guest.vmid,
+      backup: false,
+      paths: [],
+      exclude: [],
+    }))
+}
+
+interface Options {
+  /** True to count on the backups that the schedule and the jobs will make. */
+  readonly withPlanned?: boolean
+}
+
+/** Finds the parts and backups of services. Never fails: what cannot be read is marked as uncertain. */
+export async function readPlacements(
+  autopilot: Autopilot,
+  services: readonly ServiceSettings[],
+  facts: AuditFacts,
+  {withPlanned = false}: Options = {},
+): Promise<{readonly locations: Locations; readonly placements: Placement[]}> {
+  const {installation, settings} = autopilot
+  const outside = services.filter((service) => !isInCluster(service))
+  const mounts = await readHostMounts(autopilot, compact(outside.map(({host}) => host)))
+  const locations = await locate(autopilot, facts, mounts)
+  const ignore = (await installation.auditIgnore?.()) ?? []
+
+  // Any service on a node may back up a guest's bind mount.
+  const onNodes = settings.services.filter((other) => !isInCluster(other) && locations.nodeOf(other) !== undefined)
+  const finder = new Candidates(autopilot, locations, await printedPasswords(autopilot))
+  const found = new Map<string, Candidate[]>()
+  for (const service of new Set([...services, ...onNodes])) {
+    const candidates = await finder.of(service)
+    const planned = withPlanned ? plannedCandidates(autopilot, service, candidates, locations) : []
+    found.set(keyOf(service), [...candidates, ...planned])
+  }
+
+  function backupsOfFolder({folder = '', whereabouts}: GuestPart, node: string): LocatedReplica[] {
+    const isOnEveryNode = whereabouts.servers.length > 0
+    return onNodes
+      .filter((other) => isOnEveryNode || locations.nodeOf(other) === node)
+      .flatMap((other) => found.get(keyOf(other))!.filter((candidate) => holdsFolder(other, candidate, folder)))
+      .map(({replica}) => replica)
+  }
+
+  async function placementOf(service: ServiceSettings): Promise<Placement> {
+    const candidates = found.get(keyOf(service))!
+    const known = {
+      service: service.name,
+      replicas: candidates.map(({replica}) => replica),
+      ...(!settings.services.some((listed) => keyOf(listed) === keyOf(service)) && {isUnlisted: true as const}),
+    }
+    if (service.isGone) return {...known, parts: [{name: service.name, replicas: known.replicas}]}
+    if (!isInCluster(service)) {
+      return {...known, parts: fileParts(service, await currentPaths(autopilot, service), candidates, locations)}
+    }
+
+    const subject = locations.guestOf(service)
+    if (subject === undefined) return {...known, parts: [], uncertainty: UNKNOWN_DISKS}
+
+    const parts = guestParts(service, subject, candidates, {locations, ignore, backupsOfFolder})
+    const isExcepted = !service.backup && settings.guests?.isLeftOut(subject.guest) === true
+    if (isExcepted) return {...known, parts: parts.map((part) => ({...part, isWaived: true}))}
+    return {...known, parts, ...(subject.config === undefined && {uncertainty: UNKNOWN_DISKS})}
+  }
+
+  const placements: Placement[] = []
+  for (const service of services) placements.push(await placementOf(service))
+
+  return {locations, placements}
+}
+
+/** A guest outside the config file can have the name of a service. */
+function keyOf({name, vmid}: ServiceSettings): string {
+  return `${name} ${vmid}`
+}
+
+function holdsFolder({paths}: ServiceSettings, candidate: Candidate, folder: string): boolean {
+  if (candidate.backup.components !== undefined) return holdsPath(candidate, folder)
+  return paths.some((path) => isWithin(folder, path))
+}
+
+/** Stand-ins for the first backup at the primary destination, and for those of the guest's jobs. */
+function plannedCandidates(
+  {settings, timing}: Autopilot,
+  service: ServiceSettings,
+  existing: readonly Candidate[],
+  locations: Locations,
+): Candidate[] {
+  const {destination} = primaryTarget(settings, service)
+  const subject = locations.guestOf(service)
+  const node = subject?.guest.node
+  const ofJobs = subject === undefined ? [] : storagesInUse(subject, locations.facts)
+  const places = ofJobs.map((storage) => locations.ofStorage({storage, node}))
+
+  const fallback = ofJobs.length === 0 ? settings.backup.fallbackStorage : undefined
+  const storage = pinnedSetting(settings.backup, service)?.storage ?? fallback
+  if (existing.length === 0) {
+    if (!isInCluster(service)) places.push(locations.ofDestination(destination))
+    else if (storage !== undefined) places.push(locations.ofDestination(destination, {storage, node}))
+  }
+
+  const time = timing.now()
+  const backup = {id: '', run: '', service: service.name, sizeBytes: 0, state: 'ok' as const, time}
+  return places.map((location) => ({replica: {destination: destination.name, time, location}, backup, gaps: new Map()}))
+}

@@ -1,0 +1,244 @@
+/** Where data is kept. The audit and the autopilot's disaster forecast both ask this module. */
+
+import {compact} from '../compact.js'
+import type {DiskLine} from '../device/disks.js'
+import type {Guest} from '../guest.js'
+import {parseNics} from '../guest/address.js'
+import type {StorageDefinition} from '../storage/definition.js'
+import {dataDisks, dataFolders} from './disks.js'
+import {storageNamed, type AuditFacts, type GuestFacts} from './facts.js'
+
+/** No host or storage can have a name with a space. */
+const OWN_CEPH = 'the Ceph of this cluster'
+const SYSTEM_DISK = 'the system disk'
+/** The volume group and the ZFS pool in which the installer of Proxmox VE puts the system. */
+const SYSTEM_POOLS: ReadonlySet<string> = new Set(['pve', 'rpool'])
+/** Folders that are on the system disk of a node, unless a storage says otherwise. */
+const SYSTEM_FOLDER = /^\/(?:etc|home|opt|root|srv|usr|var)(?:\/|$)/
+const LOOPBACK = /^(?:localhost$|127\.|::1$)/
+/** On ZFS, the size of the root file system changes slightly between two requests. */
+const SIZE_TOLERANCE = 0.0005
+
+/** Everything that some data depends on. It is lost with any one of them. */
+export interface Whereabouts {
+  readonly nodes: readonly string[]
+  /** The storage that holds the data comes first. The others share a disk, pool or server with it. */
+  readonly storages: readonly string[]
+  /** The names or addresses of file and backup servers. */
+  readonly servers: readonly string[]
+  /** The guests that are those servers. */
+  readonly guests: readonly Guest[]
+  /** True if the disks of one of those guests could not be read, so that the lists may be incomplete. */
+  readonly isUncertain: boolean
+}
+
+const NOWHERE: Whereabouts = {nodes: [], storages: [], servers: [], guests: [], isUncertain: false}
+
+/**
+ * Locates the data on a storage.
+ * @param node the node that uses it, because each has its own instance of a storage that is not shared
+ * @param visited guests that are already accounted for; a guest can have a disk on the share that it serves
+ */
+export function whereIsStorage(
+  name: string,
+  node: string | undefined,
+  facts: AuditFacts,
+  visited: readonly Guest[] = [],
+): Whereabouts {
+  const storage = storageNamed(facts, name)
+  if (storage === undefined) return {...NOWHERE, storages: [name], nodes: compact([node])}
+
+  const base = baseOf(storage, facts)
+  const server = serverOf(base)
+  const isOnNode = !base.shared || LOOPBACK.test(server ?? '')
+  const own = {...NOWHERE, storages: [name, ...storagesBeside(name, node, facts)], nodes: compact([isOnNode && node])}
+  if (server === undefined || LOOPBACK.test(server)) return merged([own])
+
+  return merged([own, whereIsServer(server, facts, visited)])
+}
+
+/** The storages on the same disk, pool or server as this one. */
+export function storagesBeside(name: string, node: string | undefined, facts: AuditFacts): string[] {
+  const storage = storageNamed(facts, name)
+  return storage === undefined ? [] : storagesOn(carriersOf(baseOf(storage, facts), node, facts), node, facts)
+}
+
+/** Locates a folder or device of a node. Only the storages tell what is mounted there. */
+export function whereIsFolder(
+  path: string,
+  node: string,
+  facts: AuditFacts,
+  visited: readonly Guest[] = [],
+): Whereabouts {
+  const outer = storageAround(path, availableOn(node, facts))
+  if (outer !== undefined) return whereIsStorage(outer.storage, node, facts, visited)
+
+  return {...NOWHERE, nodes: [node], storages: SYSTEM_FOLDER.test(path) ? storagesOn([SYSTEM_DISK], node, facts) : []}
+}
+
+/** Locates a disk or bind mount of a guest on a node. */
+export function whereIsDisk(
+  disk: DiskLine,
+  node: string,
+  facts: AuditFacts,
+  visited: readonly Guest[] = [],
+): Whereabouts {
+  return disk.storage === undefined
+    ? whereIsFolder(disk.volume, node, facts, visited)
+    : whereIsStorage(disk.storage, node, facts, visited)
+}
+
+/**
+ * Locates the data of a machine, which may be a node or a guest. Which of a guest's disks holds the data is not known,
+ * so all of them count.
+ */
+export function whereIsServer(server: string, facts: AuditFacts, visited: readonly Guest[] = []): Whereabouts {
+  const subjects = guestsAt(server, facts).filter(({guest}) => !visited.includes(guest))
+  const guests = subjects.map(({guest}) => guest)
+  const seen = [...visited, ...guests]
+  const inside = subjects.flatMap(({config, guest: {node, type}}) => [
+    {...NOWHERE, nodes: [node], isUncertain: config === undefined},
+    ...dataDisks(type, config ?? {}).map((disk) => whereIsDisk(disk, node, facts, seen)),
+    ...dataFolders(config ?? {}).map((path) => whereIsFolder(path, node, facts, seen)),
+  ])
+  return merged([{...NOWHERE, nodes: compact([nodeAt(server, facts)]), servers: [server], guests}, ...inside])
+}
+
+/** True if the storage is lost together with the node. */
+export function dependsOnNode(name: string, node: string, facts: AuditFacts): boolean {
+  return storageNamed(facts, name) !== undefined && whereIsStorage(name, node, facts).nodes.includes(node)
+}
+
+/** The node that has this name or address. */
+export function nodeAt(server: string, facts: AuditFacts): string | undefined {
+  const found = [...facts.nodes].find(([node, {address}]) => isMachine(server, node, compact([address]), facts))
+  return found?.[0]
+}
+
+/** The guests that have this name or address. A stopped guest serves nothing. */
+export function guestsAt(server: string, facts: AuditFacts): GuestFacts[] {
+  return facts.audited.filter(({config = {}, guest}) => {
+    const configured = parseNics(guest.type, config).flatMap(({addresses}) => addresses)
+    const addresses = [...configured, ...(facts.reportedAddresses.get(guest.vmid) ?? [])]
+    return guest.status !== 'stopped' && isMachine(server, guest.name, addresses, facts)
+  })
+}
+
+function isMachine(server: string, name: string | undefined, addresses: readonly string[], facts: AuditFacts): boolean {
+  const isPublic = facts.lookups?.get(server)?.isPublic === true
+  if (name !== undefined && !isPublic && `${server}.`.toLowerCase().startsWith(`${name.toLowerCase()}.`)) return true
+
+  const own = addresses.map((address) => address.split('/')[0])
+  return namesOf(server, facts).some((address) => own.includes(address) && !LOOPBACK.test(address))
+}
+
+/** The name of a server, and its private addresses. */
+export function namesOf(server: string, {lookups}: Pick<AuditFacts, 'lookups'>): string[] {
+  return [server.toLowerCase(), ...(lookups?.get(server)?.privateAddresses ?? [])]
+}
+
+/** The server that holds a storage, also through the storage that it lies in. Ceph has no single one. */
+export function serverOfStorage(name: string, facts: AuditFacts): string | undefined {
+  const storage = storageNamed(facts, name)
+  return storage && serverOf(baseOf(storage, facts))
+}
+
+function serverOf({options}: StorageDefinition): string | undefined {
+  const server = options['server'] ?? options['portal']
+  return server === undefined ? undefined : withoutPort(String(server))
+}
+
+/** Without `is_mountpoint`, Proxmox VE writes into an empty mount point and reports success. Only the size reveals that. */
+export function isUnmounted({options, storage, type}: StorageDefinition, node: string, facts: AuditFacts): boolean {
+  if (type !== 'dir' || isMountPoint(options) || String(options['path']).startsWith('/var/')) return false
+
+  const sizeOf = (name: string) =>
+    facts.usage.find((usage) => usage.storage === name && usage.node === node)?.totalBytes
+  const size = sizeOf(storage) ?? 0
+  const systemSizes = [facts.nodes.get(node)?.rootBytes, sizeOf('local')]
+  return systemSizes.some((system = 0) => Math.abs(system - size) < size * SIZE_TOLERANCE)
+}
+
+function isMountPoint(options: StorageDefinition['options']): boolean {
+  return !/^(?:0|no|off|false)$/.test(String(options['is_mountpoint'] ?? 0))
+}
+
+/** The outermost storage: a folder may lie in a pool or share, and a volume group on an iSCSI target. */
+function baseOf(storage: StorageDefinition, facts: AuditFacts): StorageDefinition {
+  const {options, type} = storage
+  if (type === 'lvm') return storageNamed(facts, String(options['base']).split(':')[0] ?? '') ?? storage
+  if (type !== 'dir') return storage
+
+  const path = String(options['path'])
+  const candidates = facts.storages.filter(
+    (other) => other.type !== 'dir' || (!isMountPoint(options) && String(other.options['path']).length < path.length),
+  )
+  const outer = storageAround(path, candidates)
+  return outer === undefined ? storage : baseOf(outer, facts)
+}
+
+/** The storage with the innermost folder that contains a path. */
+function storageAround(path: string, storages: readonly StorageDefinition[]): StorageDefinition | undefined {
+  const around = storages
+    .flatMap((storage) => foldersOf(storage).map((folder) => ({folder: folder.replace(/\/$/, ''), storage})))
+    .filter(({folder}) => `${path}/`.startsWith(`${folder}/`))
+  return around.sort((a, b) => b.folder.length - a.folder.length)[0]?.storage
+}
+
+function foldersOf({options, storage, type}: StorageDefinition): string[] {
+  if (type === 'zfspool') return compact([`/${poolOf(options)}`, options['mountpoint']?.toString()])
+
+  const isShare = ['cephfs', 'cifs', 'glusterfs', 'nfs'].includes(type)
+  return compact([options['path']?.toString() ?? (isShare && `/mnt/pve/${storage}`)])
+}
+
+function poolOf(options: StorageDefinition['options']): string {
+  return String(options['vgname'] ?? options['pool'] ?? '').split('/')[0] ?? ''
+}
+
+/** Names the servers, pool or disk under an outermost storage. Storages that share one are lost together. */
+function carriersOf(base: StorageDefinition, node: string | undefined, facts: AuditFacts): string[] {
+  const {options, storage, type} = base
+  if (type === 'rbd' || type === 'cephfs') return cephMonitors(String(options['monhost'] ?? ''), facts)
+
+  const server = serverOf(base)
+  if (server !== undefined) return namesOf(server, facts)
+
+  const pool = poolOf(options)
+  const isSystemFolder = type === 'dir' && !isMountPoint(options) && String(options['path']).startsWith('/var/')
+  if (SYSTEM_POOLS.has(pool) || isSystemFolder || (node !== undefined && isUnmounted(base, node, facts))) {
+    return [SYSTEM_DISK]
+  }
+
+  return [pool === '' ? `the storage ${storage}` : `the pool ${pool}`]
+}
+
+function storagesOn(carriers: readonly string[], node: string | undefined, facts: AuditFacts): string[] {
+  return availableOn(node, facts)
+    .filter((storage) => carriersOf(baseOf(storage, facts), node, facts).some((own) => carriers.includes(own)))
+    .map(({storage}) => storage)
+}
+
+function availableOn(node: string | undefined, {storages}: AuditFacts): StorageDefinition[] {
+  return storages.filter(({nodes, shared}) => shared || node === undefined || (nodes?.includes(node) ?? true))
+}
+
+function cephMonitors(monhost: string, {nodes}: AuditFacts): string[] {
+  const nodeAddresses = new Set([...nodes.values()].map(({address}) => address))
+  const monitors = monhost.match(/[^\s,;]+/g)?.map(withoutPort) ?? [OWN_CEPH]
+  return monitors.map((host) => (nodeAddresses.has(host) ? OWN_CEPH : host))
+}
+
+function withoutPort(address: string): string {
+  return /^\[(.+)\]/.exec(address)?.[1] ?? /^([^:]+):\d+$/.exec(address)?.[1] ?? address
+}
+
+function merged(all: readonly Whereabouts[]): Whereabouts {
+  return {
+    nodes: [...new Set(all.flatMap(({nodes}) => nodes))],
+    storages: [...new Set(all.flatMap(({storages}) => storages))],
+    servers: [...new Set(all.flatMap(({servers}) => servers))],
+    guests: [...new Set(all.flatMap(({guests}) => guests))],
+    isUncertain: all.some(({isUncertain}) => isUncertain),
+  }
+}

@@ -1,0 +1,249 @@
+import {expect} from 'chai'
+import {okAsync} from 'neverthrow'
+import type {DestinationSettings} from '../../../../../src/autopilot/core/settings/settings.js'
+import {accessTo} from '../../../../../src/autopilot/restore/kit/access.js'
+import {rememberKit, sectionDigest} from '../../../../../src/autopilot/restore/kit/printed.js'
+import {Survival} from '../../../../../src/autopilot/restore/survival/survival.js'
+import {Secret} from '../../../../../src/domain/text/secret.js'
+import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
+import {
+  archiveName,
+  autopilotOf,
+  forecast,
+  NODE_STORAGES,
+  storageOf,
+  type Home,
+  type HomeGuest,
+} from '../../../../helpers/autopilot/forecast-home.js'
+import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
+import {expectOk} from '../../../../helpers/result.js'
+
+const NAS = storageOf('nas', 'nfs', {server: '10.0.0.5'})
+const VM = {scsi0: 'local-lvm:vm-100-disk-0'}
+const CT = {rootfs: 'local-lvm:vm-100-disk-0'}
+const DATA_DISK = {...VM, scsi1: 'tank:vm-100-disk-1,backup=0'}
+const MEDIA = {...CT, mp0: '/tank/media,mp=/media'}
+const ON_TANK = {scsi0: 'tank:vm-100-disk-0'}
+const FAR = storageOf('far', 'pbs', {server: 'pbs.example.org', 'encryption-key': 'aa:aa'})
+const ENCRYPTED = {storage: 'far', encrypted: true, keyFingerprint: 'aa:aa'}
+
+/** The guest `app` has a backup on the NAS, unless `guest` says otherwise. */
+function withApp(guest: Partial<HomeGuest>, {guests = [], storages = [], ...home}: Home = {}): Home {
+  const app = {name: 'app', config: VM, backups: [{storage: 'nas'}], ...guest}
+  const nas = storages.some(({storage}) => storage === 'nas') ? [] : [NAS]
+  return {...home, guests: [app, ...guests], storages: [...NODE_STORAGES, ...nas, ...storages]}
+}
+
+/** The folder `app` is on the host `box`, and has a backup on this machine. */
+function withFolder({stored, ...home}: Home, paths = ['/srv/a']): Home {
+  const folder = {name: 'app', paths, host: {destination: 'box'}}
+  return {folders: [folder], stored: {app: {components: [{name: '/srv/a'}]}, ...stored}, ...home}
+}
+
+function copyAt(repository: string, more: Partial<DestinationSettings> = {}): DestinationSettings {
+  return {name: 'copy', prune: true, backup: {...DEFAULTS.backup, backend: 'restic', repository}, ...more}
+}
+
+const mediaService = (repository: string): Home => ({
+  folders: [{name: 'media', paths: ['/tank'], host: {destination: 'root@pve1'}}],
+  stored: {media: {components: [{name: '/tank'}]}},
+  settings: {backup: {...DEFAULTS.backup, repository}},
+})
+const onFriend = (more: Partial<DestinationSettings> = {}, name = 'friend.example.org'): Home => ({
+  settings: {copies: [copyAt(`sftp:${name}:/lab`, more)]},
+  stored: {'app@copy': {}},
+  dns: {'friend.example.org': '10.8.0.2'},
+})
+const exceptAll = {guests: {listed: [], isLeftOut: () => true}, monitoring: {...DEFAULTS.monitoring, cluster: true}}
+const NAS_VM = {name: 'omv', address: '10.0.0.5', config: {...VM, scsi1: 'tank:vm-101-disk-1,backup=0'}}
+
+/** The kind of home, the disaster, and for `app`: its state, and its lost parts. */
+const ROWS: readonly (readonly [kind: string, home: Home, lost: string, expected: string])[] = [
+  ['a whole backup', withApp({}), 'pve1', 'ok'],
+  ['a disk without backup', withApp({config: DATA_DISK}), 'pve1', 'problem: scsi1 lost'],
+  ['a disk without backup that survives', withApp({config: DATA_DISK}), 'local-lvm', 'ok'],
+  ['a mount point', withApp({config: {...CT, mp0: 'tank:subvol-100-disk-1,mp=/a'}}), 'tank', 'problem: mp0 lost'],
+  ['a bind mount in a pool', withApp({config: MEDIA}), 'tank', 'problem: mp0 lost'],
+  ['a bind mount on a share', withApp({config: {...CT, mp0: '/mnt/pve/nas/a,mp=/a'}}), 'pve1', 'ok'],
+  ['a bind mount in another backup', withApp({config: MEDIA}, mediaService('b2:lab')), 'pve1', 'ok'],
+  ['one whose backup is lost too', withApp({config: MEDIA}, mediaService('sftp:pve1:/b')), 'pve1', 'problem: mp0 lost'],
+  ['a physical disk', withApp({config: {...VM, scsi1: '/dev/sdb,backup=0'}}), 'pve1', 'problem: scsi1 lost'],
+  ['a controller', withApp({controllers: ['hostpci0']}), 'pve1', 'problem: hostpci0 lost'],
+  [
+    'exclude-path',
+    withApp({config: CT}, {jobs: [{storage: 'nas', excludedPaths: ['/a']}]}),
+    'pve1',
+    'problem: /a lost',
+  ],
+  [
+    'a disk that was added',
+    withApp({config: {...VM, scsi1: 'tank:vm-100-disk-1'}, backups: [{storage: 'nas', saved: VM}]}),
+    'pve1',
+    'problem: scsi1 lost',
+  ],
+  ['a folder that was added', withFolder({}, ['/srv/a', '/srv/b']), 'box', 'problem: /srv/b lost'],
+
+  ['not_backed_up', withApp({config: DATA_DISK, service: {notBackedUp: ['scsi1']}}), 'pve1', 'ok: scsi1 intended'],
+  ['an ignored disk', withApp({config: DATA_DISK}, {ignore: ['disk-excluded:app']}), 'pve1', 'ok: scsi1 intended'],
+  ['ignored host data', withApp({config: MEDIA}, {ignore: ['host-data']}), 'pve1', 'ok: mp0 intended'],
+  ["another guest's waiver", withApp({config: MEDIA}, {ignore: ['host-data:db']}), 'tank', 'problem: mp0 lost'],
+  ['another ignored finding', withApp({backups: []}, {ignore: ['no-job']}), 'local-lvm', 'problem: scsi0 lost'],
+
+  [
+    'a directory storage in a pool',
+    withApp(
+      {config: ON_TANK, backups: [{storage: 'dumps'}]},
+      {storages: [storageOf('dumps', 'dir', {path: '/tank/d'})]},
+    ),
+    'tank',
+    'problem: scsi0 lost',
+  ],
+  ['local beside local-lvm', withApp({backups: [{storage: 'local'}]}), 'local-lvm', 'problem: scsi0 lost'],
+  [
+    'iSCSI and NFS from one server',
+    withApp(
+      {config: {scsi0: 'san:vm-100-disk-0'}},
+      {storages: [storageOf('lun', 'iscsi', {portal: '10.0.0.5:3260'}), storageOf('san', 'lvm', {base: 'lun:0'})]},
+    ),
+    'nas',
+    'problem: scsi0 lost',
+  ],
+  [
+    'a folder on the share that holds its backups',
+    withFolder({
+      mounts: {box: 'nas.lan:/a /srv nfs4 rw 0 0'},
+      settings: {backup: {...DEFAULTS.backup, repository: 'sftp:192.168.1.5:/b'}},
+      dns: {'nas.lan': '192.168.1.5'},
+    }),
+    'nas.lan',
+    'problem: /srv/a lost',
+  ],
+  ['the disks under a NAS guest', withApp({config: ON_TANK}, {guests: [NAS_VM]}), 'tank', 'problem: scsi0 lost'],
+  [
+    'a host that is a guest',
+    withFolder({
+      guests: [{name: 'box', config: VM}],
+      settings: {backup: {...DEFAULTS.backup, repository: 'sftp:pve1:/b'}},
+    }),
+    'pve1',
+    'problem: /srv/a lost',
+  ],
+  ['a name with a private address', withFolder(onFriend()), 'home', 'problem: /srv/a lost'],
+  ['one with a place', withFolder(onFriend({location: 'friend'})), 'home', 'ok'],
+  ['a name that does not resolve', withFolder(onFriend({}, 'other.example.org')), 'home', 'ok'],
+  [
+    'the place of the first destination',
+    withFolder({settings: {backup: {...DEFAULTS.backup, repository: 'sftp:10.8.0.2:/b', location: 'friend'}}}),
+    'home',
+    'ok',
+  ],
+  [
+    "that place beside the guests' storage",
+    withApp({}, {settings: {backup: {...DEFAULTS.backup, repository: 'sftp:10.8.0.2:/b', location: 'friend'}}}),
+    'home',
+    'problem: settings lost, scsi0 lost',
+  ],
+  ['unreadable settings', {storages: [NAS], guests: [{name: 'app', backups: [{storage: 'nas'}]}]}, 'pve1', 'unknown'],
+  ['unreadable mounts', withFolder({mounts: {box: false}}), 'this-computer', 'unknown: /srv/a unknown'],
+
+  ['an old backup', withApp({backups: [{storage: 'nas', ageHours: 99}]}), 'local-lvm', 'problem: scsi0 lost'],
+  [
+    'an old copy',
+    withFolder({...onFriend({}, 'a.example.org'), stored: {'app@copy': {ageHours: 99}}}),
+    'home',
+    'problem: /srv/a lost',
+  ],
+  ['a failed test', withApp({backups: [{storage: 'nas', hasFailedTest: true}]}), 'local-lvm', 'problem: scsi0 lost'],
+  [
+    'a good backup before a failed one',
+    withApp({
+      backups: [
+        {storage: 'nas', hasFailedTest: true},
+        {storage: 'nas', ageHours: 20},
+      ],
+    }),
+    'pve1',
+    'ok',
+  ],
+  [
+    'a copy of a backup that failed its test',
+    withApp(
+      {backups: [{storage: 'local', hasFailedTest: true}]},
+      {settings: {copies: [copyAt('b2:lab')]}, stored: {'app@copy': {volume: archiveName(0, 0)}}},
+    ),
+    'local-lvm',
+    'problem: scsi0 lost',
+  ],
+  [
+    'a failed dump',
+    withFolder({stored: {app: {components: [{name: '/srv/a'}, {name: '/srv/a/db', problem: 'the dump failed'}]}}}),
+    'box',
+    'problem: /srv/a/db lost',
+  ],
+  ['a key on the lost disk', withApp({backups: [ENCRYPTED]}, {storages: [FAR]}), 'local-lvm', 'problem: scsi0 lost'],
+  ['a key on another node', withApp({backups: [ENCRYPTED]}, {storages: [FAR], nodes: ['pve1', 'pve2']}), 'pve1', 'ok'],
+  [
+    'a key that was replaced',
+    withApp({config: ON_TANK, backups: [{...ENCRYPTED, keyFingerprint: 'bb:bb'}]}, {storages: [FAR]}),
+    'tank',
+    'problem: scsi0 lost',
+  ],
+
+  ['backups turned off', withApp({backups: [], service: {backup: false}}), 'local-lvm', 'problem: scsi0 lost'],
+  ['an unlisted guest', withApp({backups: [], service: false}, {guests: [NAS_VM]}), 'local-lvm', 'problem: scsi0 lost'],
+  ['an unlisted guest in a job', withApp({service: false}, {guests: [{name: 'db', config: VM}]}), 'pve1', 'ok'],
+  ['except', withApp({backups: [], service: false}, {settings: exceptAll}), 'local-lvm', 'ok: scsi0 intended'],
+]
+
+describe('the disaster forecast', () => {
+  async function appAfter(home: Home, lost: string) {
+    const survivors = await forecast(autopilotOf(home, await memoryDatabase()), lost)
+    return survivors.find(({service}) => service === 'app')!
+  }
+
+  for (const [kind, home, lost, expected] of ROWS) {
+    it(`with ${kind}, the loss of ${lost} is ${expected}`, async () => {
+      const {lostParts, state} = await appAfter(home, lost)
+      const parts = lostParts.map((part) => `${part.name} ${part.state}`).join(', ')
+      expect(parts === '' ? state : `${state}: ${parts}`).to.equal(expected)
+    })
+  }
+
+  it('says why a part is lost, and offers to include or to waive it', async () => {
+    expect(String((await appAfter(withApp({config: DATA_DISK}), 'pve1')).problem)).to.equal(
+      'scsi1: backups leave out disks whose backup option is off. To include it: homelab proxmox vm disk set app scsi1 --backup. If it needs no backup, add scsi1 to not_backed_up of app in the config file',
+    )
+  })
+
+  it('names the place key only if it would help', async () => {
+    expect(String((await appAfter(withFolder(onFriend()), 'home')).problem)).to.contain('the place key of copy')
+    const onOneHost = withFolder({settings: {backup: {...DEFAULTS.backup, repository: 'sftp:box:/b'}}})
+    expect((await appAfter(onOneHost, 'box')).problem).to.equal('no backup would survive')
+  })
+
+  it('counts a password in the bundle of another destination only if that one survives', async () => {
+    const encrypted = (name: string, repository: string): DestinationSettings => {
+      const {backup, ...copy} = copyAt(repository, {name})
+      return {...copy, backup: {...backup, repositoryPassword: () => okAsync(new Secret(name))}}
+    }
+
+    const attic = encrypted('attic', 'sftp:attic:/b')
+    const clusterExport = {name: '_cluster', type: '_cluster', backup: true, paths: [], exclude: []}
+    const settings = {clusterExport, copies: [attic, encrypted('cloud', 'b2:lab')]}
+    const home = {folders: [{name: 'app', paths: ['/srv/a']}], stored: {'app@cloud': {}}, settings}
+    const autopilot = autopilotOf(home, await memoryDatabase())
+    const access = expectOk(await accessTo(autopilot, attic))
+    rememberKit(autopilot, {destination: 'attic', digests: {access: sectionDigest([access])}})
+
+    expect((await forecast(autopilot, 'this-computer'))[0]).to.include({state: 'ok', place: 'cloud'})
+    expect((await forecast(autopilot, 'home'))[0]).to.include({state: 'problem'})
+  })
+
+  it('warns of data that is on the server of its backups, before the first backup', async () => {
+    const backup = {...DEFAULTS.backup, repository: 'sftp:nas.lan:/b'}
+    const home = {...withFolder({mounts: {box: '//nas.lan/a /srv/a/b cifs rw 0 0'}, settings: {backup}}), stored: {}}
+    const autopilot = autopilotOf(home, await memoryDatabase())
+    const unprotected = await new Survival(autopilot).unprotected(autopilot.settings.services)
+    expect(unprotected).to.deep.equal([{service: 'app', lost: 'nas.lan'}])
+  })
+})

@@ -1,7 +1,5 @@
-import {ok, type Result, type ResultAsync} from 'neverthrow'
+import {ok, type Result} from 'neverthrow'
 import type {ContextSettings} from '../../config/configuration.js'
-import {addAuditIgnore} from '../../config/contexts.js'
-import type {AppEnvironment} from '../../config/locations.js'
 import {ignoreRuleText, ruleFor} from '../../domain/audit/ignore.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
@@ -10,26 +8,14 @@ import {subjectOf} from '../backup/finding-alerts.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {StoredFinding} from '../core/state/catalog-records.js'
 import {Outbox} from '../notifications/outbox.js'
-import {isDeployed} from '../platforms/proxmox/deployed.js'
 import {inline} from './draft.js'
 
-/** The entries for `audit.ignore` of a context, which `backup audit` and `doctor` read too. */
-interface AuditIgnorePlan {
-  readonly finding: StoredFinding
-  readonly context: {readonly file: string; readonly name: string}
-  /** One `CODE:VMID:REASON` for each fault, so that another guest or another reason is still reported. */
-  readonly entries: readonly string[]
-}
-
 /**
- * Returns the entries that declare a finding of the backup audit intended. Fails with `refused` if the finding means
- * that backups are not made, or if the context is not in the user's own config file.
+ * Returns the entries for `audit.ignore` that declare a finding of the backup audit intended: one `CODE:VMID:REASON` for
+ * each fault, so that another guest or another reason is still reported. Fails with `refused` if the finding means that
+ * backups are not made.
  */
-export async function planAuditIgnore(
-  autopilot: Autopilot,
-  finding: StoredFinding,
-  {file, name, project}: Pick<ContextSettings, 'file' | 'name' | 'project'>,
-): Promise<Result<AuditIgnorePlan, Failure>> {
+export function auditEntries(finding: StoredFinding): Result<readonly string[], Failure> {
   if (!isIgnorableAudit(finding)) {
     return fail('refused', `finding ${finding.id} cannot be ignored, because no backups are made: ${finding.message}`, {
       hint: sentences(...adviceFor(finding)),
@@ -43,14 +29,15 @@ export async function planAuditIgnore(
     entries.push(ignoreRuleText({code: 'guest-disk-full', guest: String(vmid), reason: mountpoint}))
   }
 
-  const byHand = `Add ${inline(entries)} to audit.ignore of your context`
-  // The next deployment would overwrite a change to the container's copy.
-  if (await isDeployed(autopilot)) {
-    return fail('refused', 'the autopilot is deployed, and its container has only a copy of the config file', {
-      hint: prose`${byHand}. Then run: ${homelab`autopilot deploy`}`,
-    })
-  }
+  return ok(entries)
+}
 
+/** Returns the context that gets the entries. Fails with `refused` if it is not in the user's own config file. */
+export function editableContext(
+  {file, name, project}: Pick<ContextSettings, 'file' | 'name' | 'project'>,
+  entries: readonly string[],
+): Result<{readonly file: string; readonly name: string}, Failure> {
+  const byHand = `Add ${inline(entries)} to audit.ignore of your context`
   // A change would end the approval of a project file.
   if (project) return fail('refused', `the context ${name} comes from the project file ${file}`, {hint: byHand})
   if (file === undefined) {
@@ -59,19 +46,13 @@ export async function planAuditIgnore(
     })
   }
 
-  return ok({finding, context: {file, name}, entries})
+  return ok({file, name})
 }
 
-/** Saves the entries, and closes the finding without an all-clear. Fails like `editConfiguration`. */
-export function applyAuditIgnore(
-  autopilot: Autopilot,
-  plan: AuditIgnorePlan,
-  environment: AppEnvironment,
-): ResultAsync<void, Failure> {
-  return addAuditIgnore(environment, plan.context, plan.entries).map(() =>
-    autopilot.state.transaction(() => {
-      autopilot.catalog.forgetFinding(plan.finding)
-      autopilot.part(Outbox).dismiss(subjectOf(plan.finding))
-    }),
-  )
+/** Closes an ignored finding without an all-clear. */
+export function closeIgnored(autopilot: Autopilot, finding: StoredFinding): void {
+  autopilot.state.transaction(() => {
+    autopilot.catalog.forgetFinding(finding)
+    autopilot.part(Outbox).dismiss(subjectOf(finding))
+  })
 }

@@ -25,17 +25,12 @@ import {
   type FileChange,
 } from './save.js'
 
-/** The entry in the config file that declares the cause of a finding intended. */
-interface IgnorePlan {
-  readonly finding: StoredFinding
-  /** `finding`, followed by the service's other open findings that the entry covers. */
-  readonly covered: readonly StoredFinding[]
+/** An entry for one of a service's lists in the config file. */
+export interface ServiceEntry {
   readonly service: ServiceSettings
   readonly setting: IgnoreRule['setting']
   /** The chosen path or component. */
   readonly subject: string
-  /** The finding's path or component, followed by its parent folders. */
-  readonly choices: readonly string[]
   /** `subject` as it is written in the config file. */
   readonly entry: string
   /** The setting as YAML, such as `volatile: [/srv/inbox]`. */
@@ -44,6 +39,15 @@ interface IgnorePlan {
   readonly isListed: boolean
   /** A sentence that says which alerts stop. */
   readonly effect: string
+}
+
+/** The entry in the config file that declares the cause of a finding intended. */
+interface IgnorePlan extends ServiceEntry {
+  readonly finding: StoredFinding
+  /** `finding`, followed by the service's other open findings that the entry covers. */
+  readonly covered: readonly StoredFinding[]
+  /** The finding's path or component, followed by its parent folders. */
+  readonly choices: readonly string[]
 }
 
 /**
@@ -70,9 +74,9 @@ export function planIgnore({catalog, settings}: Autopilot, id: string, chosen?: 
 
   const {setting} = ignore
   const usual = ignore.parent ?? ignore.subject
-  const isAboveSources = (folder: string) => service.paths.some((root) => root !== folder && isWithin(root, folder))
   // `not_backed_up` takes exact names.
-  const parents = setting === 'volatile' ? parentsOf(ignore.subject).filter((folder) => !isAboveSources(folder)) : []
+  const parents =
+    setting === 'volatile' ? parentsOf(ignore.subject).filter((folder) => !isAboveSources(service, folder)) : []
   const choices = [...new Set([ignore.subject, ...parents, usual])]
   const subject = chosen?.replace(/(.)\/+$/, '$1') ?? usual
   if (!choices.includes(subject)) {
@@ -82,23 +86,39 @@ export function planIgnore({catalog, settings}: Autopilot, id: string, chosen?: 
   }
 
   const isVolatile = setting === 'volatile'
-  const entry = isVolatile ? volatileEntry(subject) : subject
-  const listed = isVolatile ? service.volatile : service.notBackedUp
   const isCovered = (rule: IgnoreRule | undefined) =>
     rule?.setting === setting && (isVolatile ? isWithin(rule.subject, subject) : rule.subject === subject)
   const others = catalog.openFindings(service.name).filter((other) => other.id !== id && isCovered(other.ignore))
   return ok({
+    ...serviceEntry(service, {setting, subject}, finding.code),
     finding,
     covered: [finding, ...others],
+    choices,
+  })
+}
+
+/**
+ * Returns the entry that matches only this path or component.
+ * @param code the code of the finding, which decides how the effect is described
+ */
+export function serviceEntry(service: ServiceSettings, rule: IgnoreRule, code: string): ServiceEntry {
+  const {setting, subject} = rule
+  const entry = setting === 'volatile' ? volatileEntry(subject) : subject
+  const listed = setting === 'volatile' ? service.volatile : service.notBackedUp
+  return {
     service,
     setting,
     subject,
-    choices,
     entry,
     line: `${setting}: ${inline([entry])}`,
     isListed: listed?.includes(entry) === true,
-    effect: effectOf(finding, setting, subject),
-  })
+    effect: effectOf(service, rule, code),
+  }
+}
+
+/** True if a folder is a parent of one of the service's backed-up folders. */
+export function isAboveSources({paths}: ServiceSettings, folder: string): boolean {
+  return paths.some((root) => root !== folder && isWithin(root, folder))
 }
 
 /** Returns a line for each finding that the entry would close. */
@@ -109,38 +129,64 @@ export function previewClosing({covered}: IgnorePlan): string[] {
   })
 }
 
-function effectOf(finding: StoredFinding, setting: IgnoreRule['setting'], subject: string): string {
+function effectOf({name}: ServiceSettings, {setting, subject}: IgnoreRule, code: string): string {
   if (setting === 'volatile') {
     return `Deleted or overwritten data in ${inline(subject)} will no longer be reported. It is still backed up, but not checked for changes during a backup.`
   }
 
-  return finding.code === 'component-empty'
+  return code === 'component-empty'
     ? `The present contents of ${inline(pathOfSubject(subject))} will be accepted. If it is emptied or replaced again, that will be reported.`
-    : `The absence of ${inline(subject)} from the backups of ${finding.service} will no longer be reported.`
+    : `The absence of ${inline(subject)} from the backups of ${name} will no longer be reported.`
 }
 
 /**
- * Returns the validated text of the file with the new entry, and saves nothing. Fails with `refused` in the container
- * of a deployed autopilot, and with the failures of `checkEditable`, `insertSetting` and `loadAutopilot`.
+ * Fails with `refused` in the container of a deployed autopilot. The next deployment would overwrite a change to its
+ * config files.
  */
+export async function checkNotDeployed(autopilot: Autopilot, {id}: StoredFinding): Promise<Result<void, Failure>> {
+  if (!(await isDeployed(autopilot))) return ok()
+  return fail('refused', 'the autopilot is deployed, and its container has only a copy of the config file', {
+    hint: prose`On the machine that deployed it, run: ${homelab`autopilot ignore ${id}`}`,
+  })
+}
+
+/**
+ * Returns the validated text of the file with the new entry, and saves nothing. Fails like `checkEditable`,
+ * `insertSetting` and `loadAutopilot`.
+ */
+export function previewEntry(
+  autopilot: Autopilot,
+  entry: ServiceEntry,
+  environment: AppEnvironment,
+): ResultAsync<FileChange, Failure> {
+  const {file} = autopilot.settings
+  return safeTry(async function* () {
+    yield* checkEditable(file, environment)
+    const change = yield* withInsertions(file, entry.isListed ? [] : [insertionOf(file, entry)])
+    yield* settingsAfter(targetOf(autopilot, environment), [change])
+    return ok(change)
+  })
+}
+
+/** Saves an entry. Fails like `previewEntry` and `saveConfig`. */
+export function saveEntry(
+  autopilot: Autopilot,
+  entry: ServiceEntry,
+  environment: AppEnvironment,
+): ResultAsync<unknown, Failure> {
+  const planChanges = () => previewEntry(autopilot, entry, environment).map((change) => [change])
+  return saveConfig(targetOf(autopilot, environment), planChanges)
+}
+
+/** Like `previewEntry`, but also fails like `checkNotDeployed` if the entry is new. */
 export function previewIgnore(
   autopilot: Autopilot,
   plan: IgnorePlan,
   environment: AppEnvironment,
 ): ResultAsync<FileChange, Failure> {
-  const {file} = autopilot.settings
   return safeTry(async function* () {
-    // The next deployment would overwrite a change to the container's copy.
-    if (!plan.isListed && (await isDeployed(autopilot))) {
-      return fail('refused', 'the autopilot is deployed, and its container has only a copy of the config file', {
-        hint: prose`Add ${plan.line} to the service ${plan.service.name} with ${homelab`autopilot edit`}. Then run: ${homelab`autopilot deploy`}`,
-      })
-    }
-
-    yield* checkEditable(file, environment)
-    const change = yield* withInsertions(file, plan.isListed ? [] : [insertionOf(file, plan)])
-    yield* settingsAfter(targetOf(autopilot, environment), [change])
-    return ok(change)
+    if (!plan.isListed) yield* await checkNotDeployed(autopilot, plan.finding)
+    return previewEntry(autopilot, plan, environment)
   })
 }
 
@@ -150,17 +196,18 @@ export function applyIgnore(
   plan: IgnorePlan,
   environment: AppEnvironment,
 ): ResultAsync<void, Failure> {
-  const planChanges = () => previewIgnore(autopilot, plan, environment).map((change) => [change])
-  return saveConfig(targetOf(autopilot, environment), planChanges).map(() => {
-    for (const finding of plan.covered) if (canAcknowledge(finding)) acknowledge(autopilot, finding)
-  })
+  return previewIgnore(autopilot, plan, environment)
+    .andThen(() => saveEntry(autopilot, plan, environment))
+    .map(() => {
+      for (const finding of plan.covered) if (canAcknowledge(finding)) acknowledge(autopilot, finding)
+    })
 }
 
 function targetOf({settings, signal, state}: Autopilot, environment: AppEnvironment): ConfigTarget {
   return {environment, file: settings.file, guests: settings.guests === undefined ? [] : state.guests(), signal}
 }
 
-function insertionOf(configFile: string, {entry, service: {name, type, vmid}, setting}: IgnorePlan): Insertion {
+function insertionOf(configFile: string, {entry, service: {name, type, vmid}, setting}: ServiceEntry): Insertion {
   // With `guests: all`, a guest has no entry until it needs settings of its own.
   return fileWithService(configFile, name) === undefined
     ? {keys: ['services'], value: [{name, type, vmid, [setting]: [entry]}]}

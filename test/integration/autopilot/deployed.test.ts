@@ -3,7 +3,9 @@ import path from 'node:path'
 import {Readable} from 'node:stream'
 import {setTimeout} from 'node:timers/promises'
 import {expect} from 'chai'
+import {parse} from 'yaml'
 import {processIdentity} from '../../../src/config/process/identity.js'
+import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {shellWord} from '../../../src/domain/text/shell-words.js'
 import {PUBLIC_KEY} from '../../helpers/autopilot/gate.js'
 import {useHomelab, type CommandOptions, type Fixture} from '../../helpers/fixture.js'
@@ -266,5 +268,84 @@ describe('a deployed autopilot', () => {
     expect(onMac.error.hint).to.match(/proxmox backup restore.*--adopt VMID/)
     await deploy('--remove')
     expect(await homelab.json('autopilot runs')).to.deep.equal([])
+  })
+
+  describe('autopilot ignore', () => {
+    const DISK = {setting: 'not_backed_up', service: 'dns', code: 'component-excluded', subject: 'scsi1', notices: []}
+    const AUDIT = {setting: 'audit.ignore', entries: ['disk-excluded:101:scsi1: left out']}
+    const NAMES = ['homelab-autopilot.yaml', 'config.yaml']
+    const files = () => NAMES.map((name) => fs.readFileSync(path.join(homelab.folder.path, name), 'utf8'))
+    let original: string[]
+
+    function propose(proposal: object): void {
+      put('proposal', JSON.stringify(proposal))
+      program('echo "$@" >"$BOX/asked"; cat "$BOX/proposal"')
+    }
+
+    // The tests above end without a container.
+    before(async () => {
+      ssh.remove()
+      ssh = fakeSsh()
+      program('true')
+      await deploy()
+    })
+    beforeEach(async () => {
+      const {fingerprint, tokenId, tokenSecret, url} = homelab.cluster.simulator
+      const login = `auth login ${url} --name lab --fingerprint ${fingerprint} --token-id ${shellWord(tokenId)} --secret-stdin`
+      await homelab.run(login, {stdin: tokenSecret})
+      homelab.folder.write('homelab-autopilot.yaml', `${SETTINGS}hypervisor: {context: lab}\n`)
+      original = files()
+    })
+    afterEach(() => {
+      fs.rmSync(path.join(homelab.folder.path, 'config.yaml'))
+    })
+
+    it('ignore saves the entry of a deployed autopilot on this machine, but only with confirmation', async () => {
+      for (const [proposal, entry] of [
+        [DISK, 'scsi1'],
+        [AUDIT, 'disk-excluded:101:scsi1: left out'],
+      ] as const) {
+        propose(proposal)
+        const before = files()
+        const {stderr} = await homelab.run('autopilot ignore aaa111 --quiet', {exitCode: 2})
+        expect(stderr).to.contain(entry).and.contain('--yes')
+        await homelab.run('autopilot ignore aaa111 --dry-run')
+        expect(files()).to.deep.equal(before)
+
+        expect((await homelab.run('autopilot ignore aaa111 --yes')).stdout).to.contain('homelab autopilot deploy')
+        expect(files().join('')).to.contain(entry)
+        expect(fs.readFileSync(inBox('asked'), 'utf8')).to.equal('autopilot ignore aaa111 --dry-run --json\n')
+      }
+    })
+
+    it('ignore saves a path from the container as one literal entry, and names its notices', async () => {
+      propose({...DISK, subject: 'a], backup: false, b: [*', notices: ['aaa111']})
+      expect((await homelab.run('autopilot ignore aaa111 --yes')).stdout).to.contain('autopilot ack aaa111')
+      expect(parse(files()[0]!).services).to.deep.equal([
+        {name: 'dns', type: 'vm', not_backed_up: ['a], backup: false, b: [*']},
+      ])
+    })
+
+    it('ignore saves nothing that a hostile container proposes', async () => {
+      const audit = ['disk-excluded', 'disk-excluded:101', 'disk-excluded::scsi1', 'unknown:101:scsi1']
+      const folders = ['/', '//', 'cache', '/srv/..']
+      const refused: object[] = [
+        ...audit.map((entry) => ({...AUDIT, entries: [...AUDIT.entries, entry]})),
+        ...folders.map((subject) => ({...DISK, setting: 'volatile', subject})),
+        {...DISK, service: 'db', vmid: 101},
+      ]
+      const invalid = [
+        ...['a\nbackup: false', '\u001B[2J', '\u202Ea', '${HOME}'].map((subject) => ({...DISK, subject})),
+        {...DISK, setting: 'exclude'},
+        {...DISK, notices: ['; reboot']},
+      ]
+      for (const proposal of [...refused, ...invalid]) {
+        propose(proposal)
+        const exitCode = refused.includes(proposal) ? EXIT_CODES.refused : EXIT_CODES.unexpected
+        await homelab.run('autopilot ignore aaa111 --yes', {exitCode})
+      }
+
+      expect(files()).to.deep.equal(original)
+    })
   })
 })

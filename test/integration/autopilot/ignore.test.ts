@@ -4,6 +4,7 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {parse} from 'yaml'
 import {DEFAULT_DATABASE} from '../../../src/autopilot/config/database-file.js'
+import {proposalSchema} from '../../../src/autopilot/config/ignore-deployed.js'
 import type {StoredFinding} from '../../../src/autopilot/core/state/catalog-records.js'
 import {Catalog} from '../../../src/autopilot/core/state/catalog.js'
 import {Database} from '../../../src/autopilot/core/state/database.js'
@@ -60,6 +61,11 @@ describe('autopilot ignore', () => {
     expect(catalog.openFindings()).to.deep.equal([])
     expect((await ignore('--yes', '--json')).json()).to.include({entry: '/srv/photos/import', changed: false})
     expect(config()).to.equal(`${before}    volatile:\n      - /srv/photos/import\n`)
+  })
+
+  it('ignore --dry-run prints a proposal that the machine of a deployed autopilot accepts', async () => {
+    const proposal = proposalSchema.parse((await ignore('--dry-run', '--json')).json())
+    expect(proposal).to.deep.include({subject: '/srv/photos/import', notices: [NOTICE.id]})
   })
 
   it('ignore lists and acknowledges all notices that its entry covers, and no others', async () => {

@@ -42,6 +42,8 @@ const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
   'autopilot:edit': () => true,
   // With --size, the estimate uses neither the config file nor the state.
   'autopilot:estimate': (flags) => flags['size'] !== undefined,
+  // It gets the finding from the container.
+  'autopilot:ignore': () => true,
   'autopilot:schedule': () => true,
   'autopilot:init': () => true,
   'autopilot:recover': (flags) => hasRecoverySource(flags),

@@ -243,8 +243,9 @@ describe('dashboard', () => {
 
   it('can be read without scripts', async () => {
     const page = await visit({javaScriptEnabled: false})
-    // ci is down, and photos has lost most of its files.
-    expect(await page.textContent('h1')).to.equal('2 of 6 services need attention')
+    // ci is down, and photos has lost most of its files. Two more services have a warning.
+    expect(await page.textContent('h1')).to.equal('4 of 6 services need attention')
+    expect(await page.locator('.services th :is([href$="#bad"], [href$="#warn"])').count()).to.equal(4)
     await page.click('th >> text=git')
     await page.waitForLoadState()
     expect(await page.textContent('main')).to.contain('Response time')

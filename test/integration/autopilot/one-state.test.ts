@@ -108,6 +108,7 @@ async function observe(lab: StateLab, when: string): Promise<Observation> {
   const label = `${lab.owner}, ${when}`
   const statesOf = (rows: readonly ServiceStatus[]) => rows.map(({name, state}) => `${name} ${state}`)
   const troubled = services.filter(({state}) => state !== 'ok')
+  const marked = services.filter(({findings, state}) => state !== 'ok' || findings !== undefined)
   const tone = troubled.some(({state}) => state === 'problem') ? 'bad' : 'warn'
 
   expect(exitCode, label).to.equal(troubled.length === 0 ? 0 : EXIT_CODES['check-failed'])
@@ -117,7 +118,7 @@ async function observe(lab: StateLab, when: string): Promise<Observation> {
       .filter(({state}) => state !== 'pending')
       .map(({name, state}) => `homelab_backup_ok{service="${name}"} ${Number(state === 'ok')}`),
   )
-  if (troubled.length > 0) expect(headline, label).to.contain(`${tone}: ${troubled.length} of ${services.length} `)
+  if (troubled.length > 0) expect(headline, label).to.contain(`${tone}: ${marked.length} of ${services.length} `)
   else expect(headline, label).to.match(services.some(({findings}) => findings) ? /^warn: .* to review/ : /^good: All/)
 
   const audit = lab.owner === 'job' ? await lab.run('proxmox', 'backup', 'audit') : undefined

@@ -38,7 +38,12 @@ describe('the demos', () => {
 
   it('npm run demo:autopilot tells its story in at most 100 lines, without temporary paths or long IDs', async () => {
     const screen = await screenOf('demo:autopilot')
-    const story = ['usb: ok', 'Subject: [homelab] pihole: backup failed', 'needs attention', 'recovered: 2 of 2']
+    const story = [
+      'usb: ok',
+      'Subject: [homelab] pihole: backup failed',
+      'services need attention',
+      'recovered: 2 of 2',
+    ]
     for (const part of [...story, '# Next steps']) expect(screen).to.include(part)
 
     expect(screen.split('\n')).to.have.length.at.most(100)

@@ -1,6 +1,6 @@
 import type {Prose} from '../../../../domain/text/advice.js'
 import type {CopyStatus} from '../../../backup/catalog/backup-facts.js'
-import {backupVerdict, copyVerdict} from '../../../backup/catalog/status.js'
+import {backupVerdict, copyVerdict, needsAttention} from '../../../backup/catalog/status.js'
 import type {ServiceRow} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {ServiceView} from '../data/service-views.js'
@@ -23,13 +23,19 @@ export const BACKUP_TONES: Readonly<Record<VerdictProps['verdict'], Tone>> = {
   off: 'idle',
 }
 
+/** True if the service's row has a warning sign. The overview's headline counts these rows. */
+export function hasWarningSign(service: ServiceRow): boolean {
+  return needsAttention(service) || (service.findings ?? []).length > 0
+}
+
 /**
  * Returns the visual style for a service's overall status. It is `good` only if `autopilot status` reports the service
  * as ok.
  */
-export function overallTone({backup, findings = [], health, power, run, state}: ServiceView): Tone {
+export function overallTone(service: ServiceView): Tone {
+  const {backup, health, power, run, state} = service
   if (state === 'problem') return 'bad'
-  if (state !== 'ok' || findings.length > 0) return 'warn'
+  if (hasWarningSign(service)) return 'warn'
   if (run !== undefined) return 'busy'
   if (power === 'stopped') return 'stopped'
 

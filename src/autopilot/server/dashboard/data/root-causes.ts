@@ -140,5 +140,9 @@ function problemOf({backup, cause, failure, findings = [], problem, run}: Servic
   // Skip a problem that the page already shows in its list of backup problems, where it comes with a suggested fix.
   if (findings.some(({message}) => message === problem)) return undefined
   if (failure !== undefined && failure.message === problem) return `last ${failure.kind} failed: ${problem}`
-  return problem ?? (run === undefined ? BACKUP_PROBLEMS[backup] : undefined)
+  if (problem !== undefined) return problem
+
+  // The audit words a missing first backup differently, but its finding has the same cause.
+  const isListed = backup === 'missing' && findings.some(({code}) => code === 'first-backup-pending')
+  return run === undefined && !isListed ? BACKUP_PROBLEMS[backup] : undefined
 }

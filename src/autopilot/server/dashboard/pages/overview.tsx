@@ -12,6 +12,7 @@ import {Ago, Icon, NextJobs, type Tone} from '../components/indicators.js'
 import {Infrastructure} from '../components/infrastructure.js'
 import {Page} from '../components/layout.js'
 import {RootCauses} from '../components/root-causes.js'
+import {hasWarningSign} from '../components/service-states.js'
 import {ServiceTable, type ServiceTableProps} from '../components/service-table.js'
 import {TransferList} from '../components/transfers.js'
 import type {ClusterSnapshot} from '../data/cluster-cache.js'
@@ -88,12 +89,13 @@ export function OverviewPage(props: OverviewProps) {
  */
 function headline(services: readonly ServiceView[], causes: readonly RootCause[], findings: number): [Tone, string] {
   const count = services.length
-  const troubled = services.filter(needsAttention).length
+  const troubled = services.filter(hasWarningSign).length
   const unchecked = services.filter(({health}) => health === 'unknown').length
   const backedUp = services.filter((service) => hasBackups(service)).length
   const isDown = causes.some((cause) => cause.isDown)
   if (count === 0) return ['idle', 'The config file has no services']
-  if (troubled > 0) {
+  // If every service is ok, an outage of the infrastructure matters more than their warnings.
+  if (services.some(needsAttention)) {
     return [
       services.some(({state}) => state === 'problem') ? 'bad' : 'warn',
       `${troubled} of ${counted(count, 'service')} ${troubled === 1 ? 'needs' : 'need'} attention`,

@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import type {Hono} from 'hono'
 import {okAsync} from 'neverthrow'
 import sinon from 'sinon'
+import {ALL_SERVICES} from '../../../../../src/autopilot/backup/catalog/findings.js'
 import {serviceStatus} from '../../../../../src/autopilot/backup/catalog/status.js'
 import {lossOf, survivorOf} from '../../../../../src/autopilot/backup/catalog/survival.js'
 import {actionsOf} from '../../../../../src/autopilot/cli/actions.js'
@@ -44,6 +45,15 @@ const SETTINGS: AutopilotSettings = {
   services: GUESTS.map(({name}) => ({name, type: 'vm', backup: true, paths: [], exclude: []})),
   copies: [{name: 'usb', prune: true, backup: {...DEFAULTS.backup, root: '/mnt/usb'}}],
 }
+const WARNING = {
+  id: 'aaa111',
+  code: 'component-excluded',
+  subject: 'scsi1',
+  severity: 'warning',
+  message: 'a finding of the audit',
+  advice: 'Fix it',
+  openedAt: NOW,
+} as const
 
 class GuestDrivers {
   source = () => ({capabilities: {}})
@@ -145,6 +155,31 @@ describe('pages of the dashboard', () => {
     const page = await get('/')
     expect(page).to.contain('1 of 2 services needs attention').and.contain('Backups 1/2')
     expect(iconOf(page, 'db')).to.equal('bad')
+  })
+
+  it('the headline of the overview counts every row with a warning sign', async () => {
+    store(NOW - 9 * HOUR_MS)
+    recordRun('restore-test', NOW - HOUR_MS, 'failed')
+    autopilot.catalog.saveFinding({...WARNING, service: 'lab'})
+    const page = await get('/')
+    expect([iconOf(page, 'db'), iconOf(page, 'lab')]).to.deep.equal(['bad', 'warn'])
+    expect(page).to.contain('2 of 2 services need attention')
+  })
+
+  it('the overview has one card for guests that wait for their first backup', async () => {
+    start({...SETTINGS, copies: []})
+    for (const target of SETTINGS.services.flatMap((service) => targetsOf(SETTINGS, service))) {
+      autopilot.catalog.recordScan(target, {address: target.name, replicas: []})
+    }
+
+    expect(await get('/')).to.contain('2 services: no backup yet')
+
+    const fault = {code: 'first-backup-pending', reason: 'none yet', severity: 'warning', stopsBackups: false} as const
+    const faults = GUESTS.map(({name, vmid}) => ({...fault, service: name, vmid}))
+    autopilot.catalog.saveFinding({...WARNING, service: ALL_SERVICES, code: 'audit', audit: {code: fault.code, faults}})
+    expect(await get('/'))
+      .to.contain(WARNING.message)
+      .and.not.contain('2 services: no backup yet')
   })
 
   it('the overview shows a dead node above the services, even if no service depends on the node', async () => {

@@ -101,7 +101,10 @@ export function findBackups(
     }
 
     const choice = await choose()
-    if (choice === undefined) return err(failure('not-found', ['no backup found', ...failures].join('; ')))
+    if (choice === undefined) {
+      const reasons = failures.map((reason) => `cannot search the destination ${reason}`)
+      return err(failure('not-found', reasons.join('; ') || 'no backup found'))
+    }
 
     const chosen = optionsOf(choice).at(-1)!.backup
     if (unsigned.has(chosen)) {

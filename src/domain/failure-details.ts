@@ -17,6 +17,8 @@ interface TypedDetails {
   readonly node: string
   readonly storage: string
   readonly template: string
+  /** The run that made a backup whose copies share its failed restore test. */
+  readonly backupRun: string
   readonly user: string
   /** The flag or key whose value is wrong. */
   readonly field: string
@@ -362,6 +364,7 @@ export type FailureReason =
   | 'not-simulated'
   | 'not-testable'
   | 'nothing-done'
+  | 'original-damaged'
   | 'other'
   | 'other-guest'
   | 'other-node'

@@ -132,8 +132,7 @@ describe("the copy of a guest's archive", () => {
 
       const obstacles = {
         "it has the VM's memory": () => writeVma(disks, {names: ['vmstate']}),
-        'it has a cluster twice': () => writeVma(disks, {order: [...positionsOf(disks), [1, 0]]}),
-        'it is incomplete': () => writeVma(disks, {order: positionsOf(disks).slice(0, -1)}),
+        'its first header has a wrong checksum': () => writeVma(disks).fill('X', 100, 110),
       }
       for (const [reason, create] of Object.entries(obstacles)) {
         it(`is the unchanged archive, with a warning and no other snapshot, if ${reason}`, async () => {
@@ -145,6 +144,13 @@ describe("the copy of a guest's archive", () => {
           expect(newestCopy().equals(archive)).to.equal(true)
         })
       }
+
+      it('fails for an incomplete archive, and leaves no snapshot', async () => {
+        const failed = expectErr(await copy(streamOf(writeVma(disks, {order: positionsOf(disks).slice(0, -1)}))))
+
+        expect(failed).to.deep.include({message: 'it is incomplete', details: {reason: 'original-damaged'}})
+        expect({reads, snapshots: snapshotCount()}).to.deep.equal({reads: 1, snapshots: 0})
+      })
 
       it('fails after a cut connection, without a second read', async () => {
         const failed = expectErr(await copy(streamOf(writeVma(disks).subarray(0, 5 * MIB), true)))

@@ -20,14 +20,15 @@ import {
 } from '../core/settings/target.js'
 import type {Receipt, Replica} from '../core/state/catalog-records.js'
 import type {Step} from '../core/state/state.js'
+import {archiveDamage} from './archive-damage.js'
 import type {ServiceResult} from './backup.js'
 import {shortBackupId} from './catalog/selection.js'
 import {targetStatus} from './catalog/target-status.js'
 import {assess, isUsable} from './catalog/verdict.js'
-import {reviewTarget} from './findings.js'
+import {reviewTarget, storeCommand} from './findings.js'
 import {reviewSpace} from './forecast.js'
 import {probeTargets} from './immutability.js'
-import {openBackup} from './lookup.js'
+import {openBackup, recordDamage} from './lookup.js'
 import {bundleWarning} from './lost-guests.js'
 import {reviewBundles} from './missing-bundles.js'
 import {protectedRuns} from './protections.js'
@@ -449,12 +450,21 @@ function attemptCopy(
     const label = {run, time, ...defined({computer, configFile, host})}
     const summary = defined({baselines, components, findings, protections, warnings})
     const replaces = existing?.receipt
-    const options = {isResumed, summary, original: {...original, ...description}, ...defined({replaces})}
+    const primary = primaryTarget(autopilot.settings, target.service)
+    const {observations = []} = catalog.replicas(primary).find(({receipt}) => receipt.id === original.id) ?? {}
+    const isRestorable = observations.some(({kind}) => kind === 'restored')
+    const options = {isRestorable, isResumed, summary, original: {...original, ...description}, ...defined({replaces})}
     const {stored, written} = yield* storeReplica(autopilot, target, {label, options}, (upload) =>
       upload
         .write(payload)
         .andThen((data) => upload.commit(summary).map((listed) => ({stored: listed, written: data}))),
-    )
+    ).mapErr((failed) => {
+      if (failed.details?.reason !== 'original-damaged') return failed
+
+      const damage = archiveDamage(original, failed.message)
+      recordDamage(autopilot, primary, original, damage)
+      return {...failed, message: damage.message, hint: prose`To back up again: ${storeCommand(primary)}`}
+    })
     state.transaction(() => {
       recordStored(autopilot, target, stored)
       reviewTarget(autopilot, target)

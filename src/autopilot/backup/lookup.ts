@@ -242,7 +242,8 @@ export function readFileList(
     })
 }
 
-function recordDamage(autopilot: Autopilot, target: BackupTarget, {id}: Receipt, damage: Damage): void {
+/** Records that a backup is damaged, and alerts the user. */
+export function recordDamage(autopilot: Autopilot, target: BackupTarget, {id}: Receipt, damage: Damage): void {
   autopilot.catalog.observe(target, id, {kind: 'damaged', at: autopilot.timing.now(), ...damage})
   reviewTarget(autopilot, target)
 }

@@ -10,6 +10,7 @@ import {Transfers} from '../core/runs/transfers.js'
 import {copyTargets, primaryTarget, type BackupTarget} from '../core/settings/target.js'
 import type {Receipt, Backup} from '../core/state/catalog-records.js'
 import {StoredValue} from '../core/state/stored-value.js'
+import {clearRefutedDamage} from './archive-damage.js'
 import {dailyShare, MAX_CATCH_UP_DAYS} from './catalog/read-back.js'
 import {heldReplicas} from './catalog/retention.js'
 import {UNSIGNED} from './catalog/selection.js'
@@ -85,6 +86,8 @@ export async function refreshTargets(
 
   await probeTargets(autopilot, targets, budgetBytes < Infinity)
   if (signal.aborted) return
+
+  for (const {destination, service} of targets) if (destination.isPrimary) clearRefutedDamage(autopilot, service)
 
   reviewAll(autopilot)
   reviewBundles(autopilot, targets)

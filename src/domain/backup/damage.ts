@@ -11,3 +11,19 @@ export function isDamageInLog({message, taskLog = []}: Failure): boolean {
   const lines = [message, ...taskLog]
   return lines.some((line) => DAMAGE.test(line)) && !lines.some((line) => NO_SPACE.test(line))
 }
+
+/** Thrown by our readers if an archive has a known format, but is incomplete or corrupt. */
+export class DamagedArchiveError extends Error {}
+
+/** zstd's complaints about its input. "unsupported format" and a lack of memory prove no damage. */
+const ZSTD_CORRUPT = /Decoding error \(\d+\) : .*(?:corrupt|checksum|size is (?:incorrect|too small))/i
+const ZSTD_TRUNCATED = /Read error \(\d+\) : premature end/
+
+/**
+ * Returns the damage that zstd has reported while it decompressed an archive, or undefined.
+ * @param hasWholeInput false if zstd's input may have been cut, which looks like an incomplete archive
+ */
+export function damageInZstdOutput(output: string, hasWholeInput: boolean): string | undefined {
+  if (ZSTD_CORRUPT.test(output)) return 'zstd found corrupt data'
+  return hasWholeInput && ZSTD_TRUNCATED.test(output) ? 'zstd found it incomplete' : undefined
+}

@@ -68,7 +68,7 @@ export function problemOf({components = [], findings = []}: Receipt): string | u
 
 /**
  * Derives the condition of a backup from its check results, regardless of their age. A damaged backup counts as intact
- * again only after a read that matches its recorded size and checksum.
+ * again only after a read that matches its recorded size and checksum, or after a restore test if it was stored wrong.
  */
 export function assess({observations, receipt}: Replica): Assessment {
   let data: Assessment = {
@@ -80,11 +80,18 @@ export function assess({observations, receipt}: Replica): Assessment {
   let fingerprint: string | undefined
   let missing: Observation | undefined
   let listedDamage: Damage | undefined
+  let storedWrong: Assessment | undefined
 
   for (const observation of observations) {
     if (observation.kind === 'scanned' || observation.kind === 'scan-failed') continue
     if (observation.kind === 'missing') {
       missing = observation
+      continue
+    }
+
+    if (observation.kind === 'restored') {
+      storedWrong = undefined
+      data = {condition: 'ok', needsRead: false, readAt: observation.at, cause: observation}
       continue
     }
 
@@ -101,6 +108,9 @@ export function assess({observations, receipt}: Replica): Assessment {
     }
 
     if (observation.kind !== 'damaged') fingerprint = observation.fingerprint
+    // No check of size or checksum clears wrong contents, not even after other damage has come and gone.
+    if (wrongContentsFoundAt(data) !== undefined) storedWrong = data
+    else if (storedWrong && data.condition !== 'damaged') data = {...storedWrong, needsRead: false, readAt: data.readAt}
   }
 
   const {readAt} = data
@@ -147,8 +157,7 @@ function afterRead(before: Assessment, receipt: Receipt, read: Of<'damaged' | 'r
   // Some verifications compare only the size, because the Proxmox storage API has no checksums. Passing such a check
   // must not clear damage that a checksum test found earlier.
   const isPartial = read.kind === 'read' && read.checksum === undefined && receipt.checksum !== undefined
-  const isUndecided = isPartial || wrongContentsFoundAt(before) !== undefined
-  if (isUndecided && before.condition === 'damaged') return {...before, needsRead: false, readAt: read.at}
+  if (isPartial && before.condition === 'damaged') return {...before, needsRead: false, readAt: read.at}
   return {condition: 'ok', needsRead: false, readAt: read.at, cause: read}
 }
 

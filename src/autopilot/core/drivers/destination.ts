@@ -248,6 +248,8 @@ export interface Listed {
 export interface UploadOptions {
   /** The metadata of the backup that is being copied. Absent for a new backup. */
   readonly original?: Receipt
+  /** True if the original was recorded as damaged, and has passed a restore test since. */
+  readonly isRestorable?: boolean
   /**
    * The summary of the backup's contents, if it is known before the upload. An immutable destination may need it this
    * early, because it cannot add metadata later.

@@ -188,6 +188,11 @@ export function unreadable(failed: Failure): ReadFailure {
   return {...failed, isUnreadable: true}
 }
 
+/** The failure of a destination that finds the archive of a guest incomplete or corrupt while it stores a copy. */
+export function damagedOriginal(reason: string): Failure {
+  return failure('check-failed', reason, {details: {reason: 'original-damaged'}})
+}
+
 /** Converts an error thrown by a `Sink` to a `Failure`. */
 export function sinkFailure(error: unknown): Failure {
   const {code, message} = error as NodeJS.ErrnoException

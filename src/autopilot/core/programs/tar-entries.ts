@@ -136,10 +136,10 @@ async function* piecesOf(chunks: Chunks): AsyncGenerator<TarPiece, undefined> {
   const splitter = new TarSplitter()
   for await (const chunk of chunks) {
     yield* splitter.split(chunk)
-    if (splitter.defect !== undefined) throw new Error(splitter.defect)
+    if (splitter.defect !== undefined) throw splitter.error()
   }
 
-  if (!splitter.isComplete) throw new Error('the end of the archive is missing')
+  if (!splitter.isComplete) throw splitter.error()
 }
 
 function entryOf(header: TarHeader, block: Buffer): TarEntry {

@@ -1,3 +1,4 @@
+import {DamagedArchiveError} from '../../../domain/backup/damage.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import type {Chunks} from './streams.js'
 
@@ -7,6 +8,7 @@ export const BLOCK = 512
  * records.
  */
 const MAX_HEADER_BYTES = 2 ** 23
+const HEADER_TOO_LARGE = 'a tar header is too large'
 const NAME_BYTES = 100
 const SIZE_OFFSET = 124
 const CHECKSUM_OFFSET = 148
@@ -82,6 +84,7 @@ export class TarSplitter {
   #contentBytes = 0
   #paddingBytes = 0
   #emptyBlocks = 0
+  #hasEntries = false
 
   /**
    * True once the two empty blocks that end a tar archive were seen. They are the only way to detect truncation between
@@ -89,6 +92,16 @@ export class TarSplitter {
    */
   get isComplete(): boolean {
     return this.defect === undefined && this.#emptyBlocks >= 2 && this.pending.length === 0
+  }
+
+  /**
+   * Returns the error for an archive that is not complete. It is no proof of damage if the first header is invalid, if
+   * only our size limit is exceeded, or if the defect follows an empty block, where tar stops reading.
+   */
+  error(): Error {
+    const message = this.defect ?? 'the end of the archive is missing'
+    const isDamaged = this.#hasEntries && this.#emptyBlocks === 0 && message !== HEADER_TOO_LARGE
+    return isDamaged ? new DamagedArchiveError(message) : new Error(message)
   }
 
   split(chunk: Uint8Array): TarPiece[] {
@@ -155,12 +168,13 @@ export class TarSplitter {
         this.#contentBytes = header.storedBytes
         this.#paddingBytes = padded(header.storedBytes) - header.storedBytes
         this.#emptyBlocks = 0
+        this.#hasEntries = true
         return {kind: 'header', bytes: data.subarray(start, body), header}
       }
 
       const size = validSize(numberAt(data, offset + SIZE_OFFSET, 12))
       offset = body + padded(size)
-      if (this.#globalBytes + offset - start > MAX_HEADER_BYTES) throw new Error('a tar header is too large')
+      if (this.#globalBytes + offset - start > MAX_HEADER_BYTES) throw new Error(HEADER_TOO_LARGE)
       if (offset > data.length) return undefined
       if (flag === 'x') {
         records = readRecords(data, body, size, new Map(this.#globalRecords))
@@ -325,7 +339,7 @@ function withFixedPlaceholder(blocks: Buffer): Buffer {
 
 /**
  * Drops the `atime` and `ctime` records from a tar archive. Reading a file changes the first, and tar restores neither.
- * Throws if the archive is invalid or incomplete, or has an entry of unknown type, whose size may mean something else.
+ * Throws `TarSplitter.error`, or an `Error` at an entry of unknown type, whose size may mean something else.
  */
 export async function* withoutAccessTimes(chunks: Chunks): Chunks {
   const splitter = new TarSplitter()
@@ -338,11 +352,11 @@ export async function* withoutAccessTimes(chunks: Chunks): Chunks {
       const kept = records.filter((record) => !/^\d+ [ac]time=/.test(record))
       return kept.length === records.length ? piece.bytes : [...paxHeaderWith(piece.bytes, kept), rest]
     })
-    if (splitter.defect !== undefined) throw new Error(splitter.defect)
+    if (splitter.defect !== undefined) throw splitter.error()
     if (parts.length > 0) yield parts.length === 1 ? parts[0]! : Buffer.concat(parts)
   }
 
-  if (!splitter.isComplete) throw new Error('the end of the archive is missing')
+  if (!splitter.isComplete) throw splitter.error()
 }
 
 /**

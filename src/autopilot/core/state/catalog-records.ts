@@ -97,7 +97,7 @@ export interface Damage {
   readonly isUncertain?: true
   /**
    * Set if the data was already wrong when it was stored, so the destination's checksums still match. Later incremental
-   * backups can inherit this damage.
+   * backups can inherit this damage. Only the observation `restored` clears it.
    */
   readonly isStoredWrong?: true
 }
@@ -127,6 +127,8 @@ export type Observation = {readonly at: number} & (
   | ({readonly kind: 'listed'; readonly damage?: Damage | undefined} & Measurement)
   /** The backup did not appear in the destination's listing. */
   | {readonly kind: 'missing'}
+  /** The backup has passed a restore test, which refutes earlier damage with `isStoredWrong`. */
+  | {readonly kind: 'restored'}
   /** The latest successful listing of the destination's backups. */
   | {readonly kind: 'scanned'}
   /**

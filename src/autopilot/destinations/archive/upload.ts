@@ -1,13 +1,14 @@
 import {randomUUID} from 'node:crypto'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {damageInZstdOutput} from '../../../domain/backup/damage.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {FileQuery, Listed, Upload, UploadOptions, WrittenData} from '../../core/drivers/destination.js'
-import type {ArchiveFile, Payload, Stream} from '../../core/drivers/payload.js'
+import {damagedOriginal, type ArchiveFile, type Payload, type Stream} from '../../core/drivers/payload.js'
 import {drain} from '../../core/programs/streams.js'
 import {storedName, type Compression} from '../../core/settings/settings.js'
-import type {Label, Summary} from '../../core/state/catalog-records.js'
+import type {Label, Receipt, Summary} from '../../core/state/catalog-records.js'
 import {isAbandoned} from '../abandoned.js'
 import {SharedFolder, UNFINISHED} from '../shared-folder.js'
 import {signingKeyOf} from '../signing.js'
@@ -169,7 +170,7 @@ function uploadTo(context: UploadContext): Upload {
         const written = pending
         if (written === undefined) return fail('unexpected', `no archive was written to ${addressOf(at)}`)
 
-        const fileList = yield* tryInFolder(at, 'write to', () => readBack(at, written))
+        const fileList = yield* tryInFolder(at, 'write to', () => readBack(at, written, original))
         const manifest = manifestOf(context, {...written, fileList}, summary)
         const listed = yield* tryInFolder(at, 'write to', () => publish(context, manifest))
         listFile = `${id}.files.gz`
@@ -240,8 +241,9 @@ function publish({at, folder, id, options}: UploadContext, manifest: Manifest): 
 
 /**
  * Verifies a new archive by reading it back from the disk and decompressing it. Returns the checksums of its file list.
+ * Throws `damagedOriginal` as a `StreamFailure` if zstd rejects the exact copy of a guest's archive.
  */
-async function readBack(at: ServiceFolder, pending: Pending): Promise<Checksums | undefined> {
+async function readBack(at: ServiceFolder, pending: Pending, original?: Receipt): Promise<Checksums | undefined> {
   const {compression, fileList, folder, list, seal} = pending
   const name = `${pending.archive}${UNFINISHED}`
   const {programs} = at.autopilot
@@ -264,7 +266,17 @@ async function readBack(at: ServiceFolder, pending: Pending): Promise<Checksums 
       throw modifiedFileError(folder, name)
     }
   } catch (error) {
-    throw isDamage(error) ? new StreamFailure(failure('check-failed', error.message)) : error
+    if (!isDamage(error)) throw error
+
+    // The original is at fault only if this disk returns the bytes that were received.
+    const reason = original?.volume === undefined ? undefined : damageInZstdOutput(error.message, true)
+    const isExactCopy =
+      reason !== undefined &&
+      (await drain(readSealed(folder, name, seal, {fromMedium: true})).then(
+        () => true,
+        () => false,
+      ))
+    throw new StreamFailure(isExactCopy ? damagedOriginal(reason) : failure('check-failed', error.message))
   }
 
   return fileList ?? list?.finish()

@@ -1,6 +1,7 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {nameOf} from '../../../domain/backup/archive.js'
 import {parseBackupVolume, type Backup} from '../../../domain/backup/backup.js'
+import {damageInZstdOutput} from '../../../domain/backup/damage.js'
 import {defined} from '../../../domain/defined.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js'
@@ -9,6 +10,7 @@ import {homelab, prose} from '../../../domain/text/advice.js'
 import {formatSizeMismatch} from '../../../domain/text/size.js'
 import {parseChecksum, type Filter} from '../../../services/backup/archives.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
+import {archiveDamage} from '../../backup/archive-damage.js'
 import type {FileQuery} from '../../core/drivers/destination.js'
 import {
   unreadable,
@@ -220,7 +222,13 @@ function readChecked(reading: BackupRead, filter: Filter, sink: Sink): ResultAsy
       const mayBeChanged = withChecksum && isComplete && read.error.kind === 'task-failed'
       const actual = mayBeChanged ? await checksumOfVolume(context.autopilot, volume).unwrapOr(undefined) : undefined
       const isChanged = actual !== undefined && actual !== receipt.checksum
-      return err(isChanged ? reportDamage(reading, wrongChecksum(receipt)) : read.error)
+      if (isChanged) return err(reportDamage(reading, wrongChecksum(receipt)))
+
+      // With a checksum, zstd reads from a pipe. Only the checksum of that pass proves that it got the whole file.
+      const {filterOutput = '', ...failed} = read.error
+      const hasWholeInput = !withChecksum || parseChecksum(filterOutput).unwrapOr(undefined) === receipt.checksum
+      const reason = damageInZstdOutput(filterOutput, hasWholeInput)
+      return err(reason === undefined ? failed : reportDamage(reading, archiveDamage(receipt, reason)))
     }
 
     if (read.value !== receipt.checksum) return err(reportDamage(reading, wrongChecksum(receipt)))

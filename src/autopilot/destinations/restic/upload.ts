@@ -82,7 +82,7 @@ function upload(
   target: BackupTarget,
   autopilot: Autopilot,
   label: Label,
-  {original, parent, replaces, summary: plannedSummary}: UploadOptions,
+  {isRestorable, original, parent, replaces, summary: plannedSummary}: UploadOptions,
 ): Upload {
   const service = storedName(target.service)
   const key = signingKeyOf(autopilot)
@@ -105,7 +105,7 @@ function upload(
     // Only the backups of Proxmox VE guests have a volume. Other platforms' archives stay as they are.
     if (stream === undefined || original?.volume === undefined) return writeAsGiven(payload)
 
-    return writeGuestArchive(stream, (archive) => writeAsGiven({...payload, stream: archive}))
+    return writeGuestArchive(stream, (archive) => writeAsGiven({...payload, stream: archive}), isRestorable)
   }
 
   function writeAsGiven(payload: Payload): ResultAsync<WrittenData, Failure> {

@@ -55,6 +55,11 @@ export function checksumOfVolume(autopilot: Autopilot, {node, volume}: NodeArchi
   return runOnNode(autopilot, node, nodeCommand('checksumArchive', volume)).andThen(parseChecksum)
 }
 
+interface StreamFailure extends ReadFailure {
+  /** The error output of a filter that has rejected its input. Absent if it was killed, or the connection was lost. */
+  readonly filterOutput?: string
+}
+
 /**
  * Streams a backup file from its node through a filter command to `sink`. Failures on the reading side have
  * `isUnreadable` set.
@@ -65,7 +70,7 @@ export function streamVolume(
   {node, volume}: NodeArchive,
   {filter, withChecksum}: {readonly filter: Filter; readonly withChecksum: boolean},
   sink: Sink,
-): ResultAsync<string | undefined, ReadFailure> {
+): ResultAsync<string | undefined, StreamFailure> {
   const command = readCommand(volume, filter, withChecksum)
   return safeTry(async function* () {
     const program = yield* onNode(autopilot, node, command).mapErr(unreadable)
@@ -84,7 +89,7 @@ export function streamVolume(
     stdout.resume()
     const ended = await reader.ended
     const failed = failureOfProgram(program, {...ended, stderr: ended.stderr.replace(CHECKSUM_LINE, '')})
-    if (failed !== undefined) return err(unreadable(failed))
+    if (failed !== undefined) return err({...unreadable(failed), ...(ended.code === 1 && {filterOutput: ended.stderr})})
 
     yield* consumed
     return withChecksum ? parseChecksum(ended.stderr).mapErr(unreadable) : ok(undefined)

@@ -1,3 +1,4 @@
+import {DamagedArchiveError} from '../../../../domain/backup/damage.js'
 import {EXTENT_SLOTS, type Cluster} from './vma-format.js'
 
 /** Estimates of the memory that the objects take, so that a flood of empty clusters is limited too. */
@@ -37,11 +38,11 @@ export class ClusterQueue {
     const {blocks, index} = cluster
     const number = Math.floor(index / EXTENT_SLOTS)
     const slot = index % EXTENT_SLOTS
-    if (index >= this.clusterCount) throw new Error('it has a cluster beyond the end of its disk')
+    if (index >= this.clusterCount) throw new DamagedArchiveError('it has a cluster beyond the end of its disk')
 
     const group = this.groups.get(number) ?? {clusters: [], missing: this.countAwaited(number), bytes: 0}
     if (number < this.head || group.clusters[slot] !== undefined || this.hasLeftEarly(index)) {
-      throw new Error('it has a cluster twice')
+      throw new DamagedArchiveError('it has a cluster twice')
     }
 
     const bytes = blocks.length + CLUSTER_OVERHEAD_BYTES + (group.bytes === 0 ? GROUP_OVERHEAD_BYTES : 0)

@@ -1,14 +1,15 @@
 /** Makes the copies of Proxmox VE guests incremental, by removing what differs between two archives of the same data. */
 
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
+import {DamagedArchiveError} from '../../../../domain/backup/damage.js'
 import {dictionary} from '../../../../domain/dictionary.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import type {Sink, Stream} from '../../../core/drivers/payload.js'
+import {damagedOriginal, type Sink, type Stream} from '../../../core/drivers/payload.js'
 import type {Chunks} from '../../../core/programs/streams.js'
 import {withoutAccessTimes, withoutProcessIds} from '../../../core/programs/tar-format.js'
 import {sortVma} from './sort-vma.js'
 
-/** Throws if it does not understand its input. */
+/** Throws a `DamagedArchiveError` if its input is incomplete or corrupt, and another error if it does not understand it. */
 type Rewrite = (chunks: Chunks) => Chunks
 
 const REWRITES = dictionary<Rewrite>({
@@ -17,26 +18,29 @@ const REWRITES = dictionary<Rewrite>({
 })
 
 /**
- * Stores a vzdump archive in the form that restic deduplicates. If it cannot be rewritten, stores it unchanged, and adds
- * a warning. Fails like `write`, also if the archive cannot be read.
+ * Stores a vzdump archive in the form that restic deduplicates. If its format is not understood, stores it unchanged,
+ * and adds a warning. Fails with `damagedOriginal`, or like `write`, also if the archive cannot be read.
  * @param write stores a stream, and leaves no backup if its read fails
+ * @param isRestorable true if a restore test has refuted damage, so that our reader must be wrong about this archive
  */
 export function writeGuestArchive<T extends {readonly warnings: readonly string[]}>(
   archive: Stream,
   write: (stream: Stream) => ResultAsync<T, Failure>,
+  isRestorable = false,
 ): ResultAsync<T, Failure> {
   const rewrite = REWRITES[archive.format]
   if (rewrite === undefined) return write(archive)
 
-  let obstacle: string | undefined
+  let obstacle: Error | undefined
   const read: Stream['read'] = (sink) =>
-    readRewritten(archive, rewrite, sink, (reason) => {
-      obstacle = reason
+    readRewritten(archive, rewrite, sink, (error) => {
+      obstacle = error
     })
   return write({...archive, read}).orElse((failed) => {
     if (obstacle === undefined) return err(failed)
+    if (obstacle instanceof DamagedArchiveError && !isRestorable) return err(damagedOriginal(obstacle.message))
 
-    const warning = `the archive was copied unchanged, which uploads most of it again: ${obstacle}. If you do not expect that, test a restore of this backup`
+    const warning = `the archive was copied unchanged, which uploads most of it again: ${obstacle.message}. If you do not expect that, test a restore of this backup`
     return write(archive).map((written) => ({...written, warnings: [...written.warnings, warning]}))
   })
 }
@@ -46,10 +50,10 @@ function readRewritten(
   archive: Stream,
   rewrite: Rewrite,
   sink: Sink,
-  onObstacle: (reason: string) => void,
+  onObstacle: (error: Error) => void,
 ): ResultAsync<readonly string[], Failure> {
   let source: 'open' | 'ended' | 'failed' = 'open'
-  let reasonAtEnd: string | undefined
+  let errorAtEnd: Error | undefined
 
   async function* watched(chunks: Chunks): Chunks {
     try {
@@ -65,20 +69,19 @@ function readRewritten(
     try {
       yield* rewrite(watched(chunks))
     } catch (error) {
-      const {message} = error as Error
-      if (source === 'open') onObstacle(message)
+      if (source === 'open') onObstacle(error as Error)
       if (source !== 'ended') throw error
 
       // A cut connection looks like an incomplete archive. Only the result of the read tells them apart.
-      reasonAtEnd = message
+      errorAtEnd = error as Error
     }
   }
 
   function checkEnd(warnings: readonly string[]): Result<readonly string[], Failure> {
-    if (reasonAtEnd === undefined) return ok(warnings)
+    if (errorAtEnd === undefined) return ok(warnings)
 
-    onObstacle(reasonAtEnd)
-    return fail('task-failed', reasonAtEnd)
+    onObstacle(errorAtEnd)
+    return fail('task-failed', errorAtEnd.message)
   }
 
   return archive.read((chunks) => sink(rewritten(chunks))).andThen(checkEnd)

@@ -1,3 +1,4 @@
+import {DamagedArchiveError} from '../../../../domain/backup/damage.js'
 import {MIB} from '../../../../domain/units.js'
 import {pacedCollection} from '../../../core/programs/garbage.js'
 import type {Chunks} from '../../../core/programs/streams.js'
@@ -16,7 +17,7 @@ const CLUSTERS_PER_COLLECTION = 256
 /**
  * Rewrites a VMA archive so that equal disks give equal extents. QEMU gives each archive a new UUID, and its workers
  * interleave the clusters differently each time. The result is an ordinary archive, because the format allows any order.
- * Throws at anything that it does not understand, and if the archive is incomplete.
+ * Throws a `DamagedArchiveError` if the archive is incomplete or corrupt, and an `Error` if it is not understood.
  * @param maxWaitingBytes the memory for clusters that arrive early. Beyond it, those furthest ahead leave early.
  */
 export async function* sortVma(chunks: Chunks, maxWaitingBytes = MAX_WAITING_BYTES): Chunks {
@@ -42,7 +43,7 @@ export async function* sortVma(chunks: Chunks, maxWaitingBytes = MAX_WAITING_BYT
     }
   }
 
-  if (!queues.every((queue) => queue.isComplete)) throw new Error('it is incomplete')
+  if (!queues.every((queue) => queue.isComplete)) throw new DamagedArchiveError('it is incomplete')
 }
 
 function bytesIn(queues: readonly ClusterQueue[]): number {

@@ -4,6 +4,7 @@
  */
 
 import {createHash} from 'node:crypto'
+import {DamagedArchiveError} from '../../../../domain/backup/damage.js'
 import type {ByteReader} from '../../../core/programs/tar-entries.js'
 
 /** An extent has a slot for this many clusters. */
@@ -47,17 +48,19 @@ export interface Cluster {
 
 /** Reads the header of an archive. Throws if it is invalid, or if the archive has anything but disks and config files. */
 export async function readHeader(reader: ByteReader): Promise<VmaHeader> {
-  const start = await readExactly(reader, HEADER.end)
+  const start = await reader.read(HEADER.end)
+  if (start.length < UUID_OFFSET) throw new Error('its first header is incomplete')
   if (start.toString('latin1', 0, HEADER.version) !== 'VMA\0') throw new Error('it is not a VMA archive')
 
   const version = start.readUInt32BE(HEADER.version)
   if (version !== 1) throw new Error(`it has version ${version} of the VMA format`)
+  if (start.length < HEADER.end) throw new DamagedArchiveError('it is incomplete')
 
   const size = start.readUInt32BE(HEADER.size)
   if (size < HEADER.end || size > MAX_HEADER_BYTES) throw new Error('its header has an invalid size')
 
   const bytes = Buffer.concat([start, await readExactly(reader, size - HEADER.end)])
-  requireChecksum(bytes, HEADER.checksum)
+  if (!hasValidChecksum(bytes, HEADER.checksum)) throw new Error('its first header has a wrong checksum')
   return {bytes, disks: disksIn(bytes)}
 }
 
@@ -84,10 +87,11 @@ export async function readExtent(reader: ByteReader, header: VmaHeader): Promise
   if (await reader.isAtEnd()) return undefined
 
   const extent = await readExactly(reader, EXTENT.end)
-  requireChecksum(extent, EXTENT.checksum)
+  if (!hasValidChecksum(extent, EXTENT.checksum)) throw new DamagedArchiveError('an extent has a wrong checksum')
+
   const isOwn =
     extent.toString('latin1', 0, EXTENT.blockCount) === 'VMAE' && uuidOf(extent).equals(uuidOf(header.bytes))
-  if (!isOwn) throw new Error('it has an extent of another archive')
+  if (!isOwn) throw new DamagedArchiveError('it has an extent of another archive')
 
   const clusters: Cluster[] = []
   for (let slot = EXTENT.slots; slot < EXTENT.end; slot += SLOT_BYTES) {
@@ -127,7 +131,7 @@ export function encodeExtent(clusters: readonly Cluster[]): Buffer[] {
 
 async function readExactly(reader: ByteReader, length: number): Promise<Buffer> {
   const bytes = await reader.read(length)
-  if (bytes.length < length) throw new Error('it is incomplete')
+  if (bytes.length < length) throw new DamagedArchiveError('it is incomplete')
   return bytes
 }
 
@@ -152,9 +156,8 @@ function checksumOf(header: Buffer, offset: number): Buffer {
   return hash.update(header.subarray(offset + CHECKSUM_BYTES)).digest()
 }
 
-function requireChecksum(header: Buffer, offset: number): void {
-  const stored = header.subarray(offset, offset + CHECKSUM_BYTES)
-  if (!stored.equals(checksumOf(header, offset))) throw new Error('one of its headers has a wrong checksum')
+function hasValidChecksum(header: Buffer, offset: number): boolean {
+  return header.subarray(offset, offset + CHECKSUM_BYTES).equals(checksumOf(header, offset))
 }
 
 /** Writes the fixed UUID and the checksum into a header, and returns it. */

@@ -27,6 +27,8 @@ export interface BackupTest extends GuestRef {
   readonly backup?: Pick<Backup, 'sizeBytes' | 'time' | 'uploaded' | 'volume'>
   /** The node of the test guest. */
   readonly node?: string
+  /** Set if the backup could not be read from its destination, which says nothing about its copies. */
+  readonly unreadable?: true
   /** `live`: the test ended before the whole backup was read. Absent if nothing was restored. */
   readonly restore?: 'full' | 'live'
   readonly restoreSeconds?: number

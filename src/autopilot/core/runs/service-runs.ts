@@ -415,6 +415,7 @@ function withFailure(
     dockerHost: text('dockerHost'),
     backup: text('backup'),
     place: text('place'),
+    backupRun: text('backupRun'),
     lockedVmid,
   })
 }

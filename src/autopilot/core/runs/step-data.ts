@@ -28,6 +28,8 @@ export interface StepFailure {
   /** The ID of the backup that failed a restore test, and its destination if it is a copy. */
   readonly backup?: string
   readonly place?: string
+  /** The run that made that backup. Absent if the failure concerns only the data at the tested destination. */
+  readonly backupRun?: string
   /** The address of the host whose Docker daemon was stopped. */
   readonly dockerHost?: string
   /** The guest whose lock caused the failure, unless a running task is known to hold the lock. */

@@ -52,10 +52,13 @@ export function unstartedTest(
 ): BackupTest | undefined {
   const guest = guestOfService(autopilot, service)
   if (guest === undefined) return undefined
+
+  const result = verdictOfFailure(failed)
   return {
     ...guest,
     name: guest.name ?? service.name,
-    result: verdictOfFailure(failed),
+    result,
+    ...(result === 'failed' && {unreadable: true}),
     reason: failed.message,
     ...defined({hint: failed.hint, backup: backup && {volume: backup.id, time: new Date(backup.time).toISOString()}}),
     testedAt: new Date(autopilot.timing.now()).toISOString(),

@@ -6,6 +6,7 @@ import type {BackupTest} from '../../../domain/restore-test/result.js'
 import {joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import {formatDuration} from '../../../domain/time/duration.js'
 import {nextScheduled} from '../../../domain/time/schedule.js'
+import {clearRefutedDamage} from '../../backup/archive-damage.js'
 import {UNSIGNED} from '../../backup/catalog/selection.js'
 import {targetStatus} from '../../backup/catalog/target-status.js'
 import {
@@ -16,7 +17,8 @@ import {
   testHistory,
   verdictOfFailure,
 } from '../../backup/catalog/test-outcome.js'
-import {openBackup} from '../../backup/lookup.js'
+import {knownBackups, openBackup, targetOf} from '../../backup/lookup.js'
+import type {ReadFailure} from '../../core/drivers/payload.js'
 import type {LeftoverGuest, TestOverrides} from '../../core/drivers/restorer.js'
 import {ServiceRuns, type Notice, type RunOptions} from '../../core/runs/service-runs.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -28,7 +30,7 @@ import {dueForTest, longestUntested, type TestCandidate} from './due.js'
 import {testInFolder} from './files.js'
 import {testInSandbox} from './guests.js'
 import {checkJobWindow} from './job-window.js'
-import {backupToTest} from './subject.js'
+import {backupToTest, copyToTest} from './subject.js'
 import {inPhase, Stopwatch, type TestProof, type TestPhase, type RunningTest} from './trial.js'
 
 export interface RestoreTestResult extends TestProof {
@@ -49,9 +51,11 @@ export type TestPreview = Pick<RestoreTestResult, 'backup' | 'place' | 'service'
 
 interface TestRunOptions extends RunOptions {
   readonly overrides?: TestOverrides
+  /** The name of the destination whose copies are tested. */
+  readonly from?: string | undefined
 }
 
-type TestOptions = Pick<TestRunOptions, 'isScheduled' | 'onNote' | 'onPhase' | 'overrides' | 'signal'>
+type TestOptions = Pick<TestRunOptions, 'from' | 'isScheduled' | 'onNote' | 'onPhase' | 'overrides' | 'signal'>
 
 /** Describes the result of a passed restore test, such as `booted in 33s`. */
 export function testOutcome(
@@ -150,15 +154,15 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
   }
 
   /** Returns the backup or copy that the next test of a service will restore. Fails with `not-found` if there is none. */
-  preview(service: ServiceSettings): ResultAsync<TestPreview, Failure> {
+  preview(service: ServiceSettings, from?: string): ResultAsync<TestPreview, Failure> {
     // The sequence number of a restore test decides whether it uses the primary backup or a copy. Pass the number that
     // the next test will have.
-    const backup = backupToTest(
-      this.autopilot,
-      service,
-      this.recordedTests(service) + 1,
-      this.autopilot.installation.onWarning,
-    )
+    const {autopilot} = this
+    const {onWarning} = autopilot.installation
+    const backup =
+      from === undefined
+        ? backupToTest(autopilot, service, this.recordedTests(service) + 1, onWarning)
+        : copyToTest(autopilot, service, from, onWarning)
     return backup.map(({id, place}) => ({service: service.name, backup: id, ...defined({place})}))
   }
 
@@ -173,7 +177,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
   private async chooseAndTest(
     run: string,
     service: ServiceSettings,
-    {isScheduled = false, onNote, onPhase, overrides, signal}: TestOptions,
+    {from, isScheduled = false, onNote, onPhase, overrides, signal}: TestOptions,
   ): Promise<Result<RestoreTestResult, Failure>> {
     const {autopilot} = this
     const {drivers, settings, timing} = autopilot
@@ -195,7 +199,9 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
       return err(failed)
     }
 
-    const chosen = await backupToTest(autopilot, service, this.recordedTests(service), warn)
+    const chosen = await (from === undefined
+      ? backupToTest(autopilot, service, this.recordedTests(service), warn)
+      : copyToTest(autopilot, service, from, warn))
     if (chosen.isErr()) return unstarted(notTestable(withDetails(chosen.error, {phase: 'choose'})))
 
     const backup = chosen.value
@@ -242,6 +248,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
       const test: BackupTest =
         tooSlow === undefined ? tested.value : {...tested.value, result: 'failed', reason: tooSlow}
       record(test)
+      clearRefutedDamage(autopilot, service)
       for (const text of remarksOf(test)) warn(text)
 
       Object.assign(stopwatch.phases, defined({restore: test.restoreSeconds, boot: test.bootSeconds}))
@@ -249,7 +256,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
     }
 
     const subject = {backup: backup.id, ...defined({place: backup.place})}
-    if (proof.isErr()) return err(withDetails(proof.error, {...subject}))
+    if (proof.isErr()) return err(withDetails(proof.error, {...subject, ...this.reachOf(service, backup, proof.error)}))
     return proof.map((passed) => ({
       service: name,
       result: (tester ?? sandbox) ? 'booted' : 'restored',
@@ -260,6 +267,13 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
       ...passed,
       ...(warnings.length > 0 && {warnings}),
     }))
+  }
+
+  /** Says whether a failure concerns only the tested destination's data, or all copies of the backup. */
+  private reachOf(service: ServiceSettings, backup: Backup, {isUnreadable}: ReadFailure): {backupRun?: string} {
+    const known = knownBackups(this.autopilot, targetOf(this.autopilot, service, backup))
+    const isDamaged = known.some(({id, state}) => id === backup.id && state === 'damaged')
+    return isUnreadable || isDamaged ? {} : {backupRun: backup.run}
   }
 
   /** Returns the reason why a test fails that took longer than the config file allows. */

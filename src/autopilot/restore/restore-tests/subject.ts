@@ -1,13 +1,14 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {isInFuture} from '../../../domain/time/clock.js'
-import {isNewer} from '../../backup/catalog/selection.js'
+import {backupWarnings, isNewer} from '../../backup/catalog/selection.js'
 import {testHistory} from '../../backup/catalog/test-outcome.js'
 import {chooseBackup, gapWarning, knownBackups, searchBackups} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {copyTargets, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
+import {copyTargets, isInCluster, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {checkUploadEnabled, uploadStorage} from '../../platforms/proxmox/staging.js'
 
 /** Every fourth restore test of a service uses a copy destination instead of the primary one. */
 const COPY_INTERVAL = 4
@@ -47,7 +48,30 @@ export function backupToTest(
 }
 
 /**
- * Returns the copy destinations that can be used for restore tests. For a guest, it skips any destination from which
+ * Chooses the newest usable copy at a destination, as `restore --from` does, and refuses it for the same reasons.
+ * Returns the failures of `searchBackups`, and for a guest those of `checkUploadEnabled` and `uploadStorage`.
+ */
+export function copyToTest(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  from: string,
+  warn: ((text: string) => void) | undefined,
+): ResultAsync<Backup, Failure> {
+  return safeTry(async function* () {
+    const copy = yield* chooseBackup(autopilot, service, {from})
+    for (const warning of backupWarnings(copy, autopilot.timing.now(), from)) warn?.(warning)
+
+    if (isInCluster(service) && copy.volume !== undefined) {
+      yield* await checkUploadEnabled(autopilot, service)
+      yield* uploadStorage(autopilot, copy)
+    }
+
+    return ok(copy)
+  })
+}
+
+/**
+ * Returns the copy destinations that take turns in restore tests. For a guest, it skips any destination from which
  * the backup would first have to be uploaded to the hypervisor.
  */
 async function testableCopies({drivers, settings}: Autopilot, service: ServiceSettings): Promise<BackupTarget[]> {

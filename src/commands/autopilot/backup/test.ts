@@ -6,11 +6,12 @@ import {testsReport} from '../../../autopilot/cli/output/tests.js'
 import type {Autopilot} from '../../../autopilot/core/autopilot.js'
 import type {TestOverrides} from '../../../autopilot/core/drivers/restorer.js'
 import type {ServiceSettings} from '../../../autopilot/core/settings/settings.js'
+import {copyTargets} from '../../../autopilot/core/settings/target.js'
 import {testReport} from '../../../autopilot/restore/restore-tests/report.js'
 import {RestoreTests, type RestoreTestResult} from '../../../autopilot/restore/restore-tests/runs.js'
 import {backupTestFlags} from '../../../cli/backup-test/flags.js'
 import {checkWritable, saveReport} from '../../../cli/backup-test/report-file.js'
-import {durationFlag} from '../../../cli/flags.js'
+import {durationFlag, textFlag} from '../../../cli/flags.js'
 import type {FlagValues} from '../../../cli/list-command.js'
 import {ceilingOf} from '../../../cli/placement-flags.js'
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
@@ -24,6 +25,7 @@ import type {TargetResult} from '../../../services/operation/fan-out.js'
 const testFlags = {
   ...backupTestFlags,
   all: Flags.boolean({description: 'Test all services that have restore tests enabled.'}),
+  from: textFlag('Test the copies at this destination. The copy of a guest is first uploaded to a node.', 'PLACE'),
   keep: Flags.boolean({description: 'Keep the isolated test guest until the next test. Implies --full.'}),
   'boot-timeout': durationFlag({description: 'Time limit for each boot and each --exec command. Default: 10m.'}),
 }
@@ -46,6 +48,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
 
   static override examples = [
     '<%= config.bin %> <%= command.id %> nextcloud',
+    '<%= config.bin %> <%= command.id %> nextcloud --from offsite',
     '<%= config.bin %> <%= command.id %> --all --report report.html',
   ]
   static override args = serviceArgs
@@ -63,7 +66,12 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
     const autopilot = await this.open()
     const tests = autopilot.part(RestoreTests)
     const services = await this.chosen(autopilot, argv as string[], flags)
-    if (flags['dry-run']) return this.preview(services, async (service) => tests.preview(service), testPreviewText)
+    const {from} = flags
+    const preview = async (service: ServiceSettings) => tests.preview(service, from)
+    if (flags['dry-run']) return this.preview(services, preview, testPreviewText)
+
+    // A single service is refused as by `restore --from`. Among several, it is skipped, so that the others are tested.
+    if (from !== undefined && services.length === 1) await this.unwrap(tests.preview(services[0]!, from))
 
     const swept = await tests.sweep(services)
     if (swept.isErr()) await this.warning(`cannot delete earlier test guests: ${swept.error.message}`)
@@ -74,7 +82,15 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
     const work = async (onDone: () => void, onPhase: (text: string) => void) => {
       const onNote = (text: Prose): void => this.note(text)
       const overrides = this.overrides(flags)
-      const done = await tests.start(services, {parallel: 1, signal: this.signal, onDone, onPhase, onNote, overrides})
+      const done = await tests.start(services, {
+        parallel: 1,
+        signal: this.signal,
+        onDone,
+        onPhase,
+        onNote,
+        overrides,
+        from,
+      })
       results = done.results
       if (flags.report !== undefined) await this.writeReport(autopilot, flags.report)
       return done
@@ -89,15 +105,32 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
   private async chosen(autopilot: Autopilot, names: string[], flags: TestFlags): Promise<readonly ServiceSettings[]> {
     const choice = {names, selectors: flags.selector ?? [], all: flags.all}
     if (!choice.all && choice.selectors.length === 0) {
-      return names.length === 0 ? autopilot.part(RestoreTests).choose() : this.services(names)
+      if (names.length > 0) return this.services(names)
+      return autopilot.part(RestoreTests).choose(this.copiedTo(autopilot, autopilot.settings.services, flags.from))
     }
 
     this.unwrap(checkSingleSelection(choice))
-    if (choice.all) return (await this.services([])).filter(({restoreTest}) => restoreTest !== undefined)
+    if (choice.all) {
+      const copied = this.copiedTo(autopilot, await this.services([]), flags.from)
+      return copied.filter(({restoreTest}) => restoreTest !== undefined)
+    }
 
     const pve = this.unwrap(await autopilot.cluster())
     const guests = await this.unwrap(pve.service(GuestService).select(undefined, choice))
     return compact(guests.map((guest) => serviceOfGuest(autopilot, guest)))
+  }
+
+  /** Keeps the services that have copies at the destination of `--from`, if it is given. */
+  private copiedTo(
+    {settings}: Autopilot,
+    services: readonly ServiceSettings[],
+    from?: string,
+  ): readonly ServiceSettings[] {
+    if (from === undefined) return services
+
+    const targets = copyTargets(settings, services).filter(({destination}) => destination.name === from)
+    if (targets.length === 0) this.fail('not-found', `no service is copied to ${from}`)
+    return targets.map(({service}) => service)
   }
 
   private overrides(flags: TestFlags): TestOverrides {

@@ -128,6 +128,23 @@ describe('the record of backup tests', () => {
     expect(optionsOf(verdict).map((option) => option.backup)).to.eql([older, newest])
   })
 
+  it("shares a guest's test between an archive and its copies, unless one of them was unreadable", async () => {
+    const {catalog, installation, timing, settings} = (await JobLab.create()).autopilot
+    const original = {id: 'nas:backup/a.vma.zst'} as Backup
+    const all = [original, {id: 'usb', volume: 'a.vma.zst'}, {id: 'away', volume: 'a.vma.zst'}, {id: 'pbs:backup/b'}]
+    const failing = (...tests: readonly (Partial<BackupTest> & {id: string})[]): string[] => {
+      const list = () => tests.map(({id, ...test}) => backupTest({...test, backup: {...backup(), volume: id}}))
+      const autopilot = {catalog, installation, timing, settings, testRecord: {list}} as never
+      const {failedTest} = evidenceFor(autopilot, settings.services[0]!, all as Backup[], original)
+      return all.filter((replica) => failedTest(replica as Backup)).map(({id}) => id)
+    }
+
+    expect(failing({id: original.id, result: 'failed'})).to.eql([original.id, 'usb', 'away'])
+    expect(failing({id: 'usb', result: 'failed'}, {id: 'away', result: 'booted'})).to.eql([original.id, 'usb'])
+    expect(failing({id: 'usb', result: 'failed', unreadable: true})).to.eql(['usb'])
+    expect(failing({id: original.id, result: 'failed', reason: 'a restore failed: corrupt'})).to.eql([original.id])
+  })
+
   describe('in the daemon', () => {
     async function setUp() {
       const lab = await JobLab.create()

@@ -6,6 +6,7 @@ import {expect} from 'chai'
 import {err, errAsync, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {testHistory} from '../../../../../src/autopilot/backup/catalog/test-outcome.js'
 import type {Alert} from '../../../../../src/autopilot/core/alert.js'
+import {unreadable} from '../../../../../src/autopilot/core/drivers/payload.js'
 import type {
   OriginalGuestFacts,
   RestoreRequest,
@@ -51,6 +52,7 @@ describe('restore tests', () => {
   let guests: Map<number, string>
   let did: string[]
   let fileList: FileEntry[]
+  let readFailure: Failure | undefined
   let folder: string
   let stateFolder: string
   let reported: string[]
@@ -68,6 +70,7 @@ describe('restore tests', () => {
     guests = new Map()
     did = []
     fileList = [CAT]
+    readFailure = undefined
     reported = []
     restoreTests = {onSuccess: true}
     monitored = []
@@ -108,6 +111,8 @@ describe('restore tests', () => {
   }
 
   function restoreFiles({target}: RestoreRequest): ResultAsync<void, Failure> {
+    if (readFailure !== undefined) return errAsync(readFailure)
+
     folder = target!
     fs.writeFileSync(path.join(folder, 'cat.jpg'), 'meow')
     return takes(5, 'files')
@@ -259,6 +264,21 @@ describe('restore tests', () => {
     fileList = [CAT]
     await test(photos)
     expect(hasFailed('photos-1')).to.equal(false)
+  })
+
+  it('a copy shares the failed file test of its original, unless only the original is damaged', async () => {
+    const autopilot = new StubAutopilot({database, settings: DEFAULTS, state, timing: clock})
+    const copy = {id: 'copy', run: '0', place: 'usb'} as Backup
+    const hasFailed = (backup: Backup) => evidenceFor(autopilot, photos, [], backup).failedTest(backup) !== undefined
+
+    readFailure = unreadable(failure('task-failed', 'input/output error'))
+    await test(photos)
+    expect([{id: 'photos-1'} as Backup, copy].map(hasFailed)).to.deep.equal([true, false])
+
+    readFailure = undefined
+    fileList = [{...CAT, sizeBytes: 5}]
+    await test(photos)
+    expect([copy, {...copy, run: '1'}].map(hasFailed)).to.deep.equal([true, false])
   })
 
   it('a file test fails if a file is missing, or differs in its checksum or size', async () => {

@@ -2,6 +2,7 @@ import {Args, Flags, type Interfaces} from '@oclif/core'
 import {ok, safeTry} from 'neverthrow'
 import {localPath} from '../../../autopilot/core/programs/paths.js'
 import {destinationsOf} from '../../../autopilot/core/settings/target.js'
+import {recommendCopyTest} from '../../../autopilot/restore/restore-tests/copy-advice.js'
 import {AddCommand, addFlags, checkName, type Addition} from '../../../autopilot/setup/add/command.js'
 import {
   checkNewAddress,
@@ -78,9 +79,13 @@ export default class AutopilotAddCopy extends AddCommand {
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotAddCopy)
     const copy = this.unwrap(parseDestination(args.destination, this.environment))
-    const {addition, generated} = await this.additionOf(copy, flags)
+    const {addition, generated, services} = await this.additionOf(copy, flags)
     const result = await this.add(addition, flags)
     if (copy.key === 'repository') this.note(`verification ${DOWNLOAD_COST}`)
+
+    const isAdded = copy.key !== 'storage' && !flags['dry-run']
+    const advice = isAdded ? recommendCopyTest(await this.open(), addition.name, services) : undefined
+    if (advice !== undefined) this.note(advice)
 
     const saved = this.savedSecrets['repository_password']
     if (saved === undefined) return result
@@ -139,6 +144,6 @@ export default class AutopilotAddCopy extends AddCommand {
       },
       next: stepAfterCopy(await this.open(), name, services),
     }
-    return {addition, generated}
+    return {addition, generated, services}
   }
 }

@@ -2,6 +2,7 @@ import {CopyRuns} from '../../../autopilot/backup/copy.js'
 import {refreshTargets} from '../../../autopilot/backup/verify.js'
 import {AutopilotCommand, runFlags, serviceArgs} from '../../../autopilot/cli/command.js'
 import {COPIES} from '../../../autopilot/cli/output/runs.js'
+import {recommendCopyTests} from '../../../autopilot/restore/restore-tests/copy-advice.js'
 import {textFlag} from '../../../cli/flags.js'
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
 
@@ -35,6 +36,8 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
     return this.report(autopilot, targets.length, COPIES, async (onDone) => {
       const copied = await new CopyRuns(autopilot).start(targets, {parallel, signal: this.signal, onDone})
       await refreshTargets(autopilot, [])
+      for (const advice of recommendCopyTests(autopilot)) this.onClose(() => this.note(advice))
+
       return copied
     })
   }

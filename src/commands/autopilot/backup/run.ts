@@ -12,6 +12,7 @@ import {BACKUPS, backupPreviewText} from '../../../autopilot/cli/output/runs.js'
 import {isUnreachableFailure} from '../../../autopilot/core/settings/run.js'
 import {primaryTarget} from '../../../autopilot/core/settings/target.js'
 import {Monitor} from '../../../autopilot/monitoring/monitor.js'
+import {recommendCopyTests} from '../../../autopilot/restore/restore-tests/copy-advice.js'
 import {loadDueDumps} from '../../../autopilot/restore/restore-tests/dumps.js'
 import {dryRunFlag} from '../../../cli/flags.js'
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
@@ -90,6 +91,8 @@ export default class AutopilotBackupRun extends AutopilotCommand {
 
       onPhase('copying')
       const copied = await new CopyRuns(autopilot).follow(made, {...options, onPhase})
+      for (const advice of recommendCopyTests(autopilot)) this.onClose(() => this.note(advice))
+
       if (clusterExport !== undefined && !this.signal.aborted) {
         onPhase('storing the recovery bundle')
         const exported = await storeExport(autopilot, clusterExport)

@@ -170,6 +170,26 @@ describe('archive folders', () => {
       expect(lab.names()).to.deep.equal([])
     })
 
+    it("a copy blames the guest's original if zstd rejects the received archive", async () => {
+      const whole = execFileSync('zstd', ['-q', '-c'], {input: randomBytes(300_000)})
+      for (const bytes of [whole.subarray(0, 200_000), Buffer.from(whole).fill('X', 1000, 1010)]) {
+        const archive: ArchiveFile = {
+          format: 'vma',
+          compression: 'zstd',
+          storedBytes: bytes.length,
+          read: (_start, sink) =>
+            streamOf(bytes)
+              .read(sink)
+              .map(() => {}),
+          prefixChecksum: () => failAsync('unexpected', 'nothing is resumed'),
+        }
+        const original = {...labelOf(1), id: 'original', sizeBytes: bytes.length, volume: 'vzdump.vma.zst'}
+        const failed = expectErr(await store(await lab.open(), labelOf(1), {archive}, {original}))
+        expect(failed.details).to.deep.equal({reason: 'original-damaged'})
+        expect(lab.names()).to.deep.equal([])
+      }
+    })
+
     for (const code of ['ENOSPC', 'EFBIG']) {
       it(`${code} fails a backup and a copy with no-capacity, and leaves no files`, async () => {
         const original = await backUp()

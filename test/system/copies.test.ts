@@ -619,6 +619,17 @@ describe('copies', () => {
       password: 'secret',
       encryptionKey: key,
     })
+
+    // The bundle of an encrypted destination has the key too, but it may be lost.
+    for (const repository of ['rest:https://backup.example.org/', lab.at('burnt')]) {
+      const copies = [{name: 'other', repository, repository_password: 'a long password'}]
+      lab.write('homelab-autopilot.yaml', JSON.stringify({backup: {storage: 'vault', copies}, services}))
+      expect((await run('autopilot', 'recovery-kit', '--yes', '--to', lab.at('kit.yaml'))).exitCode).to.equal(0)
+      expect(parse(fs.readFileSync(lab.at('kit.yaml'), 'utf8')).storages.at(-1)).to.include({encryptionKey: key})
+    }
+
+    const plan = await run('autopilot', 'recover', '--kit', lab.at('kit.yaml'), '--dry-run')
+    expect(plan.stdout, plan.stderr).to.contain('db')
     await archives.stop()
   })
 

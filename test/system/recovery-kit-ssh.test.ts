@@ -6,8 +6,11 @@ import {expect} from 'chai'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import {withOwnersKey} from '../../src/autopilot/restore/kit/deployed.js'
 import {kitYaml} from '../../src/autopilot/restore/kit/file.js'
+import {missingLogins, otherSection, rememberKit, sectionDigest} from '../../src/autopilot/restore/kit/printed.js'
 import {sshInKit} from '../../src/autopilot/restore/kit/ssh.js'
 import {DEFAULTS} from '../helpers/autopilot/autopilot-settings.js'
+import {memoryDatabase} from '../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../helpers/autopilot/stub-autopilot.js'
 import {expectOk} from '../helpers/result.js'
 
 describe('the recovery kit with real OpenSSH', () => {
@@ -63,6 +66,24 @@ describe('the recovery kit with real OpenSSH', () => {
       const isOwn = repository === backup.repository
       expect([kit.files[0]!.text.includes('PRIVATE KEY'), kit.missing.length]).to.deep.equal([isOwn, isOwn ? 0 : 1])
     }
+
+    for (const repository of ['sftp:friend:/lab', 'sftp:eve:/lab']) {
+      const text = kitYaml({destination: 'usb', folder: '/usb', others: [{destination: 'attic', repository}]})
+      const files = [{name: 'kit.yaml', text}]
+      const deployed = {computer: '', at: '', places: [], files, steps: [], keys: {}, risks: [], missing: []}
+      const kit = expectOk(await withOwnersKey(deployed, settings, programs))
+      expect(kit.files[0]!.text.includes('PRIVATE KEY')).to.equal(repository === backup.repository)
+    }
+
+    // The drill warns until the login is printed, and if it has no key.
+    const autopilot = new StubAutopilot({settings, programs, database: await memoryDatabase()})
+    const warnings = async () => (await missingLogins(autopilot)).map(({message}) => String(message)).join('\n')
+    expect(await warnings()).to.contain('no printed recovery kit has the current SSH login of attic')
+    const digest = sectionDigest((await kitFor(backup.repository)).ssh)
+    rememberKit(autopilot, {destination: 'usb', digests: {[otherSection('ssh', 'attic')]: digest}})
+    expect(await warnings()).to.equal('')
+    fs.writeFileSync(path.join(folder, 'config'), known)
+    expect(await warnings()).to.contain('the recovery kit lacks an SSH key for attic')
 
     fs.rmSync(folder, {recursive: true})
   })

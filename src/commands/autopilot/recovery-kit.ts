@@ -9,7 +9,7 @@ import {confirmFlags, textFlag} from '../../cli/flags.js'
 export default class AutopilotRecoveryKit extends AutopilotCommand {
   static override summary = 'Print the instructions and passwords for disaster recovery.'
   static override description = [
-    'The recovery kit opens one backup destination: the kit contains the address and password of that destination, and the signing key. `homelab autopilot recover --kit` reads everything else from the recovery bundle at that destination.',
+    'The recovery kit contains the address and password of one backup destination, the signing key, the encryption keys of storages and the SSH logins of SFTP servers. Unless that destination is encrypted and off-site, the kit also has the passwords of the other destinations. `homelab autopilot recover --kit` reads everything else from the recovery bundle.',
     'Print the recovery kit on paper and keep it in another building. An encrypted backup cannot be restored without its password.',
   ].join('\n\n')
   static override examples = [
@@ -22,7 +22,7 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
   ]
   static override flags = {
     html: Flags.boolean({description: 'Output the recovery kit as a printable HTML page with QR codes.'}),
-    destination: textFlag('Destination that the kit opens. Default: the one that is most likely to survive.', 'NAME'),
+    destination: textFlag('Destination that the kit opens first. Default: the one most likely to survive.', 'NAME'),
     to: textFlag('Write the recovery kit to a file that only you can read.', 'FILE'),
     ...confirmFlags,
   }

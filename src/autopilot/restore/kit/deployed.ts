@@ -1,4 +1,4 @@
-/** Completes the kit of a deployed autopilot on its owner's machine, which has the SSH key for an SFTP server. */
+/** Completes the kit of a deployed autopilot on its owner's machine, which has the SSH keys for SFTP servers. */
 
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
@@ -6,7 +6,7 @@ import type {Failure} from '../../../domain/failure.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {destinationsOf, isEncrypted} from '../../core/settings/target.js'
-import {kitRisks, kitYaml, parseKit} from './file.js'
+import {kitRisks, kitYaml, parseKit, type KitAccess} from './file.js'
 import type {Kit} from './kit.js'
 import {sshInKit} from './ssh.js'
 
@@ -29,25 +29,33 @@ export const kitOutputSchema = z.object({
 })
 
 /**
- * Adds the owner's own key for the kit's SFTP server, if there is one. This machine's config file decides which server
- * that is, because the container could name any. Fails with `config-invalid` if the kit is malformed.
+ * Adds the owner's own keys for the kit's SFTP servers. This machine's config file decides which servers those are,
+ * because the container could name any. Fails with `config-invalid` if the kit is malformed.
  */
 export function withOwnersKey(kit: Kit, settings: AutopilotSettings, programs: Programs): ResultAsync<Kit, Failure> {
   const {name, text: yaml} = kit.files[0]!
+  const configured = ({destination, repository}: KitAccess) =>
+    destinationsOf(settings).find(({backup, name: own}) => own === destination && backup.repository === repository)
   return safeTry(async function* () {
     const content = yield* parseKit(yaml, name)
-    const destination = destinationsOf(settings).find(
-      ({backup, name: own}) => own === content.destination && backup.repository === content.repository,
-    )
-    const access = destination && (await sshInKit(destination, programs))
-    if (destination === undefined || access?.ssh.key === undefined) return ok(kit)
+    const obsolete: string[] = []
+    for (const access of [content, ...(content.others ?? [])]) {
+      const destination = configured(access)
+      const login = destination && (await sshInKit(destination, programs))
+      if (login?.ssh.key === undefined) continue
 
-    const completed = {...content, ssh: access.ssh}
+      access.ssh = login.ssh
+      obsolete.push(login.keyAdvice)
+    }
+
+    if (obsolete.length === 0) return ok(kit)
+
+    const first = configured(content)
     return ok({
       ...kit,
-      files: [{name, text: kitYaml(completed)}],
-      risks: kitRisks(completed, isEncrypted(destination.backup)),
-      missing: kit.missing.filter((item) => item !== access.keyAdvice),
+      files: [{name, text: kitYaml(content)}],
+      risks: kitRisks(content, first === undefined ? content.password !== undefined : isEncrypted(first.backup)),
+      missing: kit.missing.filter((item) => !obsolete.includes(item)),
     })
   })
 }

@@ -11,7 +11,7 @@ const text = z.optional(z.string())
 const name = z.string().check(z.regex(/^[A-Za-z0-9][\w.-]*$/))
 const variables = z.optional(z.record(z.string().check(z.regex(/^\w+$/)), z.string()))
 
-const kitSchema = z.strictObject({
+const accessSchema = z.strictObject({
   destination: z.optional(name),
   folder: text,
   repository: text,
@@ -21,6 +21,17 @@ const kitSchema = z.strictObject({
   variables,
   files: variables,
   ssh: z.optional(z.strictObject({config: text, known_hosts: text, key: text})),
+})
+/** The address and credentials of one destination. */
+export type KitAccess = z.infer<typeof accessSchema>
+
+const otherSchema = z.extend(accessSchema, {destination: name})
+/** A destination besides the kit's first one. Without a password, only its SSH login is of use. */
+export type OtherDestination = z.infer<typeof otherSchema>
+
+const kitSchema = z.strictObject({
+  ...accessSchema.shape,
+  others: z.optional(z.array(otherSchema)),
   /** The container of a deployed autopilot, if backups are on one of its disks. Unknown facts are absent. */
   container: z.optional(
     z.strictObject({
@@ -51,25 +62,33 @@ export function kitYaml(content: KitContent): string {
 
 /**
  * Lists what someone who finds the recovery kit could do with it.
- * @param hasEncryptedBundle true if the kit unlocks an encrypted destination, whose recovery bundle includes secrets
+ * @param hasEncryptedBundle true if the kit's first destination is encrypted, so that its recovery bundle has secrets
  */
 export function kitRisks(content: KitContent, hasEncryptedBundle: boolean): string[] {
-  const {config, destination = 'its destination', repository, signing_key: key, ssh, storages = []} = content
-  const isRemote = repository !== undefined && !repository.startsWith('/')
-  const isLocal = !isRemote && (content.folder ?? repository) !== undefined
+  const {config, others = [], signing_key: key, storages = []} = content
+  const unlocked = others.filter(({password}) => password !== undefined)
+  const all = [content, ...others]
   const servers = storages.filter(({encryptionKey, password}) => encryptionKey ?? password).map(({storage}) => storage)
-  const hasLogin = (content.variables ?? content.files) !== undefined
+  const hasLogin = all.some(({files, variables}) => variables ?? files)
   return [
-    isRemote && `read all backups at ${destination}, and delete them unless the storage refuses deletion`,
-    isLocal && `read all backups at ${destination} (this also needs access to the backup disk)`,
+    ...[content, ...unlocked].map((access) => readRisk(access)),
     hasLogin && 'use your account at the storage provider, as far as the credentials in this kit allow',
-    ssh?.key !== undefined && 'log in wherever the SSH key in the kit is accepted',
-    (hasEncryptedBundle || config !== undefined) &&
+    all.some(({ssh}) => ssh?.key) && 'log in wherever an SSH key in the kit is accepted',
+    (hasEncryptedBundle || unlocked.length > 0 || config !== undefined) &&
       'get every secret that your config file refers to, including the logins of your other destinations',
     servers.length > 0 &&
       `read the guest backups on ${servers.join(', ')}, and delete them if the credentials in this kit allow deletion`,
     key !== undefined && 'sign forged backups, which a restore would accept',
   ].filter((risk) => risk !== false)
+}
+
+function readRisk({destination = 'its destination', folder, repository}: KitAccess): string | false {
+  if (repository !== undefined && !repository.startsWith('/')) {
+    return `read all backups at ${destination}, and delete them unless the storage refuses deletion`
+  }
+
+  const isLocal = (folder ?? repository) !== undefined
+  return isLocal && `read all backups at ${destination} (this also needs access to the backup disk)`
 }
 
 /**

@@ -4,7 +4,7 @@ import {ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {replaceFile} from '../../../config/replace-file.js'
 import {defined} from '../../../domain/defined.js'
-import {fail, type Failure} from '../../../domain/failure.js'
+import type {Failure} from '../../../domain/failure.js'
 import {homelab, prose, runOn, type Prose} from '../../../domain/text/advice.js'
 import {formatTimeWithZone} from '../../../domain/time/format.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
@@ -16,10 +16,9 @@ import {repositoryLogin} from '../../destinations/restic/login.js'
 import {readConfig, signingKeyText} from '../bundle/collect.js'
 import {backupStorages, withStorageSecrets} from '../bundle/storages.js'
 import {tryWriting} from '../recover/working-config.js'
-import {NO_CLUSTER} from '../survival/cluster-map.js'
-import {Locations} from '../survival/locations.js'
 import {accessTo} from './access.js'
 import {containerInKit, containerSteps, diskText, readStorages, withoutContainer} from './container.js'
+import {kitDestination, otherDestinations, safeguardsSecrets} from './destinations.js'
 import {kitRisks, kitYaml, type KitContent} from './file.js'
 import {hostsInKit} from './hosts.js'
 import {printedKits, rememberKit, sectionDigest, unprintedKeys, unprintedPasswords, type PrintedKit} from './printed.js'
@@ -37,7 +36,7 @@ const CLUSTER_STEPS = [
   },
 ]
 
-/** A recovery kit: everything a new machine needs to open one backup destination. */
+/** A recovery kit: everything a new machine needs to open the backups. */
 export interface Kit {
   readonly computer: string
   readonly at: string
@@ -48,7 +47,7 @@ export interface Kit {
   readonly steps: readonly KitStep[]
   /** Set if backups are on a disk of the autopilot's container: where they are, and what to do without the container. */
   readonly container?: {readonly disk: string; readonly fallback: Prose}
-  /** Fingerprints of the encryption keys that the recovery kit gives access to, by storage. */
+  /** Fingerprints of the encryption keys that are printed in the recovery kit, by storage. */
   readonly keys: Readonly<Record<string, string>>
   /**
    * What someone who finds the recovery kit could do. Each item completes the sentence "Anyone who has this kit can …".
@@ -72,7 +71,7 @@ interface Draft extends Pick<Kit, 'hostNotes' | 'keys' | 'missing'> {
 /**
  * Creates a recovery kit. After printing it, call `remember` so that it can later be reported as outdated. Fails with
  * `not-found` for an unknown destination, or if a password cannot be read.
- * @param name the destination; defaults to the one that is most likely to survive a disaster
+ * @param name the destination to open first; defaults to the one that is most likely to survive a disaster
  */
 export function recoveryKit(
   autopilot: Autopilot,
@@ -126,45 +125,6 @@ export function recoveryKit(
   })
 }
 
-/**
- * Chooses the backup destination that the recovery kit gives access to. In order of importance, it should be off-site,
- * hold all services, be immutable and be encrypted. Returns undefined if no destination holds a recovery bundle.
- */
-function kitDestination(
-  autopilot: Autopilot,
-  name: string | undefined,
-): Result<DestinationSettings | undefined, Failure> {
-  const candidates = bundleTargets(autopilot.settings).map(({destination}) => destination)
-  if (name !== undefined) {
-    const named = candidates.find((destination) => destination.name === name)
-    const hint = `Destinations with a recovery bundle (config backup): ${candidates.map((other) => other.name).join(', ') || 'none'}`
-    return named === undefined
-      ? fail('not-found', `--destination: ${name} holds no recovery bundle (config backup)`, {hint})
-      : ok(named)
-  }
-
-  const locations = new Locations(autopilot, NO_CLUSTER)
-  const score = (destination: DestinationSettings): number => {
-    const {backup, isImmutable, isPrimary, services} = destination
-    const {repository} = backup
-    // Rank the backup destinations only by their settings, and ignore what is mounted. Otherwise, the recovery kit
-    // could name a different destination whenever a disk is plugged in.
-    const isRemote = repository !== undefined && !repository.startsWith('/')
-    const location = locations.ofDestination(destination)
-    const merits = [
-      location.isElsewhere,
-      services === undefined,
-      isImmutable === true,
-      isRemote,
-      isEncrypted(backup),
-      !isPrimary,
-    ]
-    return merits.reduce((sum, merit) => 2 * sum + Number(merit), 0)
-  }
-
-  return ok(candidates.toSorted((a, b) => score(b) - score(a))[0])
-}
-
 /** Returns a restic repository's password if homelab generated it, or undefined if the user supplied it. */
 async function generatedPassword(autopilot: Autopilot, destination: DestinationSettings): Promise<string | undefined> {
   if (repositoryAddress(destination.backup) === undefined || isEncrypted(destination.backup)) return undefined
@@ -185,6 +145,7 @@ function draftKit(
     const opener = yield* destination === undefined
       ? configDraft(autopilot, environment)
       : accessDraft(autopilot, destination)
+    const {others, ...logins} = await otherDestinations(autopilot, destination)
     const storages = await storageDraft(autopilot, destination, withNodeSecrets)
     const hosts = await hostsInKit(autopilot)
     const key = signingKeyText(autopilot, false)
@@ -199,12 +160,14 @@ function draftKit(
       content: {
         ...opener.content,
         ...defined({container, signing_key: key}),
+        ...(others.length > 0 && {others}),
         ...storages.content,
         ...fallback?.content,
       },
       sections: {
         ...fallback?.sections,
         ...opener.sections,
+        ...logins.sections,
         key: key ?? '',
         ...storages.sections,
         ...hosts.sections,
@@ -212,7 +175,7 @@ function draftKit(
       },
       hostNotes: Object.values(hosts.sections).flat(),
       keys: storages.keys,
-      missing: [...opener.missing, ...storages.missing, ...hosts.missing, ...(fallback?.missing ?? [])],
+      missing: [opener, logins, storages, hosts, fallback].flatMap((draft) => draft?.missing ?? []),
     })
   })
 }
@@ -238,8 +201,8 @@ function configDraft(autopilot: Autopilot, environment: AppEnvironment): ResultA
 }
 
 /**
- * Returns the section of the printed recovery kit that lists Proxmox storages and their keys. It is empty if the kit
- * unlocks an encrypted destination that already holds those keys and all guest backups.
+ * Returns the section of the printed recovery kit that lists Proxmox storages and their keys. If an encrypted off-site
+ * destination holds all guest backups, it lists only the storages with an encryption key, which nobody can reset.
  */
 async function storageDraft(
   autopilot: Autopilot,
@@ -259,25 +222,26 @@ async function storageDraft(
     }
   }
 
+  const {backup, isPrimary, services} = destination ?? {}
+  const hasGuests =
+    !isPrimary && backup?.storage === undefined && guests.every(({name}) => services?.includes(name) ?? true)
+  const needsKeysOnly = destination !== undefined && hasGuests && (await safeguardsSecrets(autopilot, destination))
+  const needed = listed.value.filter(({keyFingerprint}) => !needsKeysOnly || keyFingerprint !== undefined)
   const {missing, storages} = withNodeSecrets
-    ? await withStorageSecrets(autopilot, listed.value)
-    : {storages: listed.value, missing: []}
+    ? await withStorageSecrets(autopilot, needed)
+    : {storages: needed, missing: []}
   const keys = Object.fromEntries(
     storages.flatMap(({encryptionKey, keyFingerprint = '', storage}) =>
       encryptionKey ? [[storage, keyFingerprint]] : [],
     ),
   )
-  const {backup, isPrimary, services} = destination ?? {}
-  const hasGuests =
-    !isPrimary && backup?.storage === undefined && guests.every(({name}) => services?.includes(name) ?? true)
-  if (backup !== undefined && hasGuests && isEncrypted(backup)) return {...empty, keys, missing}
 
   // The fingerprint is worth typing only in place of its key: it tells the recovery that a key is missing.
   const printed = storages.map(({keyFingerprint, ...storage}) =>
     storage.encryptionKey === undefined ? {...storage, ...defined({keyFingerprint})} : storage,
   )
   const hasSecrets = missing.length === 0 && storages.some(({encryptionKey, password}) => encryptionKey ?? password)
-  const sections = {storages: listed.value, ...(hasSecrets && {storageSecrets: printed})}
+  const sections = {storages: needed, ...(hasSecrets && {storageSecrets: printed})}
   return {content: printed.length === 0 ? {} : {storages: printed}, sections, keys, missing}
 }
 
@@ -306,8 +270,6 @@ export async function kitReminders(autopilot: Autopilot, environment: AppEnviron
   }
 
   const [locked] = await unprintedPasswords(autopilot)
-  const usual = kitDestination(autopilot, undefined).unwrapOr(undefined)
-  const flag = locked === undefined || usual === undefined || isEncrypted(usual.backup) ? [] : ['--destination', locked]
   const hasGuests = settings.services.some((service) => service.backup && isInCluster(service))
   const pve = hasGuests ? (await autopilot.cluster()).unwrapOr(undefined) : undefined
   const storages = (await pve?.repository(StorageRepository).list().unwrapOr([])) ?? []
@@ -315,7 +277,7 @@ export async function kitReminders(autopilot: Autopilot, environment: AppEnviron
     ...(locked === undefined
       ? []
       : [
-          prose`the password of the repository ${locked} might exist only on this machine; to print it in the recovery kit: ${homelab`autopilot recovery-kit ${flag}`}`,
+          prose`the password of the repository ${locked} might exist only on this machine; to print it in the recovery kit: ${homelab`autopilot recovery-kit`}`,
         ]),
     ...unprintedKeys(autopilot, storages).map(
       (name) =>

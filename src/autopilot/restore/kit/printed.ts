@@ -1,20 +1,22 @@
 import {scryptSync} from 'node:crypto'
 import {Result} from 'neverthrow'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {destinationsOf, isEncrypted} from '../../core/settings/target.js'
 import {StoredValue} from '../../core/state/stored-value.js'
+import {isDeployedLogin} from '../../platforms/proxmox/deployed.js'
 import {accessTo} from './access.js'
+import {sshInKit} from './ssh.js'
 
 const PRINTED_KITS = new StoredValue<readonly PrintedKit[]>('printed-kits')
-/** The fingerprint of the encryption key that a recovery kit gives access to, by storage. */
+/** The fingerprint of the encryption key that is on a printed page, by storage. */
 const PRINTED_KEY = new StoredValue<string>('printed-key')
 
 /** The record of a printed recovery kit. It contains no secrets. */
 export interface PrintedKit {
   /**
-   * The destination whose address and credentials are printed in the recovery kit. Absent if the kit contains the
-   * config file itself.
+   * The destination that the recovery kit opens first. Absent if the kit contains the config file instead.
    */
   readonly destination?: string
   /** Set if the user printed the recovery kit for a specific destination, with `--destination`. */
@@ -34,7 +36,7 @@ export function printedKits({state}: Autopilot): readonly PrintedKit[] | undefin
 /**
  * Records that a recovery kit was printed, replacing the record of any earlier kit for the same destination. A default
  * kit (no `--destination`) also replaces the previous default kit.
- * @param keys fingerprints of the encryption keys that the kit gives access to, by storage
+ * @param keys fingerprints of the encryption keys that are printed in the kit, by storage
  */
 export function rememberKit(autopilot: Autopilot, kit: PrintedKit, keys: Readonly<Record<string, string>> = {}): void {
   const {state} = autopilot
@@ -58,6 +60,15 @@ export function sectionDigest(section: unknown): string {
   return scryptSync(text, 'recovery kit', 32).toString('hex')
 }
 
+/** Returns the name of the section with the password or SSH login of a destination other than the kit's first one. */
+export function otherSection(kind: 'access' | 'ssh', destination: string): string {
+  return `${kind} ${destination}`
+}
+
+function digestIn({destination, digests}: PrintedKit, kind: 'access' | 'ssh', name: string): string | undefined {
+  return digests[destination === name ? kind : otherSection(kind, name)]
+}
+
 /**
  * Returns the names of all encrypted destinations, unless the user has printed a recovery kit that unlocks at least
  * one. One is enough, because each stores the passwords of the others.
@@ -67,35 +78,74 @@ export async function unprintedPasswords(autopilot: Autopilot): Promise<string[]
   return (await printedPasswords(autopilot)).length > 0 ? [] : encrypted.map(({name}) => name)
 }
 
-export function printedKey({state}: Autopilot, storage: string): string | undefined {
-  return PRINTED_KEY.get(state, storage)
-}
-
+/**
+ * Returns the names of the encrypted destinations whose current password is on a printed page. A printed password counts
+ * as current while the real one cannot be read.
+ */
 export async function printedPasswords(autopilot: Autopilot): Promise<string[]> {
   const encrypted = destinationsOf(autopilot.settings).filter(({backup}) => isEncrypted(backup))
-  const names: string[] = []
-  for (const {destination: name, digests} of encrypted.length === 0 ? [] : (printedKits(autopilot) ?? [])) {
-    const opened = encrypted.filter((destination) => name === undefined || destination.name === name)
-    if (opened.length === 0) continue
+  const isCurrent = async (destinations: typeof encrypted, digest: string | undefined): Promise<boolean> => {
+    if (digest === undefined || destinations.length === 0) return false
 
-    const access = Result.combine(
-      await Promise.all(opened.map(async (destination) => accessTo(autopilot, destination))),
-    )
-    if (access.isErr() || sectionDigest(access.value) === digests['access']) names.push(...opened.map(({name}) => name))
+    const access = Result.combine(await Promise.all(destinations.map(async (each) => accessTo(autopilot, each))))
+    return access.isErr() || sectionDigest(access.value) === digest
   }
 
-  return names
+  const names = new Set<string>()
+  for (const kit of printedKits(autopilot) ?? []) {
+    // A kit with the config file has one digest for all passwords.
+    if (kit.destination === undefined && (await isCurrent(encrypted, kit.digests['access']))) {
+      return encrypted.map(({name}) => name)
+    }
+
+    for (const destination of encrypted) {
+      if (await isCurrent([destination], digestIn(kit, 'access', destination.name))) names.add(destination.name)
+    }
+  }
+
+  return [...names]
+}
+
+/**
+ * Returns a warning for each SFTP destination to which a new machine could not log in with the printed recovery kits. A
+ * drill does not notice that by itself, because it uses this machine's ~/.ssh.
+ */
+export async function missingLogins(autopilot: Autopilot): Promise<{subject: string; message: Prose | string}[]> {
+  const warnings: {subject: string; message: Prose | string}[] = []
+  for (const destination of destinationsOf(autopilot.settings)) {
+    const login = await sshInKit(destination, autopilot.programs)
+    if (login === undefined) continue
+
+    const {name: subject} = destination
+    const digest = sectionDigest(login.ssh)
+    if (login.ssh.key === undefined) {
+      // A container cannot tell whether `withOwnersKey` completed its kit.
+      const isDeployed = isDeployedLogin(await autopilot.installation.login())
+      const condition = isDeployed ? 'unless your own machine added one, ' : ''
+      warnings.push({subject, message: `${condition}the recovery kit lacks ${login.keyAdvice}`})
+    } else if (!printedKits(autopilot)?.some((kit) => digestIn(kit, 'ssh', subject) === digest)) {
+      const message = prose`no printed recovery kit has the current SSH login of ${subject}; to print one: ${homelab`autopilot recovery-kit`}`
+      warnings.push({subject, message})
+    }
+  }
+
+  return warnings
+}
+
+/** Returns the fingerprint of a storage's encryption key that is on a printed page, or undefined if none is. */
+export function printedKey({state}: Autopilot, storage: string): string | undefined {
+  return PRINTED_KEY.get(state, storage)
 }
 
 /**
  * Returns the names of the storages whose encryption key is not in any recovery kit. Such a key might exist only on the
  * nodes.
  */
-export function unprintedKeys({state}: Autopilot, storages: readonly StorageDefinition[]): string[] {
+export function unprintedKeys(autopilot: Autopilot, storages: readonly StorageDefinition[]): string[] {
   return storages
     .filter(({options, storage}) => {
       const key = options['encryption-key']
-      return key !== undefined && PRINTED_KEY.get(state, storage) !== String(key)
+      return key !== undefined && printedKey(autopilot, storage) !== String(key)
     })
     .map(({storage}) => storage)
 }

@@ -2,6 +2,7 @@ import {err, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {bundleTargets, PRIMARY, storesFiles} from '../../core/settings/target.js'
+import {missingLogins} from '../kit/printed.js'
 import {openRecovery} from './open.js'
 import {planRecovery} from './plan.js'
 import type {RecoveryHost} from './read-bundle.js'
@@ -30,7 +31,7 @@ export async function rehearseRecovery(
     if (opened.isOk()) {
       return planRecovery({
         autopilot,
-        bundle: opened.value.bundle,
+        bundle: {...opened.value.bundle, warnings: await missingLogins(autopilot)},
         request: {source, map: [], only: []},
         isRehearsal: true,
       })

@@ -6,7 +6,7 @@ import {AUTOPILOT_FILE} from '../../../config/autopilot-files.js'
 import {configFolder} from '../../../config/locations.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {joinProse, prose} from '../../../domain/text/advice.js'
+import {homelab, joinProse, prose} from '../../../domain/text/advice.js'
 import {recoveryFolder, SIGNING_KEY} from '../../config/load.js'
 import {withCleanup} from '../../core/drivers/payload.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
@@ -19,6 +19,7 @@ import {addCommand} from '../bundle/storages.js'
 import {smallText} from '../kit/access.js'
 import {containerSteps, diskText, withoutContainer} from '../kit/container.js'
 import {readKit, type KitContent} from '../kit/file.js'
+import {accessesIn, isLoginOf, printedLogins, readFirstBundle} from './kit-access.js'
 import {withMoves, withSudo, type Moves} from './moves.js'
 import {
   accessFrom,
@@ -29,7 +30,7 @@ import {
   type RecoveryHost,
 } from './read-bundle.js'
 import type {RecoverySource} from './types.js'
-import {adaptConfig, tryWriting, destinationConfig, installSsh, writeFiles} from './working-config.js'
+import {adaptConfig, tryWriting, installSsh, writeFiles} from './working-config.js'
 
 /**
  * A temporary config file that lists the guests to recover. The setting `guests: all` cannot find them, because the new
@@ -79,8 +80,7 @@ export function openRecovery(
       const kit = yield* readKit(path.resolve(environment.cwd, source.kit))
       if (source.from === undefined) return openKit(host, kit, CHECK_KIT)
 
-      const {repository: _, ...secrets} = kit
-      return openKit(host, {...secrets, folder: backupFolderIn(path.resolve(environment.cwd, source.from))})
+      return openKit(host, kit, undefined, backupFolderIn(path.resolve(environment.cwd, source.from)))
     }
 
     if ('storage' in source) return openStorage(host, source.storage)
@@ -143,39 +143,46 @@ function openNamed(
 }
 
 /**
- * Opens the destination that a recovery kit describes.
- * @param advice the hint to show if the destination cannot be opened
+ * Opens the first destination of a recovery kit that still exists.
+ * @param advice the hint to show if no destination can be opened
+ * @param from a folder that replaces the kit's addresses
  */
-function openKit(host: RecoveryHost, kit: KitContent, advice?: string): ResultAsync<OpenedRecovery, Failure> {
+function openKit(
+  host: RecoveryHost,
+  kit: KitContent,
+  advice?: string,
+  from?: string,
+): ResultAsync<OpenedRecovery, Failure> {
   const {environment} = host
-  const folder = workingFolder(host, kit.repository ?? kit.folder ?? JSON.stringify(kit.config))
+  const folder = workingFolder(host, from ?? kit.repository ?? kit.folder ?? JSON.stringify(kit.config))
   const knownKey = kit.signing_key ?? smallText(path.join(configFolder(environment), SIGNING_KEY))
   return safeTry(async function* () {
     const removeSsh = yield* installSsh(kit, environment)
-    const named = (kit.repository ?? kit.folder) === undefined ? undefined : destinationConfig(kit)
-    const read = named && (await readFrom(host, `${folder}-bundle`, named, knownKey))
-    // If opening the destination failed, remove the SSH settings that were added from the recovery kit. Otherwise a
-    // mistyped key or host name would take precedence over the corrected one on the next try.
-    if (read?.isErr()) yield* removeSsh()
-
+    const read = await readFirstBundle(host, folder, accessesIn(kit, from), keyFiles(knownKey))
     // If the backup of the configuration cannot be found, use the copy of the config files in the recovery kit.
-    const isLost = read === undefined || (read.isErr() && read.error.kind === 'not-found' && kit.config !== undefined)
-    const stored = isLost ? bundleInKit(kit) : yield* read.mapErr((failed) => withAdvice(failed, kit, advice))
-    const access = isLost ? undefined : named
+    const isLost = read.isErr() && read.error.kind === 'not-found' && kit.config !== undefined
+    // If no destination opened, remove the SSH settings that were added from the recovery kit. Otherwise a mistyped key
+    // or host name would take precedence over the corrected one on the next try.
+    if (read.isErr() && !isLost) yield* removeSsh()
+
+    const opened = isLost ? undefined : yield* read.mapErr((failed) => withAdvice(failed, kit, advice))
+    const stored = opened?.stored ?? bundleInKit(kit)
     const {config, destination, signingKey = knownKey} = stored.index
     const saved = yield* settingsIn(host, folder, config)
     const position = destinationsOf(saved).findIndex(({name}) => name === destination)
     const context = await host.contextName(host.context)
-    const adapted = [...adaptConfig(config, context, access && {...access, position}), ...keyFiles(signingKey)]
+    const printed = printedLogins(kit, saved, stored.index.lacks)
+    const logins = opened === undefined ? printed : [...printed, {...opened.access, position}]
+    const adapted = [...adaptConfig(config, context, logins), ...keyFiles(signingKey)]
     const installed = await loadConfig(host, path.join(configFolder(environment), AUTOPILOT_FILE)).unwrapOr(undefined)
     const files = edited(adapted, (text) => withSudo(text, installed?.services ?? []))
 
-    // Do not report this destination's credentials as missing. The user has already supplied them to start the
-    // recovery.
-    const lacks = stored.index.lacks.filter((lack) => !isLoginOf(position, lack))
+    // Do not report credentials as missing that the user has supplied to start the recovery.
+    const lacks = stored.index.lacks.filter((lack) => !logins.some((login) => isLoginOf(login.position, lack)))
     const bundle = {
       ...(yield* unpackBundle(host, folder, stored, kit.storages ?? [])),
       lacks: [...lacks, ...stored.skipped],
+      warnings: opened?.warnings ?? [],
     }
     const move = (moves: Moves): ResultAsync<OpenedRecovery, Failure> => {
       const moved = edited(files, (text) => withMoves(text, moves, saved))
@@ -228,41 +235,11 @@ function withAdvice(failed: Failure, kit: KitContent, advice: string | undefined
     return {...failed, hint: joinProse([where, ...steps, withoutContainer(container, kit)], '\n')}
   }
 
-  return {...failed, hint: failed.hint === undefined ? advice : prose`${advice}. ${failed.hint}`}
-}
-
-function isLoginOf(position: number, lack: string): boolean {
-  const section = position === 0 ? 'backup' : `backup.copies.${position - 1}`
-  return lack.includes(`${section}.repository`) || lack.includes(`${section}.environment_file`)
-}
-
-/**
- * Reads the recovery bundle from a backup destination. Uses a temporary config file that names only that destination,
- * and a separate state database.
- */
-function readFrom(
-  host: RecoveryHost,
-  folder: string,
-  access: ReturnType<typeof destinationConfig>,
-  key: string | undefined,
-): ResultAsync<StoredBundle, Failure> {
-  return safeTry(async function* () {
-    const text = JSON.stringify({state_dir: path.join(folder, 'state'), backup: access.keys})
-    yield* tryWriting(folder, () => fs.rmSync(folder, {recursive: true, force: true}))
-    yield* writeFiles(
-      folder,
-      [{path: AUTOPILOT_FILE, text}, ...access.files, ...keyFiles(key)],
-      'replace',
-      host.environment,
-    )
-    const settings = yield* loadConfig(host, path.join(folder, AUTOPILOT_FILE))
-    const [target] = bundleTargets(settings)
-    if (target === undefined) return fail('not-found', 'the recovery kit names no destination to restore from')
-
-    const stored = await readBundle(host, await host.open(settings), target)
-    yield* tryWriting(folder, () => fs.rmSync(path.join(folder, 'secrets'), {recursive: true, force: true}))
-    return stored
-  })
+  const server = kit.storages?.find(({type}) => type === 'pbs')?.storage
+  const lastResort =
+    server !== undefined &&
+    prose`If only the storage ${server} survived, add it as the kit describes it, and run: ${homelab`autopilot recover --storage ${server}`}`
+  return {...failed, hint: joinProse([advice, failed.hint, lastResort], '. ')}
 }
 
 /** Builds a recovery bundle from the config files embedded in a recovery kit. */

@@ -45,7 +45,7 @@ export function searchStorages(
     const unsearched = (yield* missingStorages(pve, bundle)).map(({storage}) =>
       unsearchedNote(storage, 'it has not been added to this cluster'),
     )
-    const warnings: Note[] = []
+    const warnings = [...(bundle.warnings ?? [])]
     const backups: Backup[] = []
     for (const storage of only === undefined ? enabled.map((definition) => definition.storage) : [only]) {
       const places = {storages: [storage], isNamed: only !== undefined}

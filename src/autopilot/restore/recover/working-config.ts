@@ -9,13 +9,18 @@ import {failure, type Failure} from '../../../domain/failure.js'
 import {passwordFile} from '../../destinations/restic/login.js'
 import {SECRETS, YAML_STYLE, type ConfigFile} from '../bundle/portable-config.js'
 import {environmentFiles} from '../kit/access.js'
-import type {KitContent} from '../kit/file.js'
+import type {KitAccess, KitContent} from '../kit/file.js'
 import {sshKeyName} from '../kit/ssh.js'
 
 /** A destination's settings for the config file, and the secret files that they refer to. */
-interface DestinationConfig {
+export interface DestinationConfig {
   readonly keys: Readonly<Record<string, string>>
   readonly files: readonly ConfigFile[]
+}
+
+/** The settings of the destination at a position in the config file. The primary destination has position 0. */
+export interface PlacedConfig extends DestinationConfig {
+  readonly position: number
 }
 
 const REPLACED = /^(?:backend|environment_file|repository(?:_password.*)?)$/
@@ -24,8 +29,8 @@ const REPLACED = /^(?:backend|environment_file|repository(?:_password.*)?)$/
  * Builds the settings of a backup destination from the address and credentials in a recovery kit. For a folder, detects
  * whether it holds a restic repository or plain archives.
  */
-export function destinationConfig(kit: KitContent): DestinationConfig {
-  const {files, folder, variables} = kit
+export function destinationConfig(kit: KitAccess): DestinationConfig {
+  const {folder} = kit
   const isRepository =
     folder !== undefined && fs.existsSync(path.join(folder, 'config')) && fs.existsSync(path.join(folder, 'keys'))
   const repository = isRepository ? folder : kit.repository
@@ -36,7 +41,16 @@ export function destinationConfig(kit: KitContent): DestinationConfig {
 
   const hasPasswordFile = path.isAbsolute(address) && fs.existsSync(passwordFile(address))
   const password = kit.password ?? (hasPasswordFile ? undefined : kit.generated_password)
-  const [passwordPath, variablesPath] = [`${SECRETS}/kit-password`, `${SECRETS}/kit-environment`]
+  return resticConfig({...kit, repository, password}, 'kit')
+}
+
+/**
+ * Builds the settings of a restic repository, which need not be reachable.
+ * @param prefix starts the names of the secret files
+ */
+export function resticConfig(access: KitAccess, prefix: string): DestinationConfig {
+  const {files, folder, password, repository, variables} = access
+  const [passwordPath, variablesPath] = [`${SECRETS}/${prefix}-password`, `${SECRETS}/${prefix}-environment`]
   const hasVariables = (variables ?? files) !== undefined
   return {
     keys: {
@@ -54,13 +68,12 @@ export function destinationConfig(kit: KitContent): DestinationConfig {
 
 /**
  * Adapts the config files from a disaster recovery so that they work on this machine.
- * @param surviving the backup destination that the recovery reads from. Its `position` is 0 for the primary
- * destination.
+ * @param logins the destinations whose address and credentials the user has supplied
  */
 export function adaptConfig(
   saved: readonly ConfigFile[],
   context: string | undefined,
-  surviving?: DestinationConfig & {readonly position: number},
+  logins: readonly PlacedConfig[] = [],
 ): ConfigFile[] {
   const adapted = saved.map((file) => {
     if (file.path !== AUTOPILOT_FILE) return file
@@ -68,10 +81,11 @@ export function adaptConfig(
     const document = parseDocument(file.text, {merge: true})
     const hypervisor = sectionOf(document, 'hypervisor')
     if (context !== undefined) hypervisor?.set('context', context)
-    if (surviving !== undefined) setAddress(document, surviving.position, surviving.keys)
+    for (const {keys, position} of logins) setAddress(document, position, keys)
+
     return {...file, text: document.toString(YAML_STYLE)}
   })
-  return [...adapted, ...(surviving?.files ?? [])]
+  return [...adapted, ...logins.flatMap(({files}) => files)]
 }
 
 function sectionOf(document: Document, key: string): YAMLMap | undefined {
@@ -122,23 +136,20 @@ export function writeFiles(
 }
 
 /**
- * Adds an SFTP repository's SSH key and settings to ~/.ssh, where restic's `ssh` reads them. Overwrites nothing. Fails
+ * Adds the SSH keys and settings of a kit to ~/.ssh, where restic's `ssh` reads them. Overwrites nothing. Fails
  * with `refused` if ~/.ssh cannot be written.
  * @returns a function that removes the additions
  */
-export function installSsh(
-  {destination = 'backup', ssh}: KitContent,
-  environment: AppEnvironment,
-): Result<() => Result<void, Failure>, Failure> {
+export function installSsh(kit: KitContent, environment: AppEnvironment): Result<() => Result<void, Failure>, Failure> {
   const folder = path.join(environment.home, '.ssh')
-  const additions = new Map<string, string>()
+  const additions: [file: string, text: string][] = []
   const add = (name: string, text: string): void => {
     fs.mkdirSync(folder, {recursive: true, mode: 0o700})
     fs.appendFileSync(path.join(folder, name), text, {mode: 0o600})
-    additions.set(path.join(folder, name), text)
+    additions.unshift([path.join(folder, name), text])
   }
 
-  const install = (): void => {
+  const install = ({destination = 'backup', ssh}: KitAccess): void => {
     const keyName = sshKeyName(destination)
     if (ssh?.key !== undefined && !fs.existsSync(path.join(folder, keyName))) add(keyName, `${ssh.key.trim()}\n`)
 
@@ -158,7 +169,11 @@ export function installSsh(
     }
   }
 
-  return tryWriting(folder, install).map(() => () => tryWriting(folder, remove))
+  const installAll = (): void => {
+    for (const access of [kit, ...(kit.others ?? [])]) install(access)
+  }
+
+  return tryWriting(folder, installAll).map(() => () => tryWriting(folder, remove))
 }
 
 /** Runs a function that writes to a folder. Fails with `refused` if the function throws. */

@@ -62,7 +62,7 @@ describe('a recovery that is killed while Proxmox VE restores a guest', () => {
 
     expect(await send(rebuilt.cluster, 'GET /storage/nas')).to.include({nodes: 'phoenix'})
     expect(exitCode, report).to.equal(9)
-    expect(JSON.parse(report).services[0].status).to.be.oneOf(['healthy', 'unchecked'])
+    expect(JSON.parse(report).services[0].status).to.equal('partial')
     expect(report).to.contain('is restored without mp0: /mnt/films does not exist')
     const restored = await send(rebuilt.cluster, 'GET /nodes/phoenix/lxc/200/config')
     expect(restored).to.include({mp1: '/mnt/music,mp=/music,ro=1'}).and.not.have.property('mp0')

@@ -15,6 +15,7 @@ import {workingJobs} from './coverage.js'
 import {dataDisks, dataFolders} from './disks.js'
 import type {AuditFacts, GuestFacts} from './facts.js'
 import type {Fault} from './finding.js'
+import {isIgnored, type IgnoreRule} from './ignore.js'
 import {whereIsDisk, whereIsFolder, type Whereabouts} from './whereabouts.js'
 
 /** A disk, mount, controller or excluded path of a guest. */
@@ -54,6 +55,17 @@ export function partsOf(subject: GuestFacts, facts: AuditFacts): GuestPart[] {
     ...excludedPathParts(subject, facts),
   ]
   return parts.map((part) => (part.omission === undefined ? part : {...part, omission: {...part.omission, guest}}))
+}
+
+/**
+ * True if the owner has said that a part needs no backup.
+ * @param notBackedUp keys, volumes and paths, from the setting `not_backed_up`
+ * @param ignore the rules in `audit.ignore`
+ */
+export function isWaived(part: GuestPart, notBackedUp: readonly string[], ignore: readonly IgnoreRule[]): boolean {
+  const {disk, folder, name, omission} = part
+  if (omission === undefined) return false
+  return compact([name, folder, disk?.volume]).some((own) => notBackedUp.includes(own)) || isIgnored(ignore, omission)
 }
 
 function diskParts(subject: GuestFacts, facts: AuditFacts): GuestPart[] {

@@ -86,3 +86,26 @@ describe('a recovery on a machine whose data survived', () => {
     })
   }
 })
+
+describe('a recovery of a folder that links to data outside its backup', () => {
+  let site: FolderSite
+  afterEach(() => site.remove())
+
+  for (const survives of [true, false]) {
+    it(`the service is ${survives ? 'recovered if the linked data survived' : 'partly recovered if the linked data is lost'}`, async () => {
+      site = new FolderSite()
+      for (const name of ['music/song', 'films/film']) site.write(name, name)
+
+      fs.symlinkSync(site.at('films'), site.at('music/films'))
+      const services = [{name: 'music', type: 'generic', backup_paths: [site.at('music')]}]
+      site.write('homelab-autopilot.yaml', JSON.stringify({backup: {root: site.at('main')}, services}))
+      await site.homelab('autopilot', 'backup', 'run')
+      for (const name of survives ? ['music'] : ['music', 'films']) fs.rmSync(site.at(name), {recursive: true})
+
+      const {exitCode, stdout} = await site.homelab('autopilot', 'recover', '--from', 'backup', '--yes')
+      expect([exitCode, stdout.includes(`without ${site.at('films')}`)], stdout).to.eql(
+        survives ? [0, false] : [9, true],
+      )
+    })
+  }
+})

@@ -85,6 +85,26 @@ describe('autopilot recover from the backups of Proxmox jobs', () => {
     expect(stdout.match(/without hookscript|hookscript was/g)).to.have.length(1)
   })
 
+  it('lists a VM whose data disk is lost as partly recovered, also in a second run, unless the disk is waived', async () => {
+    await homelab.run('api post /nodes/pve1/qemu -d vmid=500 -d name=shop -d scsi0=local-lvm:1 -d onboot=1')
+    await homelab.run('vm disk add shop local-lvm:1,backup=0')
+    const backup = {storage: 'nas', root: path.join(homelab.folder.path, 'main'), compression: false}
+    write('homelab-autopilot.yaml', {backup, services: [{name: 'shop', type: 'vm', not_backed_up: ['scsi1']}]})
+    await homelab.run('autopilot backup run')
+    await homelab.run('vm delete shop --yes')
+
+    await homelab.run('autopilot recover --storage nas --dry-run', {exitCode: 10})
+    const {stdout} = await homelab.run('autopilot recover --storage nas --yes', {exitCode: 9})
+    expect(stdout).to.match(/Partly recovered:\n.*shop: .*\n +without scsi1 .*backup option is off/)
+    expect(stdout).to.contain('lists the waivers').and.not.contain('Recovered and healthy')
+    const again = await homelab.run('autopilot recover --storage nas --yes --json', {exitCode: 9})
+    expect(JSON.parse(again.stdout).services[0]).to.include({status: 'partial'}).and.have.property('lost')
+
+    await homelab.run('vm delete shop --yes --force')
+    const waived = await homelab.run('autopilot recover --from backup --only shop --yes')
+    expect(waived.stdout).to.match(/without scsi1 .*, as intended/)
+  })
+
   it("adds the kit's storage, and finds a deleted guest on it", async () => {
     await createAndBackUp(500, 'shop', 'nas')
     await homelab.run('vm delete shop --yes')

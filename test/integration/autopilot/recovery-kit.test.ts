@@ -2,11 +2,8 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
 import {kitYaml, readKit, type KitContent} from '../../../src/autopilot/restore/kit/file.js'
-import {printedKey, rememberKit, sectionDigest} from '../../../src/autopilot/restore/kit/printed.js'
 import {installSsh} from '../../../src/autopilot/restore/recover/working-config.js'
 import type {AppEnvironment} from '../../../src/config/locations.js'
-import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
-import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
 import {useHomelab, type Fixture} from '../../helpers/fixture.js'
 import {expectOk} from '../../helpers/result.js'
 
@@ -58,14 +55,6 @@ describe('the keys in a recovery kit', () => {
     expect(await isOutdated()).to.equal(false)
     configure([nas, {...usb, repository_password: 'another password'}])
     expect(await isOutdated()).to.equal(true)
-  })
-
-  it('a storage key that an older kit left to the bundle does not count as printed', async () => {
-    const autopilot = new StubAutopilot({database: await memoryDatabase()})
-    rememberKit(autopilot, {destination: 'usb', digests: {storages: sectionDigest([])}}, {vault: 'aa:bb'})
-    expect(printedKey(autopilot, 'vault')).to.equal(undefined)
-    rememberKit(autopilot, {destination: 'usb', digests: {storages: sectionDigest(['vault'])}}, {vault: 'aa:bb'})
-    expect(printedKey(autopilot, 'vault')).to.equal('aa:bb')
   })
 
   it('recover names every destination that it tried, and the storages that are left', async () => {

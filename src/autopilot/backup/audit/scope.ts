@@ -2,9 +2,10 @@
 
 import type {AuditCode} from '../../../domain/audit/codes.js'
 import {enabledJobs} from '../../../domain/audit/coverage.js'
-import {disksIn} from '../../../domain/audit/disks.js'
 import type {AuditFacts} from '../../../domain/audit/facts.js'
 import type {Fault} from '../../../domain/audit/finding.js'
+import {ignoreRuleText, ruleFor} from '../../../domain/audit/ignore.js'
+import {isWaived, partsOf} from '../../../domain/audit/parts.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
@@ -69,15 +70,13 @@ export function applies(autopilot: Autopilot, fault: Fault, facts: AuditFacts): 
 }
 
 /** True if the service's `not_backed_up` names the disk or folder of a fault, by its key or by its path. */
-export function isNotBackedUp({notBackedUp = []}: ServiceSettings, fault: Fault, facts: AuditFacts): boolean {
-  const {code, guest, paths, reason} = fault
-  if (guest === undefined || (code !== 'disk-excluded' && code !== 'host-data')) return false
-  // Only the reason names a passed-through controller.
-  if (paths === undefined) return notBackedUp.some((key) => reason.endsWith(` ${key}`))
+function isNotBackedUp({notBackedUp = []}: ServiceSettings, fault: Fault, facts: AuditFacts): boolean {
+  const subject = facts.audited.find(({guest}) => guest === fault.guest)
+  if (subject === undefined || notBackedUp.length === 0) return false
 
-  const {config = {}} = facts.audited.find((subject) => subject.guest === guest) ?? {}
-  const disks = disksIn(guest.type, config).filter(({key}) => notBackedUp.includes(key))
-  return paths.every((path) => notBackedUp.includes(path) || disks.some(({volume}) => volume === path))
+  const rule = ignoreRuleText(ruleFor(fault))
+  const parts = partsOf(subject, facts).filter(({omission}) => omission && ignoreRuleText(ruleFor(omission)) === rule)
+  return parts.length > 0 && parts.every((part) => isWaived(part, notBackedUp, []))
 }
 
 /** True if the catalog has a finding for this fault that weighs as much, or the user has acknowledged it there. */

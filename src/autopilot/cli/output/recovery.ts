@@ -9,11 +9,12 @@ import {formatDuration} from '../../../domain/time/duration.js'
 import {formatTime} from '../../../domain/time/format.js'
 import {withCreatedAt} from '../../../domain/time/output.js'
 import {PRIMARY} from '../../core/settings/target.js'
-import type {NameMapping, Note} from '../../restore/recover/cluster/types.js'
+import type {LostPart, NameMapping, Note} from '../../restore/recover/cluster/types.js'
 import {movedPath} from '../../restore/recover/moves.js'
 import {foldersOf, sortNotes, type RecoveryReport, type ServiceReport} from '../../restore/recover/report.js'
 import {stoppedText} from '../../restore/recover/stored-guests.js'
 import type {PlannedService, RecoveryPlan, RecoveryRequest} from '../../restore/recover/types.js'
+import {isPartial} from '../../restore/recover/unsaved.js'
 
 const DELETED = 'Deleted before the disaster, and not restored'
 const MOUNT_FIRST =
@@ -28,8 +29,9 @@ export function isComplete({manual, problems, services, unsearched = []}: Recove
 }
 
 /** Returns why a service would not count as recovered, although nothing blocks it. */
-function doubtOf({problem, split}: PlannedService): string | undefined {
-  return split?.loss?.problem ?? problem ?? split?.ageConflict?.problem
+function doubtOf({lost, problem, split}: PlannedService): string | undefined {
+  const partly = isPartial({lost}) ? 'only partly recovered: some of its data is in no backup' : undefined
+  return split?.loss?.problem ?? problem ?? split?.ageConflict?.problem ?? partly
 }
 
 function warningsOf({manual, services, warnings}: RecoveryPlan): Note[] {
@@ -42,13 +44,14 @@ export function planDocument(plan: RecoveryPlan): object {
   const {bundle, deleted = [], mapping, problems, unsearched = []} = plan
   const {failures, manual} = sortNotes(plan.manual)
   const services = plan.services.map((planned) => {
-    const {action, backup, discovery, guest, kind, name, reason, split} = planned
+    const {action, backup, discovery, guest, kind, lost = [], name, reason, split} = planned
     return {
       service: name,
       kind,
       action,
       ...defined({deleted: discovery?.deleted}),
       ...foldersOf(planned),
+      ...(lost.length > 0 && {lost}),
       ...defined({vmid: guest?.vmid, node: guest?.node}),
       ...defined({message: reason?.message ?? doubtOf(planned), hint: (reason ?? split?.loss)?.hint}),
       ...(backup && {
@@ -85,6 +88,7 @@ export function planText(plan: RecoveryPlan): Prose {
       sourceLine(plan),
       ...section('Problems', problems.map(noteLine)),
       ...section('Cannot be restored', [...compact(services.map(({reason}) => reason)), ...failures].map(noteLine)),
+      ...section('Will be only partly recovered', services.filter(isPartial).map(partialLine)),
       ...section('Guests may be missing', unsearched.map(noteLine)),
       ...section(
         `Restore ${counted(restored.length, 'service')} (${formatSize(bytes)})`,
@@ -131,6 +135,7 @@ export function reportText(report: RecoveryReport): Prose {
       ...(ok ? [] : [`The recovery is incomplete: ${next}.`]),
       `Services recovered: ${healthy.length + unchecked.length} of ${services.length}.${keptCount}`,
       ...section('Not recovered', failed),
+      ...section('Partly recovered', linesOf('partial')),
       ...section('Restored, but data is missing', linesOf('incomplete', false)),
       ...section('Kept, but data may be missing', linesOf('incomplete', true)),
       ...section('Restored, but not started', linesOf('stopped')),
@@ -184,17 +189,28 @@ function plannedLine(planned: PlannedService, {source}: RecoveryRequest): string
     restoreRun && 'resumes the restore that an earlier recovery started',
     problem,
   ]
-  return [`${name}: ${details.filter(Boolean).join(', ')}`, ...pathLines(planned)].join('\n')
+  const intended = isPartial(planned) ? [] : lostLines(planned.lost)
+  return [`${name}: ${details.filter(Boolean).join(', ')}`, ...pathLines(planned), ...intended].join('\n')
+}
+
+function partialLine({lost, name}: PlannedService): string {
+  return [`${name}: some of its data is in no backup`, ...lostLines(lost)].join('\n')
+}
+
+function lostLines(lost: readonly LostPart[] = []): string[] {
+  return lost.map(({isIntended, name, reason}) =>
+    isIntended ? `without ${name}, as intended` : `without ${name}: ${reason}`,
+  )
 }
 
 function pathLines(planned: PlannedService): string[] {
   const {folders = [], keptFolders = []} = foldersOf(planned)
   const {containers, moves, ageConflict, shared = []} = planned.split ?? {}
-  const isPartial = keptFolders.length > 0
+  const keepsFolders = keptFolders.length > 0
   return compact([
-    ...folders.map((folder) => (isPartial ? `${folder} is empty, and will be restored` : `to ${folder}`)),
+    ...folders.map((folder) => (keepsFolders ? `${folder} is empty, and will be restored` : `to ${folder}`)),
     ...shared.map(({path, service}) => `${movedPath(path, moves)} is shared, and comes from the backup of ${service}`),
-    isPartial && containers === 'restore' && OLD_IMAGES,
+    keepsFolders && containers === 'restore' && OLD_IMAGES,
     ageConflict !== undefined && `it will not be started: ${ageConflict.problem}`,
   ])
 }
@@ -222,6 +238,7 @@ function serviceLine(report: ServiceReport): Prose {
     prose`${message}${age}`,
     ...folders.map((folder) => `in ${folder}`),
     ...keptFolders.map((folder) => `kept ${folder}`),
+    ...lostLines(report.lost),
   ]
   return noteLine({subject: service, message: joinProse(lines, '\n'), ...defined({hint})})
 }

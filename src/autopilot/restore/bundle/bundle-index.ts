@@ -37,13 +37,23 @@ const indexSchema = z.object({
   signingKey: z.optional(signingKey),
   home: z.optional(text),
   guests: z.array(
-    z.object({service: name, vmid: z.int(), type: guestType, node: name, wasRunning: z.boolean(), savedConfig: text}),
+    z.object({
+      service: name,
+      vmid: z.int(),
+      type: guestType,
+      node: name,
+      wasRunning: z.boolean(),
+      savedConfig: text,
+      controllers: z.optional(z.array(name)),
+      excludedPaths: z.optional(z.array(text)),
+    }),
   ),
   storages: z.array(storageSchema),
   nodeFiles: z.optional(
     z.array(z.object({node: name, path: text.check(z.regex(/^(?:\/[\w@+-][\w.@+-]*)+$/)), base64: text})),
   ),
   lacks: z.array(text),
+  auditIgnore: z.optional(z.array(text)),
   context: z.optional(
     z.object({
       endpoints: z.array(text),

@@ -38,6 +38,10 @@ export interface BundledGuest {
    * The guest's configuration in its newest backup, as `vzdump/extractconfig` prints it. Empty if it could not be read.
    */
   readonly savedConfig: string
+  /** The keys of its passed-through storage controllers. Only the old node could tell them from other devices. */
+  readonly controllers?: readonly string[] | undefined
+  /** The paths that the `exclude-path` of its backup jobs leaves out. */
+  readonly excludedPaths?: readonly string[] | undefined
   /** The guest's newest usable backup on any Proxmox storage. Set by `searchStorages`. */
   readonly backup?: Backup
   /** The other usable backups of its VMID, best first, in case `backup` cannot be read. Set by `searchStorages`. */
@@ -98,6 +102,8 @@ export interface Bundle {
    * notifications.0.token`.
    */
   readonly lacks: readonly string[]
+  /** The rules of `audit.ignore` that waive data. Absent without a stored bundle, and in those up to version 0.12.0. */
+  readonly auditIgnore?: readonly string[] | undefined
   /** The storages that may hold more guests. Set by `searchStorages`. */
   readonly unsearched?: readonly Note[]
   /** Warnings about the backups on the storages. Set by `searchStorages`. */

@@ -4,6 +4,7 @@ import {ok, ResultAsync, safeTry} from 'neverthrow'
 import {AUTOPILOT_FILE} from '../../../config/autopilot-files.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import type {AppEnvironment} from '../../../config/locations.js'
+import {ignoreRuleText} from '../../../domain/audit/ignore.js'
 import {DEPLOYED_TAG} from '../../../domain/backup/autopilot-disk.js'
 import {defined} from '../../../domain/defined.js'
 import {failure, type Failure} from '../../../domain/failure.js'
@@ -23,6 +24,8 @@ import {portableConfig, type PortableConfig} from './portable-config.js'
 import {backupStorages, withStorageSecrets} from './storages.js'
 
 const MAX_AGE_MS = 300_000
+/** The audit findings that, if ignored, declare data to be left out on purpose. */
+const WAIVER_CODES: ReadonlySet<string> = new Set(['disk-excluded', 'host-data', 'path-excluded'])
 
 /** Caches cluster reads across the destinations of one run, because a cluster export takes hundreds of requests. */
 class RecentReads {
@@ -92,12 +95,14 @@ export function collectBundle(
     const hasNodeFiles = hasCluster && autopilot.settings.hasSystemFiles === true
     const nodes = hasNodeFiles ? await reads.once('nodes', () => readNodeFiles(autopilot)) : {files: [], gaps: []}
     const {identityFile: _, ...ssh} = context?.ssh ?? {}
+    const ignored = (await autopilot.installation.auditIgnore?.()) ?? []
     const index: BundleIndex = {
       version: 1,
       destination: destination.name,
       config: config.files,
       home: environment.home,
       guests: yield* bundledGuests(autopilot),
+      auditIgnore: ignored.filter(({code}) => WAIVER_CODES.has(code)).map((rule) => ignoreRuleText(rule)),
       storages,
       nodeFiles: withSecrets ? [...nodes.files] : withoutSecrets(nodes.files),
       lacks: [...config.lacks, ...missing, ...nodes.gaps.map(({name}) => `the ${name}`)],

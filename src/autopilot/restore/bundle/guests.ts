@@ -1,17 +1,23 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-import {maskSavedConfig} from '../../../domain/backup/saved-config.js'
+import {enabledJobs} from '../../../domain/audit/coverage.js'
+import {maskSavedConfig, parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {compact} from '../../../domain/compact.js'
 import type {Failure} from '../../../domain/failure.js'
+import type {Guest} from '../../../domain/guest.js'
+import type {Pve} from '../../../repositories/pve.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
+import {passedThroughControllers} from '../../../services/device/controllers.js'
 import {resolveGuest} from '../../../services/lookup/guests.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
+import {makesBackups} from '../../backup/catalog/audited.js'
 import {newestIntact} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, primaryTarget} from '../../core/settings/target.js'
 import {StoredValue} from '../../core/state/stored-value.js'
-import type {BundledGuest} from './bundle.js'
+import {ClusterReads} from '../../platforms/proxmox/reads.js'
+import type {BundleIndex} from './bundle-index.js'
 
 /** The last known description of a guest, by service name. */
 const BUNDLED_GUEST = new StoredValue<CachedGuest>('bundled-guest')
@@ -19,13 +25,14 @@ const BUNDLED_GUEST = new StoredValue<CachedGuest>('bundled-guest')
 const READS = 4
 
 /** The cached description of a guest. `volume` identifies the backup from which the guest's configuration was read. */
-type CachedGuest = BundledGuest & {readonly volume?: string}
+type CachedGuest = IndexedGuest & {readonly volume?: string}
+type IndexedGuest = BundleIndex['guests'][number]
 
 /**
  * Describes the backed-up guests for the recovery bundle. A guest that is missing or on an offline node keeps its last
  * known description, because it is likely to need recovery. Fails if the cluster is unreachable.
  */
-export function bundledGuests(autopilot: Autopilot): ResultAsync<BundledGuest[], Failure> {
+export function bundledGuests(autopilot: Autopilot): ResultAsync<IndexedGuest[], Failure> {
   const {settings, signal, state} = autopilot
   const services = settings.services.filter((service) => service.backup && isInCluster(service))
   if (services.length === 0) return okAsync([])
@@ -33,7 +40,7 @@ export function bundledGuests(autopilot: Autopilot): ResultAsync<BundledGuest[],
     const pve = yield* await autopilot.cluster()
     const {guests} = yield* pve.repository(Inventory).current({})
 
-    async function describe(service: ServiceSettings): Promise<BundledGuest | undefined> {
+    async function describe(service: ServiceSettings): Promise<IndexedGuest | undefined> {
       const before = BUNDLED_GUEST.get(state, service.name)
       const guest = resolveGuest(guests, ...guestSelector(service)).unwrapOr(undefined)
       let known = before
@@ -49,6 +56,12 @@ export function bundledGuests(autopilot: Autopilot): ResultAsync<BundledGuest[],
       if (newest !== undefined && newest !== known.volume) {
         const text = await pve.repository(BackupRepository).config(known.node, newest)
         if (text.isOk()) known = {...known, volume: newest, savedConfig: text.value}
+      }
+
+      if (guest !== undefined && guest.status !== 'unknown') {
+        const controllers = await passedThroughControllers(pve, guest, parseSavedConfig(known.savedConfig).values)
+        const excludedPaths = makesBackups(autopilot, service) ? [] : await pathsExcludedByJobs(pve, guest)
+        known = {...known, controllers, excludedPaths}
       }
 
       // A restore gets the password hash and the variables from the backup instead.
@@ -67,4 +80,16 @@ export function bundledGuests(autopilot: Autopilot): ResultAsync<BundledGuest[],
     const described = results.filter((result) => result.ok).map(({value}) => value.guest)
     return ok(compact(described))
   })
+}
+
+/** Returns the `exclude-path` of a container's jobs. A second job without that option saves everything. */
+async function pathsExcludedByJobs(pve: Pve, guest: Guest): Promise<string[]> {
+  const jobs = guest.type === 'lxc' ? await ClusterReads.of(pve).scheduledJobs().unwrapOr([]) : []
+  const byJob = enabledJobs(guest, {jobs}).map(({options}) =>
+    [options['exclude-path'] ?? []]
+      .flat()
+      .flatMap((text) => String(text).split(/[\0\n]/))
+      .filter((path) => path !== ''),
+  )
+  return byJob.some((paths) => paths.length === 0) ? [] : byJob.flat()
 }

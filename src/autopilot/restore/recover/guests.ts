@@ -9,7 +9,6 @@ import type {Pve} from '../../../repositories/pve.js'
 import {restoreRoute, rootObstacle} from '../../../services/backup/restore-route.js'
 import type {NodeShell} from '../../../services/node/node-shell.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import type {Recovery} from '../../core/drivers/restorer.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 import {nodeShell} from '../../platforms/proxmox/volume-files.js'
 import type {Bundle} from '../bundle/bundle.js'
@@ -18,6 +17,7 @@ import {readSaved} from './cluster/saved.js'
 import type {ClusterPlan, GuestPlan, Note} from './cluster/types.js'
 import {FOLDER_PREFIX} from './moves.js'
 import type {PlannedService, RecoveryPlan, RecoveryRequest} from './types.js'
+import {unsavedParts} from './unsaved.js'
 
 interface Wanted {
   readonly name: string
@@ -35,15 +35,18 @@ export function planWithGuests(
   services: readonly Wanted[],
   {map, overcommit}: Pick<RecoveryRequest, 'map' | 'overcommit'>,
 ): ResultAsync<ClusterPlan, Failure> {
-  const candidates = bundle.guests.map(({discovery, node, savedConfig, service, type, vmid}) => {
+  const candidates = bundle.guests.map((bundled) => {
+    const {discovery, node, savedConfig, service, type, vmid} = bundled
     const found = services.find(({name}) => name === service)
     if (found === undefined) return undefined
 
     const staysStopped = discovery?.doubt !== undefined
+    const {notBackedUp} = autopilot.settings.services.find(({name}) => name === service) ?? {}
+    const unsaved = unsavedParts(bundled, {auditIgnore: bundle.auditIgnore, notBackedUp})
     return {
       service,
       backup: found.backup,
-      saved: {vmid, type, node, savedConfig, staysStopped, backup: found.backup},
+      saved: {vmid, type, node, savedConfig, staysStopped, unsaved, backup: found.backup},
     }
   })
   const wanted = compact(candidates)
@@ -103,7 +106,7 @@ export function placeArchivedGuest(
   placing: Placing,
   savedConfig: string,
   notes: Note[],
-): ResultAsync<Recovery, Failure> {
+): ResultAsync<GuestPlan, Failure> {
   const {autopilot, bundle, plan, planned} = placing
   const {name} = planned
   const first = planned.guest!

@@ -264,7 +264,7 @@ function unpackBundle(
   {exportFiles, index, time}: StoredBundle,
   fromKit: BundleIndex['storages'],
 ): Result<Bundle, Failure> {
-  const {context, deployment, destination, guests, home, lacks, nodeFiles = []} = index
+  const {auditIgnore, context, deployment, destination, guests, home, lacks, nodeFiles = []} = index
   const files: ConfigFile[] = nodeFiles.map((file) => ({
     path: `nodes/${file.node}${file.path}`,
     text: file.base64,
@@ -290,7 +290,7 @@ function unpackBundle(
     guests,
     storages,
     lacks,
-    ...defined({context: known, deployment, home, nodeFolder}),
+    ...defined({auditIgnore, context: known, deployment, home, nodeFolder}),
   }))
 }
 

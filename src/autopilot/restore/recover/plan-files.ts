@@ -22,6 +22,7 @@ import {earlierRestore, isConfirmedSince, restoredWithGuest, splitOf, wasKept} f
 import {providersByService} from './shared.js'
 import {needsRestore, splitPaths} from './split.js'
 import type {PlannedService, RecoveryRequest, Split} from './types.js'
+import {lostComponents} from './unsaved.js'
 
 const MOVE_HINT = 'To choose another folder, add --map folder:OLD=NEW'
 
@@ -54,12 +55,17 @@ export async function planFileServices(
     const providers = (candidates.get(name) ?? []).filter((other) => plans.get(other)?.action === 'restore')
     const earlier = new Map<string, Split>()
     for (const provider of providers) {
-      const planned = plans.get(provider)!
-      if (planned.split !== undefined) earlier.set(provider, planned.split)
-      if (waitsForOthers(autopilot, byName.get(provider)!)) plans.set(provider, {...planned, startsLater: true})
+      const provided = plans.get(provider)!
+      if (provided.split !== undefined) earlier.set(provider, provided.split)
+      if (waitsForOthers(autopilot, byName.get(provider)!)) plans.set(provider, {...provided, startsLater: true})
     }
 
-    plans.set(name, {...(await planFiles(planning, byName.get(name)!, earlier)), providers})
+    const subject = byName.get(name)!
+    const planned = await planFiles(planning, subject, earlier)
+    const mayLoseData = planned.kind === 'files' && planned.action === 'restore' && planning.isRehearsal !== true
+    const inView = confined(autopilot, subject.service, subject.backup)
+    const lost = mayLoseData ? await lostComponents(inView, subject, planned.split) : undefined
+    plans.set(name, {...planned, providers, lost})
   }
 
   return plans

@@ -24,9 +24,10 @@ import {selectFolders} from './deployed.js'
 import {planWithGuests, guestsWithoutBackups} from './guests.js'
 import type {Moves} from './moves.js'
 import {blocked, planFileServices} from './plan-files.js'
-import {earlierRestore} from './records.js'
+import {earlierRestore, lostEarlier} from './records.js'
 import {missingSecrets, missingStorages} from './storages.js'
 import type {PlannedService, RecoveryPlan, RecoveryRequest} from './types.js'
+import {isPartial} from './unsaved.js'
 import {checkUploadSpace} from './upload-space.js'
 
 interface Planning {
@@ -140,6 +141,7 @@ export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Fail
           choice.warnings.filter((message) => message !== choice.problem).map((message) => ({subject, message})),
         ),
         ...missingSecrets(added),
+        ...unknownWaivers(bundle, services),
         ...(mayLackGuests ? [] : unsearched),
         ...warnings,
         ...(cluster?.warnings ?? []),
@@ -185,6 +187,15 @@ export function involvesGuests(settings: AutopilotSettings, {only}: RecoveryRequ
 
 function guestOf({guests}: Bundle, name: string): BundledGuest | undefined {
   return guests.find(({service}) => service === name)
+}
+
+function unknownWaivers({auditIgnore}: Bundle, services: readonly PlannedService[]): Note[] {
+  const losesData = services.some((planned) => planned.kind === 'guest' && isPartial(planned))
+  if (auditIgnore !== undefined || !losesData) return []
+
+  const message =
+    'no recovery bundle (config backup) lists the waivers, so data that you left out on purpose may be reported as lost'
+  return [{subject: 'autopilot', message}]
 }
 
 function deletedGuests({guests}: Bundle, selected: readonly ServiceSettings[]): Note[] {
@@ -312,9 +323,15 @@ function planGuest(
   // Resume an interrupted restore even if its VMID seems to belong to an unknown guest. A half-restored guest has no
   // configuration by which to recognize it.
   const isInterrupted = restoreRun !== undefined && autopilot.state.step(restoreRun, name)?.outcome !== 'ok'
-  if (restoreRun !== undefined && (isInterrupted || placed.state === 'exists')) return {...planned, restoreRun}
+  if (restoreRun !== undefined && (isInterrupted || placed.state === 'exists')) {
+    // The user may have attached some parts since.
+    const earlier = lostEarlier(autopilot.state, name, restoreRun)
+    return {...planned, restoreRun, lost: placed.lost?.filter((part) => earlier.some((old) => old.name === part.name))}
+  }
+
   if (placed.state === 'exists' && isRehearsal !== true) return {...planned, action: 'keep'}
-  return placed.reason === undefined ? planned : blocked(service, placed.reason)
+  if (placed.reason !== undefined) return blocked(service, placed.reason)
+  return isRehearsal === true ? planned : {...planned, lost: placed.lost}
 }
 
 export function dependsOn(settings: AutopilotSettings, service: string): readonly string[] {

@@ -1,5 +1,6 @@
 import {compact} from '../../../domain/compact.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
+import type {LostPart} from './cluster/types.js'
 import type {Moves} from './moves.js'
 import {restoreStep, startStep, STEPS, type RecoveryPlan, type Split, type StepResult} from './types.js'
 
@@ -18,7 +19,11 @@ export function currentPlan(state: AutopilotState, run: string): RecoveryPlan {
   const {guests = [], mapping = plan.mapping} = resultOf(state, run, STEPS.before)
   const services = plan.services.map((service) => {
     const placed = guests.find(({state: placement, vmid}) => vmid === service.guest?.vmid && placement === 'restore')
-    return placed === undefined ? service : {...service, guest: {...service.guest!, ...placed}}
+    if (placed === undefined) return service
+
+    // Once a restore has begun, its new volumes look like survivors.
+    const lost = service.restoreRun === undefined ? placed.lost : service.lost
+    return {...service, lost, guest: {...service.guest!, ...placed}}
   })
   return {...plan, services, mapping}
 }
@@ -113,6 +118,13 @@ export function earlierRestore(state: AutopilotState, service: string): string |
 export function splitOf(state: AutopilotState, service: string, restoreRun: string | undefined): Split | undefined {
   if (restoreRun === undefined) return undefined
   return restoreSteps(state, service).find(({result}) => result?.restoreRun === restoreRun)?.result?.split
+}
+
+/** Returns the parts of a service that were lost according to the last recovery that worked on this restore. */
+export function lostEarlier(state: AutopilotState, service: string, restoreRun: string): readonly LostPart[] {
+  const step = restoreSteps(state, service).find(({result}) => result?.restoreRun === restoreRun)
+  const planned = step && currentPlan(state, step.run).services.find(({name}) => name === service)
+  return step?.result?.lost ?? planned?.lost ?? []
 }
 
 /** True if an earlier recovery found that all data of a service had survived. */

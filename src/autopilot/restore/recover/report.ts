@@ -3,11 +3,12 @@ import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {outermost} from '../../core/programs/paths.js'
 import {restoreCommand} from './backups.js'
-import type {NameMapping, Note} from './cluster/types.js'
+import type {LostPart, NameMapping, Note} from './cluster/types.js'
 import {movedPath} from './moves.js'
 import {currentPlan, resultOf} from './records.js'
 import {needsRestore} from './split.js'
 import {restoreStep, startStep, STEPS, type PlannedService} from './types.js'
+import {isPartial} from './unsaved.js'
 
 export interface ServiceReport {
   readonly service: string
@@ -16,11 +17,14 @@ export interface ServiceReport {
    * - `unchecked`: restored, but not checked, because it has no health check or was not running before.
    * - `unhealthy`: restored, but not working.
    * - `incomplete`: restored from a backup that has a problem, or kept although its backup has more data.
+   * - `partial`: restored, but without data that no backup contains. `lost` names it.
    * - `stopped`: restored, but not started, because its database and its other data are of different ages.
    * - `failed`: not restored.
    * - `open`: the recovery was interrupted before finishing this service.
    */
-  readonly status: 'failed' | 'healthy' | 'incomplete' | 'open' | 'stopped' | 'unchecked' | 'unhealthy'
+  readonly status: 'failed' | 'healthy' | 'incomplete' | 'open' | 'partial' | 'stopped' | 'unchecked' | 'unhealthy'
+  /** The data that did not come back, including the intended. */
+  readonly lost?: readonly LostPart[]
   /**
    * Set if the guest or the files still existed, and were not restored. For a guest, the `status` field then reflects
    * only its health checks.
@@ -121,8 +125,9 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
 
   if (restore !== 'ok') return {service: name, status: 'open'}
 
-  const {backupTime, split} = restored
+  const {backupTime, lost = [], split} = restored
   const back = defined({
+    lost: lost.length > 0 ? lost : undefined,
     deleted: discovery?.deleted,
     ...foldersOf({...planned, split}),
     vmid: guest?.vmid,
@@ -151,7 +156,8 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
   }
 
   const statusIfStarted = isHealthy ? 'healthy' : 'unchecked'
-  const status = start === 'failed' ? 'unhealthy' : statusIfStarted
+  const statusIfWorking = isPartial(restored) ? 'partial' : statusIfStarted
+  const status = start === 'failed' ? 'unhealthy' : statusIfWorking
   const text = backupTime === undefined ? prose`${restored.message}; ${message}` : message
   // Files were compared with their backup, so there is no reason to replace them.
   if (restored.isKept !== true || restored.isCompared === true) {

@@ -30,6 +30,7 @@ import {resultOf, splitOf} from './records.js'
 import {selectionOf} from './split.js'
 import {lackingVolumes} from './survivors.js'
 import {restoreStep, type Attempt, type Split, type StepResult} from './types.js'
+import {lostComponents} from './unsaved.js'
 
 /**
  * Restores one service during a recovery, as a separate run, or resumes that run. A finished restore is never repeated.
@@ -105,8 +106,12 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
     const wasStarted =
       split !== undefined && !selectionOf(split, planned).staysStopped && kindOf(service).power !== undefined
     const verdict = split && (await checkSurvivors({...work, backup: attempt.backup}, split, {run, wasStarted}))
+    // The plan could not inspect a host that has only now been restored.
+    const lost =
+      planned.kind === 'files' ? await lostComponents(autopilot, {service, backup: attempt.backup}, split) : result.lost
     return ok({
       ...result,
+      lost,
       ...defined({bypassed: bypassed && {...bypassed, restored: attempt.backup.run}, problem}),
       ...verdict,
       split,
@@ -195,7 +200,11 @@ async function restoreFrom(
     return id
   })
   const replanned: Note[] = []
-  const placeGuest = (savedConfig: string) => placeArchivedGuest(work, savedConfig, replanned)
+  let {lost} = planned
+  const placeGuest = (savedConfig: string) =>
+    placeArchivedGuest(work, savedConfig, replanned).andTee((placed) => {
+      if (begun === undefined) lost = placed.lost ?? []
+    })
   const resumed = await restores.resume(restoreRun, {parallel: 1, signal, placeGuest})
   if (resumed.isErr()) return err(resumed.error)
 
@@ -229,6 +238,7 @@ async function restoreFrom(
     message: restored.summary,
     backupTime: isSameBackup ? backup.time : Date.parse(time),
     manual,
+    lost,
     ...(restored.lacksOwners && {problem: 'the owners of some files were not restored'}),
     ...(problems.length > 0 && {problem: 'some of its files were not restored'}),
   })

@@ -2,7 +2,7 @@ import type {Prose} from '../../../domain/text/advice.js'
 import type {Bypassed} from '../../backup/bypassed.js'
 import type {Backup, Hold} from '../../core/state/catalog-records.js'
 import type {Discovery} from '../bundle/bundle.js'
-import type {GuestPlan, NameMapping, Note} from './cluster/types.js'
+import type {GuestPlan, LostPart, NameMapping, Note} from './cluster/types.js'
 import type {Moves} from './moves.js'
 
 /**
@@ -89,6 +89,8 @@ export interface PlannedService {
   readonly bypassed?: Bypassed
   /** What is wrong with the backup. The service then does not count as recovered. */
   readonly problem?: string
+  /** The data that does not come back. Unless all of it is intended, the service is only partly recovered. */
+  readonly lost?: readonly LostPart[] | undefined
   /** The SSH destination of the service's host. Absent for this machine. */
   readonly host?: string | undefined
   /** The outermost folders of the service. */
@@ -175,6 +177,8 @@ export interface StepResult {
   readonly bypassed?: Bypassed
   /** What is wrong with the restored backup, or with the kept files. */
   readonly problem?: string
+  /** The data that did not come back. If set, it replaces the forecast of the plan. */
+  readonly lost?: readonly LostPart[] | undefined
   /** The time of the restored backup, in ms since 1970. */
   readonly backupTime?: number
   /**

@@ -68,7 +68,7 @@ function covers(component: Component, path: string): boolean {
 }
 
 /** Images can be built again. Our own backups and signing keys are left out by design, and nobody has to waive them. */
-function isData(
+export function isData(
   {isIntended, leftOut, name}: Component,
   {excludedMounts = [], notBackedUp = []}: ServiceSettings,
 ): boolean {

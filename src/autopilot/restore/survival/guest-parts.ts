@@ -3,13 +3,12 @@
 import {unsavedDisks, wasSaved} from '../../../domain/audit/contents.js'
 import type {AuditFacts, GuestFacts} from '../../../domain/audit/facts.js'
 import type {Fault} from '../../../domain/audit/finding.js'
-import {ignoreRuleText, isIgnored, ruleFor, type IgnoreRule} from '../../../domain/audit/ignore.js'
-import {partsOf, type GuestPart} from '../../../domain/audit/parts.js'
+import {ignoreRuleText, ruleFor, type IgnoreRule} from '../../../domain/audit/ignore.js'
+import {isWaived, partsOf, type GuestPart} from '../../../domain/audit/parts.js'
 import {defined} from '../../../domain/defined.js'
 import {guestArgumentFor} from '../../../domain/guest.js'
 import {homelab, joinProse, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
-import {isNotBackedUp} from '../../backup/audit/scope.js'
 import type {LocatedReplica, Part} from '../../backup/catalog/survival.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Locations} from './locations.js'
@@ -46,10 +45,13 @@ export function guestParts(
     }
 
     const elsewhere = folder === undefined ? [] : context.backupsOfFolder(part, node)
-    const isWaived =
-      isNotBackedUp(service, fault, facts) || service.notBackedUp?.includes(name) === true || isIgnored(ignore, fault)
     const omission = {reason: fault.reason, hint: bothWays(service, name, fault, facts)}
-    return {...located, replicas: [...holders, ...elsewhere], isWaived, ...(elsewhere.length === 0 && {omission})}
+    return {
+      ...located,
+      replicas: [...holders, ...elsewhere],
+      isWaived: isWaived(part, service.notBackedUp ?? [], ignore),
+      ...(elsewhere.length === 0 && {omission}),
+    }
   })
   return [settings, ...parts]
 }

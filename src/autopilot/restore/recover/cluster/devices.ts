@@ -24,6 +24,8 @@ interface MissingResource {
    * configuration. An example is an unplugged USB device.
    */
   readonly isKept?: boolean
+  /** True if the path may exist, but the node could not be asked. */
+  readonly isUnchecked?: boolean
 }
 
 /** Matches the PCI classes that the node itself may depend on: storage controllers, network cards and bridges. */
@@ -76,9 +78,8 @@ const isIsoVolume = (volume: string): boolean => /^[^:/]+:iso\//.test(volume)
 async function missingPath(path: string, {node, pathExists}: Host): Promise<MissingResource | undefined> {
   const exists = await pathExists(node.name, path)
   if (exists === true) return undefined
-  return {
-    reason: exists === false ? `${path} does not exist` : `${path} cannot be checked without SSH access to the node`,
-  }
+  if (exists === false) return {reason: `${path} does not exist`}
+  return {reason: `${path} cannot be checked without SSH access to the node`, isUnchecked: true}
 }
 
 async function missingVolumes(volumes: readonly string[], host: Host): Promise<MissingResource | undefined> {

@@ -1,7 +1,13 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {savedDisk} from '../../../../domain/backup/restore-plan.js'
 import {parseSavedConfig} from '../../../../domain/backup/saved-config.js'
-import {neededVolumes, volumeFates, type StoredVolume, type VolumeFate} from '../../../../domain/backup/volume-fates.js'
+import {
+  leftOutVolumes,
+  neededVolumes,
+  volumeFates,
+  type StoredVolume,
+  type VolumeFate,
+} from '../../../../domain/backup/volume-fates.js'
 import {volumeLabel, volumeWarnings} from '../../../../domain/backup/volume-text.js'
 import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
@@ -27,7 +33,7 @@ import type {NetworkPlan} from './network.js'
 import {settingsOf, type SavedResource} from './saved.js'
 import type {StoragePlan} from './storages.js'
 import type {PathProbe, TargetNode} from './target.js'
-import type {GuestPlan, NameMapping, Note, SavedGuest} from './types.js'
+import type {GuestPlan, LostPart, NameMapping, Note, SavedGuest, UnsavedPart} from './types.js'
 
 interface GuestContext {
   readonly reader: ClusterReader
@@ -94,7 +100,15 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
     const mapping = compact(placed.map(({mapped}) => mapped))
     const bridges = bridgesOf(guest).map((from) => [from, context.network.bridge(guest.node, from)] as const)
     const existing = occupant?.isRestoring === false ? occupant.config : {}
-    const {manual, without} = await checkLines(guest, subject, hostOf(node, context), existing)
+    const host = hostOf(node, context)
+    const {manual, unchecked, without} = await checkLines(guest, subject, host, existing)
+    const missing = compact(fates.map(({fate, key}) => fate === 'missing' && key))
+    const absent = occupant === undefined ? [...missing, ...without] : doubtfulKeys(guest, existing)
+    const lost = await lostParts(
+      guest,
+      absent.filter((key) => !unchecked.includes(key)),
+      host,
+    )
 
     let reason: Note | undefined
     const warnings = survivorTexts(type, fates).map((message): Note => ({subject, message}))
@@ -133,6 +147,7 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
       storages: Object.fromEntries(mapping.map(({from, to}) => [from, to])),
       bridges: Object.fromEntries(bridges.filter(([from, to]) => from !== to)),
       without,
+      ...(lost.length > 0 && {lost}),
     }
     if (reason !== undefined) return ok(blockGuest({guest, subject, plan}, reason))
 
@@ -149,6 +164,28 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
       memoryBytes,
     })
   })
+}
+
+/** @param absent the keys of the settings whose data the guest does not get back */
+async function lostParts({unsaved = []}: SavedGuest, absent: readonly string[], host: Host): Promise<LostPart[]> {
+  async function isLost({key, path}: UnsavedPart): Promise<boolean> {
+    if (key !== undefined) return absent.includes(key)
+    return path === undefined || (await host.pathExists(host.node.name, path)) === false
+  }
+
+  const lost: LostPart[] = []
+  for (const part of unsaved) {
+    const {isIntended, name, reason} = part
+    if (await isLost(part)) lost.push(defined({name, reason, isIntended}))
+  }
+
+  return lost
+}
+
+/** The saved settings that an existing guest lacks. A container's volumes always count, because a restore creates empty ones. */
+function doubtfulKeys(guest: SavedGuest, existing: Readonly<Record<string, unknown>>): string[] {
+  const recreated = guest.type === 'lxc' ? leftOutVolumes(guest.type, valuesOf(guest)).map(({key}) => key) : []
+  return Object.keys(valuesOf(guest)).filter((key) => !(key in existing) || recreated.includes(key))
 }
 
 /** A backup on a shared storage does not say where its guest ran, but a surviving volume does. */
@@ -249,7 +286,8 @@ function hostOf(node: TargetNode, {mappings, pathExists, reader, storages}: Gues
 }
 
 /**
- * Returns the keys that a restore must leave out, and the notes about them.
+ * Returns the keys that a restore must leave out, and the notes about them. `unchecked` has those of the mounts whose
+ * folders may exist.
  * @param existing the configuration of the guest, if it has survived or was restored earlier
  */
 async function checkLines(guest: SavedGuest, subject: string, host: Host, existing: Readonly<Record<string, unknown>>) {
@@ -259,6 +297,7 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host, existi
   const program = guest.type === 'qemu' ? 'qm' : 'pct'
   const manual: Note[] = []
   const without: string[] = []
+  const unchecked: string[] = []
   for (const [key, value] of Object.entries(values)) {
     const lack = await missingResourceOf(guest.type, key, value, host)
     if (lack === undefined) continue
@@ -271,8 +310,11 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host, existi
 
     without.push(key)
     const hint = prose`When the device or path is available, run on ${host.node.name}: ${onNode`${program} set ${guest.vmid} --${key} ${value}`}`
+    if (lack.isUnchecked === true && /^(?:mp|virtiofs)\d+$/.test(key)) unchecked.push(key)
+
+    const isWaived = guest.unsaved?.some((part) => part.key === key && part.isIntended) === true
     // An installation image in a CD drive is rarely needed again.
-    const kind = value.includes('media=cdrom') ? 'warning' : 'failure'
+    const kind = isWaived || unchecked.includes(key) || value.includes('media=cdrom') ? 'warning' : 'failure'
     manual.push({subject, message: `the guest is restored without ${key}: ${lack.reason}`, hint, kind})
   }
 
@@ -304,5 +346,5 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host, existi
     })
   }
 
-  return {manual, without}
+  return {manual, unchecked, without}
 }

@@ -6,6 +6,24 @@ import type {Note} from '../../bundle/bundle.js'
 
 export type {Note}
 
+/** Data of a service that does not come back, such as a disk that no backup contains. */
+export interface LostPart {
+  /** For example `scsi1 (tank:vm-100-disk-1)` or `/srv/films`. */
+  readonly name: string
+  /** Why the backup does not contain it. */
+  readonly reason: string
+  /** Set if the owner has waived it. The service then still counts as recovered. */
+  readonly isIntended?: true
+}
+
+/** Data of a guest that its backup does not contain. Without `key` and `path`, it cannot have survived. */
+export interface UnsavedPart extends LostPart {
+  /** The setting that attaches it, such as `scsi1`. */
+  readonly key?: string
+  /** Its path on the node, if it has no setting of its own. */
+  readonly path?: string
+}
+
 /** A guest of the old cluster that can be recovered from a backup. */
 export interface SavedGuest {
   readonly vmid: number
@@ -18,6 +36,7 @@ export interface SavedGuest {
   readonly backup?: Pick<Backup, 'id' | 'sizeBytes' | 'time'> | undefined
   /** True if the guest must not start by itself when the node boots. */
   readonly staysStopped?: boolean
+  readonly unsaved?: readonly UnsavedPart[]
 }
 
 export type MappedKind = 'bridge' | 'node' | 'storage'
@@ -40,6 +59,8 @@ export interface GuestPlan extends Recovery {
    */
   readonly state: 'blocked' | 'exists' | 'restore'
   readonly reason?: Note
+  /** The unsaved parts that have not survived. For an existing guest: those that it cannot be shown to have. */
+  readonly lost?: readonly LostPart[]
   /** The node to restore the guest to. If the guest already exists, this is its current node. */
   readonly node: string
 }

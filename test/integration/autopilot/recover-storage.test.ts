@@ -89,8 +89,14 @@ describe('autopilot recover from the backups of Proxmox jobs', () => {
     await homelab.run('api post /nodes/pve1/qemu -d vmid=500 -d name=shop -d scsi0=local-lvm:1 -d onboot=1')
     await homelab.run('vm disk add shop local-lvm:1,backup=0')
     const backup = {storage: 'nas', root: path.join(homelab.folder.path, 'main'), compression: false}
+    write('homelab-autopilot.yaml', {backup, services: [{name: 'shop', type: 'vm'}]})
+    await homelab.run('autopilot backup run')
+    expect((await homelab.run('autopilot drill recover', {exitCode: 10})).stdout).to.contain('without scsi1: ')
+    expect((await homelab.run('autopilot recovery-kit --yes')).stdout).to.match(/No backup holds: shop \(scsi1\)/)
+
     write('homelab-autopilot.yaml', {backup, services: [{name: 'shop', type: 'vm', not_backed_up: ['scsi1']}]})
     await homelab.run('autopilot backup run')
+    expect((await homelab.run('autopilot drill recover')).stdout).to.contain('without scsi1, as intended')
     await homelab.run('vm delete shop --yes')
 
     await homelab.run('autopilot recover --storage nas --dry-run', {exitCode: 10})

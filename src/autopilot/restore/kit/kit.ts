@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import {ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {printable} from '../../../cli/output/text-width.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {replaceFile} from '../../../config/replace-file.js'
 import {defined} from '../../../domain/defined.js'
@@ -16,6 +17,7 @@ import {repositoryLogin} from '../../destinations/restic/login.js'
 import {readConfig, signingKeyText} from '../bundle/collect.js'
 import {backupStorages, withStorageSecrets} from '../bundle/storages.js'
 import {tryWriting} from '../recover/working-config.js'
+import {Survival} from '../survival/survival.js'
 import {accessTo} from './access.js'
 import {containerInKit, containerSteps, diskText, readStorages, withoutContainer} from './container.js'
 import {kitDestination, otherDestinations, safeguardsSecrets} from './destinations.js'
@@ -53,7 +55,7 @@ export interface Kit {
    * What someone who finds the recovery kit could do. Each item completes the sentence "Anyone who has this kit can …".
    */
   readonly risks: readonly string[]
-  /** Notes that help the user to rebuild a lost host, such as its shares or the disk assignments of a NAS. */
+  /** Notes for a rebuild, such as shares, the disk assignments of a NAS, and the data that no backup holds. */
   readonly hostNotes?: readonly string[]
   /** Items that belong in the recovery kit but could not be read. */
   readonly missing: readonly string[]
@@ -99,7 +101,7 @@ export function recoveryKit(
       container === undefined
         ? [...(settings.monitoring.cluster ? CLUSTER_STEPS : []), {why: 'Restore the homelab', command: COMMAND}]
         : [...CLUSTER_STEPS, ...containerSteps(container, {hasExports, storages: await readStorages(autopilot)})]
-    const notes = [...shareNotes(settings), ...hostNotes]
+    const notes = [...shareNotes(settings), ...hostNotes, ...(await unsavedNotes(autopilot))]
     const kit: Kit = {
       computer: os.hostname(),
       at: new Date(timing.now()).toISOString(),
@@ -123,6 +125,13 @@ export function recoveryKit(
     }
     return ok({kit, remember: () => rememberKit(autopilot, printed, keys)})
   })
+}
+
+/** After a disaster, nobody should search for data that never was in a backup. */
+async function unsavedNotes(autopilot: Autopilot): Promise<string[]> {
+  const unsaved = await new Survival(autopilot).unsaved()
+  if (unsaved.isErr()) return [`It is not known which data is in no backup: ${unsaved.error.message}`]
+  return unsaved.value.length === 0 ? [] : [printable(`No backup holds: ${unsaved.value.join(', ')}.`)]
 }
 
 /** Returns a restic repository's password if homelab generated it, or undefined if the user supplied it. */

@@ -3,10 +3,11 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {bundleTargets, PRIMARY, storesFiles} from '../../core/settings/target.js'
 import {missingLogins} from '../kit/printed.js'
+import {Survival} from '../survival/survival.js'
 import {openRecovery} from './open.js'
 import {planRecovery} from './plan.js'
 import type {RecoveryHost} from './read-bundle.js'
-import type {RecoveryPlan} from './types.js'
+import type {PlannedService, RecoveryPlan} from './types.js'
 
 /**
  * Plans a dry run of a disaster recovery. It reads the backed-up configuration from a secondary destination, or from
@@ -29,16 +30,45 @@ export async function rehearseRecovery(
     const source = {from}
     const opened = await openRecovery(host, source)
     if (opened.isOk()) {
-      return planRecovery({
+      const plan = await planRecovery({
         autopilot,
         bundle: {...opened.value.bundle, warnings: await missingLogins(autopilot)},
         request: {source, map: [], only: []},
         isRehearsal: true,
       })
+      return plan.isOk() ? withLostParts(autopilot, plan.value) : plan
     }
 
     failures.push(opened.error)
   }
 
   return err(failures[0]!)
+}
+
+/** Adds the forecast for the services that the plan restores. One that comes from a copy has lost its other backups. */
+async function withLostParts(autopilot: Autopilot, plan: RecoveryPlan): Promise<Result<RecoveryPlan, Failure>> {
+  const restored = new Map(plan.services.filter(({action}) => action === 'restore').map((one) => [one.name, one]))
+  const services = autopilot.settings.services.filter(({name}) => restored.has(name))
+  const isLeft = (service: string, destination: string): boolean =>
+    destination !== PRIMARY || restored.get(service)?.backup?.place === undefined
+  const forecast = await new Survival(autopilot).withoutOriginals(services, isLeft)
+
+  return forecast.map((survivors) => {
+    function withLosses(planned: PlannedService): PlannedService {
+      const {lostParts = []} = survivors.find(({service}) => service === planned.name) ?? {}
+      const lost = lostParts
+        .filter(({state}) => state !== 'unknown')
+        .map(({name, reason, state}) => ({
+          name,
+          reason: String(reason),
+          ...(state === 'intended' && {isIntended: true as const}),
+        }))
+      return {...planned, lost}
+    }
+
+    const doubts = survivors
+      .filter(({state}) => state === 'unknown')
+      .map(({problem = '', service}) => ({subject: service, message: problem}))
+    return {...plan, services: plan.services.map(withLosses), warnings: [...plan.warnings, ...doubts]}
+  })
 }

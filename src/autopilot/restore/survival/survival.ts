@@ -66,19 +66,39 @@ export class Survival {
   }
 
   /**
-   * Predicts the loss of every original, for the services that have backups turned on. Fails like `after`.
-   * @param destinations those that are lost too
+   * Predicts the loss of every original. Fails like `after`.
+   * @param isLeft tells whether a service may use the backups at a destination
    */
-  async withoutOriginals(destinations: readonly string[] = []): Promise<Result<Survivor[], Failure>> {
-    const {settings, timing} = this.autopilot
-    const home = await this.home(settings.services.filter(({backup}) => backup))
+  async withoutOriginals(
+    services: readonly ServiceSettings[],
+    isLeft: (service: string, destination: string) => boolean,
+  ): Promise<Result<Survivor[], Failure>> {
+    const home = await this.home(services)
     return home.map(({placements}) =>
       placements.map((placement) => {
         const parts = placement.parts.map(({location: _location, replicas, ...part}) => ({
           ...part,
-          replicas: replicas.filter(({destination}) => !destinations.includes(destination)),
+          replicas: replicas.filter(({destination}) => isLeft(placement.service, destination)),
         }))
-        return survivorOf({...placement, parts}, () => true, timing.now())
+        return survivorOf({...placement, parts}, () => true, this.autopilot.timing.now())
+      }),
+    )
+  }
+
+  /**
+   * Names what no backup holds, such as `db (scsi1)`. A service that only waits for its first backup is left out. Fails
+   * like `after`.
+   */
+  async unsaved(): Promise<Result<string[], Failure>> {
+    const {services} = this.autopilot.settings
+    const home = await this.home()
+    return home.map(({placements}) =>
+      placements.flatMap(({isUnlisted, parts, replicas, service}) => {
+        const isScheduled = !isUnlisted && services.some(({backup, name}) => backup && name === service)
+        if (!isScheduled && replicas.length === 0) return service
+
+        const names = parts.filter((part) => part.omission && part.replicas.length === 0).map(({name}) => name)
+        return names.length === 0 ? [] : `${service} (${names.join(', ')})`
       }),
     )
   }

@@ -71,7 +71,9 @@ function guardDns(api, reject) {
       wrap(owner, method, function (query, args) {
         if (testResolvers.has(this)) return query(...args)
         // On a machine with a network, nodemailer asks DNS for localhost before it reads the hosts file.
-        if (args[0] === 'localhost') return reject(Object.assign(new Error('not in DNS'), {code: 'ENOTFOUND'}), args)
+        // The disaster forecast asks for the servers of this machine's shares, which tests do not choose.
+        const isLocal = /^[^.]+$|\.(?:lan|local)$/.test(args[0])
+        if (isLocal) return reject(Object.assign(new Error('not in DNS'), {code: 'ENOTFOUND'}), args)
         return refuseQuery(args)
       })
     }

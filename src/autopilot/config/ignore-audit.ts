@@ -1,5 +1,7 @@
-import {ok, type Result} from 'neverthrow'
+import {ok, type Result, type ResultAsync} from 'neverthrow'
 import type {ContextSettings} from '../../config/configuration.js'
+import {addAuditIgnore} from '../../config/contexts.js'
+import type {AppEnvironment} from '../../config/locations.js'
 import {ignoreRuleText, ruleFor} from '../../domain/audit/ignore.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
@@ -47,6 +49,15 @@ export function editableContext(
   }
 
   return ok({file, name})
+}
+
+/** Adds the entries to the context. Fails like `editConfiguration`. */
+export function saveAuditEntries(
+  environment: AppEnvironment,
+  context: {readonly file: string; readonly name: string},
+  entries: readonly string[],
+): ResultAsync<void, Failure> {
+  return addAuditIgnore(environment, context, entries)
 }
 
 /** Closes an ignored finding without an all-clear. */

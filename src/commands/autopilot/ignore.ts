@@ -2,7 +2,7 @@ import {Args} from '@oclif/core'
 import {canAcknowledge} from '../../autopilot/backup/catalog/findings.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {inline} from '../../autopilot/config/draft.js'
-import {auditEntries, closeIgnored, editableContext} from '../../autopilot/config/ignore-audit.js'
+import {auditEntries, closeIgnored, editableContext, saveAuditEntries} from '../../autopilot/config/ignore-audit.js'
 import {
   checkAuditProposal,
   checkServiceProposal,
@@ -24,7 +24,6 @@ import type {Typed} from '../../cli/ask-missing.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../cli/flags.js'
 import type {Question} from '../../cli/terminal/questions.js'
-import {addAuditIgnore} from '../../config/contexts.js'
 import {compact} from '../../domain/compact.js'
 import {fail} from '../../domain/failure.js'
 import {homelab, joinProse, prose} from '../../domain/text/advice.js'
@@ -176,7 +175,7 @@ export default class AutopilotIgnore extends AutopilotCommand {
     const mustAsk = (this.prompt.possible || finding === undefined) && !flags.yes
     if (mustAsk) await this.confirmEntries(describe('would add'), 'Save these entries?')
 
-    await this.unwrap(addAuditIgnore(this.environment, context, entries))
+    await this.unwrap(saveAuditEntries(this.environment, context, entries))
     const saved = mustAsk ? 'saved the entries' : describe('added')
     if (finding === undefined) {
       return this.present(

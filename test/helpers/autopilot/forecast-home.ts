@@ -24,7 +24,7 @@ import {StubAutopilot} from './stub-autopilot.js'
 const HOUR_MS = 3_600_000
 const NOW = new FakeClock().now()
 
-export interface GuestBackup extends Partial<InspectedBackup> {
+interface GuestBackup extends Partial<InspectedBackup> {
   readonly storage: string
   readonly ageHours?: number
   readonly hasFailedTest?: boolean

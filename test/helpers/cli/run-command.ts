@@ -88,6 +88,7 @@ async function execute(
     argv,
     cwd: options.cwd ?? configDir,
     pipesChildren: true,
+    usesDns: false,
     // A test that moves the clock does not mean that the machine slept.
     suspendedMs: undefined,
     stderr: write('stderr'),

@@ -221,7 +221,7 @@ function summaryOf(lostParts: readonly LostPart[], total: number): Prose | undef
   const counted = lostParts.filter(({state}) => state !== 'intended')
   if (counted.length === 0) return undefined
 
-  const causes = [...groupBy(counted, ({hint, reason}) => `${reason} ${hint}`).values()].map((group) => {
+  const causes = [...groupBy(counted, ({hint, reason}) => String(sentences(reason, hint))).values()].map((group) => {
     const {hint, reason} = group[0]!
     const names = group.map(({name, path}) => (path === undefined || path === name ? name : `${name} (${path})`))
     const text = group.length === total ? reason : prose`${names.join(', ')}: ${reason}`

@@ -1,9 +1,10 @@
 import {ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
+import type {View} from '../programs/program.js'
 import type {Chunks} from '../programs/streams.js'
 import type {Take, TarEntry} from '../programs/tar-entries.js'
 import type {ByteString} from '../programs/tar-format.js'
-import type {ServiceTree, View} from '../programs/view.js'
+import type {ServiceTree} from '../programs/view.js'
 import type {Compression} from '../settings/settings.js'
 import type {Receipt} from '../state/catalog-records.js'
 

@@ -2,6 +2,7 @@ import type {LookupAddress} from 'node:dns'
 import type {Resolver} from 'node:dns/promises'
 import fs from 'node:fs'
 import type {LookupFunction} from 'node:net'
+import {withTimeLimit} from '../../../domain/time/time-limit.js'
 
 /**
  * Returns a DNS lookup function that does not use Node's pool of four threads. With Node's own lookup, an internet
@@ -34,10 +35,13 @@ export async function publicLookup(signal: AbortSignal): Promise<LookupFunction>
 const PATIENCE_MS = 2000
 
 /** Returns the addresses of a name in `/etc/hosts` or DNS. Returns none if there is no prompt answer. */
-export async function addressesOf(name: string): Promise<string[]> {
-  const lookup = await publicLookup(AbortSignal.timeout(PATIENCE_MS))
-  return new Promise((resolve) => {
-    lookup(name, {all: true}, (_error, found) => resolve(Array.isArray(found) ? found.map(({address}) => address) : []))
+export function addressesOf(name: string): Promise<string[]> {
+  return withTimeLimit(PATIENCE_MS, async (signal) => {
+    const lookup = await publicLookup(signal)
+    const found = await new Promise<LookupAddress[] | string>((resolve) => {
+      lookup(name, {all: true}, (_error, addresses) => resolve(addresses))
+    })
+    return Array.isArray(found) ? found.map(({address}) => address) : []
   })
 }
 

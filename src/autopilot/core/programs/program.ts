@@ -18,7 +18,9 @@ import {SSH_FAILED, withoutFallbackLines, type Session, type SshConnections} fro
 import {countOutput, pipedBytes, StallWatch, usageOf} from './stall.js'
 import startInView from './start-in-view.sh'
 import {rootAdvice, runOnHost, SUDO_NOISE, SUDO_PREFIX, sudoFailure} from './sudo.js'
-import type {View} from './view.js'
+import type {ViewFor} from './view.js'
+
+export type View = ViewFor<Programs>
 
 export interface Program {
   readonly command: string

@@ -1,7 +1,6 @@
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Prose} from '../../../domain/text/advice.js'
-import type {Programs} from './program.js'
 import type {RemoteHost} from './remote-host.js'
 
 /** All files of a service: its real paths, and what a backup skips below them. */
@@ -17,14 +16,14 @@ export interface ServiceTree {
  * A mount namespace on the host of a Docker service. In it, no link and no device works in the service's folders, or in
  * the writable mounts of any container around them. All paths stay the same. See `Programs.inView`.
  */
-export interface View {
+export interface ViewFor<Runner> {
   readonly host: RemoteHost | undefined
   /**
    * Returns the command prefix that runs a program in the view, which is made if necessary. It is empty if the login
    * cannot make one. Fails with `refused` if a folder cannot be protected, and like `Programs.run`.
    * @param programs the runner of that program, for its time limit and its signal
    */
-  enter(programs: Programs): ResultAsync<readonly string[], Failure>
+  enter(programs: Runner): ResultAsync<readonly string[], Failure>
   /** Protects more paths from now on, such as those of an old backup. They need not exist. */
   cover(paths: readonly string[]): void
   /** Protects the writable mounts on the way to a folder that is not the service's, but to which a restore writes. */
@@ -33,26 +32,7 @@ export interface View {
    * Like `cover`, for all files of the service, which saves the search for them. Returns a warning with its remedy if
    * a container can still redirect their reading. Fails like `enter`.
    */
-  coverTree(tree: ServiceTree, programs: Programs): ResultAsync<ReadonlyMap<string, Prose | undefined>, Failure>
+  coverTree(tree: ServiceTree, programs: Runner): ResultAsync<ReadonlyMap<string, Prose | undefined>, Failure>
   /** Releases the mounts. The next program gets a new view, with the containers that exist then. */
   close(): Promise<void>
-}
-
-/** The views of one `Autopilot`, by the name of their service. */
-export class Views {
-  private readonly views = new Map<string, View>()
-
-  of(service: string, create: () => View): View {
-    const view = this.views.get(service) ?? create()
-    this.views.set(service, view)
-    return view
-  }
-
-  async close(service: string): Promise<void> {
-    await this.views.get(service)?.close()
-  }
-
-  async closeAll(): Promise<void> {
-    await Promise.all([...this.views.values()].map((view) => view.close()))
-  }
 }

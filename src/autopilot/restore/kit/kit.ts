@@ -1,7 +1,6 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import {ok, ResultAsync, safeTry, type Result} from 'neverthrow'
-import {printable} from '../../../cli/output/text-width.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {replaceFile} from '../../../config/replace-file.js'
 import {defined} from '../../../domain/defined.js'
@@ -130,8 +129,11 @@ export function recoveryKit(
 /** After a disaster, nobody should search for data that never was in a backup. */
 async function unsavedNotes(autopilot: Autopilot): Promise<string[]> {
   const unsaved = await new Survival(autopilot).unsaved()
-  if (unsaved.isErr()) return [`It is not known which data is in no backup: ${unsaved.error.message}`]
-  return unsaved.value.length === 0 ? [] : [printable(`No backup holds: ${unsaved.value.join(', ')}.`)]
+  if (unsaved.isErr()) return ['It is not known which data is in no backup, because the cluster could not be read.']
+
+  // The kit is printed as it is, and these names come from guests and backups.
+  const names = unsaved.value.join(', ').replaceAll(/\p{Cc}/gu, '?')
+  return names === '' ? [] : [`No backup holds: ${names}.`]
 }
 
 /** Returns a restic repository's password if homelab generated it, or undefined if the user supplied it. */

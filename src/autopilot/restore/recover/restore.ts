@@ -15,6 +15,7 @@ import {sshOptions} from '../../core/programs/remote-host.js'
 import type {ProgressOf} from '../../core/runs/step-data.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {confined} from '../../platforms/files/confinement/confinement.js'
 import {retryHint} from '../../platforms/files/in-place/report.js'
 import {isReplicaAtFault} from '../../platforms/files/unpack.js'
 import {kindOf} from '../../platforms/service-kinds.js'
@@ -106,18 +107,25 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
     const wasStarted =
       split !== undefined && !selectionOf(split, planned).staysStopped && kindOf(service).power !== undefined
     const verdict = split && (await checkSurvivors({...work, backup: attempt.backup}, split, {run, wasStarted}))
-    // The plan could not inspect a host that has only now been restored.
-    const lost =
-      planned.kind === 'files' ? await lostComponents(autopilot, {service, backup: attempt.backup}, split) : result.lost
     return ok({
       ...result,
-      lost,
+      ...(await lostFiles(work, attempt.backup, split)),
       ...defined({bypassed: bypassed && {...bypassed, restored: attempt.backup.run}, problem}),
       ...verdict,
       split,
       manual: [...notes, ...skipped, ...(result.manual ?? []), ...(verdict?.manual ?? [])],
     })
   })
+}
+
+/** Asks again, because the plan could not inspect a host that has only now been restored. */
+async function lostFiles(
+  {autopilot, planned, service}: ServiceWork,
+  backup: Backup,
+  split: Split | undefined,
+): Promise<Pick<StepResult, 'lost'>> {
+  if (planned.kind !== 'files') return {}
+  return {lost: await lostComponents(confined(autopilot, service, backup), {service, backup}, split)}
 }
 
 function hasOtherFolders(service: ServiceSettings, backup: Backup, checked: Backup): boolean {

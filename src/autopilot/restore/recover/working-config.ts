@@ -81,6 +81,7 @@ export function adaptConfig(
     const document = parseDocument(file.text, {merge: true})
     const hypervisor = sectionOf(document, 'hypervisor')
     if (context !== undefined) hypervisor?.set('context', context)
+
     for (const {keys, position} of logins) setAddress(document, position, keys)
 
     return {...file, text: document.toString(YAML_STYLE)}

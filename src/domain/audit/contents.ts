@@ -151,9 +151,10 @@ function unsavedFaults(subject: GuestFacts, config: GuestConfig): Fault[] {
 export function unsavedDisks(type: GuestType, config: GuestConfig, saved: GuestConfig): DiskLine[] {
   const earlier = savedDisks(type, saved)
   // A disk keeps its key when it moves to another storage, and its volume when it moves to another bus.
-  return savedDisks(type, config).filter(
-    (disk) => !earlier.some(({key, volume}) => key === disk.key || volume === disk.volume),
-  )
+  // Disks do not shrink, so a smaller one with the same key is new.
+  const isSame = (disk: DiskLine, {key, sizeBytes = 0, volume}: DiskLine): boolean =>
+    volume === disk.volume || (key === disk.key && sizeBytes <= (disk.sizeBytes ?? Infinity))
+  return savedDisks(type, config).filter((disk) => !earlier.some((old) => isSame(disk, old)))
 }
 
 /** A second job without `exclude-path` saves everything. */

@@ -87,6 +87,8 @@ export interface GuestFacts {
   readonly foreign: readonly Backup[]
   /** Keys of passed-through storage controllers. */
   readonly controllers: readonly string[]
+  /** The folder on the node for each virtiofs key whose mapping could be read. */
+  readonly mappedFolders?: ReadonlyMap<string, string>
   /** Set if the guest is a service of the autopilot. Only the autopilot knows that. */
   readonly service?: AuditedService
 }

@@ -16,7 +16,7 @@ import {dataDisks, dataFolders} from './disks.js'
 import type {AuditFacts, GuestFacts} from './facts.js'
 import type {Fault} from './finding.js'
 import {isIgnored, type IgnoreRule} from './ignore.js'
-import {whereIsDisk, whereIsFolder, type Whereabouts} from './whereabouts.js'
+import {whereIsDisk, whereIsFolder, whereIsSharedFolder, type Whereabouts} from './whereabouts.js'
 
 /** A disk, mount, controller or excluded path of a guest. */
 export interface GuestPart {
@@ -27,6 +27,8 @@ export interface GuestPart {
   readonly disk?: DiskLine
   /** The folder of the node that the guest uses. */
   readonly folder?: string
+  /** Where a container has the disk or folder. */
+  readonly mountPath?: string | undefined
   /** Why new backups leave it out. This is the audit's fault, so the same ignore rule applies. */
   readonly omission?: Fault
   /** For excluded paths: the storages of the jobs that do not exclude them. */
@@ -36,11 +38,11 @@ export interface GuestPart {
 /** Lists the parts of a guest. Returns none if its settings could not be read. */
 export function partsOf(subject: GuestFacts, facts: AuditFacts): GuestPart[] {
   const {config = {}, controllers, guest} = subject
-  const folderPart = (folder: string): GuestPart => ({
-    name: folder,
-    folder,
-    whereabouts: whereIsFolder(folder, guest.node, facts),
-    omission: nodeFolderFault(folder),
+  const folderPart = (name: string): GuestPart => ({
+    name,
+    folder: subject.mappedFolders?.get(name) ?? name,
+    whereabouts: whereIsSharedFolder(name, subject, facts),
+    omission: nodeFolderFault(name),
   })
   const controllerPart = (name: string): GuestPart => ({
     name,
@@ -73,7 +75,7 @@ function diskParts(subject: GuestFacts, facts: AuditFacts): GuestPart[] {
   const leftOut = leftOutDisks(guest.type, config)
   const detached = leftOut.filter(({kind}) => kind === 'unused')
   const parts = [...dataDisks(guest.type, config), ...detached].map((disk): GuestPart | undefined => {
-    const part = {name: disk.key, whereabouts: whereIsDisk(disk, guest.node, facts)}
+    const part = {name: disk.key, mountPath: disk.mountPath, whereabouts: whereIsDisk(disk, guest.node, facts)}
     if (disk.kind === 'bind') return {...part, folder: disk.volume, omission: bindMountFault(disk)}
     if (!leftOut.some(({key}) => key === disk.key)) return {...part, disk}
 

@@ -28,7 +28,7 @@ export interface Whereabouts {
   readonly servers: readonly string[]
   /** The guests that are those servers. */
   readonly guests: readonly Guest[]
-  /** True if the disks of one of those guests could not be read, so that the lists may be incomplete. */
+  /** True if a guest's disks or folder mappings could not be read, so that the lists may be incomplete. */
   readonly isUncertain: boolean
 }
 
@@ -54,7 +54,7 @@ export function whereIsStorage(
   const own = {...NOWHERE, storages: [name, ...storagesBeside(name, node, facts)], nodes: compact([isOnNode && node])}
   if (server === undefined || LOOPBACK.test(server)) return merged([own])
 
-  return merged([own, whereIsServer(server, facts, visited)])
+  return merged([own, whereIsServer(server, facts, visited, base.options['export']?.toString())])
 }
 
 /** The storages on the same disk, pool or server as this one. */
@@ -91,17 +91,43 @@ export function whereIsDisk(
 /**
  * Locates the data of a machine, which may be a node or a guest. Which of a guest's disks holds the data is not known,
  * so all of them count.
+ * @param folder where the machine keeps the data. On a node, that tells the pool.
  */
-export function whereIsServer(server: string, facts: AuditFacts, visited: readonly Guest[] = []): Whereabouts {
+export function whereIsServer(
+  server: string,
+  facts: AuditFacts,
+  visited: readonly Guest[] = [],
+  folder?: string,
+): Whereabouts {
   const subjects = guestsAt(server, facts).filter(({guest}) => !visited.includes(guest))
   const guests = subjects.map(({guest}) => guest)
   const seen = [...visited, ...guests]
-  const inside = subjects.flatMap(({config, guest: {node, type}}) => [
-    {...NOWHERE, nodes: [node], isUncertain: config === undefined},
-    ...dataDisks(type, config ?? {}).map((disk) => whereIsDisk(disk, node, facts, seen)),
-    ...dataFolders(config ?? {}).map((path) => whereIsFolder(path, node, facts, seen)),
-  ])
-  return merged([{...NOWHERE, nodes: compact([nodeAt(server, facts)]), servers: [server], guests}, ...inside])
+  const inside = subjects.flatMap((subject) => {
+    const {config, guest} = subject
+    return [
+      {...NOWHERE, nodes: [guest.node], isUncertain: config === undefined},
+      ...dataDisks(guest.type, config ?? {}).map((disk) => whereIsDisk(disk, guest.node, facts, seen)),
+      ...dataFolders(config ?? {}).map((name) => whereIsSharedFolder(name, subject, facts, seen)),
+    ]
+  })
+
+  const node = nodeAt(server, facts)
+  // A node can mount its own export at the exported path.
+  const local = {...facts, storages: facts.storages.filter((storage) => serverOf(storage) === undefined)}
+  const onNode = node === undefined ? [] : [whereIsFolder(folder ?? '', node, local)]
+  return merged([{...NOWHERE, servers: [server], guests}, ...onNode, ...inside])
+}
+
+/** Locates one of a guest's `dataFolders`, which is a path or a virtiofs key. */
+export function whereIsSharedFolder(
+  name: string,
+  {guest, mappedFolders}: GuestFacts,
+  facts: AuditFacts,
+  visited: readonly Guest[] = [],
+): Whereabouts {
+  const path = mappedFolders?.get(name) ?? name
+  if (!path.startsWith('/')) return {...NOWHERE, nodes: [guest.node], isUncertain: true}
+  return whereIsFolder(path, guest.node, facts, visited)
 }
 
 /** True if the storage is lost together with the node. */

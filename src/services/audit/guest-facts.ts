@@ -15,7 +15,9 @@ import {parseSavedConfig} from '../../domain/backup/saved-config.js'
 import {isOutcomeUnknown} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
+import {parsePropertyString} from '../../domain/text/property-string.js'
 import {isInFuture} from '../../domain/time/clock.js'
+import {MappingRepository} from '../../repositories/cluster/mappings.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
@@ -63,8 +65,26 @@ export class GuestFactsReader {
       guest,
       config,
       controllers: controllers.unwrapOr([]),
+      mappedFolders: await this.mappedFolders(guest, config),
       ...(await this.sortByOwner(guest, config, backups)),
     }
+  }
+
+  private async mappedFolders({node}: Guest, config: GuestConfig): Promise<Map<string, string>> {
+    const folders = new Map<string, string>()
+    const keys = Object.keys(config).filter((key) => /^virtiofs\d+$/.test(key))
+    if (keys.length === 0) return folders
+
+    const mappings = await this.requests.send(node, () => this.pve.repository(MappingRepository).list('dir'))
+    for (const key of keys) {
+      const id = parsePropertyString(String(config[key]), {defaultKey: 'dirid'}).get('dirid')
+      const mapping = mappings.unwrapOr([]).find((candidate) => candidate.id === id)
+      // A directory mapping has one path for each node.
+      const path = mapping?.paths[mapping.nodes.indexOf(node)]
+      if (path !== undefined) folders.set(key, path)
+    }
+
+    return folders
   }
 
   /** Reading every backup would take minutes. This reads the newest on each storage in use, and one suspicious older one. */

@@ -36,6 +36,7 @@ export interface HomeGuest {
   /** A container if it has `rootfs`. Absent if it cannot be read. */
   readonly config?: GuestConfig
   readonly controllers?: readonly string[]
+  readonly mappedFolders?: ReadonlyMap<string, string>
   readonly address?: string
   /** Newest first. By default, each has the current settings. */
   readonly backups?: readonly GuestBackup[]
@@ -75,23 +76,25 @@ export function archiveName(guestIndex: number, backupIndex: number): string {
 }
 
 function factsOf({guests = [], jobs = [], nodes = ['pve1'], storages = NODE_STORAGES}: Home): AuditFacts {
-  const audited = guests.map(({backups = [], config, controllers = [], name, node = 'pve1'}, index) => {
-    const type = config?.['rootfs'] === undefined ? 'qemu' : 'lxc'
-    const guest: Guest = {vmid: 100 + index, name, type, node, status: 'running', template: false, tags: []}
-    const listed = backups.map(({ageHours = 1, ...backup}, at): InspectedBackup => ({
-      volume: `${backup.storage}:backup/${archiveName(index, at)}`,
-      vmid: guest.vmid,
-      type,
-      node,
-      time: new Date(NOW - ageHours * HOUR_MS).toISOString(),
-      sizeBytes: 1e9,
-      protected: false,
-      shared: true,
-      saved: config ?? {},
-      ...backup,
-    }))
-    return {guest, ...(config && {config}), controllers, backups: listed, foreign: []}
-  })
+  const audited = guests.map(
+    ({backups = [], config, controllers = [], mappedFolders = new Map(), name, node = 'pve1'}, index) => {
+      const type = config?.['rootfs'] === undefined ? 'qemu' : 'lxc'
+      const guest: Guest = {vmid: 100 + index, name, type, node, status: 'running', template: false, tags: []}
+      const listed = backups.map(({ageHours = 1, ...backup}, at): InspectedBackup => ({
+        volume: `${backup.storage}:backup/${archiveName(index, at)}`,
+        vmid: guest.vmid,
+        type,
+        node,
+        time: new Date(NOW - ageHours * HOUR_MS).toISOString(),
+        sizeBytes: 1e9,
+        protected: false,
+        shared: true,
+        saved: config ?? {},
+        ...backup,
+      }))
+      return {guest, ...(config && {config}), controllers, mappedFolders, backups: listed, foreign: []}
+    },
+  )
   const job = {id: 'job', enabled: true, schedule: '02:00', all: true, exclude: [], mode: 'snapshot', options: {}}
   return {
     ...NO_CLUSTER,

@@ -195,12 +195,11 @@ function obstacleOf(replica: LocatedReplica, survives: Disaster): Obstacle | und
 
 /** The obstacle of the backup that comes closest to helping. */
 function mainObstacle(obstacles: readonly Obstacle[]): Obstacle | undefined {
-  return (
-    obstacles.find(({kind}) => kind === 'unknown') ??
-    obstacles.find(({kind}) => kind === 'unusable') ??
-    obstacles.find(({hint}) => hint !== undefined) ??
-    obstacles[0]
-  )
+  const closest = obstacles.find(({kind}) => kind === 'unknown') ?? obstacles.find(({kind}) => kind === 'unusable')
+  if (closest !== undefined || obstacles[0] === undefined) return closest
+
+  const hints = new Set(compact(obstacles.map(({hint}) => hint)))
+  return {...obstacles[0], hint: [...hints].join('. ') || undefined}
 }
 
 function stateOf(lostParts: readonly LostPart[], uncertainty: string | undefined): Survivor['state'] {

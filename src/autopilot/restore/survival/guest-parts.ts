@@ -6,7 +6,7 @@ import type {Fault} from '../../../domain/audit/finding.js'
 import {ignoreRuleText, ruleFor, type IgnoreRule} from '../../../domain/audit/ignore.js'
 import {isWaived, partsOf, type GuestPart} from '../../../domain/audit/parts.js'
 import {defined} from '../../../domain/defined.js'
-import {guestArgumentFor} from '../../../domain/guest.js'
+import {guestArgumentFor, type Guest} from '../../../domain/guest.js'
 import {homelab, joinProse, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import type {LocatedReplica, Part} from '../../backup/catalog/survival.js'
@@ -17,8 +17,8 @@ import type {Candidate} from './replicas.js'
 export interface GuestContext {
   readonly locations: Locations
   readonly ignore: readonly IgnoreRule[]
-  /** Returns the backups of other services that hold a folder which a guest has from its node. */
-  backupsOfFolder(part: GuestPart, node: string): readonly LocatedReplica[]
+  /** Returns the backups of other services that hold a mount of a guest. They run on the node, or in the guest. */
+  backupsOfMount(part: GuestPart, guest: Guest): readonly LocatedReplica[]
 }
 
 /** @param candidates the guest's backups, newest first */
@@ -44,7 +44,7 @@ export function guestParts(
       return {...located, replicas: holders, ...(holders.length < candidates.length && {omission})}
     }
 
-    const elsewhere = folder === undefined ? [] : context.backupsOfFolder(part, node)
+    const elsewhere = context.backupsOfMount(part, subject.guest)
     const omission = {reason: fault.reason, hint: bothWays(service, name, fault, facts)}
     return {
       ...located,

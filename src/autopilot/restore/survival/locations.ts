@@ -3,6 +3,7 @@ import os from 'node:os'
 import path from 'node:path'
 import type {AuditFacts, GuestFacts} from '../../../domain/audit/facts.js'
 import {
+  guestsAt,
   namesOf,
   nodeAt,
   serverOfStorage,
@@ -12,15 +13,17 @@ import {
   type Whereabouts,
 } from '../../../domain/audit/whereabouts.js'
 import {compact} from '../../../domain/compact.js'
+import type {Guest} from '../../../domain/guest.js'
 import {isGuest} from '../../backup/audit/scope.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {localMountTables, shareOf} from '../../core/backup-folder.js'
+import {localMountTables, pathInShare, shareOf} from '../../core/backup-folder.js'
 import {addressOf} from '../../core/programs/remote-host.js'
 import {
   THIS_MACHINE,
   HOME,
   hostLocation,
   lostWithAny,
+  mountedShare,
   repositoryHost,
   serviceHost,
   type Location,
@@ -75,6 +78,11 @@ export class Locations {
     return nodeAt(serviceHost(service) ?? ownName(), this.facts)
   }
 
+  /** The guests that are the host of a service. */
+  hostGuestsOf(service: ServiceSettings): Guest[] {
+    return guestsAt(serviceHost(service) ?? ownName(), this.facts).map(({guest}) => guest)
+  }
+
   /** The machine that runs a service which is no guest of the cluster. */
   ofMachine(service: ServiceSettings): Location {
     if (service.esxi !== undefined) return this.ofEsxiHost(service.esxi.host)
@@ -89,9 +97,11 @@ export class Locations {
     if (tables === undefined) return {...this.ofMachine(service), isUncertain: true}
 
     const server = serverOfPath(file, tables)
-    const own = server === undefined ? this.onDisk(this.ofMachine(service), this.nodeOf(service), file) : undefined
-    const servers = compact([server, ...serversBelow(file, tables)])
-    return lostWithAny(compact([own, ...servers.map((name) => this.ofHost(name))]))
+    const own =
+      server === undefined
+        ? this.onDisk(this.ofMachine(service), this.nodeOf(service), file)
+        : this.ofHost(server, folderOnServer(mountedShare(file, tables.mounts, tables.fstab)))
+    return lostWithAny([own, ...serversBelow(file, tables).map((name) => this.ofHost(name))])
   }
 
   ofStorage({node, storage}: StoragePlace): Location {
@@ -161,9 +171,9 @@ export class Locations {
 
   private ofFolder(backup: BackupSettings): Location {
     const server = serverOfFiles(backup)
-    if (server !== undefined) return this.ofHost(server)
-
     const folder = backup.repository ?? backup.root ?? '/'
+    const address = path.isAbsolute(folder) ? pathInShare(folder) : folder
+    if (server !== undefined) return this.ofHost(server, folderOnServer(address))
     if (!path.isAbsolute(folder)) return {with: [], isElsewhere: true}
     return this.onDisk(this.here, nodeAt(ownName(), this.facts), folder)
   }
@@ -174,12 +184,16 @@ export class Locations {
   }
 
   /** A machine such as a NAS may itself be a node or a guest. */
-  private ofHost(host: string): Location {
+  private ofHost(host: string, folder?: string): Location {
     const location = this.ofAddress(host)
     if (location.isElsewhere) return location
     if (location.with.includes(THIS_MACHINE)) return lostWithAny([location, this.here])
 
-    return lostWithAny([location, this.of(whereIsServer(host, this.facts)), ...this.hypervisorsOf(location.with)])
+    return lostWithAny([
+      location,
+      this.of(whereIsServer(host, this.facts, [], folder)),
+      ...this.hypervisorsOf(location.with),
+    ])
   }
 
   /** A name with a private address is at home. */
@@ -237,6 +251,11 @@ export class Locations {
 export function serverOfFiles({repository, root = '/'}: BackupSettings): string | undefined {
   if (repository !== undefined && !path.isAbsolute(repository)) return repositoryHost(repository)
   return serverOfPath(repository ?? root, localMountTables())
+}
+
+/** The absolute path in an NFS source or an SFTP address, such as `pve2:/tank` or `sftp://pve2//tank`. */
+function folderOnServer(address = ''): string | undefined {
+  return (/^sftp:\/\/[^/]+\/(\/.*)/.exec(address) ?? /^[^/]*:(\/[^/].*)/.exec(address))?.[1]
 }
 
 const ownName = (): string => os.hostname().split('.')[0] ?? ''

@@ -7,12 +7,14 @@ import {compact} from '../../../domain/compact.js'
 import {guestNameOrId, type Guest} from '../../../domain/guest.js'
 import {isGuest} from '../../backup/audit/scope.js'
 import type {LocatedReplica, Placement} from '../../backup/catalog/survival.js'
+import {pathsOf} from '../../backup/changes/components.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {isWithin} from '../../core/programs/paths.js'
+import {toBytes} from '../../core/programs/tar-format.js'
 import {serviceHost} from '../../core/settings/location.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {pinnedSetting} from '../../core/settings/storage-setting.js'
 import {destinationsOf, isInCluster, primaryTarget} from '../../core/settings/target.js'
+import {backupFilter} from '../../platforms/files/selection.js'
 import {printedPasswords} from '../kit/printed.js'
 import {withLookups} from './cluster-map.js'
 import {currentPaths, fileParts, holdsPath} from './file-parts.js'
@@ -22,6 +24,10 @@ import {Locations, serverOfFiles} from './locations.js'
 import {Candidates, type Candidate} from './replicas.js'
 
 const UNKNOWN_DISKS = "cannot tell where the guest's disks are stored; check that its node is online"
+const NEVER_SAVED = {
+  reason: 'it has no backup',
+  hint: 'Back it up with a job or as a service. If it needs no backup, use "guests: all", and list it under except',
+}
 
 /** Looks up the names of all hosts and servers. With `mounts`, that includes the servers of the hosts' shares. */
 export async function locate(
@@ -74,22 +80,33 @@ export async function readPlacements(
   const locations = await locate(autopilot, facts, mounts)
   const ignore = (await installation.auditIgnore?.()) ?? []
 
-  // Any service on a node may back up a guest's bind mount.
-  const onNodes = settings.services.filter((other) => !isInCluster(other) && locations.nodeOf(other) !== undefined)
+  // Any service on a node or in a guest may back up a mount of that guest.
+  const others = settings.services.filter((other) => !isInCluster(other))
+  const inCluster = others.filter(
+    (other) => locations.nodeOf(other) !== undefined || locations.hostGuestsOf(other).length > 0,
+  )
   const finder = new Candidates(autopilot, locations, await printedPasswords(autopilot))
   const found = new Map<string, Candidate[]>()
-  for (const service of new Set([...services, ...onNodes])) {
+  for (const service of new Set([...services, ...inCluster])) {
     const candidates = await finder.of(service)
     const planned = withPlanned ? plannedCandidates(autopilot, service, candidates, locations) : []
     found.set(keyOf(service), [...candidates, ...planned])
   }
 
-  function backupsOfFolder({folder = '', whereabouts}: GuestPart, node: string): LocatedReplica[] {
-    const isOnEveryNode = whereabouts.servers.length > 0
-    return onNodes
-      .filter((other) => isOnEveryNode || locations.nodeOf(other) === node)
-      .flatMap((other) => found.get(keyOf(other))!.filter((candidate) => holdsFolder(other, candidate, folder)))
-      .map(({replica}) => replica)
+  function backupsOfMount({folder, mountPath, whereabouts}: GuestPart, guest: Guest): LocatedReplica[] {
+    function pathFor(other: ServiceSettings): string | undefined {
+      if (locations.hostGuestsOf(other).includes(guest)) return mountPath
+
+      // A share is mounted on every node.
+      const node = locations.nodeOf(other)
+      return node === guest.node || (node !== undefined && whereabouts.servers.length > 0) ? folder : undefined
+    }
+
+    return inCluster.flatMap((other) => {
+      const path = pathFor(other)
+      const holders = found.get(keyOf(other))!.filter((candidate) => path && holdsFolder(other, candidate, path))
+      return holders.map(({replica}) => replica)
+    })
   }
 
   async function placementOf(service: ServiceSettings): Promise<Placement> {
@@ -107,10 +124,16 @@ export async function readPlacements(
     const subject = locations.guestOf(service)
     if (subject === undefined) return {...known, parts: [], uncertainty: UNKNOWN_DISKS}
 
-    const parts = guestParts(service, subject, candidates, {locations, ignore, backupsOfFolder})
+    const parts = guestParts(service, subject, candidates, {locations, ignore, backupsOfMount})
     const isExcepted = !service.backup && settings.guests?.isLeftOut(subject.guest) === true
     if (isExcepted) return {...known, parts: parts.map((part) => ({...part, isWaived: true}))}
-    return {...known, parts, ...(subject.config === undefined && {uncertainty: UNKNOWN_DISKS})}
+
+    const isForgotten = !service.backup && candidates.length === 0
+    return {
+      ...known,
+      parts: isForgotten ? parts.map((part) => ({...part, omission: NEVER_SAVED})) : parts,
+      ...(subject.config === undefined && {uncertainty: UNKNOWN_DISKS}),
+    }
   }
 
   const placements: Placement[] = []
@@ -124,9 +147,10 @@ function keyOf({name, vmid}: ServiceSettings): string {
   return `${name} ${vmid}`
 }
 
-function holdsFolder({paths}: ServiceSettings, candidate: Candidate, folder: string): boolean {
-  if (candidate.backup.components !== undefined) return holdsPath(candidate, folder)
-  return paths.some((path) => isWithin(folder, path))
+function holdsFolder({exclude, paths}: ServiceSettings, candidate: Candidate, folder: string): boolean {
+  const roots = candidate.backup.components?.flatMap(pathsOf) ?? paths
+  const isSelected = backupFilter({paths: roots, exclude, excludedPaths: []})
+  return isSelected(toBytes(folder.replace(/\/*$/, '/'))) && holdsPath(candidate, folder)
 }
 
 /** Stand-ins for the first backup at the primary destination, and for those of the guest's jobs. */

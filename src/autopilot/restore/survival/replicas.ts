@@ -3,6 +3,7 @@
 import {workingJobs} from '../../../domain/audit/coverage.js'
 import {storageNamed, timeOf, type GuestConfig, type GuestFacts} from '../../../domain/audit/facts.js'
 import {lacksKeyOf} from '../../../domain/audit/survival.js'
+import {serverOfStorage} from '../../../domain/audit/whereabouts.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {isUsable} from '../../../domain/backup/coverage.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
@@ -20,6 +21,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 import type {DestinationSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {
   bundleTargets,
+  destinationsOf,
   isEncrypted,
   isInCluster,
   primaryTarget,
@@ -142,7 +144,7 @@ export class Candidates {
     const {locations} = this
     const subject = locations.guestOf(service)
     const stored = isInCluster(service) ? this.placeOf(backup, subject) : undefined
-    const {destination} = target ?? {}
+    const destination = target?.destination ?? this.destinationOn(name)
     const {madeOn, saved} = await this.originalOf(backup, subject)
 
     const gaps = new Map<string, string>()
@@ -151,7 +153,7 @@ export class Candidates {
     }
 
     const doubt = doubtsAbout(backup, evidence, {}).find(({component}) => component === undefined)
-    const title = destination?.isPrimary ? 'the backup' : `the backup in ${name}`
+    const title = target?.destination.isPrimary ? 'the backup' : `the backup in ${name}`
     let flaw: Prose | undefined = isOld ? `${title} is too old` : undefined
     if (doubt !== undefined) flaw = `${title} is in doubt: ${doubt.message}`
 
@@ -163,10 +165,15 @@ export class Candidates {
         flaw,
         key: stored === undefined ? this.passwordOf(destination!) : this.keyOf(backup, stored),
         unseen: target && this.whyUnseen(target),
-        placeHint: destination && this.placeHint(destination, stored),
+        placeHint: this.placeHint(destination, stored),
       }),
     }
     return {replica, backup, gaps, saved, madeOn}
+  }
+
+  /** A destination also describes the backups that other guests have on its storage. */
+  private destinationOn(storage: string): DestinationSettings | undefined {
+    return destinationsOf(this.autopilot.settings).find(({backup}) => backup.storage === storage)
   }
 
   private placeOf({id}: Backup, subject: GuestFacts | undefined): StoragePlace | undefined {
@@ -175,13 +182,18 @@ export class Candidates {
     return storage === undefined ? undefined : {storage, node: listed?.node ?? subject?.guest.node}
   }
 
-  /** A copy names the archive that it was made from. The audit has read the settings of only the newest ones. */
+  /**
+   * A copy names the archive that it was made from. If that was pruned, the next one stands in: a disk that it lacks was
+   * added later. The audit has read the settings of only the newest archives.
+   */
   private async originalOf(
     backup: Backup,
     subject: GuestFacts | undefined,
   ): Promise<Pick<Candidate, 'madeOn' | 'saved'>> {
     const isCopied = (volume: string): boolean => backup.volume !== undefined && volume.endsWith(`/${backup.volume}`)
-    const original = subject?.backups.find(({volume}) => volume === backup.id || isCopied(volume))
+    const listed = subject?.backups ?? []
+    const next = backup.components === undefined ? listed.findLast((other) => timeOf(other) > backup.time) : undefined
+    const original = listed.find(({volume}) => volume === backup.id || isCopied(volume)) ?? next
     if (original === undefined) return {}
 
     const {node, saved, storage, unreadable, volume} = original
@@ -201,7 +213,16 @@ export class Candidates {
     return failure?.message ?? 'the newest backup at this destination has not been checked recently'
   }
 
-  private placeHint(destination: DestinationSettings, stored: StoragePlace | undefined): string | undefined {
+  private placeHint(
+    destination: DestinationSettings | undefined,
+    stored: StoragePlace | undefined,
+  ): string | undefined {
+    if (destination === undefined) {
+      const {storage} = stored!
+      const hasServer = serverOfStorage(storage, this.locations.facts) !== undefined
+      return hasServer ? `If ${storage} is in another building, add it to backup.copies with a place key` : undefined
+    }
+
     const server = this.locations.serverOf(destination, stored)
     if (server === undefined || destination.location !== undefined) return undefined
 

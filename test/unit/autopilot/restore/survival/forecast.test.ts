@@ -44,9 +44,10 @@ function copyAt(repository: string, more: Partial<DestinationSettings> = {}): De
   return {name: 'copy', prune: true, backup: {...DEFAULTS.backup, backend: 'restic', repository}, ...more}
 }
 
-const mediaService = (repository: string): Home => ({
-  folders: [{name: 'media', paths: ['/tank'], host: {destination: 'root@pve1'}}],
-  stored: {media: {components: [{name: '/tank'}]}},
+const VIRTIOFS = {...VM, virtiofs0: 'media'}
+const mediaService = (repository: string, {exclude = [] as string[], host = 'pve1', path = '/tank'} = {}): Home => ({
+  folders: [{name: 'media', paths: [path], exclude, host: {destination: host}}],
+  stored: {media: {components: [{name: path}]}},
   settings: {backup: {...DEFAULTS.backup, repository}},
 })
 const onFriend = (more: Partial<DestinationSettings> = {}, name = 'friend.example.org'): Home => ({
@@ -67,6 +68,31 @@ const ROWS: readonly (readonly [kind: string, home: Home, lost: string, expected
   ['a bind mount on a share', withApp({config: {...CT, mp0: '/mnt/pve/nas/a,mp=/a'}}), 'pve1', 'ok'],
   ['a bind mount in another backup', withApp({config: MEDIA}, mediaService('b2:lab')), 'pve1', 'ok'],
   ['one whose backup is lost too', withApp({config: MEDIA}, mediaService('sftp:pve1:/b')), 'pve1', 'problem: mp0 lost'],
+  [
+    'one that the other service excludes',
+    withApp({config: MEDIA}, mediaService('b2:lab', {exclude: ['media']})),
+    'pve1',
+    'problem: mp0 lost',
+  ],
+  [
+    'one that is saved from inside',
+    withApp({config: MEDIA}, mediaService('b2:lab', {host: 'app.lan', path: '/media'})),
+    'pve1',
+    'ok',
+  ],
+  [
+    'a virtiofs folder',
+    withApp({config: VIRTIOFS, mappedFolders: new Map([['virtiofs0', '/tank/a']])}),
+    'tank',
+    'problem: virtiofs0 lost',
+  ],
+  ['one without its mapping', withApp({config: VIRTIOFS}), 'tank', 'unknown: virtiofs0 unknown'],
+  [
+    'a smaller disk in the same slot',
+    withApp({config: {scsi0: 'tank:new,size=1G'}, backups: [{storage: 'nas', saved: {scsi0: 'tank:old,size=2G'}}]}),
+    'tank',
+    'problem: scsi0 lost',
+  ],
   ['a physical disk', withApp({config: {...VM, scsi1: '/dev/sdb,backup=0'}}), 'pve1', 'problem: scsi1 lost'],
   ['a controller', withApp({controllers: ['hostpci0']}), 'pve1', 'problem: hostpci0 lost'],
   [
@@ -97,6 +123,18 @@ const ROWS: readonly (readonly [kind: string, home: Home, lost: string, expected
     ),
     'tank',
     'problem: scsi0 lost',
+  ],
+  [
+    'a share that a node exports from the pool',
+    withApp({config: ON_TANK}, {storages: [storageOf('nas', 'nfs', {server: 'pve1', export: '/tank/b'})]}),
+    'tank',
+    'problem: scsi0 lost',
+  ],
+  [
+    'a repository in that pool',
+    withApp({config: MEDIA}, mediaService('sftp:root@pve1:/tank/b')),
+    'tank',
+    'problem: mp0 lost',
   ],
   ['local beside local-lvm', withApp({backups: [{storage: 'local'}]}), 'local-lvm', 'problem: scsi0 lost'],
   [
@@ -192,6 +230,21 @@ const ROWS: readonly (readonly [kind: string, home: Home, lost: string, expected
   ['backups turned off', withApp({backups: [], service: {backup: false}}), 'local-lvm', 'problem: scsi0 lost'],
   ['an unlisted guest', withApp({backups: [], service: false}, {guests: [NAS_VM]}), 'local-lvm', 'problem: scsi0 lost'],
   ['an unlisted guest in a job', withApp({service: false}, {guests: [{name: 'db', config: VM}]}), 'pve1', 'ok'],
+  [
+    'an unlisted guest at a destination with a place',
+    withApp(
+      {service: false},
+      {
+        settings: {
+          ...exceptAll,
+          guests: {listed: [], isLeftOut: () => false},
+          backup: {...DEFAULTS.backup, storage: 'nas', location: 'friend'},
+        },
+      },
+    ),
+    'home',
+    'ok',
+  ],
   ['except', withApp({backups: [], service: false}, {settings: exceptAll}), 'local-lvm', 'ok: scsi0 intended'],
 ]
 

@@ -326,7 +326,7 @@ describe('copies at other destinations', () => {
         fs.writeFileSync(at('homelab-autopilot.yaml'), JSON.stringify({...file, hypervisor: {}}))
         await backUp(0)
         const exitCode = left === undefined ? 10 : 0
-        expect((await homelab.json('autopilot status --lost home', {exitCode}))[0].place, place).to.equal(left)
+        expect((await homelab.json('autopilot status photos --lost home', {exitCode}))[0].place, place).to.equal(left)
       }
     })
 
@@ -351,7 +351,9 @@ describe('copies at other destinations', () => {
         {name: 'photos', type: 'generic', backup_paths: [at('photos')], backup: false, host: 'root@far.lan'},
       )
       fs.rmSync(at('main/photos'), {recursive: true})
-      expect((await homelab.json('autopilot status --lost far.lan', {exitCode: 10}))[0]).not.to.have.property('place')
+      // Without ssh, the host cannot be asked for its mounts.
+      const withoutSsh = {exitCode: 10, env: {PATH: at('no-programs')}}
+      expect((await homelab.json('autopilot status --lost far.lan', withoutSsh))[0]).not.to.have.property('place')
 
       const backup = {storage: 'local', copies: [{name: 'second', storage: 'nas'}]}
       const except = ['web', 'db', 'git', 'ci', 'scratch', 'playground', 'proxy']
@@ -440,7 +442,7 @@ describe('copies at other destinations', () => {
       expect(on('far')).to.deep.equal([])
       sync()
       expect(await status()).to.include({state: 'ok'})
-      expect((await homelab.json('autopilot status --lost home'))[0]).to.include({place: 'offsite', state: 'ok'})
+      expect((await homelab.json('autopilot status db --lost home'))[0]).to.include({place: 'offsite', state: 'ok'})
       for (const volume of on('pbs')) volumes().delete(volumeKey(volume))
 
       const restored = await homelab.run('autopilot backup restore db --from offsite --as again --json')

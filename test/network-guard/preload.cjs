@@ -70,6 +70,7 @@ function guardDns(api, reject) {
     for (const method of queryMethods) {
       wrap(owner, method, function (query, args) {
         if (testResolvers.has(this)) return query(...args)
+
         // On a machine with a network, nodemailer asks DNS for localhost before it reads the hosts file.
         // The disaster forecast asks for the servers of this machine's shares, which tests do not choose.
         const isLocal = /^[^.]+$|\.(?:lan|local)$/.test(args[0])

@@ -607,7 +607,7 @@ describe('copies', () => {
     const services = [{name: 'db', type: 'vm'}]
     lab.write('homelab-autopilot.yaml', JSON.stringify({backup: {storage: 'vault'}, services}))
     expect((await run('autopilot', 'backup', 'run')).exitCode).to.equal(0)
-    const isSafe = async () => (await run('autopilot', 'status', '--lost', 'home')).exitCode === 0
+    const isSafe = async () => (await run('autopilot', 'status', 'db', '--lost', 'home')).exitCode === 0
     const isReminded = async () => (await run('autopilot', 'status')).stderr.includes('key of vault may exist only on')
     expect([await isSafe(), await isReminded()]).to.deep.equal([false, true])
     const {files} = (await run('autopilot', 'recovery-kit', '--yes', '--json')).json()

@@ -72,7 +72,7 @@ function locationFaults(storages: readonly string[], subject: GuestFacts, facts:
   const places = storages.map((storage) => whereIsStorage(storage, guest.node, facts))
   const isKnown = storages.every((storage) => storageNamed(facts, storage) !== undefined)
   if (!isKnown || !places.every(({nodes}) => nodes.includes(guest.node))) {
-    return sameStorageFaults(storages, places, subject)
+    return sameStorageFaults(storages, places, subject, facts)
   }
 
   const names = storages.join(' and ')
@@ -88,8 +88,14 @@ function sameStorageFaults(
   storages: readonly string[],
   places: readonly Whereabouts[],
   {config = {}, guest}: GuestFacts,
+  facts: AuditFacts,
 ): Fault[] {
-  const holdsAllBackups = (name: string) => places.every((place) => place.storages.includes(name))
+  function holdsAllBackups(name: string): boolean {
+    // Each node has its own instance of a local storage.
+    const {nodes: needed} = whereIsStorage(name, guest.node, facts)
+    return places.every((place) => place.storages.includes(name) && needed.every((node) => place.nodes.includes(node)))
+  }
+
   if (!savedDisks(guest.type, config).some(({storage}) => storage !== undefined && holdsAllBackups(storage))) return []
 
   const reason = `backed up only to ${storages.join(' and ')}, whose server also holds the original disks`

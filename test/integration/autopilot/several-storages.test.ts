@@ -68,7 +68,7 @@ describe('a guest with backups on several storages', () => {
     await homelab.json('job create scratch --storage nas --schedule 02:00')
     expect((await homelab.run('autopilot validate --online --json')).stderr).not.to.match(/\blos[et]/)
     await backUp('nas', 'local')
-    expect((await homelab.json(`autopilot status --lost ${node}`))[0]).to.include({state: 'ok', place: 'nas'})
+    expect((await homelab.json(`autopilot status scratch --lost ${node}`))[0]).to.include({state: 'ok', place: 'nas'})
   })
 
   it('init names no storage for a guest if one of its jobs uses the default storage', async () => {

@@ -294,7 +294,7 @@ describe('the fate of a volume', () => {
 
       it('makes the plan ask for its pool if its storage is gone', async () => {
         await lab.api('DELETE', '/storage/tank')
-        expect(await lab.run(`${RECOVER} --dry-run`, 0)).to.contain('import the pool')
+        expect(await lab.run(`${RECOVER} --dry-run`, 10)).to.contain('import the pool')
       })
     })
   }

@@ -84,7 +84,14 @@ describeAsRoot('recovery after a fire', function () {
     expect(old.orders.trim().split('\n')).to.have.length(1000)
     await expectRunningHomelab(recovered)
     const {failures, manual, services} = reportOf(recovery)
-    for (const {message, status} of services) expect(status, String(message)).to.be.oneOf(['healthy', 'unchecked'])
+    const incomplete = services.filter(({status}) => status !== 'healthy' && status !== 'unchecked')
+    for (const {lost, message, status} of incomplete) {
+      expect([status, lost !== undefined], String(message)).to.deep.equal(['partial', true])
+    }
+
+    // The disks that no backup contains have burnt.
+    const docker = incomplete.find(({service}) => service === 'docker')
+    expect(docker?.lost?.map(({name}) => name).join()).to.contain('scsi5')
 
     expect(failures.map(({message}) => message).join('\n')).to.contain('restored without hostpci0')
     expect(manual.map(({message}) => message).join('\n')).not.to.match(/restored without|is not restored/)

@@ -91,7 +91,8 @@ function stepsOf(site: HostileSite, setup: Round): Step[] {
     {line: 'stop app --yes'},
     // A stopped container can start at any time.
     {line: `restore app --path ${site.at('media/album/trip')} --to ${target}-stopped --yes`},
-    {line: 'start app'},
+    // With that copy in place, a lost photo would count as moved.
+    {prepare: () => site.shell('rm -r media/album/back-stopped'), line: 'start app'},
     {prepare: losePhotos, line: 'restore app --yes'},
     {prepare: losePhotos, line: `restore app --path ${site.at('app/data/album/trip')} --in-place --yes`},
     {line: `restore app --path ${site.at('media/album/trip')} --to ${target} --yes`},

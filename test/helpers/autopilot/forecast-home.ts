@@ -131,7 +131,9 @@ class EmptyDrivers {
 /** Records an intact backup that was just seen. */
 function store(autopilot: StubAutopilot, name: string, receipt: Receipt): void {
   const {catalog, settings} = autopilot
-  const target = settings.services.flatMap((service) => targetsOf(settings, service)).find((one) => one.name === name)
+  const target = settings.services
+    .flatMap((service) => targetsOf(settings, service))
+    .find((candidate) => candidate.name === name)
   if (!target?.service.backup) return
 
   catalog.recordScan(target, {address: name, replicas: []})

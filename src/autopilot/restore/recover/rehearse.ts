@@ -45,9 +45,11 @@ export async function rehearseRecovery(
   return err(failures[0]!)
 }
 
-/** Adds the forecast for the services that the plan restores. One that comes from a copy has lost its other backups. */
+/** Adds the lost parts of each restored service. If it comes from a copy, its primary destination counts as lost. */
 async function withLostParts(autopilot: Autopilot, plan: RecoveryPlan): Promise<Result<RecoveryPlan, Failure>> {
-  const restored = new Map(plan.services.filter(({action}) => action === 'restore').map((one) => [one.name, one]))
+  const restored = new Map(
+    plan.services.filter(({action}) => action === 'restore').map((planned) => [planned.name, planned]),
+  )
   const services = autopilot.settings.services.filter(({name}) => restored.has(name))
   const isLeft = (service: string, destination: string): boolean =>
     destination !== PRIMARY || restored.get(service)?.backup?.place === undefined

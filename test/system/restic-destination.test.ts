@@ -342,6 +342,23 @@ describe('restic repositories', () => {
     expect((await damages(repository))[0]!.message).to.contain('is damaged')
   })
 
+  it('a broken index file fails a restore, but marks no backup as damaged', async () => {
+    const folder = lab.create('far')
+    const repository = `local:${folder}`
+    const receipt = await backUp(repository)
+    const broken = path.join(folder, 'index', 'ab'.repeat(32))
+    fs.writeFileSync(broken, Buffer.alloc(160))
+
+    const found: Damage[] = []
+    const {result} = await extract(repository, receipt, found)
+    expect(String(expectErr(result).hint)).to.contain('restic repair index')
+    expect(found).to.deep.equal([])
+    expect((await damages(repository))[0]).to.include({isUncertain: true})
+
+    fs.rmSync(broken)
+    expectOk((await extract(repository, receipt)).result)
+  })
+
   it('a remote repository that is gone or unreachable is offline, and a new one needs adopting', async () => {
     const repository = `local:${lab.create('far')}`
     await backUp(repository)

@@ -5,7 +5,7 @@ import {GONE} from '../../core/programs/stall.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
 import {packBytes} from './login.js'
 import type {CheckHistory} from './memory.js'
-import {FOUND_DAMAGE, parseJson, UNREADABLE} from './messages.js'
+import {FOUND_DAMAGE, parseJson, UNREADABLE, UNREADABLE_INDEX} from './messages.js'
 import type {CheckCache} from './read-back/cache.js'
 import type {Selection} from './read-back/slices.js'
 import type {Repository} from './repository.js'
@@ -104,7 +104,8 @@ export function completeness({cache, repository}: CheckedRepository, id: string)
     }
 
     const isFromRestic = failed.kind === 'task-failed' || failed.kind === 'unreachable'
-    if (!isFromRestic || !(GONE.test(failed.message) || UNREADABLE.test(failed.message))) return err(failed)
+    const lacksData = GONE.test(failed.message) || UNREADABLE.test(failed.message)
+    if (!isFromRestic || !lacksData || UNREADABLE_INDEX.test(failed.message)) return err(failed)
 
     yield* repository.confirmPresent()
     return ok<Completeness>('incomplete')

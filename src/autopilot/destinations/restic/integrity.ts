@@ -63,6 +63,16 @@ export class Integrity {
     memory.setDamagedSnapshots([...damaged, id])
   }
 
+  /** Records damage that affects no particular snapshot, and returns the failure that names the repair. */
+  recordBrokenIndex(cause: string): Failure {
+    const {memory, repository} = this.checked
+    if (memory.damage === 'no') memory.recordDamage(cause)
+
+    return failure('check-failed', `the index of ${repository.name} is damaged: ${cause}`, {
+      hint: 'Run `restic repair index` (before restic 0.16: `restic rebuild-index`), and then this command again',
+    })
+  }
+
   /**
    * Verifies the files of a local repository that have changed since they were last verified. Repeated calls reuse the
    * first result.

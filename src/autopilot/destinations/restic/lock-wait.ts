@@ -1,3 +1,5 @@
+import {failure, type Failure} from '../../../domain/failure.js'
+
 export const FIRST_PAUSE_MS = 2000
 /** Each try is a login, and a server on the internet may ban an address that logs in too often. */
 const MAX_PAUSE_MS = 60_000
@@ -34,4 +36,12 @@ export function lockText(stderr: string): string {
   const [, age] = AGE.exec(stderr) ?? []
   const owner = pid === undefined ? 'another process' : `process ${pid} on ${host}`
   return `the lock of ${owner}${age === undefined ? '' : `, created ${age}s ago`}`
+}
+
+/** Returns the failure of a write to a repository with an unreadable lock file, which plain `restic unlock` keeps. */
+export function brokenLock(repository: string): Failure {
+  const remedy = 'run `restic unlock --remove-all` on it'
+  return failure('task-failed', `${repository} has a broken lock file, so nothing can be written until you ${remedy}`, {
+    hint: 'Make sure first that no other restic uses the repository. Its backups can still be restored',
+  })
 }

@@ -32,11 +32,20 @@ export const NO_SPACE = /no space left on device|disk quota exceeded|507 Insuffi
 export const LOCKED = /`unlock` command/
 
 /**
+ * Matches the error of restic 0.15 and later for a lock file that it cannot read, as a power cut leaves one. The rest
+ * of that line looks like `UNREADABLE`, but says nothing about any backup.
+ */
+export const BROKEN_LOCK = /invalid lock file/
+
+/**
  * Matches restic's errors for damaged or missing data. Ignores "unexpected EOF" in retry messages, where it may just
  * mean a dropped connection.
  */
 export const UNREADABLE =
   /ciphertext verification failed|nonce is invalid|decompressing blob|not found in (?:repository|index)|(?:invalid|wrong) data returned|returned invalid hash|<data\/.*(?:not exist|no such file|file is too short)|(?:ReadFull\(<data\/\w+>\)|StreamPack: ReadFull): unexpected EOF/
+
+/** Matches an `UNREADABLE` index file. It stops every read, but restic can rebuild it, and no backup has lost data. */
+export const UNREADABLE_INDEX = /<index\/[\da-f]+>/
 
 /** Matches the output of a `restic check` that found damage. Any other failure means that the check could not run. */
 export const FOUND_DAMAGE =

@@ -11,7 +11,7 @@ import type {Connection} from './download.js'
 import {AT_ONCE, narrowPlan, type ExtractionPlan} from './extraction-plan.js'
 import {entryOf, listNodes, type Node} from './file-list.js'
 import {extractFiles, readFiles} from './files.js'
-import {UNREADABLE} from './messages.js'
+import {UNREADABLE, UNREADABLE_INDEX} from './messages.js'
 import {indexedFiles, indexedStream, type SnapshotReader} from './mirror/read.js'
 import type {OpenRepository} from './open.js'
 import type {RepackCheck} from './repacking.js'
@@ -200,6 +200,8 @@ function explain(
     }
 
     yield* repository.confirmPresent().mapErr(unreadable)
+    if (UNREADABLE_INDEX.test(failed.message)) return err(unreadable(integrity.recordBrokenIndex(failed.message)))
+
     const message = `the backup is damaged: ${failed.message}`
     integrity.recordUnreadable(record.id, failed.message)
     onDamage({message})

@@ -59,6 +59,7 @@ export class Repository {
     this.name = withoutLogin(site.address)
     this.folder = site.local?.folder
     this.restic = new Restic({
+      name: this.name,
       login,
       programs,
       clock: timing,

@@ -10,9 +10,9 @@ import {failureOfProgram, type Program, type Programs, type View} from '../../co
 import {metered} from '../../core/programs/progress.js'
 import {codeOf} from '../shared-folder.js'
 import {guardInput, type GuardedProgram} from './immutable/input-guard.js'
-import {FIRST_PAUSE_MS, lockRetries, lockText} from './lock-wait.js'
+import {brokenLock, FIRST_PAUSE_MS, lockRetries, lockText} from './lock-wait.js'
 import {packBytes, type Login} from './login.js'
-import {DAMAGE_CAUSE, LOCKED, NO_SPACE, UNREADABLE} from './messages.js'
+import {BROKEN_LOCK, DAMAGE_CAUSE, LOCKED, NO_SPACE, UNREADABLE} from './messages.js'
 import {Queue} from './queue.js'
 import {isSftp, SFTP_ARGS_SINCE, sftpOptions} from './sftp.js'
 import {followStatus, statusVariables} from './status-lines.js'
@@ -47,7 +47,15 @@ const CAUSE_PATTERNS: ReadonlyMap<string | undefined, RegExp> = new Map([
   ['tag', NO_SPACE],
 ])
 /** The restic commands that write nothing but a lock. */
-const READ_ONLY_COMMANDS: ReadonlySet<string | undefined> = new Set(['check', 'diff', 'dump', 'ls', 'restore', 'stats'])
+const READ_ONLY_COMMANDS: ReadonlySet<string | undefined> = new Set([
+  'check',
+  'diff',
+  'dump',
+  'find',
+  'ls',
+  'restore',
+  'stats',
+])
 /** The restic commands that delete files other than locks. */
 const DELETING_COMMANDS: ReadonlySet<string | undefined> = new Set([
   'forget',
@@ -91,6 +99,8 @@ export interface ResticExit {
 }
 
 interface ResticContext {
+  /** The repository's address without credentials. */
+  readonly name: string
   readonly login: Login
   readonly programs: Programs
   readonly clock: Clock
@@ -111,6 +121,8 @@ export class Restic {
   /** Serializes the restic commands of this process, so that they do not lock each other out. */
   private readonly queue = new Queue()
   private version: Promise<string> | undefined
+  /** Remembered, because restic needs 35 seconds to give up on a broken lock file. */
+  private hasBrokenLock = false
 
   constructor(private readonly context: ResticContext) {}
 
@@ -177,6 +189,15 @@ export class Restic {
       if (result.isErr() || result.value.failure === undefined || result.value.isSinkFailure) return result
 
       const {failure: failed, stderr} = result.value
+      if (BROKEN_LOCK.test(stderr)) {
+        this.hasBrokenLock = true
+        const canSkipLock = READ_ONLY_COMMANDS.has(args[0]) && !program.args.includes('--no-lock')
+        // Callers would take restic's own message for damaged data.
+        if (!canSkipLock) return ok({...result.value, failure: brokenLock(this.context.name)})
+
+        return this.retryWhileLocked(args, options, execute)
+      }
+
       const retry = retries.next().value
       if (retry === undefined || !LOCKED.test(failed.message)) {
         return ok({...result.value, failure: this.context.explain(failed, args[0], stderr)})
@@ -195,7 +216,7 @@ export class Restic {
 
   private async program(args: readonly string[], options: RunOptions): Promise<Program> {
     const {cwd, stallMs = STALL_MS, variables} = options
-    const skipsLock = READ_ONLY_COMMANDS.has(args[0]) && !(await this.context.canLock())
+    const skipsLock = READ_ONLY_COMMANDS.has(args[0]) && (this.hasBrokenLock || !(await this.context.canLock()))
     const env: Login = {...ENVIRONMENT, ...this.login, ...statusVariables(args[0]), ...variables}
     const addresses = compact([env['RESTIC_REPOSITORY'], env['RESTIC_FROM_REPOSITORY']])
     const overSsh = args[0] === 'version' ? [] : addresses.filter((address) => isSftp(address))

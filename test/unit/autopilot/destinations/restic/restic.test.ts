@@ -1,10 +1,12 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
+import {drain} from '../../../../../src/autopilot/core/programs/streams.js'
 import {lockText} from '../../../../../src/autopilot/destinations/restic/lock-wait.js'
+import {UNREADABLE} from '../../../../../src/autopilot/destinations/restic/messages.js'
 import {Restic} from '../../../../../src/autopilot/destinations/restic/restic.js'
 import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
-import {expectErr} from '../../../../helpers/result.js'
+import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 /** The stderr of restic 0.19.1. Each recording starts with `=== COMMAND: DAMAGE`. */
 const RECORDED = fs.readFileSync(new URL('damage-0.19.txt', import.meta.url), 'utf8')
@@ -29,6 +31,7 @@ describe('the failure of restic in a damaged repository', () => {
 
   async function messageOf(command: string, stderr: string): Promise<string> {
     const restic = new Restic({
+      name: '/mnt/repo',
       login: {},
       programs: new Programs({PATH: folder.path, OUTPUT: stderr}),
       clock: {now: () => 0, async sleep() {}},
@@ -74,6 +77,7 @@ describe('restic in a locked repository', () => {
     const pauses: number[] = []
     const locks: string[] = []
     const restic = new Restic({
+      name: '/mnt/repo',
       login: {},
       programs: new Programs({PATH: folder.path, OUTPUT: lockedBy('nas')}),
       clock: {now: () => 0, sleep: async (ms) => void pauses.push(ms / 1000)},
@@ -92,6 +96,45 @@ describe('restic in a locked repository', () => {
     expect(commands.match(/unlock/g)).to.have.length(24)
     expect(locks).to.deep.equal(['the lock of process 71 on nas, created 17m3s ago'])
   }).timeout(30_000)
+
+  describe('with a broken lock file', () => {
+    /** The stderr of restic 0.18.1. */
+    const BROKEN = [
+      'Fatal: invalid lock file: LoadRaw(<lock/d8c9f2728a>): invalid data returned',
+      '',
+      'the `unlock --remove-all` command can be used to remove invalid locks. Make sure that no other restic process is accessing the repository when running the command',
+    ].join('\n')
+
+    function open(): Restic {
+      const script = '#!/bin/sh\necho "$*" >>"$0.log"\n[ "$1" = --no-lock ] && exit\nprintf %s "$OUTPUT" >&2\nexit 1\n'
+      folder.write('restic', script, 0o755)
+      return new Restic({
+        name: '/mnt/repo',
+        login: {},
+        programs: new Programs({PATH: folder.path, OUTPUT: BROKEN}),
+        clock: {now: () => 0, async sleep() {}},
+        isImmutable: false,
+        canLock: async () => true,
+        explain: (failed) => failed,
+        onLocked() {},
+      })
+    }
+
+    it('reads continue without a lock, and only the first one tries to take it', async () => {
+      const restic = open()
+      expect(expectOk(await restic.pipe(['dump'], drain)).failure).to.equal(undefined)
+      expectOk(await restic.run(['restore']))
+      const commands = fs.readFileSync(`${folder.path}/restic.log`, 'utf8')
+      expect(commands).to.equal('dump\n--no-lock dump\n--no-lock restore\n')
+    })
+
+    for (const command of ['backup', 'copy', 'forget', 'prune']) {
+      it(`restic ${command} fails with the remedy, in words that do not suggest damaged data`, async () => {
+        const {message} = expectErr(await open().run([command]))
+        expect(message).to.contain('restic unlock --remove-all').and.not.match(UNREADABLE)
+      })
+    }
+  })
 
   it("a lock's host name is not repeated if it has a terminal sequence", () => {
     expect(lockText(lockedBy('\u001B[2Jnas'))).to.equal('the lock of another process, created 17m3s ago')

@@ -365,6 +365,10 @@ function normalizePattern(pattern: string): string {
   return /[*?[][^/]*\/+$/.test(pattern) ? pattern : pattern.replace(/(.)\/+$/, '$1')
 }
 
+function movedPathsOf(moves: Readonly<Record<string, string>>): Record<string, string> {
+  return Object.fromEntries(Object.entries(moves).map(([from, to]) => [normalizePath(from), normalizePath(to)]))
+}
+
 function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: ConfigContext): ServiceSettings {
   const {backup_paths: paths = [], exclude = [], host, name, post, pre, sqlite, type, update} = raw
   const test = raw.restore_testing
@@ -376,7 +380,7 @@ function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Conf
     paths: paths.map((folder) => normalizePath(folder)),
     ...kindOf(raw).read?.(raw),
     ...defined({host: host === undefined ? undefined : hostOf(host), plugin, post, pre, sqlite}),
-    ...defined({storedAs: raw.stored_as}),
+    ...defined({storedAs: raw.stored_as, movedPaths: raw.moved_paths && movedPathsOf(raw.moved_paths)}),
     ...defined({consistency: raw.consistency, databases: raw.databases?.map((entry) => databaseOf(entry, reading))}),
     ...(raw.max_age !== undefined && {maxAgeMs: durationMs(raw.max_age, 0)}),
     ...(backup?.command_timeout !== undefined && {commandMs: durationMs(backup.command_timeout, HOUR_MS)}),

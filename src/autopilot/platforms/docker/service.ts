@@ -18,7 +18,7 @@ import {discoverApplications, hasData, type DiscoveredApplication} from './disco
 import {blamePodman, IS_PODMAN} from './podman.js'
 import {applicationActivity, startApplication, stopApplication} from './power.js'
 
-const {backup_paths: _, ...settings} = fileSettings
+const {backup_paths: _listed, moved_paths: _moved, ...settings} = fileSettings
 
 /** The service type for a Compose project, or for a container that was started with `docker run`. */
 export const compose: ServiceKind = {

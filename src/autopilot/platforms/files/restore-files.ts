@@ -29,6 +29,7 @@ import {findMissing, missingText, restoreMissing} from './in-place/missing.js'
 import {withPreview} from './in-place/preview.js'
 import {reportOf, type RestoreEffects, type Report} from './in-place/report.js'
 import {restoreFiles} from './in-place/restore.js'
+import {remediesFor} from './in-place/skipped.js'
 import {restorableOf, rootsOf, type Context} from './in-place/steps.js'
 import {checkOutsideStores} from './in-place/stores.js'
 import {innermost, rebase} from './in-place/tree.js'
@@ -267,7 +268,7 @@ function checkInPlace(context: Context, request: RestoreRequest): ResultAsync<vo
       for (const file of chosen) {
         if (file === '/') continue
 
-        yield* checkPart(context, file, [...current.keys()])
+        yield* checkPart(context, backup, file, [...current.keys()])
         if (undo === undefined) yield* checkOutsideStores(context, backup, file, current)
       }
     }
@@ -290,18 +291,22 @@ function checkInPlace(context: Context, request: RestoreRequest): ResultAsync<vo
  * Checks the path requested for a partial restore. Fails with `refused` unless the path is inside one of the service's
  * folders, or contains one.
  */
-function checkPart({service}: Context, chosen: string, roots: readonly string[]): Result<void, Failure> {
-  const hint = 'Restore it to another folder with --to DIR'
+function checkPart(
+  context: Context,
+  backup: RestoreRequest['backup'],
+  chosen: string,
+  roots: readonly string[],
+): Result<void, Failure> {
   if (isWithin(chosen, METADATA_FOLDER)) {
     return fail(
       'refused',
       `cannot restore ${chosen} in place: it exists only in the backup, and has no original location`,
-      {hint},
+      {hint: 'Restore it to another folder with --to DIR'},
     )
   }
 
   const isRelated = roots.some((root) => overlaps(chosen, root))
-  return isRelated ? ok() : err(foreignFile(chosen, service.name, hint))
+  return isRelated ? ok() : err(foreignFile(chosen, context.service.name, remediesFor(context, backup)))
 }
 
 function restore(context: Context, request: RestoreRequest): ResultAsync<RestoreResult & RestoredFiles, Failure> {

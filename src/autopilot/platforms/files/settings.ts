@@ -47,6 +47,10 @@ export const fileSettings = {
     z.array(path),
     'Folders and files to back up. The service types `generic` and `systemd` require `backup_paths` unless `backup` is `false`.',
   ),
+  moved_paths: optional(
+    z.record(path, path),
+    'Former paths of the folders in `backup_paths`, as `OLD: NEW`. Earlier backups are restored to the new paths. Set it after you move or rename a folder. `recover` sets this key when it moves a folder.',
+  ),
   sqlite: optional(
     z.string().check(z.regex(/^[\w.-]+$/)),
     'File name of an SQLite database that must be among the backed-up files, such as `db.sqlite3`. If the file is missing, the backup fails. SQLite databases are detected and copied safely even if you do not set this key.',

@@ -1,6 +1,7 @@
 import {pipeline} from 'node:stream/promises'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import {fileCollector, type FileQuery} from '../../core/drivers/destination.js'
 import type {Payload, ReadFailure, Sink, Stream} from '../../core/drivers/payload.js'
 import {failureOfProgram, type Program, type Programs, type Running} from '../../core/programs/program.js'
@@ -35,7 +36,7 @@ export function filesInTar(
 export function foreignFile(
   file: string,
   service: string,
-  hint = 'The backup may have been tampered with, or backup_paths has changed since. To inspect the backup, restore it with --to DIR',
+  hint: Prose = 'The backup may have been tampered with. To inspect the backup, restore it with --to DIR',
 ): Failure {
   const message = `the backup contains ${file}, which is outside of the folders of ${service}`
   return failure('refused', message, {hint, details: {reason: 'foreign-file'}})

@@ -24,7 +24,8 @@ import {hasSizeAndTime, isGarbled, nameLines, treeOfList} from './listed.js'
 import {MovedFiles, withMovedFolders} from './moved.js'
 import {chooseWriter} from './owner.js'
 import type {Placement} from './roots.js'
-import {isIncluded, pathsOf, siteOf, type Request} from './scope.js'
+import {pathsOf, siteOf} from './scope.js'
+import {isIncluded, type Request} from './skipped.js'
 import {checkSpace, discardStaged, stage} from './staging.js'
 import {rootsOf, type Context} from './steps.js'
 import {OccupiedStores} from './stores.js'
@@ -53,6 +54,8 @@ interface Gaps {
   readonly databases: readonly ByteString[]
   readonly problems: readonly Prose[]
   readonly tidied: readonly Prose[]
+  /** The paths in the backup that `findSkipped` has excluded. */
+  readonly outside: readonly string[]
   /** The folders and volumes that are gone or empty, and get files. These are paths in the backup. */
   readonly refilled: readonly string[]
 }
@@ -87,7 +90,7 @@ export function findMissing(
 
     const scoped = top === '/' ? request : {...request, part: partOf(top, listed)}
     const gaps = yield* findGaps(context, scoped, treeOfList(listed))
-    const servers = yield* missingServers(gaps.site, backup, selection)
+    const servers = yield* missingServers(gaps, backup, selection)
     const databases = new Set([...gaps.databases, ...servers])
     const problems = [
       ...gaps.problems,
@@ -210,7 +213,7 @@ function findGaps(
     const roots = yield* rootsOf(context, request.backup)
     const allowed = new Map([...roots].map(([stored, current]) => [toBytes(stored), toBytes(current)]))
     const read = {allowed, contents, dataDirectories: [], kept: [], metadataFolder: undefined}
-    const {placement, site, skipped} = yield* siteOf(context, request, read)
+    const {outside, placement, site, skipped} = yield* siteOf(context, request, read)
     const {pathOf, tree} = placement
     for (const file of tree.values()) delete file.isForced
 
@@ -281,6 +284,7 @@ function findGaps(
       databases: [...databases],
       problems: [...skipped, ...blocked, ...damagedStores],
       tidied,
+      outside,
       refilled: refilled.map((path) => toText(path)),
     })
   })
@@ -322,12 +326,14 @@ function markForExtraction(tree: Tree, wanted: ReadonlySet<ByteString>): ByteStr
 
 /** Returns the selected data directories that are gone or empty. The backup has a dump instead of their files. */
 function missingServers(
-  site: RestoreSite,
+  {outside, site}: Gaps,
   backup: Backup,
   selection: readonly string[],
 ): ResultAsync<ByteString[], Failure> {
   const dumps = (backup.components ?? []).filter((item) => isIncluded(item) && item.database?.method === 'dump')
-  const directories = pathsOf(dumps).filter((path) => selection.some((chosen) => isWithin(toText(path), chosen)))
+  const isInside = (path: ByteString, folders: readonly string[]): boolean =>
+    folders.some((folder) => isWithin(toText(path), folder))
+  const directories = pathsOf(dumps).filter((path) => isInside(path, selection) && !isInside(path, outside))
   if (directories.length === 0) return okAsync([])
   return queryScript(site, 'check the databases', [IF_GONE, ...directories.map((path) => `if_gone ${quote(path)}`)])
 }

@@ -9,6 +9,7 @@ import {toBytes, toText, type ByteString} from '../../../core/programs/tar-forma
 import {listPacked} from '../restore-part.js'
 import {hasSizeAndTime, nameLines, treeOfList} from './listed.js'
 import {removeKept, siteOf} from './scope.js'
+import {findSkipped} from './skipped.js'
 import {checkSpace} from './staging.js'
 import {rootsOf, type Context} from './steps.js'
 import {survey} from './survey.js'
@@ -16,7 +17,7 @@ import {copyString, innermost} from './tree.js'
 
 /**
  * Extends the plan of an in-place restore with the containers to stop and the files to replace. Returns the failures of
- * `ServiceFiles.previewRestore`.
+ * `ServiceFiles.previewRestore` and `findSkipped`.
  */
 export function withPreview(
   plan: RestorePlan,
@@ -28,7 +29,9 @@ export function withPreview(
   const {backup, inPlace, part, selection, undo} = request
   if (!inPlace || undo !== undefined) return okAsync(plan)
   if (files.previewRestore === undefined || part !== undefined) {
-    return withChangedFiles(plan, context, request, () => rootsOf(context, backup))
+    return withSkipped(plan, context, request).andThen((extended) =>
+      withChangedFiles(extended, context, request, () => rootsOf(context, backup)),
+    )
   }
 
   const {components = []} = backup
@@ -53,6 +56,19 @@ export function withPreview(
       warnings: [...plan.warnings, ...warnings],
     }
     return withChangedFiles(extended, context, request, () => okAsync(new Map(replaced.map((path) => [path, path]))))
+  })
+}
+
+/** Adds the paths that the restore would skip, and refuses what it would refuse. */
+function withSkipped(plan: RestorePlan, context: Context, request: RestoreRequest): ResultAsync<RestorePlan, Failure> {
+  const {backup, selection} = request
+  return safeTry(async function* () {
+    // The restore itself reports folders that it cannot find, and a recovery may not have created them yet.
+    const roots = await rootsOf(context, backup).unwrapOr(undefined)
+    if (roots === undefined) return ok(plan)
+
+    const {problems} = yield* findSkipped(context, request, {allowed: [...roots.keys()], kept: selection?.kept ?? []})
+    return ok({...plan, warnings: [...plan.warnings, ...problems]})
   })
 }
 

@@ -1,26 +1,20 @@
-import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {DISPLACED_FOLDER, METADATA_FOLDER} from '../../../core/drivers/metadata.js'
-import type {RestoreRequest} from '../../../core/drivers/restorer.js'
+import type {Prose} from '../../../../domain/text/advice.js'
+import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import {collecting} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {Component} from '../../../core/settings/component.js'
 import type {RestoreSteps} from '../kind.js'
-import {redirectedRoots} from '../redirected-roots.js'
 import {foreignFile} from '../unpack.js'
 import {markedPaths, ownPaths} from './exclusions.js'
 import {planPlacement, type Placement} from './roots.js'
+import {findSkipped, isIncluded, recordedPaths, type Request} from './skipped.js'
 import {rootsOf, type Context} from './steps.js'
 import type {RestoreSite} from './survey.js'
 import {innermost, isPlainPath, rebase, upwardsFrom, type Tree} from './tree.js'
-
-export type Request = Pick<RestoreRequest, 'backup' | 'missing' | 'part' | 'selection'>
-
-export function isIncluded({leftOut}: Component): boolean {
-  return leftOut === undefined
-}
 
 /**
  * Removes the paths that the restore should skip, such as a read-only media library, from the list of files to restore.
@@ -72,16 +66,27 @@ interface Read {
   readonly kept: readonly string[]
 }
 
+interface Scoped {
+  readonly placement: Placement
+  readonly site: RestoreSite
+  /** The paths of `findSkipped`. */
+  readonly outside: readonly string[]
+  /** A warning for each skipped path. */
+  readonly skipped: readonly Prose[]
+  /** Repeats the warnings of `findSkipped`, which make the restore a partial one. */
+  readonly problems: readonly Prose[]
+}
+
 /**
- * Decides which paths a restore replaces and which it skips, with a warning for each skipped path. `problems` repeats
- * those about links. Fails with `not-found` if the backup lacks the requested path, and with `refused` if it cannot be
- * restored to the service's folders.
+ * Decides which paths a restore replaces and which it skips. Fails with `not-found` if the backup lacks the requested
+ * path, and with `refused` if it cannot be restored to the service's folders.
  */
 export function siteOf(
-  {autopilot, files, service}: Context,
+  context: Context,
   request: Request,
   {allowed, contents, dataDirectories, kept, metadataFolder}: Read,
-): ResultAsync<{placement: Placement; site: RestoreSite; skipped: string[]; problems: string[]}, Failure> {
+): ResultAsync<Scoped, Failure> {
+  const {autopilot, files, service} = context
   const {exclude, host, name} = service
   const {programs} = autopilot
   const {backup, part} = request
@@ -93,12 +98,9 @@ export function siteOf(
     }
 
     const included = (backup.components ?? []).filter((component) => isIncluded(component))
-    const handled = new Set([...allowed.keys(), ...[...kept, METADATA_FOLDER].map((path) => toBytes(path))])
-    const isHandled = (path: string): boolean => innermost(toBytes(path), handled) !== undefined
-    const redirected = yield* redirectedRoots({files, service}, included, isHandled, programs)
-    const unsafe = [...redirected.keys()]
     const inner = [...allowed.keys()].map((path) => toText(path))
-    removeKept(contents, {kept: unsafe, lost: inner, roots: new Map()})
+    const {paths: outside, problems, refusal} = yield* findSkipped(context, request, {allowed: inner, kept})
+    removeKept(contents, {kept: outside, lost: inner, roots: new Map()})
 
     const recorded = pathsOf(included)
     const complete = recorded.length > 0 ? recorded : [...allowed.keys()].filter((path) => contents.has(path))
@@ -111,10 +113,8 @@ export function siteOf(
     const foreign = (path: string) => foreignFile(path, name, files.foreignHint?.(service))
     const placement = yield* planPlacement(contents, {allowed, backedUp, foreign, links: service}, {host, programs})
     const {pathOf, roots, tree} = placement
-    const relevant = unsafe.filter((path) => isWithin(toBytes(path), chosen) || isWithin(chosen, toBytes(path)))
-    const warnings = relevant.map((path) => redirected.get(path)!)
     if (roots.length === 0) {
-      if (warnings[0] !== undefined) return fail('refused', warnings[0])
+      if (refusal !== undefined) return err(refusal)
 
       return fail('not-found', `the backup contains none of the current folders of ${name}`, {
         hint: 'Use --to DIR to inspect the backup, or --in-place to load its databases',
@@ -124,7 +124,7 @@ export function siteOf(
     const loaded = compact(dataDirectories.map((path) => pathOf(path)))
     const unloaded = serverDirectories(request, placement, 'dump').filter((path) => !loaded.includes(path))
     const leftOut = pathsOf((backup.components ?? []).filter((component) => !isIncluded(component)))
-    const spared = [...leftOut, ...[...kept, ...unsafe].map((path) => toBytes(path))]
+    const spared = [...leftOut, ...[...kept, ...outside].map((path) => toBytes(path))]
     const absent = [...unloaded, ...compact(spared.map((path) => pathOf(path)))].filter((path) => !tree.has(path))
     const own = await ownPaths(service, placement, autopilot)
     const marked = yield* markedPaths(roots, {host, programs})
@@ -144,7 +144,7 @@ export function siteOf(
       programs,
       service: name,
       plainBackupId: () =>
-        rootsOf({autopilot, files, service}, backup)
+        rootsOf(context, backup)
           .map(() => backup.id)
           .unwrapOr(undefined),
       needsOwners: files.needsOwners,
@@ -160,14 +160,13 @@ export function siteOf(
             (path) => `the database in ${toText(path)} was not restored; to load its dump, restore without --path`,
           )
     skipped.push(...occupied.map((path) => `${toText(path)} was not restored, because it holds backups now`))
-    return ok({placement, site, skipped: [...warnings, ...skipped], problems: warnings})
+    return ok({placement, site, outside, skipped: [...problems, ...skipped], problems})
   })
 }
 
-/** Returns the paths that components have on the host, as the backup recorded them. */
+/** Like `recordedPaths`, as the bytes that a `Tree` has for keys. */
 export function pathsOf(components: readonly Component[]): ByteString[] {
-  const paths = components.flatMap(({name, paths: own = []}) => [name, ...own])
-  return paths.filter((path) => path.startsWith('/') && !isWithin(path, METADATA_FOLDER)).map((path) => toBytes(path))
+  return recordedPaths(components).map((path) => toBytes(path))
 }
 
 /**

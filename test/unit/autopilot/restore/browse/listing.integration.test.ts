@@ -32,10 +32,9 @@ describe('single files and folders of an archive', () => {
   it('a path outside of the current folders of the service is not restored in place', async () => {
     lab.service = {...lab.service, paths: [path.join(lab.source, 'trip')]}
     lab.write('cat.jpg', 'today')
-    for (const wanted of [path.join(lab.source, 'cat.jpg'), lab.source]) {
-      expect(expectErr(await lab.restorePath(wanted)).message).to.contain('outside of the folders of photos')
-    }
-
+    const {message} = expectErr(await lab.restorePath(path.join(lab.source, 'cat.jpg')))
+    expect(message).to.contain('outside of the folders of photos')
+    expect(expectOk(await lab.restorePath(lab.source))).to.have.property('problems')
     expect(fs.readFileSync(path.join(lab.source, 'cat.jpg'), 'utf8')).to.equal('today')
   })
 

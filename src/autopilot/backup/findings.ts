@@ -25,6 +25,7 @@ import {
 import {targetStatus} from './catalog/target-status.js'
 import {assess} from './catalog/verdict.js'
 import {findingAlerts, nameOf, plural, subjectOf} from './finding-alerts.js'
+import {hasDeletedRecentBackup} from './requested-deletions.js'
 import {excludeFindings} from './unsupported-excludes.js'
 
 /** The kinds of findings that the stored backups at a destination can have: too old, deleted or damaged. */
@@ -282,6 +283,8 @@ function overdueFinding(autopilot: Autopilot, target: BackupTarget, hasOtherProb
   // a backup.
   const isStillOverdue = newest === undefined && isAgeReported(autopilot, target)
   if (!(isOverdue || isStillOverdue) || (newest === undefined && hasOtherProblem)) return []
+  // The status shows the gap at once, but the alert comes no earlier than it would have without the deletion.
+  if (!isAgeReported(autopilot, target) && hasDeletedRecentBackup(autopilot, target, now)) return []
   if (!destination.isPrimary) {
     // Do not report a copy as overdue if there is no newer backup to copy. The overdue backup has its own alert.
     const original = targetStatus(autopilot, primaryTarget(settings, service), now).newest

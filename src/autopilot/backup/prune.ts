@@ -156,9 +156,14 @@ function beyondRetention(
 
 /**
  * Deletes the expired backups of one service, or of several services that share a repository. Returns their IDs by
- * `BackupTarget.name`.
+ * `BackupTarget.name`. The caller must hold the locks of the targets.
+ * @param select chooses other backups than the expired ones
  */
-function prune(autopilot: Autopilot, updated: readonly UpdatedTarget[]): ResultAsync<Map<string, string[]>, Failure> {
+export function prune(
+  autopilot: Autopilot,
+  updated: readonly UpdatedTarget[],
+  select: typeof expiredAt = expiredAt,
+): ResultAsync<Map<string, string[]>, Failure> {
   const {catalog, drivers, state} = autopilot
   return safeTry(async function* () {
     // Do not prune while the state database is unavailable. Its temporary substitute may not know which backups are
@@ -173,7 +178,7 @@ function prune(autopilot: Autopilot, updated: readonly UpdatedTarget[]): ResultA
       // After a loss of the state folder, the expired backups may be the only record of a protection.
       ignoreFailure(saveProtections(autopilot, target.service), 'pruning must work on a full disk')
       yield* protectHeld(autopilot, target, destination)
-      expired.set(target, expiredAt(autopilot, target, time))
+      expired.set(target, select(autopilot, target, time))
     }
 
     // The database may have failed just now, while the holds were being read.

@@ -36,6 +36,7 @@ import {assess} from './catalog/verdict.js'
 import {isFromClone, reportClone} from './clones.js'
 import {applyFindings, reviewTarget} from './findings.js'
 import {protectedRuns} from './protections.js'
+import {requestedDeletions} from './requested-deletions.js'
 
 /**
  * Maximum length of a host name read from another installation's backups, which are untrusted. This is the limit that
@@ -297,6 +298,7 @@ function recordDeletedReplicas(
     .filter(({protection}) => protection !== undefined)
     .map(({receipt}) => receipt.id)
   const kept = protectedRuns(autopilot, service)
+  const deletedRuns = new Set(requestedDeletions(autopilot, service).map(({run}) => run))
 
   for (const replica of newlyGone) {
     const {receipt} = replica
@@ -313,7 +315,8 @@ function recordDeletedReplicas(
     const isAwaited = !replica.isAcknowledged && holds.some(({run}) => run === receipt.run)
     const isWorthless = condition === 'damaged' && !isAwaited
     const hasOtherReplica = remaining.some((other) => other.receipt.run === receipt.run)
-    const isExpected = (isExpired || isWorthless) && !kept.has(receipt.run)
+    const isRequested = deletedRuns.has(receipt.run) && !isAwaited
+    const isExpected = (isExpired || isWorthless || isRequested) && !kept.has(receipt.run)
     if (isExpected || hasOtherReplica || !service.backup) catalog.forget(target, receipt.id)
     else catalog.save(target, replica, {kind: 'missing', at: now})
   }

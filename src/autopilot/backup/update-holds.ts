@@ -1,5 +1,6 @@
 import type {Autopilot} from '../core/autopilot.js'
 import {timeOfRun} from '../core/settings/run.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
 import type {BackupTarget} from '../core/settings/target.js'
 import type {Hold, Replica} from '../core/state/catalog-records.js'
 import {assess, isUsable} from './catalog/verdict.js'
@@ -13,17 +14,26 @@ const RECENT_UPDATES = 200
  * - The newest regular backups. Otherwise, pre-update backups could use up the `keep_last` limit and push them out.
  */
 export function updateHolds(
-  {settings, state, timing}: Autopilot,
+  autopilot: Autopilot,
   {destination, service}: BackupTarget,
   replicas: readonly Replica[],
 ): Hold[] {
-  const updates = state
-    .stepsOf(service.name, RECENT_UPDATES, ['update'])
-    .filter(({result}) => result?.backupRun !== undefined)
+  const updates = updatesWithBackup(autopilot, service)
   if (updates.length === 0) return []
 
-  const begun = updates.filter(({result}) => result?.wayBack !== undefined)
-  const rollbackPoints = begun
+  const backupRuns = new Set(updates.map(({result}) => result?.backupRun))
+  const regular = replicas
+    .filter((replica) => !backupRuns.has(replica.receipt.run) && isUsable(assess(replica)))
+    .map(({receipt}) => receipt)
+    .sort((a, b) => b.time - a.time)
+  return [...rollbackPoints(autopilot, service), ...regular.slice(0, destination.backup.retention.last ?? 0)]
+}
+
+/** Returns the pre-update backups that a rollback may still need. */
+export function rollbackPoints(autopilot: Autopilot, service: ServiceSettings): Hold[] {
+  const {settings, timing} = autopilot
+  const begun = updatesWithBackup(autopilot, service).filter(({result}) => result?.wayBack !== undefined)
+  return begun
     .filter(({endedAt = Infinity, outcome, result}, index) => {
       const isSettled = outcome === 'ok' || result?.kind === 'rolled-back'
       return timing.now() - endedAt <= settings.updates.keepMs || (index === 0 && !isSettled)
@@ -31,11 +41,8 @@ export function updateHolds(
     .map(({result}) => result?.backupRun)
     .filter((run) => run !== undefined)
     .map((run) => ({run, time: timeOfRun(run)}))
+}
 
-  const backupRuns = new Set(updates.map(({result}) => result?.backupRun))
-  const regular = replicas
-    .filter((replica) => !backupRuns.has(replica.receipt.run) && isUsable(assess(replica)))
-    .map(({receipt}) => receipt)
-    .sort((a, b) => b.time - a.time)
-  return [...rollbackPoints, ...regular.slice(0, destination.backup.retention.last ?? 0)]
+function updatesWithBackup({state}: Autopilot, {name}: ServiceSettings) {
+  return state.stepsOf(name, RECENT_UPDATES, ['update']).filter(({result}) => result?.backupRun !== undefined)
 }

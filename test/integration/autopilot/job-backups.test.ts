@@ -6,6 +6,7 @@ import {BackupRuns} from '../../../src/autopilot/backup/backup.js'
 import {serviceStatus} from '../../../src/autopilot/backup/catalog/status.js'
 import {targetStatus} from '../../../src/autopilot/backup/catalog/target-status.js'
 import {CopyRuns} from '../../../src/autopilot/backup/copy.js'
+import {planDeletion} from '../../../src/autopilot/backup/delete.js'
 import {chooseBackup, knownBackups} from '../../../src/autopilot/backup/lookup.js'
 import {refreshTargets, verifyTarget} from '../../../src/autopilot/backup/verify.js'
 import {Autopilot} from '../../../src/autopilot/core/autopilot.js'
@@ -104,6 +105,14 @@ describe('the backups of a Proxmox job in the catalog', () => {
     await scanAfter(DAY)
     await scanAfter(60)
     expect([state(), backups().length, configReads(), findings()]).to.deep.equal(['ok', 3, 4, []])
+  })
+
+  it("refuses to delete a job's backup, and names the Proxmox command", async () => {
+    await start()
+    const {id} = backups().at(-1)!
+    const {hint, kind} = expectErr(await planDeletion(autopilot, scratch, id))
+    expect(kind).to.equal('refused')
+    expect(String(hint)).to.contain(`homelab proxmox backup delete ${id}`)
   })
 
   it('schedules its own backup only while the job is disabled', async () => {

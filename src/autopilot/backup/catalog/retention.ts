@@ -36,17 +36,14 @@ export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRu
     const group = isUsable({condition}) ? 'good' : 'bad'
     counted.push({
       replica,
-      condition,
       group,
       time: replica.receipt.time / 1000,
       protected: replica.protection === 'user',
     })
   }
 
-  const intact = counted.filter(({condition}) => condition === 'ok').map(({replica}) => replica)
-  const complete = counted
-    .filter(({group, replica}) => group === 'good' && !problemOf(replica.receipt))
-    .map(({replica}) => replica)
+  const intact = counted.map(({replica}) => replica).filter((replica) => isIntact(replica))
+  const complete = counted.map(({replica}) => replica).filter((replica) => isComplete(replica))
   const kept = new Set([newest(intact), newest(complete), ...holds.flatMap((hold) => heldReplicas(replicas, hold))])
   const removed = new Set(
     decideRetention(counted, retention, timeZone)
@@ -82,6 +79,29 @@ export function heldReplicas(replicas: readonly Replica[], hold: Hold): Replica[
     replicas.filter((replica) => replica.receipt.time <= hold.time && isUsable(assess(replica))),
   )
   return substitute === undefined ? same : [...same, substitute]
+}
+
+/**
+ * True if no other backup could take the place of the one from `run`. That is so for the last intact backup, the last
+ * one without a problem, the last one that is both, and the last usable one.
+ */
+export function isLastGood(replicas: readonly Replica[], run: string): boolean {
+  const intact = replicas.filter((replica) => isIntact(replica))
+  const groups = [
+    intact,
+    replicas.filter((replica) => isComplete(replica)),
+    intact.filter((replica) => isComplete(replica)),
+    replicas.filter((replica) => isUsable(assess(replica))),
+  ]
+  return groups.some((group) => group.length > 0 && group.every(({receipt}) => receipt.run === run))
+}
+
+function isIntact(replica: Replica): boolean {
+  return assess(replica).condition === 'ok'
+}
+
+function isComplete(replica: Replica): boolean {
+  return isUsable(assess(replica)) && !problemOf(replica.receipt)
 }
 
 function newest(replicas: readonly Replica[]): Replica | undefined {

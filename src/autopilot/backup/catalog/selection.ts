@@ -19,6 +19,11 @@ export function shortBackupId(id: string): string {
   return /^[\da-f]{64}$/.test(id) ? id.slice(0, 8) : id
 }
 
+/** True if the user has typed this ID, complete or shortened. */
+export function matchesId(id: string, typed: string): boolean {
+  return id === typed || shortBackupId(id) === typed
+}
+
 /**
  * Converts a catalog record to a `Backup` for display. Returns undefined if the backup is gone from its destination.
  */
@@ -55,7 +60,7 @@ export function foreignBackup(service: string, listed: Listed, from: string | un
 export function selectBackup(backups: readonly Backup[], choice: BackupChoice, now: number): Backup | undefined {
   const {before = Infinity, id} = choice
   if (id !== undefined) {
-    const named = backups.filter((backup) => backup.id === id || shortBackupId(backup.id) === id)
+    const named = backups.filter((backup) => matchesId(backup.id, id))
     // Refuse an ambiguous short ID, because anyone who can write to the destination could plant a backup with the same
     // short ID.
     const isAmbiguous = named.some((backup) => backup.id !== named[0]?.id)

@@ -193,6 +193,14 @@ export class Catalog {
     return this.database.all(sql, ...this.key(target), address, since).map((row) => String(row['address']))
   }
 
+  /** If disks are rotated, returns a service's backups on all of them but the most recently seen one. */
+  replicasOnOtherDisks(target: BackupTarget): Replica[] {
+    const {address = '', medium = ''} = this.scan(target) ?? {}
+    const sql = `select replica from replicas where service = ? and destination = ?
+      and address = ? and medium not in ('', ?)`
+    return compact(this.database.all(sql, ...this.key(target), address, medium).map((row) => parseReplica(row)))
+  }
+
   /**
    * Records a backup in the state database. If the user swaps between several backup disks, the record names the disk
    * that was seen last.

@@ -15,6 +15,9 @@ import {renameRecords} from './rename.js'
 import {withAdvice, withStoredAdvice} from './stored-advice.js'
 import type {ValueStore} from './stored-value.js'
 
+/** Takes the place of a run ID in the locks of `backup delete`, which records no run. */
+export const DELETION_RUN = 'backup-delete'
+
 /** The phase that a backup adds to its step before it pauses a service. */
 export const PAUSE_PHASE = 'copying changing files during a pause, then uploading'
 /** Covers the pause, and the time until Docker's next health check calls the containers healthy again. */
@@ -531,8 +534,12 @@ export class AutopilotState implements ValueStore {
     const lock = this.database.get('select * from locks where service = ?', service)
     if (lock !== undefined && isAlive(String(lock['holder']))) {
       const [pid] = String(lock['holder']).split(' ')
-      return fail('locked', `a run of ${service} is in progress: ${String(lock['run'])} (process ${pid})`, {
-        hint: prose`To see that run: ${homelab`autopilot runs ${String(lock['run'])}`}`,
+      const run = String(lock['run'])
+      return fail('locked', `a run of ${service} is in progress: ${run} (process ${pid})`, {
+        hint:
+          run === DELETION_RUN
+            ? 'Try again when it has finished'
+            : prose`To see that run: ${homelab`autopilot runs ${run}`}`,
         details: {service, run: lock['run'], processId: Number(pid)},
       })
     }

@@ -1,8 +1,8 @@
 import {Flags} from '@oclif/core'
 import type {Result} from 'neverthrow'
 import {failure, type Failure} from '../domain/failure.js'
-import {parseSize, type SizeUnit} from '../domain/text/size.js'
-import {parseDuration} from '../domain/time/duration.js'
+import {parseRate, parseSize, type SizeUnit} from '../domain/text/size.js'
+import {parseAge, parseDuration} from '../domain/time/duration.js'
 import {parseMoment, type Moment} from '../domain/time/moment.js'
 import {CommandError} from './command-error.js'
 
@@ -24,6 +24,15 @@ export function parsedBy<T>(parse: (text: string) => Result<T, Failure>) {
 /** A duration flag (`90s`, `5m`, `1h30m`); its value is in milliseconds. */
 export const durationFlag = Flags.custom<number>({helpValue: 'DURATION', parse: parsedBy(parseDuration)})
 
+/** A duration flag for the age of snapshots or backups, which also refuses `6m`. */
+export const ageFlag = Flags.custom<number>({helpValue: 'DURATION', parse: parsedBy(parseAge)})
+
+/** A duration flag whose value stays as it was typed, to be saved in a config file. */
+export const durationTextFlag = Flags.custom<string>({
+  helpValue: 'DURATION',
+  parse: parsedBy((text) => parseDuration(text).map(() => text)),
+})
+
 const sizeFlagIn = (unit: SizeUnit) =>
   Flags.custom<number>({helpValue: 'SIZE', parse: parsedBy((text) => parseSize(text, {unit}))})
 
@@ -42,7 +51,7 @@ export const diskSizeFlag = sizeFlagIn('GiB')
  */
 export const bandwidthFlag = Flags.custom<number>({
   helpValue: 'SIZE',
-  parse: parsedBy((text) => parseSize(text, {unit: 'KiB'}).map((bytes) => Math.ceil(bytes / 1024))),
+  parse: parsedBy((text) => parseRate(text, {unit: 'KiB'}).map((bytes) => Math.ceil(bytes / 1024))),
 })
 
 /** A flag for a date or a relative time. `momentAt` converts its value to a Date. */

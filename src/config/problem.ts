@@ -13,6 +13,12 @@ export interface ConfigProblem {
   readonly remedy: Prose
 }
 
+/** A problem without its remedy: `config.yaml:3:5: contexts.lab: is empty`. */
+export function problemText({column, file, line, message, path}: ConfigProblem): string {
+  const place = line === undefined ? file : `${file}:${line}:${column ?? 1}`
+  return `${place}: ${path === undefined ? '' : `${path}: `}${message}`
+}
+
 /** All problems as one failure (exit 78). */
 export function configurationFailure(problems: readonly ConfigProblem[]): Failure {
   return problemsFailure(
@@ -30,10 +36,7 @@ export function problemsFailure(
   remedyOfSeveral: Prose,
 ): Failure {
   const [first] = problems
-  const lines = problems.map(({column, file, line, message, path, remedy}) => {
-    const place = line === undefined ? file : `${file}:${line}:${column ?? 1}`
-    return {where: `${place}: ${path === undefined ? '' : `${path}: `}${message}`, remedy}
-  })
+  const lines = problems.map((problem) => ({where: problemText(problem), remedy: problem.remedy}))
   const message =
     lines.length === 1
       ? `invalid ${what}: ${lines[0]?.where}`

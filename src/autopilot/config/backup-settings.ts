@@ -3,7 +3,7 @@ import {defined} from '../../domain/defined.js'
 import {dictionary} from '../../domain/dictionary.js'
 import {normalizeFingerprint} from '../../domain/text/fingerprint.js'
 import {parseSize} from '../../domain/text/size.js'
-import {parseDuration} from '../../domain/time/duration.js'
+import {parseConfigDuration} from '../../domain/time/duration.js'
 import {parseReadBack} from '../backup/catalog/read-back.js'
 import {secretOf, variablesOf, type ConfigContext} from '../core/config-context.js'
 import type {BackupSettings, DestinationSettings} from '../core/settings/settings.js'
@@ -35,7 +35,7 @@ export function backupOf(raw: RawBackup, reading: ConfigContext): BackupSettings
       isShared: enabled(direct)?.shared,
       repository: raw.repository,
       repositoryPassword: secretOf(raw, 'repository_password', reading),
-      maxAgeMs: raw.max_age === undefined ? undefined : parseDuration(raw.max_age).unwrapOr(undefined),
+      maxAgeMs: raw.max_age === undefined ? undefined : parseConfigDuration(raw.max_age).unwrapOr(undefined),
       readBack: raw.read_back === undefined ? undefined : parseReadBack(raw.read_back).unwrapOr(undefined),
       compressionLevel: raw.compression_level,
       fallbackCompression: raw.compression_algorithm === undefined ? ('gzip' as const) : undefined,

@@ -5,6 +5,7 @@ import {approvedProject, approvedVersion} from '../../config/approved-copy.js'
 import {AUTOPILOT_FILE, isFile} from '../../config/autopilot-files.js'
 import {guardFile, guardSecretFile} from '../../config/file-guard.js'
 import type {Violation} from '../../config/format/cross-checks.js'
+import {keysAt} from '../../config/format/known-keys.js'
 import {parseChecked, parseEach} from '../../config/format/parse-checked.js'
 import {configFolder, stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {problemsFailure, type ConfigProblem} from '../../config/problem.js'
@@ -28,9 +29,10 @@ import {CHECKS} from '../platforms/check-kinds.js'
 import {esxiProblems} from '../platforms/esxi/config.js'
 import {PRESET_NAMES} from '../platforms/files/presets.js'
 import {SERVICES} from '../platforms/service-kinds.js'
+import {ambiguousUnitWarnings} from './ambiguous-units.js'
 import {exportService} from './bundle-service.js'
 import {unusedExcept} from './guest-services.js'
-import {autopilotSchema, keysAt, serviceSchema, type RawAutopilot, type RawService} from './schema.js'
+import {autopilotSchema, serviceSchema, type RawAutopilot, type RawService} from './schema.js'
 import {autopilotSettings, holdsPlainSecret} from './settings.js'
 import {checkFile, checkService} from './validation.js'
 
@@ -207,6 +209,7 @@ function parseTexts(
   const settings: AutopilotSettings = {
     ...listed,
     ...(isExported && {clusterExport: exportService(listed, state)}),
+    warnings: [...listed.warnings, ...unitWarnings(texts, main.value, more)],
     snapshot: () => snapshotOf(texts, options),
   }
   // With the setting `guests: all`, the list of services changes with the cluster. A reference to an unknown service is
@@ -254,6 +257,23 @@ function parseTexts(
   const unknown = dependencyProblems(settings.monitoring.services)
   const unused = unusedExcept(guests, top)
   return ok({...settings, warnings: [...settings.warnings, ...unknown, ...copyProblems(settings), ...unused]})
+}
+
+/** @param services the services of each file in `texts.services` */
+function unitWarnings(
+  texts: ConfigTexts,
+  main: RawAutopilot,
+  services: readonly Result<readonly RawService[], unknown>[],
+): string[] {
+  const ofMain = ambiguousUnitWarnings(
+    {file: texts.file, text: texts.text.unwrapOr(''), values: [main]},
+    autopilotSchema,
+  )
+  const ofServices = texts.services.flatMap(({file, text}, index) => {
+    const values = services[index]?.unwrapOr([]) ?? []
+    return ambiguousUnitWarnings({file, text: text.unwrapOr(''), values}, serviceSchema)
+  })
+  return [...ofMain, ...ofServices]
 }
 
 function snapshotOf(

@@ -6,7 +6,7 @@ import {guardFile, guardFolder} from '../../config/file-guard.js'
 import {problemsFailure, type ConfigProblem} from '../../config/problem.js'
 import type {Failure} from '../../domain/failure.js'
 import {homelab, prose, runOn} from '../../domain/text/advice.js'
-import {parseDuration} from '../../domain/time/duration.js'
+import {parseConfigDuration} from '../../domain/time/duration.js'
 import type {ConfigContext} from '../core/config-context.js'
 import type {Plugin} from '../core/programs/plugin.js'
 
@@ -35,7 +35,7 @@ export function pluginOf(
   return {
     name,
     options: options ?? (plugin === undefined ? own?.options : undefined) ?? {},
-    timeoutMs: parseDuration(timeout).unwrapOr(usualMs),
+    timeoutMs: parseConfigDuration(timeout).unwrapOr(usualMs),
     find: () => findPlugin(name, project),
   }
 }

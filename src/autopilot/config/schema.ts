@@ -1,5 +1,4 @@
 import * as z from 'zod/mini'
-import type {$ZodType} from 'zod/v4/core'
 import {KEEP_RULES} from '../../domain/backup/retention.js'
 import {described, optional, titled} from '../../domain/described.js'
 import {parseVmidSpan} from '../../domain/guest/vmid.js'
@@ -228,7 +227,7 @@ const copy = z.strictObject({
     'Compression level for this destination. Default: `backup.compression_level`.',
   ),
   rate: optional(
-    titled('size', z.string().check(z.refine((value) => parseSize(value).unwrapOr(0) > 0))),
+    titled('rate', z.string().check(z.refine((value) => parseSize(value).unwrapOr(0) > 0))),
     'Bandwidth limit per second for copying backups, such as `5MiB`. Default: no limit.',
   ),
   prune: optional(
@@ -709,28 +708,6 @@ export type RawService = Readonly<Record<string, unknown>> & z.infer<z.ZodMiniOb
 export type RawHypervisor = z.infer<typeof hypervisor>
 export type RawBackup = z.infer<typeof backup>
 export type RawUpdate = z.infer<typeof update>
-
-/** Returns the config keys that the schema allows at a key path, for "did you mean" suggestions. */
-export function keysAt(schema: $ZodType, path: readonly PropertyKey[]): readonly string[] {
-  const {def} = schema._zod as unknown as {def: Readonly<Record<string, unknown>> & {type: string}}
-  const inner = (def['innerType'] ?? def['element'] ?? def['valueType']) as $ZodType | undefined
-  if (def.type === 'union') {
-    return [...new Set((def['options'] as $ZodType[]).flatMap((option) => keysAt(option, path)))]
-  }
-
-  if (/^(?:nullable|optional)$/.test(def.type) && inner !== undefined) return keysAt(inner, path)
-
-  const [key, ...rest] = path
-  if (def.type === 'object') {
-    const shape = def['shape'] as Readonly<Record<string, $ZodType>>
-    if (key === undefined) return Object.keys(shape)
-
-    const next = shape[String(key)]
-    return next === undefined ? [] : keysAt(next, rest)
-  }
-
-  return inner === undefined || key === undefined ? [] : keysAt(inner, rest)
-}
 
 /** Returns the config file's schema as JSON Schema, which editors use for completion and validation. */
 export function autopilotJsonSchema(): object {

@@ -2,7 +2,7 @@ import path from 'node:path'
 import {defined} from '../../domain/defined.js'
 import {parseVmidSpan} from '../../domain/guest/vmid.js'
 import {AUTOPILOT_TEST_VMIDS} from '../../domain/restore-test/test-guest.js'
-import {parseDuration} from '../../domain/time/duration.js'
+import {parseConfigDuration} from '../../domain/time/duration.js'
 import {secretOf, type ConfigContext} from '../core/config-context.js'
 import {secretCommandEnvironment} from '../core/programs/environment.js'
 import {secretsOf, type Plugin} from '../core/programs/plugin.js'
@@ -304,7 +304,7 @@ function monitoringOf(
 }
 
 function durationMs(duration: string | undefined, otherwise: number): number {
-  return parseDuration(duration ?? '').unwrapOr(otherwise)
+  return parseConfigDuration(duration ?? '').unwrapOr(otherwise)
 }
 
 function checksOf(raw: RawService, timeoutMs: number, reading: ConfigContext): ServiceChecks {

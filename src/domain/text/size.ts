@@ -24,6 +24,22 @@ export function parseSize(text: string, {unit = 'B'}: {readonly unit?: SizeUnit}
   })
 }
 
+/**
+ * Like `parseSize`, for a bandwidth per second. Refuses a unit with a small `b`, such as `20Mb`, which looks like bits.
+ * @returns whole bytes per second, or a `usage` failure that offers both meanings
+ */
+export function parseRate(text: string, options: {readonly unit?: SizeUnit} = {}): Result<number, Failure> {
+  return parseSize(text, options).andThen((bytes) => {
+    const [, number = '', letter = '', rest = ''] = PATTERN.exec(text.trim()) ?? []
+    if (letter === '' || !rest.endsWith('b')) return ok(bytes)
+
+    const prefix = letter.toUpperCase()
+    return fail('usage', `ambiguous rate "${text}"`, {
+      hint: `use ${number}${prefix}iB for bytes, or ${Number(number) / 8}${prefix}iB for about ${number} ${prefix}bit/s`,
+    })
+  })
+}
+
 /** Prints bytes in the largest binary unit that keeps the number readable: `512 MiB`, `4 GiB`, `1.5 TiB`. */
 export function formatSize(bytes: number): string {
   let value = bytes

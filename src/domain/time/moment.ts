@@ -1,6 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
-import {parseDuration} from './duration.js'
+import {parseConfigDuration, parseDuration} from './duration.js'
 import {formatTime} from './format.js'
 
 /** A moment relative to now, or a date. */
@@ -21,8 +21,8 @@ const DATE = /^(\d{4})-(\d{2})-(\d{2})(?:[T ](\d{2}):(\d{2})(?::(\d{2}(?:\.\d{3}
  * computer's zone; without a time it means midnight. Fails with `usage` for any other text.
  */
 export function parseMoment(text: string): Result<Moment, Failure> {
-  const duration = parseDuration(text)
-  if (duration.isOk()) return ok({agoMs: duration.value})
+  const isDuration = parseConfigDuration(text).isOk()
+  if (isDuration) return parseDuration(text).map((agoMs) => ({agoMs}))
 
   const period = parsePeriod(text)
   return period === undefined ? notOne(text) : ok({at: period.start})

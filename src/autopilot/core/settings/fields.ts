@@ -2,7 +2,7 @@ import * as z from 'zod/mini'
 import {optional, titled} from '../../../domain/described.js'
 import {normalizeFingerprint} from '../../../domain/text/fingerprint.js'
 import {splitCommand} from '../../../domain/text/split-command.js'
-import {parseDuration} from '../../../domain/time/duration.js'
+import {parseConfigDuration} from '../../../domain/time/duration.js'
 
 /** Value types for config keys, shared by the config file schema and the notification channels. */
 
@@ -10,7 +10,7 @@ export const text = z.string().check(z.minLength(1))
 export const words = z.union([text, z.array(text).check(z.minLength(1))])
 export const count = z.int().check(z.minimum(1))
 export const port = z.int().check(z.minimum(1), z.maximum(65_535))
-export const duration = titled('duration', z.string().check(z.refine((value) => parseDuration(value).isOk())))
+export const duration = titled('duration', z.string().check(z.refine((value) => parseConfigDuration(value).isOk())))
 
 export const path = titled('absolute path', z.string().check(z.regex(/^\//)))
 export const certificateFingerprint = titled(

@@ -1,5 +1,5 @@
 import {optional} from '../../../domain/described.js'
-import {formatDuration, parseDuration} from '../../../domain/time/duration.js'
+import {formatDuration, parseConfigDuration} from '../../../domain/time/duration.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 import {duration} from '../../core/settings/fields.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
@@ -23,7 +23,7 @@ export const push: CheckKind = {
   settings,
   read: ({interval = DEFAULT_INTERVAL}: CheckWith<typeof settings>, {name}) => ({
     service: name,
-    intervalMs: parseDuration(interval)._unsafeUnwrap(),
+    intervalMs: parseConfigDuration(interval)._unsafeUnwrap(),
   }),
   targetOf: () => undefined,
   async find({intervalMs, service}: PushCheck, {lastReport}) {

@@ -1,7 +1,7 @@
 import {Args, Flags} from '@oclif/core'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {durationFlag, textFlag} from '../../../cli/flags.js'
+import {ageFlag, textFlag} from '../../../cli/flags.js'
 import {guestActionFlags, isSelection, selectGuests} from '../../../cli/guest/action-command.js'
 import type {FlagValues} from '../../../cli/list-command.js'
 import {changeSnapshots, type SnapshotOutput} from '../../../cli/snapshot/change.js'
@@ -40,7 +40,7 @@ The command always lists the snapshots before deleting them.`
   static override flags = {
     ...pruneFlags,
     ...keepFlags,
-    'older-than': durationFlag({
+    'older-than': ageFlag({
       description: 'Delete only snapshots older than this duration, e.g. 30d.',
       helpGroup: 'KEEP',
     }),

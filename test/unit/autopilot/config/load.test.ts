@@ -40,6 +40,19 @@ describe('the autopilot config file', () => {
     version: '1',
     unique: () => 'x',
   })
+
+  it('keeps the meaning of 6M and 20Mb, and warns with the file and line', async () => {
+    const text = 'backup:\n  root: /a\n  max_age: 6M\n  copies: [{name: 6M, root: /b, rate: 20Mb, max_age: 6mo}]\n'
+    const service = '- {name: a, type: generic, backup: false,\n  health_checks: [{type: push, interval: 5M}]}\n'
+    const {backup, copies, warnings} = expectOk(await load(text, {'a.yaml': service}))
+    expect([backup.maxAgeMs, copies[0]?.bytesPerSecond]).to.deep.equal([360_000, 20 * 1024 ** 2])
+    expect(warnings.map((warning) => String(warning).replace(`${folder}${path.sep}`, ''))).to.deep.equal([
+      'homelab-autopilot.yaml:3:3: backup.max_age: "6M" is read as minutes (use 6min for minutes, or 6mo for months)',
+      'homelab-autopilot.yaml:4:33: backup.copies[0].rate: "20Mb" is read as bytes, not bits (use 20MiB for bytes, or 2.5MiB for about 20 Mbit/s)',
+      `${path.join('services.d', 'a.yaml')}:2:32: [0].health_checks[0].interval: "5M" is read as minutes (use 5min for minutes, or 5mo for months)`,
+    ])
+  })
+
   const problems = async (text: string, services?: Readonly<Record<string, string>>): Promise<string[]> => {
     const failed = expectErr(await load(text, services))
     return (failed.details!['problems'] as ConfigProblem[]).map(

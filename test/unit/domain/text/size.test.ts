@@ -1,9 +1,17 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
-import {formatSize, parseSize} from '../../../../src/domain/text/size.js'
+import {formatSize, parseRate, parseSize} from '../../../../src/domain/text/size.js'
 import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('size', () => {
+  it('refuses a rate that looks like bits', () => {
+    for (const text of ['20Mb', '20mb', '20 Mib']) {
+      expect(expectErr(parseRate(text)).hint).to.equal('use 20MiB for bytes, or 2.5MiB for about 20 Mbit/s')
+    }
+
+    for (const text of ['20MB', '20M', '20MiB']) expect(expectOk(parseRate(text))).to.equal(20 * 2 ** 20)
+  })
+
   const valid: [string, number][] = [
     ['4GiB', 4 * 2 ** 30],
     ['4G', 4 * 2 ** 30],

@@ -1,6 +1,12 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
-import {formatDuration, parseDuration} from '../../../../src/domain/time/duration.js'
+import {
+  DAY_MS,
+  formatDuration,
+  parseAge,
+  parseConfigDuration,
+  parseDuration,
+} from '../../../../src/domain/time/duration.js'
 import {expectErr, expectOk} from '../../../helpers/result.js'
 
 describe('duration', () => {
@@ -13,7 +19,10 @@ describe('duration', () => {
     ['0.5', 500],
     ['500ms', 500],
     ['1.5h', 5_400_000],
-    [' 5M ', 300_000],
+    [' 5MIN ', 300_000],
+    ['2w', 14 * DAY_MS],
+    ['6mo', 180 * DAY_MS],
+    ['1y6Mo', 545 * DAY_MS],
     ['0', 0],
   ]
   for (const [text, ms] of valid) {
@@ -42,6 +51,23 @@ describe('duration', () => {
       expect(failed.hint).to.include('5m')
     })
   }
+
+  it('refuses M, which only a config file reads as minutes', () => {
+    expect(expectErr(parseDuration('6M')).hint).to.equal('use 6min for minutes, or 6mo for months')
+    expect(expectErr(parseDuration('1y6M2d')).hint).to.include('1y6mo2d')
+    expect(expectOk(parseConfigDuration('6M'))).to.equal(360_000)
+  })
+
+  for (const text of ['6m', '6M', '1.5m', '1y6m', '6m15d']) {
+    it(`refuses the age ${text}, which means months in other tools`, () => {
+      expect(expectErr(parseAge(text)).message).to.equal(`ambiguous duration "${text}"`)
+    })
+  }
+
+  it('reads an age whose m can only mean minutes', () => {
+    const ages = ['6min', '1h30m', '6m30s'].map((text) => expectOk(parseAge(text)))
+    expect(ages).to.deep.equal([360_000, 5_400_000, 390_000])
+  })
 
   it('reads back whole seconds, minutes and hours', () => {
     fc.assert(

@@ -5,6 +5,10 @@ import {expectErr, expectOk} from '../../../helpers/result.js'
 const NOW = Date.parse('2026-11-21T12:00:00Z')
 
 describe('parsing times', () => {
+  it('explains why 6M is refused', () => {
+    expect(expectErr(parseMoment('6M')).hint).to.include('6mo')
+  })
+
   for (const [text, iso] of [
     ['90s', '2026-11-21T11:58:30.000Z'],
     ['2d', '2026-11-19T12:00:00.000Z'],

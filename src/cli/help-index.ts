@@ -1,14 +1,14 @@
 import type {Command} from '@oclif/core'
+import type {KeyHelp} from '../domain/text/key-search.js'
+import {firstSentence, stemsOf, type SearchText} from '../domain/text/word-search.js'
 
 /** A command, or one of its flags or arguments. The lists contain stems. */
-export interface HelpEntry {
+export interface HelpEntry extends SearchText {
   /** `--flag` or `ARGUMENT`; undefined for the command itself. */
   readonly part?: string
   /** The first sentence of the help. */
   readonly summary: string
   readonly losesData: boolean
-  readonly inName: readonly string[]
-  readonly inSummary: readonly string[]
 }
 
 export interface IndexedCommand {
@@ -26,11 +26,13 @@ export interface HelpIndex {
   readonly entries: readonly HelpEntry[]
   /** Each stem of the help, with the positions of the entries that have it anywhere in their text. */
   readonly stems: readonly (readonly [stem: string, positions: readonly number[]])[]
+  /** The keys of the autopilot's config file. */
+  readonly configKeys: readonly KeyHelp[]
 }
 
-type Described = Pick<Command.Cached, 'aliases' | 'args' | 'description' | 'flags' | 'hidden' | 'id' | 'summary'>
-
-const STOP_WORDS = new Set('an and are as at be by for from if in is it its of on or that the this to with'.split(' '))
+type Described = Pick<Command.Cached, 'aliases' | 'args' | 'description' | 'flags' | 'hidden' | 'id' | 'summary'> & {
+  readonly configKeys?: readonly KeyHelp[]
+}
 
 /** Errs on the safe side: a harmless entry that matches is only harder to find. */
 const LOSES_DATA =
@@ -38,21 +40,6 @@ const LOSES_DATA =
 /** Phrases in which such a word is harmless. */
 const KEEPS_DATA =
   /"none" to remove|apply their pending|automatic rollback|remove stale locks|restore backups as isolated/gi
-
-/** Reduces a word to a form that its plural and its tenses share: `orphans` and `orphaned` become `orphan`. */
-function stem(word: string): string {
-  return word
-    .replace(/(?<=..)ie[sd]$/, 'y')
-    .replace(/(?<=.[^su])s$/, '')
-    .replace(/(?<=...)(ing|ed|ion|e)$/, '')
-    .replace(/(?<=..)([glnpt])\1$/, '$1')
-}
-
-/** The distinct stems of a text's words, without numbers and words such as "the". */
-export function stemsOf(text: string): string[] {
-  const words = text.toLowerCase().match(/[a-z]{2,}/g) ?? []
-  return [...new Set(words.filter((word) => !STOP_WORDS.has(word)).map(stem))]
-}
 
 /** Flags such as these say nothing about a command, so only their names are indexed. */
 const GENERIC_FLAGS = new Set(
@@ -82,7 +69,7 @@ const isGeneric = ({name, part}: HelpText): boolean => part === `--${name}` && G
 
 function entryOf(help: HelpText): HelpEntry {
   const {name, part, text} = help
-  const [summary = ''] = text.split(/(?<=[\w)"`]\.)(?<!e\.g\.)\s+|\n/, 1)
+  const summary = firstSentence(text)
   return {
     ...(part !== undefined && {part}),
     summary,
@@ -123,5 +110,6 @@ export function buildHelpIndex(described: readonly Described[]): HelpIndex {
         .map(([name]) => name.toUpperCase()),
       entries: textsOf(command).map(positionOf),
     }))
-  return {commands, entries, stems: [...stems]}
+  const configKeys = described.find(({id}) => id === 'autopilot:edit')?.configKeys ?? []
+  return {commands, entries, stems: [...stems], configKeys}
 }

@@ -1,4 +1,6 @@
-import {stemsOf, type HelpEntry, type HelpIndex, type IndexedCommand} from './help-index.js'
+import {searchKeys, type KeyHelp} from '../domain/text/key-search.js'
+import {MAX_MATCHES, MAX_SCORE_RATIO, stemsOf, WEIGHT, weightIn} from '../domain/text/word-search.js'
+import type {HelpEntry, HelpIndex, IndexedCommand} from './help-index.js'
 import {COMMAND_WORDS, READ_ONLY_COMMANDS, TOPIC_WORDS} from './hooks/other-words.js'
 
 export interface HelpQuery {
@@ -15,14 +17,6 @@ export interface HelpMatch {
   readonly entry: HelpEntry
 }
 
-const MAX_MATCHES = 3
-/** A match is dropped if the best one scores this many times higher. */
-const MAX_SCORE_RATIO = 3
-
-/** Scores for the place in which a word occurs. */
-const WEIGHT = {name: 5, partOfName: 3, startOfSummary: 3, summary: 2, details: 1}
-/** The number of words that count as the start of a summary. */
-const START_WORDS = 2
 /** Factors for the distance from the typed command. */
 const NEARNESS = {sameCommand: 8, sameTopic: 3, sameNoun: 2, elsewhere: 1}
 
@@ -34,19 +28,34 @@ const ASKS_FOR_LOSS = new Set(
 const VAGUE_WORDS = new Set(stemsOf('apply force'))
 /** Words that reverse or limit the next one. A match for only the other word can be the opposite of what was typed. */
 const QUALIFIERS = new Set(stemsOf('dont exclude keep max min never no non not preserve un without'))
+/** Words that people type before the name of a setting. */
+const SETTING_WORDS = new Set('change config configure get set setting settings show'.split(' '))
 
 const pathOf = ({id}: IndexedCommand): string[] => id.replace(/^proxmox:/, '').split(':')
 const isGuest = (noun = ''): boolean => noun === 'vm' || noun === 'lxc'
 const isReadOnly = (verb = ''): boolean => READ_ONLY_COMMANDS.has(verb)
+/** `pve1` and `local:iso/debian.iso` are names, which say nothing about the command. */
+const isProperName = (word: string): boolean => !word.startsWith('-') && /[\d./:@]/.test(word)
 
 /** Finds up to three commands, flags or arguments whose help has the unknown word, the best first and one per command. */
 export function searchHelp(index: HelpIndex, query: HelpQuery): HelpMatch[] {
-  // `pve1` and `local:iso/debian.iso` are names, which say nothing about the command.
-  if (!query.unknown.startsWith('-') && /[\d./:@]/.test(query.unknown)) return []
+  if (isProperName(query.unknown)) return []
 
   const terms = stemsOf(query.unknown)
   const matches = rank(index, query, terms)
   return matches.length > 0 || terms.length !== 1 ? matches : rank(index, query, splitCompound(index, query.unknown))
+}
+
+/** Finds up to three of the autopilot's config keys for an unknown word below `autopilot` or `config`, the best first. */
+export function searchConfigKeys({configKeys}: HelpIndex, query: HelpQuery): KeyHelp[] {
+  const {following = [], known, unknown} = query
+  const isAboutSettings = known[0] === 'autopilot' || (known[0] === 'config' && !unknown.startsWith('-'))
+  if (!isAboutSettings || isProperName(unknown)) return []
+
+  // In `autopilot set retention`, the first word says nothing about the key.
+  const words = [unknown, ...following]
+  const [subject = unknown, ...others] = words.filter((word) => !SETTING_WORDS.has(word))
+  return searchKeys(configKeys, {unknown: subject, context: [...known.slice(1), ...others]})
 }
 
 /** Splits a word such as `listsnapshot` or `ciuser` around the longest name that starts or ends it. */
@@ -137,10 +146,6 @@ function synonymsOf(term: string): string[] {
   return stemsOf([...verbs, noun].join(' '))
 }
 
-/** True for an abbreviation such as `cert`, or a name with a short prefix such as `fstrim`. */
-const isPartOf = (name: string, term: string): boolean =>
-  term.length >= 3 && (name.startsWith(term) || name.slice(2) === term)
-
 /** The weights of a term, by the positions of the entries that have it. */
 function weightsOf({entries, stems}: HelpIndex, term: string): Map<number, number> {
   const synonyms = synonymsOf(term)
@@ -155,15 +160,6 @@ function weightsOf({entries, stems}: HelpIndex, term: string): Map<number, numbe
   }
 
   return weights
-}
-
-function weightIn({inName, inSummary}: HelpEntry, term: string, synonyms: readonly string[]): number {
-  if (inName.includes(term)) return WEIGHT.name
-  if (inName.some((name) => isPartOf(name, term))) return WEIGHT.partOfName
-  if (inSummary.slice(0, START_WORDS).includes(term)) return WEIGHT.startOfSummary
-
-  const hasSynonym = synonyms.some((word) => inName.includes(word) || inSummary[0] === word)
-  return hasSynonym || inSummary.includes(term) ? WEIGHT.summary : 0
 }
 
 interface Candidate extends HelpMatch {

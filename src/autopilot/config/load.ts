@@ -32,6 +32,7 @@ import {SERVICES} from '../platforms/service-kinds.js'
 import {ambiguousUnitWarnings} from './ambiguous-units.js'
 import {exportService} from './bundle-service.js'
 import {unusedExcept} from './guest-services.js'
+import {keyMatchesRemedy} from './key-help.js'
 import {autopilotSchema, serviceSchema, type RawAutopilot, type RawService} from './schema.js'
 import {autopilotSettings, holdsPlainSecret} from './settings.js'
 import {checkFile, checkService} from './validation.js'
@@ -179,6 +180,7 @@ function parseTexts(
       parseChecked<RawAutopilot>(content, file, {
         schema: autopilotSchema,
         knownKeys: (at) => keysAt(autopilotSchema, at),
+        searchKey: keyMatchesRemedy,
         remedyAt: remedyFor,
         crossChecks,
       }),
@@ -446,6 +448,7 @@ function servicesIn(
       parseEach<RawService>(text, file, {
         schema: serviceSchema,
         knownKeys: (at) => keysAt(serviceSchema, at),
+        searchKey: (key, at) => keyMatchesRemedy(key, ['services', 0, ...at]),
         remedyAt: remedyFor,
         crossChecks: (value) => checkService(value),
       }),

@@ -42,11 +42,14 @@ const uniqueName = (noun: string) =>
     `Unique name of the ${noun}. The name can contain letters, digits, dots, dashes and underscores.`,
   )
 
-/** Defines a key that existing config files have, but that has no effect. `IGNORED_KEYS` gives the reason. */
-const ignored = <T extends z.ZodMiniType>(schema: T) => optional(schema, 'This config key is accepted but ignored.')
+/** The descriptions of keys that change nothing. */
+export const IGNORED_KEY = 'This config key is accepted but ignored.'
+export const FIXED_KEY = 'Only [one value](#keys-with-a-fixed-value) is supported.'
 
-const fixed = <T extends z.ZodMiniType>(schema: T) =>
-  optional(schema, 'Only [one value](#keys-with-a-fixed-value) is supported.')
+/** Defines a key that existing config files have, but that has no effect. `IGNORED_KEYS` gives the reason. */
+const ignored = <T extends z.ZodMiniType>(schema: T) => optional(schema, IGNORED_KEY)
+
+const fixed = <T extends z.ZodMiniType>(schema: T) => optional(schema, FIXED_KEY)
 
 const clusterNode = z.strictObject({
   host: described(text, 'Host name or IP address of the node.'),
@@ -170,19 +173,19 @@ const BACKEND =
 /** Config keys that the primary backup destination and the copy destinations have in common. */
 const destinationKeys = {
   storage: optional(text, 'Proxmox storage for backups of VMs and containers.'),
-  root: optional(path, 'Folder on this machine in which to store backups.'),
+  root: optional(path, 'Destination folder on this machine in which to store backups.'),
   repository: optional(
     text,
     'Path or URL of a restic repository, such as `s3:https://s3.example.org/bucket`. Default: the folder `restic` inside `root`.',
   ),
-  ...secretKeys('repository_password', 'Password of the restic repository.'),
+  ...secretKeys('repository_password', 'Password that encrypts the restic repository.'),
   environment_file: optional(
     text,
     'File with environment variables for restic, such as `AWS_ACCESS_KEY_ID`. Write one `NAME=value` per line.',
   ),
   retention: optional(
     retention,
-    'Number of old backups to keep. If you set `retention`, your rules replace all the default retention rules.',
+    'Retention policy: how many old backups to keep. All others expire and are pruned. If you set `retention`, your rules replace the whole default rotation.',
     {keep_last: 3, keep_daily: 14, keep_weekly: 8, keep_monthly: 6},
   ),
   retention_days: optional(
@@ -198,7 +201,7 @@ const destinationKeys = {
       'percentage or size',
       z.union([z.literal(0), z.string().check(z.refine((value) => parseReadBack(value).isOk()))]),
     ),
-    'How much old backup data to read from this destination each month to detect damage: a percentage such as `25%`, a size such as `50GB`, or `0` for none. New data is always read back once. Default: all data every 28 days.',
+    'How much old backup data to read from this destination each month to detect damage: a percentage such as `25%`, a size such as `50GB`, or `0` for none. New data is always verified once. Default: all data every 28 days.',
   ),
 }
 
@@ -210,7 +213,7 @@ const copy = z.strictObject({
   ),
   schedule: optional(
     schedule,
-    'Schedule on which the daemon copies backups to this destination. Default: after each backup.',
+    'Schedule on which the daemon copies backups to this destination, as a time or a cron expression. Default: after each backup.',
   ),
   ...destinationKeys,
   backend: optional(backend, `${BACKEND} Default: \`restic\` if \`repository\` is set, otherwise \`backup.backend\`.`),
@@ -228,7 +231,7 @@ const copy = z.strictObject({
   ),
   rate: optional(
     titled('rate', z.string().check(z.refine((value) => parseSize(value).unwrapOr(0) > 0))),
-    'Bandwidth limit per second for copying backups, such as `5MiB`. Default: no limit.',
+    'Bandwidth limit per second for copying backups, such as `5MiB`. It throttles the upload speed, like `--bwlimit` in rsync. Default: no limit.',
   ),
   prune: optional(
     z.boolean(),
@@ -289,10 +292,14 @@ const directStorage = z.strictObject({
 const backup = z.strictObject({
   enabled: optional(
     z.boolean(),
-    'Set `backup.enabled: false` to back up only the services that have `backup: true`.',
+    'Set to `false` to disable backups, except for the services that have `backup: true`. Health checks continue while backups are paused.',
     true,
   ),
-  schedule: optional(schedule, 'Schedule on which the daemon runs backups.', '03:30'),
+  schedule: optional(
+    schedule,
+    'Schedule on which the daemon runs backups, as a time or a cron expression. It sets their frequency, such as `hourly`.',
+    '03:30',
+  ),
   ...destinationKeys,
   place: optional(
     text,
@@ -314,7 +321,7 @@ const backup = z.strictObject({
   ),
   command_timeout: optional(
     duration,
-    'Time limit for each `pre` and `post` hook (the commands that run before and after a backup).',
+    'Timeout for each `pre` and `post` hook (the commands that run before and after a backup).',
     '1h',
   ),
   work_folder: optional(
@@ -331,7 +338,10 @@ const backup = z.strictObject({
     'Add the system files of the nodes to the recovery bundle: network settings, `fstab`, kernel options, modules and APT sources. The autopilot reads them over SSH. Encrypted destinations also get the corosync authentication key. An autopilot that is deployed to a container never reads that key.',
     false,
   ),
-  copies: optional(z.array(copy), 'Additional destinations that receive a copy of each new backup.'),
+  copies: optional(
+    z.array(copy),
+    'Additional destinations that receive a copy of each new backup, such as a USB disk or an offsite server in the cloud.',
+  ),
   proxmox_backup_server: optional(
     backupServer,
     'Proxmox Backup Server for backups of VMs and containers. `proxmox_backup_server` overrides `direct_storage` and `storage` as the destination of guest backups.',
@@ -357,13 +367,16 @@ const monitoring = z.strictObject({
     'Number of consecutive successful checks after which a service counts as up again.',
     1,
   ),
-  timeout: optional(duration, 'Time limit for one health check.', '10s'),
+  timeout: optional(duration, 'Timeout for one health check.', '10s'),
   uplink: optional(
     z.array(z.string().check(z.regex(/^(?:\[[\da-fA-F:]+\]|[^\s/@:-][^\s/@:]*):\d+$/))),
     'Public servers, as `host:port`, for testing the internet connection. The internet connection counts as down if all `uplink` servers are unreachable.',
     ['1.1.1.1:443', '8.8.8.8:443', '9.9.9.9:443'],
   ),
-  maintenance: optional(z.array(maintenanceWindow), 'Maintenance windows during which failed checks send no alerts.'),
+  maintenance: optional(
+    z.array(maintenanceWindow),
+    'Maintenance windows (quiet hours) during which failed checks send no alerts. They silence a planned downtime.',
+  ),
   alert_cooldown: optional(
     duration,
     'Time window that limits repeated alerts. A service that goes down three times within this window is reported as unstable. A problem that lasts sends at most one alert in this window.',
@@ -481,7 +494,7 @@ const update = z.strictObject({
 const updates = z.strictObject({
   mode: optional(
     z.enum(['report', 'apply']),
-    'With `report`, the daemon only notifies you of available updates. With `apply`, it installs them.',
+    'With `report`, the daemon only notifies you of available updates. With `apply`, it installs them automatically.',
     'report',
   ),
   schedule: optional(schedule, 'Schedule on which the daemon checks for updates or installs them.', '04:30'),
@@ -519,7 +532,7 @@ const commonService = {
   ),
   enabled: optional(
     z.boolean(),
-    'Set to `false` to exclude the service from backups, health checks and updates.',
+    'Set to `false` to disable or pause the service. It then gets no backups, health checks or updates.',
     true,
   ),
   backup: optional(z.boolean(), 'Set to `false` to exclude the service from backups. Default: `backup.enabled`.'),
@@ -567,7 +580,7 @@ const restoreStep = z.strictObject({
 
 const drill = z.strictObject({
   name: uniqueName('drill'),
-  target: optional(duration, 'Time limit for the recovery drill. The drill fails if it takes longer.'),
+  target: optional(duration, 'Maximum duration of the recovery drill. The drill fails if it takes longer.'),
   steps: optional(
     z.array(z.union([text, restoreStep])).check(z.minLength(1)),
     'Steps of the drill, in order. A drill step is either text that describes a manual task, or a map with `restore` that names services to restore.',
@@ -637,7 +650,7 @@ const common = {
   esxi_hosts: optional(listOf(esxiHostSchema), 'ESXi hosts on which the services of type `esxi` run.'),
   timezone: optional(
     z.string().check(z.refine(isTimeZone)),
-    'Time zone for all schedules, such as `Europe/Berlin`. Default: the time zone of this machine.',
+    'Time zone (TZ) for all schedules, such as `Europe/Berlin`. Default: the time zone of this machine.',
   ),
   environment: optional(
     z.array(z.string().check(z.regex(/^[A-Za-z_]\w*$/))),
@@ -668,7 +681,10 @@ const common = {
     'Operations on VMs and containers for which `homelab autopilot deploy` grants access. These settings do not limit your own login.',
   ),
   updates: optional(updates, 'Schedule and mode for the updates of all services.'),
-  notifications: optional(listOf(channel), 'Notification channels that receive alerts.'),
+  notifications: optional(
+    listOf(channel),
+    'Notification channels that receive alerts. They notify you by email, push message, chat or webhook.',
+  ),
   summary: optional(summary, 'Weekly notification that lists backups, copies, restore tests and open problems.'),
   guests: optional(
     z.literal('all'),

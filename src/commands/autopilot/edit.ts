@@ -1,6 +1,7 @@
 import path from 'node:path'
 import {ok} from 'neverthrow'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
+import {describeKeys} from '../../autopilot/config/key-help.js'
 import {findAutopilotFile} from '../../autopilot/config/load.js'
 import {checkEditable, saveConfig} from '../../autopilot/config/save.js'
 import {reportFailure} from '../../cli/output/report.js'
@@ -15,6 +16,8 @@ export default class AutopilotEdit extends AutopilotCommand {
     'If the config file changes while you edit, nothing is saved and the exit code is 6. Whenever your text is not saved, the command names the file that holds it.',
   ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %>', 'EDITOR=nano <%= config.bin %> <%= command.id %>']
+  /** For the search of the help, which must not import the autopilot (`cli/help-index.ts`). */
+  static configKeys = describeKeys()
 
   protected override readonly needsCurrentFile = true
   /** The latest text that the user has closed the editor with. */

@@ -11,6 +11,8 @@ export interface Vocabulary {
   readonly remedyAt: (path: readonly PropertyKey[]) => string | undefined
   /** Replaces the standard explanation of an unknown key in the map at a path. */
   readonly unknownKey?: (key: string, path: readonly PropertyKey[]) => Omit<Violation, 'path'>
+  /** Returns the remedy for an unknown key that is not a typo. If undefined, the known keys are listed. */
+  readonly searchKey?: (key: string, path: readonly PropertyKey[]) => string | undefined
   /** True if the messages of the schema's own checks are hints for the user. */
   readonly hasRemedyMessages?: boolean
   /** True if known keys hold no secrets, so that a wrong value can be quoted. */
@@ -86,10 +88,11 @@ export function violationsOf(issue: $ZodIssue, root: unknown, form: Vocabulary):
 function unknownKey(key: string, path: readonly PropertyKey[], form: Vocabulary): Omit<Violation, 'path'> {
   const known = form.knownKeys(path)
   const near = closest(key, known)
-  return {
-    message: 'is not a known key',
-    remedy: near === undefined ? `known keys: ${known.join(', ')}` : `did you mean ${near}?`,
-  }
+  // A similar key with another first letter can mean something else, as `exclude` does for `include`.
+  const isTypo = near !== undefined && near[0] === key[0]?.toLowerCase()
+  const found = isTypo ? undefined : form.searchKey?.(key, path)
+  const suggestion = found ?? (near && `did you mean ${near}?`)
+  return {message: 'is not a known key', remedy: suggestion ?? `known keys: ${known.join(', ')}`}
 }
 
 /** The types or words that an alternative of a union expects, or nothing if the value is one of them. */

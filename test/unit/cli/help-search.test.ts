@@ -1,7 +1,8 @@
 import {expect} from 'chai'
 import {buildHelpIndex, type HelpIndex} from '../../../src/cli/help-index.js'
-import {searchHelp} from '../../../src/cli/help-search.js'
+import {searchConfigKeys, searchHelp} from '../../../src/cli/help-search.js'
 import {nativeOptionHint} from '../../../src/cli/native-option.js'
+import {keyPath} from '../../../src/domain/text/key-search.js'
 import {allCommands, runCommand} from '../../helpers/cli/run-command.js'
 
 describe('searching the help for an unknown word', () => {
@@ -69,6 +70,32 @@ describe('searching the help for an unknown word', () => {
       expect(search(typed)).to.deep.equal([])
     })
   }
+
+  for (const [typed, key] of Object.entries({
+    retention: 'backup.retention',
+    'set retention': 'backup.retention',
+    keep: 'backup.retention.keep_last',
+    policy: 'backup.retention',
+    bandwidth: 'backup.copies[].rate',
+    limit: 'backup.copies[].rate',
+    '--bwlimit': 'backup.copies[].rate',
+    'quiet hours': 'monitoring.maintenance',
+    cron: 'backup.schedule',
+    ignore: 'services[].exclude',
+    disable: 'services[].enabled',
+    timezone: 'timezone',
+  })) {
+    it(`"autopilot ${typed}" finds the config key ${key}`, () => {
+      const [unknown = '', ...following] = typed.split(' ')
+      expect(searchConfigKeys(index, {known: ['autopilot'], unknown, following}).map(keyPath)).to.include(key)
+    })
+  }
+
+  it('the error names a config key, and only below autopilot', async () => {
+    const {stderr} = await runCommand(['autopilot', 'retention'])
+    expect(stderr).to.include('matches:\n  homelab autopilot edit\n  # backup.retention: ')
+    expect(searchConfigKeys(index, {known: ['vm'], unknown: 'retention'})).to.deep.equal([])
+  })
 
   it('a hidden command never matches', () => {
     expect(search('lxc suspended').join('\n')).not.to.match(/lxc (suspend|resume)/)

@@ -10,7 +10,7 @@ export const plugin = channelKind({
   settings: {
     plugin: described(pluginName, 'File name of a plugin in the `plugins.d` folder.'),
     options: pluginKeys.options,
-    timeout: optional(duration, 'Time limit for one call of the plugin.', '1m'),
+    timeout: optional(duration, 'Timeout for one call of the plugin.', '1m'),
   },
   async send(_, message, {plugin: own, programs}) {
     if (own === undefined) return fail('config-invalid', 'the notification channel has no plugin setting')

@@ -40,12 +40,12 @@ export const fileSettings = {
   ),
   pre: optional(
     text,
-    'Shell command to run before the backup, for example to export data. If the `pre` command fails, no backup is stored.',
+    'Hook: a shell command or script to run before the backup, for example to export data. If the `pre` command fails, no backup is stored.',
   ),
-  post: optional(text, 'Shell command to run after the backup, even if the backup failed.'),
+  post: optional(text, 'Hook: a shell command or script to run after the backup, even if the backup failed.'),
   backup_paths: optional(
     z.array(path),
-    'Folders and files to back up. The service types `generic` and `systemd` require `backup_paths` unless `backup` is `false`.',
+    'Folders and files to include in the backup. The service types `generic` and `systemd` require `backup_paths` unless `backup` is `false`.',
   ),
   moved_paths: optional(
     z.record(path, path),
@@ -65,7 +65,7 @@ export const fileSettings = {
   ),
   exclude: optional(
     z.array(text),
-    'Files to exclude from the backup, as name patterns such as `*.tmp` or as absolute paths.',
+    'Files to ignore or skip in the backup, as name patterns such as `*.tmp` or as absolute paths.',
   ),
   allowed_link_targets: optional(
     z.array(path),

@@ -41,6 +41,26 @@ describe('the autopilot config file', () => {
     unique: () => 'x',
   })
 
+  for (const [text, meant] of Object.entries({
+    'backup: {copies: [{name: a, root: /a, bandwidth: 5MiB}]}': 'rate',
+    'backup: {copies: [{name: a, root: /a, bwlimit: 5MiB}]}': 'rate',
+    'global: {backup: {keep: 5}}': 'retention',
+    'backup: {cron: daily}': 'schedule',
+    'backup: {paused: true}': 'enabled',
+    'services: [{name: a, type: generic, backup_paths: [/a], include: [/b]}]': 'backup_paths',
+    'retention: 5': 'backup.retention',
+    'bandwidth: 5MiB': 'backup.copies[].rate',
+  })) {
+    it(`suggests ${meant} for the unknown key in "${text}"`, async () => {
+      expect(String(expectErr(await load(text)).hint)).to.include(`did you mean ${meant}?`)
+    })
+  }
+
+  it('searches the keys of a service for an unknown key in services.d', async () => {
+    const failed = expectErr(await load('', {'a.yaml': '{name: a, type: generic, backup_paths: [/a], ignore: [b]}'}))
+    expect(String(failed.hint)).to.include('did you mean exclude?')
+  })
+
   it('keeps the meaning of 6M and 20Mb, and warns with the file and line', async () => {
     const text = 'backup:\n  root: /a\n  max_age: 6M\n  copies: [{name: 6M, root: /b, rate: 20Mb, max_age: 6mo}]\n'
     const service = '- {name: a, type: generic, backup: false,\n  health_checks: [{type: push, interval: 5M}]}\n'

@@ -11,7 +11,14 @@ import {ServiceRuns, type Notice, type RunResult} from '../core/runs/service-run
 import {leftOutText, type Component} from '../core/settings/component.js'
 import {withNamesake} from '../core/settings/known-guest.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import {copyTargets, isInCluster, lacksStorage, primaryTarget, type BackupTarget} from '../core/settings/target.js'
+import {
+  copyTargets,
+  isActive,
+  isInCluster,
+  lacksStorage,
+  primaryTarget,
+  type BackupTarget,
+} from '../core/settings/target.js'
 import {toRecord, type Label, type Receipt} from '../core/state/catalog-records.js'
 import type {ServiceStep, Step} from '../core/state/state.js'
 import {reconcile, type FindingChanges} from './catalog/findings.js'
@@ -360,7 +367,7 @@ async function scanBeforeBackup(
   if (scanned.isErr() || newestIntact(autopilot, target) !== undefined) return
 
   const unknown = copyTargets(autopilot.settings, [target.service]).filter(
-    (copy) => autopilot.catalog.scan(copy) === undefined,
+    (copy) => isActive(copy) && autopilot.catalog.scan(copy) === undefined,
   )
   const scans = await Promise.all(unknown.map((copy) => scanTarget(autopilot, copy, {isNamed: true})))
   for (const scan of scans) ignoreFailure(scan, 'the scan records its own failure')

@@ -13,6 +13,8 @@ import {
   bundleTargets,
   CLUSTER_EXPORT,
   copyTargets,
+  isActive,
+  pausedDestination,
   primaryTarget,
   storesFiles,
   withExport,
@@ -266,6 +268,8 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     options: StoreOptions,
     before: Step<'copy'>,
   ): Promise<Result<CopyResult, Failure>> {
+    // A run that was interrupted before the pause may be resumed during it.
+    if (!isActive(target)) return Promise.resolve(err(pausedDestination(target.destination)))
     return storeInTurn(this.autopilot, {options, run, target}, (current) => this.copy(run, target, current, before))
   }
 
@@ -317,10 +321,10 @@ function withMaintenance(result: CopyResult, maintenance: Maintenance): CopyResu
   return {...result, deleted: maintenance.deleted, ...(warnings.length > 0 && {warnings})}
 }
 
-/** Returns every combination of a backed-up service and a destination that it is copied to. */
+/** Returns every combination of a backed-up service and a destination that it is copied to, unless that is paused. */
 export function allCopyTargets({settings}: Pick<Autopilot, 'settings'>): BackupTarget[] {
   const services = settings.services.filter(({backup}) => backup)
-  return copyTargets(settings, services)
+  return copyTargets(settings, services).filter(isActive)
 }
 
 /**

@@ -8,7 +8,7 @@ import {makePlan, type Plan, type TaskResult} from '../../services/operation/pla
 import type {Autopilot} from '../core/autopilot.js'
 import {withCleanup} from '../core/drivers/payload.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import {copyTargets, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
+import {copyTargets, isActive, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import type {Backup, Receipt} from '../core/state/catalog-records.js'
 import {checkNotPaused} from '../core/state/pause.js'
 import {DELETION_RUN} from '../core/state/state.js'
@@ -99,6 +99,11 @@ export function planDeletion(
 async function scanCopies(autopilot: Autopilot, service: ServiceSettings): Promise<Unavailable> {
   const unavailable = new Map<string, string>()
   for (const target of copyTargets(autopilot.settings, [service])) {
+    if (!isActive(target)) {
+      unavailable.set(target.name, 'the destination is paused')
+      continue
+    }
+
     const scanned = await scanTarget(autopilot, target, {isNamed: true})
     if (scanned.isErr()) unavailable.set(target.name, scanned.error.message)
   }

@@ -9,7 +9,14 @@ import {isConsequence, isReplaced} from '../core/causes.js'
 import {unescaped, volatileTest} from '../core/programs/exclude-patterns.js'
 import {isWithin} from '../core/programs/paths.js'
 import {repositoryAddress, withoutLogin} from '../core/settings/location.js'
-import {CLUSTER_EXPORT, isInCluster, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
+import {
+  CLUSTER_EXPORT,
+  isActive,
+  isInCluster,
+  primaryTarget,
+  targetsOf,
+  type BackupTarget,
+} from '../core/settings/target.js'
 import type {StoredFinding, FindingDraft, FindingCode} from '../core/state/catalog-records.js'
 import {Outbox} from '../notifications/outbox.js'
 import {makesBackups} from './catalog/audited.js'
@@ -25,6 +32,7 @@ import {
 import {targetStatus} from './catalog/target-status.js'
 import {assess} from './catalog/verdict.js'
 import {findingAlerts, nameOf, plural, subjectOf} from './finding-alerts.js'
+import {dismissPaused, isAboutPaused} from './paused-destinations.js'
 import {hasDeletedRecentBackup} from './requested-deletions.js'
 import {excludeFindings} from './unsupported-excludes.js'
 
@@ -35,7 +43,8 @@ type FixTest = (finding: StoredFinding) => boolean
 
 /**
  * Saves the current backup problems, and queues alerts for those that are new or resolved. A consequence of an open
- * finding is neither kept nor reported. If it outlasts its cause, the next check finds it again.
+ * finding is neither kept nor reported. If it outlasts its cause, the next check finds it again. The same applies to
+ * the findings of a paused destination.
  * @param isFixed false for a finding that has ended without evidence against its cause. It gets no all-clear.
  */
 export function applyFindings(
@@ -51,6 +60,7 @@ export function applyFindings(
 
     for (const finding of resolved) catalog.forgetFinding(finding)
 
+    dismissPaused(autopilot)
     const outbox = autopilot.part(Outbox)
     const open = catalog.openFindings()
     for (const finding of open.filter((candidate) => isConsequence(candidate, open))) {
@@ -62,13 +72,15 @@ export function applyFindings(
     const isKnown = (finding: StoredFinding) =>
       canAcknowledge(finding) && resolved.some((other) => other.severity === 'problem' && isAboutSame(other, finding))
     const news = opened.filter((finding) => !finding.isRepeat && !isKnown(finding) && !isConsequence(finding, open))
-    for (const alert of findingAlerts(autopilot, news)) outbox.queue(alert)
+    const audible = news.filter((finding) => !isAboutPaused(autopilot, finding))
+    for (const alert of findingAlerts(autopilot, audible)) outbox.queue(alert)
 
     for (const finding of resolved) {
       const isAwaited = finding.severity === 'problem'
       const isJob = finding.audit?.job !== undefined
       const isGone = !isReplaced(finding, open) && !opened.some((other) => isSuccessor(other, finding))
-      if ((isAwaited || isJob) && isGone && !isIntended(autopilot, finding) && isFixed(finding)) {
+      const isSilenced = isIntended(autopilot, finding) || isAboutPaused(autopilot, finding)
+      if ((isAwaited || isJob) && isGone && !isSilenced && isFixed(finding)) {
         outbox.queue({
           event: 'service_recovered',
           name: nameOf(finding),
@@ -165,7 +177,8 @@ function isAgeReported({catalog}: Autopilot, target: BackupTarget): boolean {
 export function reviewAll(autopilot: Autopilot): void {
   const {settings, state} = autopilot
   state.transaction(() => {
-    const targets = settings.services.flatMap((service) => targetsOf(settings, service))
+    dismissPaused(autopilot)
+    const targets = settings.services.flatMap((service) => targetsOf(settings, service)).filter(isActive)
     for (const target of targets) review(autopilot, target, () => true)
 
     reviewDisks(autopilot)
@@ -327,7 +340,7 @@ function overdueAdvice({state}: Autopilot, target: BackupTarget): Prose {
  * already reported. Callers should rescan them before warning, because Linux reuses device numbers.
  */
 export function targetsOnSameDevice({catalog, settings}: Autopilot): BackupTarget[] {
-  const targets = settings.services.flatMap((service) => targetsOf(settings, service))
+  const targets = settings.services.flatMap((service) => targetsOf(settings, service)).filter(isActive)
   const findings = catalog.findings(ALL_SERVICES).filter(({code}) => code === 'shared-disk')
   const reported = new Set(findings.map(({destination}) => destination))
   const unreported = targets.filter(({destination}) => !reported.has(destination.name))
@@ -350,7 +363,8 @@ function reviewDisks(autopilot: Autopilot): void {
   const {catalog, settings} = autopilot
   const devices = new Map<string, number>()
   const unseen = new Set<string>()
-  for (const target of settings.services.flatMap((service) => targetsOf(settings, service))) {
+  // The recorded device number of a paused destination may belong to another disk by now.
+  for (const target of settings.services.flatMap((service) => targetsOf(settings, service)).filter(isActive)) {
     const name = target.destination.isPrimary ? '' : target.destination.name
     const scan = catalog.scan(target)
     if (scan?.device !== undefined) devices.set(name, scan.device)

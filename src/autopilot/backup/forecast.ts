@@ -11,6 +11,7 @@ import {isFolderResponsive} from '../core/backup-folder.js'
 import type {DestinationSettings, ServiceSettings} from '../core/settings/settings.js'
 import {
   copyTargets,
+  isActive,
   isInCluster,
   PRIMARY,
   primaryTarget,
@@ -123,7 +124,7 @@ async function forecastDestination(
   measured: ReadonlyMap<string, StorageNeed>,
 ): Promise<DestinationForecast | undefined> {
   const [first] = targets
-  if (first === undefined) return undefined
+  if (first === undefined || !isActive(first)) return undefined
 
   const {backup, isPrimary, name} = first.destination
   if ((backup.root ?? backup.repository) === undefined) return undefined

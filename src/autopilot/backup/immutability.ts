@@ -4,7 +4,7 @@ import {failure} from '../../domain/failure.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {copyTargets, type BackupTarget} from '../core/settings/target.js'
+import {copyTargets, isActive, type BackupTarget} from '../core/settings/target.js'
 import type {FindingDraft, Receipt} from '../core/state/catalog-records.js'
 import {StoredValue} from '../core/state/stored-value.js'
 import {ALL_SERVICES} from './catalog/findings.js'
@@ -54,7 +54,7 @@ export async function probeTargets(
 ): Promise<void> {
   const {catalog} = autopilot
   const done = new Set<string>()
-  for (const target of targets) {
+  for (const target of targets.filter(isActive)) {
     if (!target.destination.isImmutable || done.has(keyOf(autopilot, target))) continue
 
     const stored = catalog.replicas(target).find((replica) => isUsable(assess(replica)))

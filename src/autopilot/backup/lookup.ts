@@ -9,7 +9,14 @@ import type {Autopilot} from '../core/autopilot.js'
 import {OTHER_GUEST, type FileQuery, type ReadOptions} from '../core/drivers/destination.js'
 import type {Payload} from '../core/drivers/payload.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import {copyTargets, isInCluster, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
+import {
+  copyTargets,
+  isActive,
+  isInCluster,
+  primaryTarget,
+  targetsOf,
+  type BackupTarget,
+} from '../core/settings/target.js'
 import type {Damage, FileEntry, StoredFinding, Receipt, Backup} from '../core/state/catalog-records.js'
 import {heldReplicas} from './catalog/retention.js'
 import {plannedOfflineMs} from './catalog/schedule.js'
@@ -290,7 +297,8 @@ function mayHaveBetterBackup(
 
   // A Proxmox job may have added backups since the last scan.
   const {server, storage} = target.destination.backup
-  if (!isTrusted(best) || (storage ?? server) !== undefined) return true
+  const mayHaveNew = isActive(target) && (storage ?? server) !== undefined
+  if (!isTrusted(best) || mayHaveNew) return true
 
   const isBetter = (receipt: Receipt): boolean =>
     isNewer(receipt, best) && receipt.time <= before && !isInFuture(receipt.time, timing.now())

@@ -2,7 +2,7 @@ import {compact} from '../../domain/compact.js'
 import {prose} from '../../domain/text/advice.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {bundleTargets, copyTargets, type BackupTarget} from '../core/settings/target.js'
+import {activeBundleTargets, copyTargets, type BackupTarget} from '../core/settings/target.js'
 import type {FindingDraft} from '../core/state/catalog-records.js'
 import {StoredValue} from '../core/state/stored-value.js'
 import {ALL_SERVICES} from './catalog/findings.js'
@@ -12,11 +12,11 @@ import {newestIntact} from './lookup.js'
 /** When a recovery bundle was last confirmed to be current (ms since 1970), or why it was not, by target name. */
 export const BUNDLE_CHECK = new StoredValue<number | 'failed' | 'kept'>('bundle-check')
 
-/** Returns the bundle targets of the destinations that have copies, but no recovery bundle. Uses only recorded data. */
+/** Returns the bundle targets of the active destinations that have copies, but no recovery bundle. Uses only recorded data. */
 export function missingBundles(autopilot: Autopilot): BackupTarget[] {
   const {settings, state} = autopilot
   const hasBackup = (target: BackupTarget): boolean => newestIntact(autopilot, target) !== undefined
-  return bundleTargets(settings).filter((target) => {
+  return activeBundleTargets(settings).filter((target) => {
     const {destination, name} = target
     // A bundle that is kept for its lost guests may be that of another installation, which the catalog omits.
     if (destination.isPrimary || hasBackup(target) || BUNDLE_CHECK.get(state, name) === 'kept') return false

@@ -137,7 +137,7 @@ function beyondRetention(
 ): Receipt[] {
   const {catalog, settings} = autopilot
   const {destination, service} = target
-  if (!destination.prune || catalog.owningJob(target) !== undefined) return []
+  if (!destination.prune || destination.isPaused || catalog.owningJob(target) !== undefined) return []
   if (checkProtections(autopilot).isErr()) return []
 
   const managed = catalog.replicas(target).filter((replica) => isManaged(autopilot, replica))

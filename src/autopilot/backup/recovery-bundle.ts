@@ -11,7 +11,14 @@ import {addressOf} from '../core/programs/remote-host.js'
 import type {Component} from '../core/settings/component.js'
 import {isUnreachableFailure, newRunId} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import {bundleTargets, copyTargets, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
+import {
+  activeBundleTargets,
+  copyTargets,
+  isActive,
+  primaryTarget,
+  targetsOf,
+  type BackupTarget,
+} from '../core/settings/target.js'
 import type {Backup, FindingDraft, Label, Receipt} from '../core/state/catalog-records.js'
 import {StoredValue} from '../core/state/stored-value.js'
 import type {ServiceResult} from './backup.js'
@@ -72,7 +79,9 @@ export function storeExport(
   // A running copy may occupy its repository for days, and refreshes the bundle when it ends.
   const isDue = (copy: BackupTarget): boolean =>
     copy.destination.schedule === undefined && copiesAhead(autopilot, copy).length === 0
-  const targets = copyTargets(settings, [service]).filter((copy) => isForced || isDue(copy))
+  const targets = copyTargets(settings, [service])
+    .filter(isActive)
+    .filter((copy) => isForced || isDue(copy))
   return safeTry(async function* () {
     const primary = await refreshBundle(autopilot, target, options)
     review(autopilot, target, primary.isErr() ? primary.error : undefined)
@@ -134,7 +143,7 @@ class EarlyBundles {
  */
 export async function storeBundleBeforeCopy(autopilot: Autopilot, copy: BackupTarget): Promise<void> {
   const {settings, timing} = autopilot
-  const target = bundleTargets(settings).find(({destination}) => destination.name === copy.destination.name)
+  const target = activeBundleTargets(settings).find(({destination}) => destination.name === copy.destination.name)
   if (target === undefined) return
   if (newestIntact(autopilot, target) !== undefined && newestIntact(autopilot, copy) !== undefined) return
 
@@ -201,7 +210,7 @@ export function ensureBundle(
     const kept = current()
     if (kept !== undefined) return ok({receipt: kept, isNew: false})
 
-    if (!isForced && bundleTargets(settings).some(({name}) => name === target.name)) {
+    if (!isForced && activeBundleTargets(settings).some(({name}) => name === target.name)) {
       const [ofOtherFile] = foreign.filter((backup) => backup.state === 'ok').sort((a, b) => b.time - a.time)
       const previous = newestIntact(autopilot, target) ?? ofOtherFile
       yield* checkNoLostGuests(previous, content, BUNDLE_RUN.get(state, target.name) !== undefined)
@@ -260,7 +269,7 @@ export function bundleNotes(autopilot: Autopilot): Prose[] {
   if (state.activeRuns().size > 0) return kept
 
   const stored = settings.services.filter(({backup}) => backup).flatMap((service) => targetsOf(settings, service))
-  const outdated = bundleTargets(settings).map((target) => {
+  const outdated = activeBundleTargets(settings).map((target) => {
     const {name} = target.destination
     const beside = stored.filter(({destination}) => destination.name === name)
     const backupTime = Math.max(...compact(beside.map((other) => newestIntact(autopilot, other)?.time)))
@@ -287,7 +296,7 @@ export function bundleNotes(autopilot: Autopilot): Prose[] {
  * frozen when guests disappear from the cluster, because a new one would lack the information needed to recover them.
  */
 export function keptBundleNotes({settings, state}: Autopilot): Prose[] {
-  return bundleTargets(settings)
+  return activeBundleTargets(settings)
     .filter((target) => BUNDLE_CHECK.get(state, target.name) === 'kept')
     .map(
       (target) =>

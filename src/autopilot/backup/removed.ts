@@ -86,6 +86,7 @@ export async function ownBackups(autopilot: Autopilot, service: ServiceSettings)
     if (scanned.isErr()) found.push({...backups, obstacle: scanned.error.message})
     else if (receipts.length === 0) continue
     else if (target.destination.isImmutable) found.push({...backups, obstacle: 'it is append-only'})
+    else if (target.destination.isPaused) found.push({...backups, obstacle: 'it is paused'})
     else found.push(backups)
   }
 

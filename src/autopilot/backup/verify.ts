@@ -7,7 +7,7 @@ import {fanOut} from '../../services/operation/fan-out.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Destination} from '../core/drivers/destination.js'
 import {Transfers} from '../core/runs/transfers.js'
-import {copyTargets, primaryTarget, type BackupTarget} from '../core/settings/target.js'
+import {copyTargets, isActive, primaryTarget, type BackupTarget} from '../core/settings/target.js'
 import type {Receipt, Backup} from '../core/state/catalog-records.js'
 import {StoredValue} from '../core/state/stored-value.js'
 import {clearRefutedDamage} from './archive-damage.js'
@@ -47,16 +47,17 @@ export const INTERACTIVE_BYTES = 2e10
 
 /**
  * Lists the backups at the given destinations, verifies those that are due, and updates the reported problems. Failures
- * are recorded instead of returned.
+ * are recorded instead of returned. Paused destinations are skipped.
  * @param budgetBytes the maximum number of bytes to read. With a limit, only urgent cases are verified, such as new or
  * modified backups.
  */
 export async function refreshTargets(
   autopilot: Autopilot,
-  targets: readonly BackupTarget[],
+  requested: readonly BackupTarget[],
   budgetBytes = Infinity,
 ): Promise<void> {
   const {catalog, signal, state} = autopilot
+  const targets = requested.filter(isActive)
   const batch = new ScanBatch(autopilot, targets)
   const refresh = (target: BackupTarget) =>
     scanTarget(autopilot, target, {batch}).andThen(({destination}) =>
@@ -91,6 +92,14 @@ export async function refreshTargets(
 
   reviewAll(autopilot)
   reviewBundles(autopilot, targets)
+}
+
+/** Lists the backups at those targets that `refreshTargets` skips. Failures are recorded instead of returned. */
+export async function listPaused(autopilot: Autopilot, targets: readonly BackupTarget[]): Promise<void> {
+  const paused = targets.filter((target) => !isActive(target))
+  const batch = new ScanBatch(autopilot, paused)
+  const list = (target: BackupTarget) => scanTarget(autopilot, target, {batch})
+  await fanOut(paused, ({name}) => name, list, {parallel: PARALLEL_SCANS, signal: autopilot.signal})
 }
 
 /**

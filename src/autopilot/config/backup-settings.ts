@@ -79,10 +79,11 @@ const INHERITED = ['compression', 'compression_algorithm', 'compression_level'] 
 export function copiesOf(raw: RawBackup, reading: ConfigContext): DestinationSettings[] {
   const {copies = []} = raw
   const inherited = {backend: backendOf(raw), ...defined(Object.fromEntries(INHERITED.map((key) => [key, raw[key]])))}
-  const copied = copies.map(({immutable, name, place, prune, rate, schedule, services, ...own}) => ({
+  const copied = copies.map(({enabled, immutable, name, place, prune, rate, schedule, services, ...own}) => ({
     name,
     prune: prune !== false && immutable !== true,
     ...defined({schedule, location: place}),
+    ...(enabled === false && {isPaused: true as const}),
     ...(immutable === true && {isImmutable: true as const}),
     ...(services !== undefined && {services: [services].flat()}),
     ...(rate !== undefined && {bytesPerSecond: parseSize(rate).unwrapOr(0)}),

@@ -207,6 +207,11 @@ const destinationKeys = {
 
 const copy = z.strictObject({
   name: uniqueName('destination'),
+  enabled: optional(
+    z.boolean(),
+    'Set to `false` to pause (temporarily disable) this destination. It gets no copies, pruning, checks or alerts until you resume it. Its copies are kept, and restores can still use them.',
+    true,
+  ),
   services: optional(
     z.union([text, z.array(text)]),
     'Services whose backups are copied to this destination. Default: all services.',

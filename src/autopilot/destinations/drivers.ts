@@ -5,7 +5,7 @@ import {isSameAddress} from '../core/backup-folder.js'
 import type {Destination} from '../core/drivers/destination.js'
 import type {Drivers, Source, RestoreDemand, UncoveredData, Unrestorable} from '../core/drivers/source.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import {sharedDestination, targetsBefore, type BackupTarget} from '../core/settings/target.js'
+import {pausedDestination, sharedDestination, targetsBefore, type BackupTarget} from '../core/settings/target.js'
 import {confined} from '../platforms/files/confinement/confinement.js'
 import {kindOf} from '../platforms/service-kinds.js'
 import {uncoveredData} from '../platforms/uncovered.js'
@@ -27,7 +27,11 @@ export class BuiltInDrivers implements Drivers {
 
   destination(target: BackupTarget): ResultAsync<Destination, Failure> {
     const kind = destinationKind(target)
-    if (kind !== undefined) return okAsync().andThen(() => this.open(kind, target))
+    if (kind !== undefined) {
+      const opened = okAsync().andThen(() => this.open(kind, target))
+      return target.destination.isPaused ? opened.map((destination) => readOnly(destination, target)) : opened
+    }
+
     return failAsync('config-invalid', 'no folder is configured for file backups', {
       hint: `Set backup.root in ${this.autopilot.settings.file}, e.g. /mnt/backups`,
     })
@@ -63,6 +67,15 @@ function withoutDeletion({reclaim: _reclaim, ...destination}: Destination, targe
     ...destination,
     delete: () => failAsync('refused', `${target.destination.name} is immutable, so nothing is deleted there`),
   }
+}
+
+/** Every route to a destination passes its driver, so this also stops a caller that has not skipped a paused one. */
+function readOnly(
+  {deletionProbe: _probe, reclaim: _reclaim, ...readable}: Destination,
+  target: BackupTarget,
+): Destination {
+  const refuse = () => errAsync(pausedDestination(target.destination))
+  return {...readable, begin: refuse, delete: refuse}
 }
 
 function destinationKind(target: BackupTarget): DestinationKind | undefined {

@@ -6,7 +6,7 @@ import {groupBy} from '../../domain/group-by.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {isFolderResponsive, lowSpaceProblem} from '../core/backup-folder.js'
 import {monitored, type Monitored} from '../core/settings/monitored.js'
-import {isInCluster, targetsOf, type BackupTarget} from '../core/settings/target.js'
+import {isActive, isInCluster, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import {Outbox} from '../notifications/outbox.js'
 import {MAX_MEMORY} from './cluster-observations.js'
 import type {Observation} from './up-or-down.js'
@@ -39,7 +39,7 @@ async function readFolders(autopilot: Autopilot, ownNode: Monitored): Promise<Re
   const {catalog, settings} = autopilot
   const services = settings.services.filter((service) => service.backup && !isInCluster(service))
   const byRoot = groupBy(
-    services.flatMap((service) => targetsOf(settings, service)),
+    services.flatMap((service) => targetsOf(settings, service)).filter(isActive),
     ({destination}) => destination.backup.root,
   )
   dropFoldersExcept(autopilot, [...byRoot.keys()])

@@ -40,7 +40,12 @@ export const GAUGES = [
   {
     name: 'copy_ok',
     labelNames: ['service', 'place'],
-    help: '1 if the destination currently holds a recent, verified copy of the backup and has no unresolved problems, otherwise 0.',
+    help: '1 if the destination currently holds a recent, verified copy of the backup and has no unresolved problems, otherwise 0. Absent while the destination is paused.',
+  },
+  {
+    name: 'copy_paused',
+    labelNames: ['service', 'place'],
+    help: '1 if the destination is paused with `enabled: false`, otherwise 0.',
   },
   {
     name: 'findings_open',
@@ -164,8 +169,11 @@ export class Metrics {
       copy_ok: services.flatMap((service) =>
         (service.copies ?? []).map((copy): Sample => [
           {...service.labels, place: copy.place},
-          Number(copyVerdict(service, copy) === 'ok'),
+          copy.state === 'paused' ? undefined : Number(copyVerdict(service, copy) === 'ok'),
         ]),
+      ),
+      copy_paused: services.flatMap(({copies = [], labels}) =>
+        copies.map(({place, state}): Sample => [{...labels, place}, Number(state === 'paused')]),
       ),
       findings_open: services.flatMap(({backup, findings = [], labels}) =>
         SEVERITIES.map((severity): Sample => [

@@ -3,7 +3,7 @@ import {auditIfDue} from '../../autopilot/backup/audit/run.js'
 import {clusterFindings, needsAttention, serviceStatus} from '../../autopilot/backup/catalog/status.js'
 import type {Survivor} from '../../autopilot/backup/catalog/survival.js'
 import {reviewRestoreAccess} from '../../autopilot/backup/restore-access.js'
-import {INTERACTIVE_BYTES, refreshTargets} from '../../autopilot/backup/verify.js'
+import {INTERACTIVE_BYTES, listPaused, refreshTargets} from '../../autopilot/backup/verify.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {statusNotes, statusReminders, withBackupProblem} from '../../autopilot/cli/output/findings.js'
 import {statusColumns} from '../../autopilot/cli/output/status-columns.js'
@@ -58,6 +58,9 @@ export default class AutopilotStatus extends AutopilotCommand {
     const stored = asked.filter((service) => service.isGone || services.includes(service))
     const primaries = stored.map((service) => primaryTarget(settings, service))
     await refreshTargets(autopilot, [...primaries, ...copies, ...bundleTargets(settings)], INTERACTIVE_BYTES)
+    // The forecast may count on the copies at a paused destination only if they still exist.
+    if (flags.lost !== undefined) await listPaused(autopilot, copies)
+
     await reviewRestoreAccess(autopilot)
     await Promise.all(asked.map(({name}) => reviewStop(autopilot, name)))
     if (flags.lost === undefined) await auditIfDue(autopilot, {isAsked: true})

@@ -55,6 +55,19 @@ describe('the SSH key of a deployed autopilot', () => {
     expect(await deployTo('nas.fritz.box')).to.contain('from=')
   })
 
+  it('the SFTP server of a paused destination gets the key, but may be offline', async () => {
+    const copies = [{name: 'away', repository: 'sftp:ann@box.invalid:lab', enabled: false}]
+    configure({backup: {storage: 'nas', copies}, services: [{...DNS, backup: true}]})
+    lab.closed.add('box.invalid')
+    const {exitCode, stderr} = await lab.deploy()
+    expect(exitCode, stderr).to.equal(0)
+    expect(stderr).to.contain('Its destination is paused')
+
+    lab.closed.clear()
+    await lab.deploy()
+    expect(lab.keyLines.get('box.invalid')).to.contain('internal-sftp')
+  })
+
   it('the deployed key cannot enter a container that became privileged, or a foreign guest in the test range', async () => {
     configure({
       backup: {storage: 'nas', restore_testing: {vmid_range: '201-210'}},

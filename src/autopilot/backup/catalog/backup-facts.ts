@@ -3,7 +3,7 @@ import {homelab} from '../../../domain/text/advice.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {copyTargets, isInCluster, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
+import {copyTargets, isActive, isInCluster, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
 import type {TransferStatus} from '../../core/settings/transfer.js'
 import type {StoredFinding, Receipt, Condition} from '../../core/state/catalog-records.js'
 import type {ServiceStep} from '../../core/state/state.js'
@@ -22,7 +22,8 @@ export interface Evidence {
 /** The status of a service's newest backup copy at one destination. */
 export interface CopyStatus {
   readonly place: string
-  readonly state: Condition
+  /** `paused` if the destination has `enabled: false`. Its copy is then not checked, and is never a problem. */
+  readonly state: Condition | 'paused'
   /** Time of the backup that was copied. */
   readonly createdAt?: string
   readonly ageSeconds?: number
@@ -106,6 +107,9 @@ function auditedState(audited: AuditedGuest, stored: TargetStatus, findings: rea
 function copyStatus(view: TestView, {destination, name}: BackupTarget, status: TargetStatus): CopyStatus {
   const {ageSeconds, newest, state} = status
   const place = destination.name
+  const createdAt = newest && iso(newest.time)
+  if (destination.isPaused) return {place, state: 'paused', ...defined({createdAt, ageSeconds})}
+
   const last = view.state.lastStep(name, 'copy')
   const failed = last !== undefined && last.state === 'done' && last.outcome !== 'ok' ? stepProblem(last) : undefined
   const running = view.state.busy().has(name) ? {name, action: 'copying'} : undefined
@@ -120,7 +124,6 @@ function copyStatus(view: TestView, {destination, name}: BackupTarget, status: T
   }
   const problem = state === 'ok' ? undefined : [summaries[state], reason].filter(Boolean).join(': ')
   const isOffline = state === 'ok' && status.evidence.some(({kind}) => kind === 'scan-failed')
-  const createdAt = newest && iso(newest.time)
   return {place, state, ...defined({createdAt, ageSeconds, problem, progress}), ...(isOffline && {offline: true})}
 }
 
@@ -156,9 +159,10 @@ function concernsService(
     return subject.split('\n').includes(name)
   }
 
-  // Ignore problems with a destination that has been removed from the config file.
-  const isConfigured = destination === undefined || copies.some((target) => target.destination.name === destination)
-  return isConfigured && (service === name || service === ALL_SERVICES)
+  // Ignore problems with a destination that is paused, or has been removed from the config file.
+  const isWatched =
+    destination === undefined || copies.some((target) => isActive(target) && target.destination.name === destination)
+  return isWatched && (service === name || service === ALL_SERVICES)
 }
 
 /** Returns the paths that were added to the config file after the newest backup. */

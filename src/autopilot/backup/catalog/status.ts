@@ -221,7 +221,7 @@ function backupProblems(state: AutopilotState, service: ServiceSettings, facts: 
     isOwn && audited.doubt === undefined && missedBackup(state, service, savedAt),
     unsaved[0] && `${unsaved[0].name} has not been backed up yet`,
     backup === 'missing' && lostPrimary(copies),
-    copies.find((copy) => copy.state !== 'ok' && copy.state !== 'unverified')?.problem,
+    copies.find((copy) => copy.problem !== undefined && copy.state !== 'unverified')?.problem,
   ])
 }
 
@@ -306,7 +306,10 @@ export function backupVerdict({
  * Returns the state of a backup copy to show to users. Even an intact copy is shown as `problem` while its destination
  * has an open problem.
  */
-export function copyVerdict({findings = []}: ServiceStatus, {place, state}: CopyStatus): Condition | 'problem' {
+export function copyVerdict(
+  {findings = []}: ServiceStatus,
+  {place, state}: CopyStatus,
+): CopyStatus['state'] | 'problem' {
   const hasProblem = findings.some(({destination, severity}) => severity === 'problem' && destination === place)
   return state === 'ok' && hasProblem ? 'problem' : state
 }

@@ -246,6 +246,11 @@ export interface DestinationSettings {
   readonly name: string
   /** Set for the primary destination, to which new backups are written before they are copied elsewhere. */
   readonly isPrimary?: true
+  /**
+   * Set by `enabled: false`. The autopilot does not contact the destination by itself, and reports nothing about it.
+   * Its driver refuses to store or delete backups, but can read them.
+   */
+  readonly isPaused?: true
   /** Names of the services whose backups are copied to this destination. If absent, all services are copied. */
   readonly services?: readonly string[]
   /** Schedule for copies to this destination. If absent, copies are made after each backup. */

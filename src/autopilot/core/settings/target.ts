@@ -1,6 +1,6 @@
 import {defined} from '../../../domain/defined.js'
 import {failure, type Failure} from '../../../domain/failure.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {AutopilotSettings, BackupSettings, DestinationSettings, ServiceSettings} from './settings.js'
 
 /** Name of the primary backup destination, which is configured in the `backup` section of the config file. */
@@ -59,6 +59,23 @@ export function copyTargets(
       .filter((service) => receives(destination, service))
       .map((service) => ({name: `${service.name}@${destination.name}`, service, destination})),
   )
+}
+
+/** False if the target's destination is paused. Work that the user has not aimed at that destination skips it. */
+export function isActive({destination}: Pick<BackupTarget, 'destination'>): boolean {
+  return destination.isPaused !== true
+}
+
+/** Returns the advice for a paused destination. */
+export function resumeHint(name: string): Prose {
+  return prose`To resume ${name}, remove "enabled: false" from its entry in backup.copies: ${homelab`autopilot edit`}`
+}
+
+/** Returns the `refused` failure for an attempt to store or delete backups at a paused destination. */
+export function pausedDestination({name}: DestinationSettings): Failure {
+  return failure('refused', `the destination ${name} is paused, so nothing is copied to it or deleted from it`, {
+    hint: resumeHint(name),
+  })
 }
 
 /** Pairs a service with each of its backup destinations, the primary one first. */
@@ -122,6 +139,11 @@ export function bundleTargets(settings: AutopilotSettings): BackupTarget[] {
   const {clusterExport: service} = settings
   if (service === undefined) return []
   return service.primary === undefined ? targetsOf(settings, service) : copyTargets(settings, [service])
+}
+
+/** Returns the `bundleTargets` whose bundle is kept up to date, which excludes paused destinations. */
+export function activeBundleTargets(settings: AutopilotSettings): BackupTarget[] {
+  return bundleTargets(settings).filter(isActive)
 }
 
 /** Returns all services, plus the internal service that backs up the cluster's configuration. */

@@ -74,12 +74,13 @@ export async function otherDestinations(
   return {others, sections, missing}
 }
 
-/** In order of importance, a destination should be off-site, hold all services, be immutable and be encrypted. */
+/** In order of importance, a destination should be in use (not paused), off-site, hold all services, be immutable and be encrypted. */
 function bestFirst(autopilot: Autopilot, destinations: readonly DestinationSettings[]): DestinationSettings[] {
   const locations = new Locations(autopilot, NO_CLUSTER)
   const score = (destination: DestinationSettings): number => {
-    const {backup, isImmutable, isPrimary, services} = destination
+    const {backup, isImmutable, isPaused, isPrimary, services} = destination
     const merits = [
+      !isPaused,
       isOffSite(locations, destination),
       services === undefined,
       isImmutable === true,

@@ -11,7 +11,7 @@ import {StorageRepository} from '../../../repositories/storage/storages.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {repositoryAddress} from '../../core/settings/location.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
-import {bundleTargets, destinationsOf, isEncrypted, isInCluster, localFolder} from '../../core/settings/target.js'
+import {activeBundleTargets, destinationsOf, isEncrypted, isInCluster, localFolder} from '../../core/settings/target.js'
 import {repositoryLogin} from '../../destinations/restic/login.js'
 import {readConfig, signingKeyText} from '../bundle/collect.js'
 import {backupStorages, withStorageSecrets} from '../bundle/storages.js'
@@ -94,7 +94,7 @@ export function recoveryKit(
     const stored = settings.services.filter(({backup}) => backup).map((service) => service.name)
     const address = (content.repository ?? content.folder ?? '').replace(/\/\/[^/]*@/, '//')
     const {container} = content
-    const copy = bundleTargets(settings).find((target) => localFolder(target.destination.backup) === undefined)
+    const copy = activeBundleTargets(settings).find((target) => localFolder(target.destination.backup) === undefined)
     const hasExports = settings.clusterExport !== undefined && settings.monitoring.cluster
     const steps =
       container === undefined

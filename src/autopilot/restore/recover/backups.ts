@@ -26,6 +26,8 @@ import {startRisk} from './stored-guests.js'
 interface Search {
   /** True to ignore the primary destination, as if it were lost. */
   readonly skipsPrimary?: boolean
+  /** True to ignore paused destinations. A drill must not rely on copies that are no longer made. */
+  readonly skipsPaused?: boolean
   /** The service's guest according to the signed recovery bundle. */
   readonly guest: BundledGuest | undefined
   /** The backups that could not be read, in the order of the attempts. Only their copies and older backups are chosen. */
@@ -42,7 +44,7 @@ interface Search {
 export function findBackups(
   autopilot: Autopilot,
   service: ServiceSettings,
-  {skipsPrimary = false, guest, notes, unreadable = []}: Search,
+  {skipsPaused = false, skipsPrimary = false, guest, notes, unreadable = []}: Search,
 ): ResultAsync<Choice | Question, Failure> {
   const {settings, timing} = autopilot
   const {backup: stored, vmid} = guest ?? {}
@@ -57,6 +59,7 @@ export function findBackups(
     const isDiscovered = guest?.discovery !== undefined && stored !== undefined
     for (const target of isDiscovered ? [] : targetsOf(settings, service)) {
       if (skipsPrimary && target.destination.isPrimary) continue
+      if (skipsPaused && target.destination.isPaused) continue
 
       const listed = await listBackups(autopilot, target, NAMED)
       if (listed.isOk()) found.push(...listed.value.filter((backup) => !isOfOtherGuest(target, backup, vmid)))

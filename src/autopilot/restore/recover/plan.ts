@@ -256,7 +256,12 @@ async function chooseFor(
   }
 
   const skipsPrimary = isRehearsal === true && bundle.destination !== PRIMARY
-  const found = await findBackups(autopilot, service, {skipsPrimary, guest, notes: manual})
+  const found = await findBackups(autopilot, service, {
+    skipsPrimary,
+    skipsPaused: isRehearsal === true,
+    guest,
+    notes: manual,
+  })
   if (found.isErr() && skipsPrimary && found.error.kind === 'not-found') {
     const hint = prose`The drill assumes that only the copies survive. Check that a copy destination takes this service, and run: ${homelab`autopilot backup copy`}`
     return err({...found.error, hint})

@@ -24,7 +24,9 @@ export async function rehearseRecovery(
     })
   }
 
-  const copies = autopilot.settings.copies.filter(({backup}) => storesFiles(backup)).map(({name}) => name)
+  const copies = autopilot.settings.copies
+    .filter(({backup, isPaused}) => !isPaused && storesFiles(backup))
+    .map(({name}) => name)
   const failures: Failure[] = []
   for (const from of copies.length === 0 ? [PRIMARY] : copies) {
     const source = {from}

@@ -147,7 +147,7 @@ async function lostDisks(autopilot: Autopilot): Promise<Note[]> {
     const hint = prose`Mount the disk of this destination. If it is a new disk, also run: ${adoptCommand(copy)}`
     notes.push({
       subject: copy.name,
-      message: `${root} has no backups, so its disk may not be mounted. Copying to this destination is paused`,
+      message: `${root} has no backups, so its disk may not be mounted. Copying to this destination is blocked`,
       hint,
     })
   }

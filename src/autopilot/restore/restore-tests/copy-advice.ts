@@ -2,7 +2,7 @@ import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {newestIntact} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {copyTargets, isInCluster, storesFiles} from '../../core/settings/target.js'
+import {copyTargets, isActive, isInCluster, storesFiles} from '../../core/settings/target.js'
 import {StoredValue} from '../../core/state/stored-value.js'
 
 /** Set for each destination whose test has been recommended. */
@@ -28,6 +28,7 @@ export function recommendCopyTest(
 export function recommendCopyTests(autopilot: Autopilot): Prose[] {
   const {settings} = autopilot
   return copyTargets(settings, settings.services)
+    .filter(isActive)
     .filter((target) => storesFiles(target.destination.backup) && newestIntact(autopilot, target) !== undefined)
     .flatMap(({destination, service}) => recommendCopyTest(autopilot, destination.name, [service]) ?? [])
 }

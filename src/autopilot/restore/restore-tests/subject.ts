@@ -6,7 +6,7 @@ import {testHistory} from '../../backup/catalog/test-outcome.js'
 import {chooseBackup, gapWarning, knownBackups, searchBackups} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {copyTargets, isInCluster, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
+import {copyTargets, isActive, isInCluster, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 import {checkUploadEnabled, uploadStorage} from '../../platforms/proxmox/staging.js'
 
@@ -75,7 +75,7 @@ export function copyToTest(
  * the backup would first have to be uploaded to the hypervisor.
  */
 async function testableCopies({drivers, settings}: Autopilot, service: ServiceSettings): Promise<BackupTarget[]> {
-  const targets = copyTargets(settings, [service])
+  const targets = copyTargets(settings, [service]).filter(isActive)
   const source = drivers.source(service)
   const sandbox = source.tester ?? source.sandbox
   if (sandbox === undefined) return targets

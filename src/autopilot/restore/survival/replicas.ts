@@ -20,11 +20,12 @@ import {isRecentlyVerified, knownBackups, searchOtherStorages} from '../../backu
 import type {Autopilot} from '../../core/autopilot.js'
 import type {DestinationSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {
-  bundleTargets,
+  activeBundleTargets,
   destinationsOf,
   isEncrypted,
   isInCluster,
   primaryTarget,
+  resumeHint,
   targetsOf,
   type BackupTarget,
 } from '../../core/settings/target.js'
@@ -155,6 +156,10 @@ export class Candidates {
     const doubt = doubtsAbout(backup, evidence, {}).find(({component}) => component === undefined)
     const title = target?.destination.isPrimary ? 'the backup' : `the backup in ${name}`
     let flaw: Prose | undefined = isOld ? `${title} is too old` : undefined
+    if (isOld && destination?.isPaused) {
+      flaw = prose`${title} is too old, because that destination is paused. ${resumeHint(destination.name)}`
+    }
+
     if (doubt !== undefined) flaw = `${title} is in doubt: ${doubt.message}`
 
     const replica: LocatedReplica = {
@@ -230,12 +235,15 @@ export class Candidates {
     return `If ${server} is in another building, set ${key} in the config file`
   }
 
-  /** The recovery bundle in an encrypted destination has the passwords of the others, but helps only if it survives. */
+  /**
+   * The recovery bundle in an encrypted destination has the passwords of the others, but helps only if it survives.
+   * That of a paused destination may be too old to have them.
+   */
   private passwordOf({backup, name}: DestinationSettings): Key | undefined {
     const {autopilot, locations, printed} = this
     if (!isEncrypted(backup) || printed.includes(name)) return undefined
 
-    const opened = bundleTargets(autopilot.settings).filter(({destination}) => printed.includes(destination.name))
+    const opened = activeBundleTargets(autopilot.settings).filter(({destination}) => printed.includes(destination.name))
     return {
       locations: [locations.here, ...opened.map(({destination}) => locations.ofDestination(destination))],
       problem: prose`the password of ${name} would be lost too; to print it: ${homelab`autopilot recovery-kit`}`,

@@ -31,7 +31,9 @@ export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title:
 
   const lines = [
     tally('Backed up', backedUp, (status) => backupVerdict(status) === 'ok' && isThisWeek(status.backupTime)),
-    ...settings.copies.map(({name}) => {
+    ...settings.copies.map(({isPaused, name}) => {
+      if (isPaused) return `The destination ${name} is paused.`
+
       const copyOf = ({copies = []}: ServiceStatus) => copies.find(({place}) => place === name)
       const copied = backedUp.filter((status) => copyOf(status) !== undefined)
       const hasCopy = (status: ServiceStatus): boolean => {

@@ -97,7 +97,7 @@ export function prepareDestination(autopilot: Autopilot, destination: Destinatio
  * is the only one that `validate --online` does not already see in a backup preview and a space estimate.
  */
 export async function readOnlyFolders(settings: AutopilotSettings): Promise<Failure[]> {
-  const folders = await responsiveFolders(destinationsOf(settings))
+  const folders = await responsiveFolders(destinationsOf(settings).filter(({isPaused}) => !isPaused))
   const failures: Failure[] = []
   for (const folder of folders) {
     const writable = checkWritable(folder)

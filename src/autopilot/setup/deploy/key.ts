@@ -150,7 +150,8 @@ export class DeployedKey {
     yield* this.hosts.replace(distinctHosts([...kept, ...touched]))
     const hostKeys = known.flatMap((host) => host.hostKeys)
     const words = [known.map(({config}) => config).join(''), hostKeys.map((line) => `${line}\n`).join('')]
-    if (failures.length > 0 || manual.some(({hasHostKey}) => !hasHostKey)) words.push('keep')
+    const isIncomplete = failures.length > 0 || known.length < hosts.length
+    if (isIncomplete || manual.some(({hasHostKey}) => !hasHostKey)) words.push('keep')
 
     yield* inside.runWithWords('write the SSH configuration', CONFIGURE, words)
     for (const account of manual) {
@@ -228,13 +229,16 @@ export class DeployedKey {
     const {failures, known, manual, touched}: Installation = {failures: [], known: [], manual: [], touched: []}
     // Set up one host at a time, because the nodes of a cluster share one authorized_keys
     // file.
-    for (const {access, ...host} of hosts) {
+    for (const {access, isPaused, ...host} of hosts) {
       const route = await this.routeTo(host)
       const accepted = await authorizeKeyOn(host, route, this.names, acceptances[access], this.ssh)
       if (accepted.isOk() || !NO_LOGIN.test(accepted.error.message)) touched.push(host)
       if (accepted.isErr()) {
         const hostAndReason = accepted.error.message
-        failures.push(`cannot authorize the autopilot's SSH key on ${hostAndReason}`)
+        const problem = `cannot authorize the autopilot's SSH key on ${hostAndReason}`
+        if (isPaused) options.onWarning?.(`${problem}. Its destination is paused. Deploy again before you use it`)
+        else failures.push(problem)
+
         continue
       }
 
@@ -248,7 +252,7 @@ export class DeployedKey {
       } else {
         const trusted = await this.trustedHostKeys(login)
         known.push({config: login.config, hostKeys: trusted})
-        manual.push({host, line: acceptances[access].line, hasHostKey: trusted.length > 0})
+        if (!isPaused) manual.push({host, line: acceptances[access].line, hasHostKey: trusted.length > 0})
       }
 
       if (access !== 'gate' && isNode) {

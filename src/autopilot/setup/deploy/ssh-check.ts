@@ -13,7 +13,7 @@ import {
 import {prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import type {DeployParts} from './deployment.js'
-import {distinctHosts, type ReachedHost} from './ssh.js'
+import {distinctHosts, type GrantedHost} from './ssh.js'
 
 interface FailedLogin {
   readonly target: SshTarget
@@ -25,19 +25,21 @@ interface FailedLogin {
 /**
  * Tries every SSH login of a deployment, without prompts. Fails with `unreachable` if the container's node refuses, or
  * if any host does and the container is new. Otherwise it returns a warning about the hosts, so that a broken host cannot
- * block changes to a running autopilot. Also fails like `NodeRoutes.target` and `Ssh.run`.
+ * block changes to a running autopilot. Also fails like `NodeRoutes.target` and `Ssh.run`. Skips the servers of paused
+ * destinations.
  */
 export function checkSshLogins(
   {context, pve, runtime, signal}: DeployParts,
   container: {readonly node: string; readonly isNew: boolean},
-  hosts: readonly ReachedHost[],
+  hosts: readonly GrantedHost[],
 ): ResultAsync<Prose | undefined, Failure> {
   const ssh = new Ssh(runtime, pve, NO_AGENT)
   const routes = new NodeRoutes(runtime, pve, context.ssh)
   return safeTry(async function* () {
     const ownNode = yield* routes.target(container.node)
     const targets: SshTarget[] = [ownNode]
-    for (const {node, target} of distinctHosts(hosts).filter((host) => host.node !== container.node)) {
+    const needed = hosts.filter(({isPaused}) => !isPaused)
+    for (const {node, target} of distinctHosts(needed).filter((host) => host.node !== container.node)) {
       targets.push(node === undefined ? target : await routes.target(node).unwrapOr(target))
     }
 

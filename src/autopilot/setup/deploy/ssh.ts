@@ -17,7 +17,7 @@ import type {RemoteHost} from '../../core/programs/remote-host.js'
 import {deployAllows, type AutopilotSettings} from '../../core/settings/settings.js'
 import {nodeGrants} from './gate/policy.js'
 import {shortList, wrapped} from './grant-text.js'
-import type {AccessNeeds} from './needs.js'
+import {namedHosts, type AccessNeeds} from './needs.js'
 import authorizeKey from './scripts/authorize-key.sh'
 import removeOldKeys from './scripts/remove-old-keys.sh'
 import revokeKey from './scripts/revoke-key.sh'
@@ -45,6 +45,8 @@ export interface ReachedHost {
 }
 
 export interface GrantedHost extends ReachedHost {
+  /** Set if only paused destinations are on this server. Restores need the key there, but the server may be offline. */
+  readonly isPaused?: true
   /**
    * The access that the SSH key has on the host: only the forced command, only SFTP, or any command. Only
    * `offsite-sftp` is allowed from any address, because such a server sees the home's changing public address.
@@ -110,13 +112,16 @@ export function sshGrants(
     const nodeNames = [...members.flatMap(({ip, node}) => [node, ip ?? node]), ...Object.values(ssh?.hosts ?? {})]
     const shellHosts = needs.hosts.map((host) => reachedHost(host))
     const hasSources = (settings.deploy?.ssh_from ?? []).length > 0
+    const activeCopies = settings.copies.filter(({isPaused}) => !isPaused)
+    const inUse = namedHosts({...settings, copies: activeCopies}).sftpHosts.map((server) => reachedHost(server))
     for (const host of needs.sftpHosts.map((server) => reachedHost(server))) {
       const login = loginOf(host, new Ssh(runtime, pve))
       const name = await login.map(({endpoint}) => endpoint.host).unwrapOr(hostNameOf(host.label))
       const isNode = isNodeName(name, nodeNames) || isNodeName(hostNameOf(host.label), nodeNames)
       const needsShell = shellHosts.some((other) => isSameHost(other, host))
       const isLimited = hasSources || isAtHome(name) || isNode || needsShell
-      hosts.push({...host, access: isLimited ? 'sftp' : 'offsite-sftp'})
+      const isPaused = !inUse.some((other) => isSameHost(other, host))
+      hosts.push({...host, access: isLimited ? 'sftp' : 'offsite-sftp', ...(isPaused && {isPaused})})
     }
 
     for (const host of shellHosts) hosts.push({...host, access: 'shell'})

@@ -190,7 +190,9 @@ function backupOutcome(autopilot: Autopilot, done: ReadonlySet<string>): string 
   if (warned.length > 0) return `done, with warnings for ${namesOf(warned)}; see above`
 
   const unverified = statuses.filter(
-    (status) => backupVerdict(status) !== 'ok' || status.copies?.some((copy) => copyVerdict(status, copy) !== 'ok'),
+    (status) =>
+      backupVerdict(status) !== 'ok' ||
+      status.copies?.some((copy) => !['ok', 'paused'].includes(copyVerdict(status, copy))),
   )
   return unverified.length === 0 ? 'done and verified' : `done, but not yet verified for ${namesOf(unverified)}`
 }

@@ -66,6 +66,7 @@ describe('deleting one backup', () => {
     'an unplugged disk': (isPresent) => void (lab.usb.isOffline = isPresent),
     'a failed deletion': (isPresent) => void (lab.usb.failures = isPresent ? {delete: 'refused'} : {}),
     'an append-only destination': (isPresent) => lab.addCopies(isPresent ? {isImmutable: true, prune: false} : {}),
+    'a paused destination': (isPresent) => lab.addCopies(isPresent ? {isPaused: true} : {}),
     'a destination that is never pruned': (isPresent) => lab.addCopies({prune: !isPresent}),
   }
   for (const [name, setObstacle] of Object.entries(obstacles)) {

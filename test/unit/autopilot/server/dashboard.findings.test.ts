@@ -515,6 +515,20 @@ describe('findings in the dashboard', () => {
     expect(body).to.contain('Warnings and notices:\n- db: scsi1 was excluded')
   })
 
+  it('a paused destination is shown as paused, and is no problem in any output', async () => {
+    autopilot.catalog.saveFinding({...PROBLEM, code: 'history-deleted', destination: 'usb'})
+    const copies = [{...SETTINGS.copies[0]!, isPaused: true}]
+    sinon.stub(autopilot, 'settings').value({...SETTINGS, copies})
+    expect(await get('/metrics'))
+      .to.contain('homelab_copy_paused{service="db",place="usb"} 1')
+      .and.contain('homelab_backup_ok{service="db"} 1')
+      .and.not.contain('homelab_copy_ok{')
+    expect(await get('/'))
+      .to.contain('All 2 services are backed up')
+      .and.contain('(2 paused)')
+    expect(weeklySummary(autopilot).body).to.contain('The destination usb is paused')
+  })
+
   it('homelab_copy_ok is 0 while a problem about its destination is open', async () => {
     autopilot.catalog.saveFinding({...PROBLEM, code: 'history-deleted', destination: 'usb'})
     expect(await get('/metrics')).to.contain('homelab_copy_ok{service="db",place="usb"} 0')

@@ -19,17 +19,20 @@ export function Destinations({destinations, forecasts, storages}: DestinationsPr
   return (
     <ul class="destinations">
       {destinations.map((destination) => {
-        const {backups, current, folder, name, scanProblem, services, storage} = destination
+        const {backups, current, folder, isPaused, name, scanProblem, services, storage} = destination
         return (
           <li>
             <h3>
               {name === PRIMARY ? 'Primary' : name}{' '}
               <small>{storage === undefined ? folder : `storage ${storage}`}</small>
             </h3>
-            <State tone={current === services ? 'good' : 'warn'}>
-              {current} of {counted(services, 'service')} up to date · {counted(backups, 'backup')}
-            </State>
-            {scanProblem !== undefined && <p class="detail">The last scan failed: {scanProblem}</p>}
+            {isPaused && <State tone="idle">paused · {counted(backups, 'backup')}</State>}
+            {!isPaused && (
+              <State tone={current === services ? 'good' : 'warn'}>
+                {current} of {counted(services, 'service')} up to date · {counted(backups, 'backup')}
+              </State>
+            )}
+            {!isPaused && scanProblem !== undefined && <p class="detail">The last scan failed: {scanProblem}</p>}
             {storage === undefined ? (
               <FolderUsage destination={destination} forecasts={forecasts} />
             ) : (

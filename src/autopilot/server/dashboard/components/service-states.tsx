@@ -21,6 +21,7 @@ export const BACKUP_TONES: Readonly<Record<VerdictProps['verdict'], Tone>> = {
   problem: 'bad',
   gone: 'idle',
   off: 'idle',
+  paused: 'idle',
 }
 
 /** True if the service's row has a warning sign. The overview's headline counts these rows. */
@@ -71,7 +72,7 @@ export function CopyState({clock, copy, service}: StateProps & {readonly copy: C
 }
 
 interface VerdictProps {
-  readonly verdict: ReturnType<typeof backupVerdict>
+  readonly verdict: ReturnType<typeof backupVerdict | typeof copyVerdict>
   readonly time: string | undefined
   readonly isOffline?: true | undefined
   readonly clock: PageClock

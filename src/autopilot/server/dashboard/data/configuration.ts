@@ -174,13 +174,26 @@ function copyOf(copy: DestinationSettings): object {
     location,
     name,
     prune,
+    isPaused,
     schedule,
     services,
     ...rest
   } = copy
   assertComplete(rest)
   const rate = bytesPerSecond && formatSize(bytesPerSecond)
-  return {name, services, ...storageOf(backup), schedule, rate, prune, immutable, place: location, sync_job: isSynced}
+  const enabled = isPaused ? false : undefined
+  return {
+    name,
+    enabled,
+    services,
+    ...storageOf(backup),
+    schedule,
+    rate,
+    prune,
+    immutable,
+    place: location,
+    sync_job: isSynced,
+  }
 }
 
 function restoreTestsOf(tests: RestoreTestSettings): object {

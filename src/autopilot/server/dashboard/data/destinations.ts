@@ -2,7 +2,7 @@ import {parseBackupVolume} from '../../../../domain/backup/backup.js'
 import {backupVerdict, copyVerdict, type ServiceStatus} from '../../../backup/catalog/status.js'
 import {assess} from '../../../backup/catalog/verdict.js'
 import type {Autopilot} from '../../../core/autopilot.js'
-import {copyTargets, isInCluster, primaryTargets, type BackupTarget} from '../../../core/settings/target.js'
+import {copyTargets, isActive, isInCluster, primaryTargets, type BackupTarget} from '../../../core/settings/target.js'
 import type {Receipt} from '../../../core/state/catalog-records.js'
 
 /** A summary of the backups in one folder, repository or Proxmox storage, as of the last scan. */
@@ -13,6 +13,7 @@ export interface DestinationSummary {
   readonly storage: string | undefined
   /** Set if the backups are in a local folder. The address of a remote repository is omitted, because it can contain a password. */
   readonly folder: string | undefined
+  readonly isPaused: boolean
   services: number
   /** Number of services that have a recent, verified backup and no open problem at this destination. */
   current: number
@@ -60,7 +61,7 @@ export function destinationSummaries(
 export function offlineDestinations({catalog, settings}: Autopilot): Map<string, string> {
   const offline = new Map<string, string>()
   const backedUp = settings.services.filter(({backup}) => backup)
-  for (const target of copyTargets(settings, backedUp)) {
+  for (const target of copyTargets(settings, backedUp).filter(isActive)) {
     const {failure} = catalog.scan(target) ?? {}
     if (failure?.isOffline === true) offline.set(target.destination.name, failure.message)
   }
@@ -82,7 +83,8 @@ function emptySummary({destination, service}: BackupTarget, newest: Receipt | un
   const storage = isOnStorage ? (parseBackupVolume(newest?.id ?? '')?.storage ?? configured) : undefined
   const address = backup.repository ?? backup.root
   const folder = !isOnStorage && address?.startsWith('/') === true ? address : undefined
-  return {name, storage, folder, services: 0, current: 0, backups: 0, usedBytes: 0, scanProblem: undefined}
+  const isPaused = destination.isPaused === true
+  return {name, storage, folder, isPaused, services: 0, current: 0, backups: 0, usedBytes: 0, scanProblem: undefined}
 }
 
 /**

@@ -254,10 +254,12 @@ export class Facts {
         schedule: updates.schedule,
       },
       // A copy destination without its own schedule receives each backup right after the backup is made.
-      ...copies.map(({backup: {schedule}, name, schedule: own}) => ({
-        name: `copy to ${name}`,
-        schedule: own ?? schedule,
-      })),
+      ...copies
+        .filter(({isPaused}) => !isPaused)
+        .map(({backup: {schedule}, name, schedule: own}) => ({
+          name: `copy to ${name}`,
+          schedule: own ?? schedule,
+        })),
     ]
     return jobs
       .flatMap((job) => {

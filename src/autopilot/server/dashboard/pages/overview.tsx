@@ -119,9 +119,11 @@ function protectionSummary(services: readonly ServiceView[]): string {
   const current = backedUp.filter((service) => backupVerdict(service) === 'ok').length
   const tested = backedUp.filter(({testResult}) => testResult === 'booted' || testResult === 'restored').length
   const currentCopies = copies.filter((verdict) => verdict === 'ok').length
+  const pausedCopies = copies.filter((verdict) => verdict === 'paused').length
+  const pauseNote = pausedCopies === 0 ? '' : ` (${pausedCopies} paused)`
   return [
     `Backups ${current}/${backedUp.length}`,
-    copies.length === 0 ? 'No copies' : `Copies ${currentCopies}/${copies.length}`,
+    copies.length === 0 ? 'No copies' : `Copies ${currentCopies}/${copies.length}${pauseNote}`,
     `Restore tests ${tested}/${backedUp.length}`,
   ].join(' · ')
 }

@@ -1,10 +1,12 @@
 /** Question 5: would the backup survive the event that destroys the guest? */
 
 import type {Backup} from '../backup/backup.js'
-import {formatRetention, KEEP_RULES, keepsAll} from '../backup/retention.js'
+import {keepsLess} from '../backup/retention-change.js'
+import {formatRetention, KEEP_RULES, keepsAll, type KeepRule} from '../backup/retention.js'
 import {compact} from '../compact.js'
 import type {Guest} from '../guest.js'
 import {homelab} from '../text/advice.js'
+import {runsPerDay} from '../time/calendar-event.js'
 import {savedDisks} from './contents.js'
 import {workingJobs} from './coverage.js'
 import {storageNamed, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
@@ -12,6 +14,7 @@ import {backUpNow, problem, warning, type Fault} from './finding.js'
 import {NEARLY_FULL, scheduleBackups, SUGGESTED_RETENTION} from './remedies.js'
 import {isUnmounted, whereIsStorage, type Whereabouts} from './whereabouts.js'
 
+const RULE_DAYS: Record<KeepRule, number> = {last: 0, hourly: 1 / 24, daily: 1, weekly: 7, monthly: 30, yearly: 365}
 const FINGERPRINT = /^[\da-f]{2}(?::[\da-f]{2})+$/i
 
 /** The storages of the guest's scheduled backups and of its newest backup. Leftovers on other storages are not judged. */
@@ -163,11 +166,10 @@ function retentionFaults(jobs: readonly AuditedJob[]): Fault[] {
     )
   }
 
-  // Retention ignores which job made a backup.
-  for (const job of jobs.filter(prunes)) {
+  // Retention ignores which job made a backup. If jobs prune each other's, the one with the shortest history does the harm.
+  for (const job of jobs.filter(prunes).toSorted((a, b) => historyDays(a) - historyDays(b))) {
     const {id, keep = {}, storage} = job
-    const keepsMore = (other: AuditedJob) =>
-      !prunes(other) || KEEP_RULES.some((rule) => (other.keep?.[rule] ?? 0) > (keep[rule] ?? 0))
+    const keepsMore = (other: AuditedJob) => !prunes(other) || keepsLess(keep, other.keep ?? {})
     const victim = jobs.find((other) => other.storage === storage && !other.protected && keepsMore(other))
     if (victim === undefined) continue
 
@@ -177,4 +179,10 @@ function retentionFaults(jobs: readonly AuditedJob[]): Fault[] {
   }
 
   return []
+}
+
+/** Roughly how far back the backups of a job reach under its own policy. */
+function historyDays({keep = {}, schedule}: AuditedJob): number {
+  const daysBetweenRuns = 1 / runsPerDay(schedule)
+  return KEEP_RULES.reduce((days, rule) => days + (keep[rule] ?? 0) * Math.max(RULE_DAYS[rule], daysBetweenRuns), 0)
 }

@@ -163,3 +163,11 @@ export function parseCalendarEvent(text: string): Result<CalendarEvent, string> 
   if (time === undefined || words.length > 1) return err(rest())
   return ok({...event, ...time})
 }
+
+/** How often a schedule is due on a day on which it is due at all. 1 if it is absent or invalid. */
+export function runsPerDay(schedule: string | undefined): number {
+  return parseCalendarEvent(schedule ?? '').match(
+    ({hours, minutes}) => (hours?.size ?? 24) * (minutes?.size ?? 60),
+    () => 1,
+  )
+}

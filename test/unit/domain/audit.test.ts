@@ -483,6 +483,17 @@ describe('the rules of the backup audit', () => {
     )
   })
 
+  it('blames the job that keeps less for a retention conflict, in any order', () => {
+    const nightly = {id: 'nightly', keep: {daily: 7, weekly: 4}}
+    const hourly = {id: 'hourly', schedule: 'hourly', keep: {last: 24}}
+    for (const jobs of [
+      [nightly, hourly],
+      [hourly, nightly],
+    ]) {
+      expect(JSON.stringify(audit({jobs}))).to.contain('job hourly also prunes the backups of job nightly')
+    }
+  })
+
   it('makes one finding of all bind mounts', () => {
     const config = {rootfs: CONFIG.scsi0, mp0: '/tank/a,mp=/a', mp1: '/tank/b,mp=/b'}
     const {findings} = audit({guests: [{type: 'lxc'}, {type: 'lxc', name: 'db'}], config})

@@ -92,6 +92,7 @@ export function jobText(plan: JobPlan): ChangeText<JobPreview, ChangedJob> {
 
       return lines.join('\n')
     },
+    ...(plan.destructive && {question: `${verb === 'create' ? 'Create' : 'Change'} the job anyway?`}),
     check: ({id}) => homelab`proxmox job show ${id}`,
     done({changed, changes, enabled, id, nextRunAt}) {
       if (!changed) return `job ${id}: no changes`

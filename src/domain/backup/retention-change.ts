@@ -1,13 +1,23 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../failure.js'
-import type {GuestType} from '../guest.js'
 import {formatPropertyString} from '../text/property-string.js'
+import {clockOf} from '../time/zone.js'
 import {decideRetention, KEEP_RULES, keepsAll, parseRetention, type Retention, type RetentionMark} from './retention.js'
+
+const DAY_SECONDS = 86_400
+/** Limits the work for jobs that run every few minutes. */
+const MAX_RUNS = 24
+
+/** A job or a command that backs up a guest to a storage, and then prunes all backups of the guest there. */
+export interface Pruner {
+  readonly keep: Retention
+  readonly runsPerDay: number
+  /** True if its own backups are protected, and so count towards no rule. */
+  readonly protected?: boolean
+}
 
 /** A backup in a prune preview. */
 interface Listed {
-  readonly vmid?: number
-  readonly type?: GuestType
   /** Seconds since 1970. */
   readonly time: number
   readonly mark: RetentionMark
@@ -42,25 +52,52 @@ export function keepsLess(policy: Retention, other: Retention): boolean {
 }
 
 /**
- * The backups that the next run deletes with the new policy, but not with the old one. The run first adds a backup of
- * each guest, which counts towards the rules.
- * @param run its time in seconds since 1970, and the node's time zone
+ * The backups of one guest on one storage that the new pruners delete within a day of runs, but the old ones do not.
+ * Each run adds a backup, which counts towards the rules of all pruners.
+ * @param day any time of that day in seconds since 1970, and the node's time zone
  */
 export function lostBackups<T extends Listed>(
   backups: readonly T[],
-  before: Retention,
-  after: Retention,
-  run: {readonly time: number; readonly timeZone: string},
+  before: readonly Pruner[],
+  after: readonly Pruner[],
+  day: {readonly time: number; readonly timeZone: string},
 ): T[] {
-  const existing = backups
-    .filter(({mark}) => mark !== 'protected' && mark !== 'renamed')
-    .map((backup) => ({backup, time: backup.time, group: `${backup.type}/${backup.vmid}`}))
-  const groups = new Set(existing.map(({group}) => group))
-  const added = [...groups].map((group) => ({backup: undefined, time: run.time, group}))
-  const removedBy = (policy: Retention): T[] =>
-    decideRetention([...existing, ...added], policy, run.timeZone).flatMap(({item, mark}) =>
-      mark === 'remove' && item.backup !== undefined ? [item.backup] : [],
-    )
-  const removedAnyway = new Set(removedBy(before))
-  return removedBy(after).filter((backup) => !removedAnyway.has(backup))
+  const {hour, minute, second} = clockOf(day.timeZone)(day.time)
+  const midnight = day.time - (hour * 3600 + minute * 60 + second)
+  const prunable = backups.filter(({mark}) => mark !== 'protected' && mark !== 'renamed')
+
+  function survivors(pruners: readonly Pruner[]): Set<T | undefined> {
+    let left: {backup?: T; time: number; group: string}[] = prunable.map((backup) => ({
+      backup,
+      time: backup.time,
+      group: 'guest',
+    }))
+    for (const {pruner, time} of runsOf(pruners, midnight)) {
+      if (pruner.protected !== true) left.push({time, group: 'guest'})
+
+      const decisions = decideRetention(left, pruner.keep, day.timeZone)
+      left = decisions.filter(({mark}) => mark !== 'remove').map(({item}) => item)
+    }
+
+    return new Set(left.map(({backup}) => backup))
+  }
+
+  // What a job deletes depends on what the others have left, and either may run first.
+  const outcomes = [
+    {old: survivors(before), now: survivors(after)},
+    {old: survivors(before.toReversed()), now: survivors(after.toReversed())},
+  ]
+  return prunable.filter((backup) => outcomes.some(({now, old}) => old.has(backup) && !now.has(backup)))
+}
+
+/** Spreads the runs of each pruner evenly over a day, and sorts them by time. */
+function runsOf(pruners: readonly Pruner[], midnight: number): {pruner: Pruner; time: number}[] {
+  const runs = pruners.flatMap((pruner, position) => {
+    const count = Math.min(pruner.runsPerDay, MAX_RUNS)
+    const interval = DAY_SECONDS / count
+    // Two backups of the same second would count as one.
+    const first = midnight + position
+    return Array.from({length: count}, (_, run) => ({pruner, time: Math.floor(first + run * interval)}))
+  })
+  return runs.toSorted((a, b) => a.time - b.time)
 }

@@ -6,6 +6,7 @@ import {PoolRepository, type Pool, type PoolMembers} from '../../repositories/cl
 import {GuestService} from '../lookup/guests.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'
+import {BackupLosses} from '../storage/backup-losses.js'
 
 /** A pool with the number of its members, without those of nested pools. */
 export interface PoolRow extends Pool {
@@ -54,7 +55,10 @@ export class PoolService extends Service {
     )
   }
 
-  /** @param names guests, by name or VMID */
+  /**
+   * The plan warns if a backup job of the pool would delete backups of its new guests.
+   * @param names guests, by name or VMID
+   */
   planMembers(
     pool: string,
     names: readonly string[],
@@ -67,14 +71,18 @@ export class PoolService extends Service {
         ? okAsync([])
         : this.pve.service(GuestService).select(undefined, targets)
     return guests.andThen((chosen) =>
-      this.pools.members(pool).map((members) => {
+      this.pools.members(pool).map(async (members) => {
         const differs = (isIn: boolean): boolean => isIn === remove
         const vmids = chosen.map(({vmid}) => vmid).filter((vmid) => differs(members.vmids.includes(vmid)))
         const others = storages.filter((storage) => differs(members.storages.includes(storage)))
         const changed = vmids.length + others.length > 0
         const change: PoolChange = {pool, vmids, storages: others, changed}
+        const pools = new Map(vmids.map((vmid) => [vmid, pool]))
+        const joins = !remove && vmids.length > 0
+        const warnings = joins ? await this.pve.service(BackupLosses).ofPoolMembers(vmids, {pools}) : []
         return makePlan<PoolChange, PoolChange>({
           preview: change,
+          warnings,
           changes: changed,
           apply: () =>
             (changed ? this.pools.changeMembers(pool, change, remove) : okAsync(undefined)).map(() => change),

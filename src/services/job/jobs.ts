@@ -25,6 +25,7 @@ import {Visibility} from '../access/visibility.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {retryIfLost} from '../operation/repeat.js'
 import {Service} from '../service.js'
+import {BackupLosses} from '../storage/backup-losses.js'
 import {RetentionService} from '../storage/retention.js'
 import {jobAfterChange, badSchedule, checkComplete, optionsFrom, SCHEDULE_HINT, type JobRequest} from './request.js'
 import {jobRunPlan, type JobRunPlan} from './run.js'
@@ -108,24 +109,32 @@ export class BackupJobService extends Service {
     )
   }
 
-  planRun(id: string): ResultAsync<JobRunPlan, Failure> {
-    return ResultAsync.combine([this.find(id), this.cluster.resources('vm')])
-      .andThrough(([job]) => this.visibility.requirePools(compact([job.pool])))
-      .andThen(([job, {guests}]) => jobRunPlan(job, guests))
+  /** `losses` warns about the backups that a disabled job deletes. Those of an enabled job would be deleted anyway. */
+  planRun(id: string): ResultAsync<JobRunPlan & {readonly losses: readonly string[]}, Failure> {
+    return this.steps(async function* () {
+      const [job, {guests}] = yield* ResultAsync.combine([this.find(id), this.cluster.resources('vm')])
+      yield* this.visibility.requirePools(compact([job.pool]))
+      const plan = yield* jobRunPlan(job, guests)
+      const losses = job.enabled ? [] : yield* this.lossesOf({...job, enabled: true, schedule: 'daily'})
+      return ok({...plan, losses})
+    })
   }
 
+  /** Like `planSet`, for a new job. */
   planCreate(id: string | undefined, request: JobRequest): ResultAsync<JobPlan, Failure> {
     const named = id ?? newJobId(() => this.clock.random())
     if (!isJobId(named)) return errAsync(badId(named))
     return ResultAsync.combine([this.jobs.list(), this.cluster.current(namedIn(request))]).andThen(
       ([jobs, resources]) => {
         if (jobs.some((job) => job.id === named)) return errAsync(exists(named))
-        return this.plan(named, undefined, request, resources, id === undefined ? jobs : [])
+
+        const planned = this.plan(named, undefined, request, resources, id === undefined ? jobs : [])
+        return planned.andThen((plan) => this.guarded(undefined, plan))
       },
     )
   }
 
-  /** The plan is destructive if the next run would delete backups because of the change. A warning describes them. */
+  /** The plan is destructive if later runs would delete backups because of the change. A warning describes them. */
   planSet(id: string, request: JobRequest): ResultAsync<JobPlan, Failure> {
     return this.steps(async function* () {
       const [job, resources] = yield* ResultAsync.combine([this.find(id), this.cluster.current(namedIn(request))])
@@ -153,12 +162,20 @@ export class BackupJobService extends Service {
     )
   }
 
-  private guarded(before: BackupJob, plan: JobPlan): ResultAsync<JobPlan, Failure> {
-    return this.retention.jobLosses(before, changedJob(before, plan.preview)).map((losses) => {
+  /** Adds the backups that a change deletes later to its plan. */
+  private guarded(before: BackupJob | undefined, plan: JobPlan): ResultAsync<JobPlan, Failure> {
+    if (!plan.changes) return okAsync(plan)
+
+    return this.lossesOf(changedJob(before ?? {options: {}}, plan.preview)).map((losses) => {
       const warnings = [...plan.warnings, ...losses]
       const preview = {...plan.preview, warnings}
-      return {...plan, preview, warnings, destructive: losses.length > 0, apply: () => this.apply(preview, false)}
+      const apply = () => this.apply(preview, before === undefined)
+      return {...plan, preview, warnings, destructive: losses.length > 0, apply}
     })
+  }
+
+  private lossesOf(job: BackupJob): ResultAsync<string[], Failure> {
+    return this.pve.service(BackupLosses).ofJob(job.id, {jobs: new Map([[job.id, job]])})
   }
 
   /** Sends the change, and checks the result. Jobs have no digest that would detect concurrent changes. */

@@ -25,7 +25,7 @@ import {ReleaseGate} from '../access/release.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {retryIfLost} from '../operation/repeat.js'
 import {Service} from '../service.js'
-import {RetentionService} from './retention.js'
+import {BackupLosses} from './backup-losses.js'
 import {StorageService, type StorageReport} from './storages.js'
 
 /** Passwords and keys, which are read only when the change is made. */
@@ -140,7 +140,7 @@ export class StorageChangeService extends Service {
       const {definition, remove, values} = change
       const kept = Object.entries(definition.options).filter(([option]) => !remove.includes(option))
       const after = {...Object.fromEntries(kept), ...values}
-      const losses = yield* this.pve.service(RetentionService).storageLosses(name, definition.options, after)
+      const losses = yield* this.pve.service(BackupLosses).ofStorage(name, definition.options, after)
       const parameters = {...values, ...secrets.native, ...(remove.length > 0 && {delete: remove.join(',')})}
       const preview = {action: 'set' as const, storage: name, parameters: values, remove}
       const command = pvesmCommand('set', [name], parameters)

@@ -242,7 +242,7 @@ for (const pveVersion of RELEASES) {
           await new Promise((resolve) => setTimeout(resolve, 20))
         }
 
-        await homelab.json('job run nightly')
+        await homelab.json('job run nightly --yes')
         expect(volumes()).to.have.length(2)
         expect(volumes().some(({volid}) => older.has(volid))).to.equal(false)
       })

@@ -125,6 +125,50 @@ describe('changing the retention of backups', () => {
     expect(output.match(/deletes 4 backups on nas/g)).to.have.length(2)
   })
 
+  const SECOND = 'job create db --id second --schedule hourly --storage nas'
+
+  it('does not ask for a second job that deletes nothing', async () => {
+    await homelab.run(`${SECOND} --keep ${POLICY}`)
+    await homelab.run('job create db --schedule hourly --storage local --keep-last 1')
+    await homelab.run('job create --all --exclude db --schedule hourly --storage nas --keep-last 1')
+    await homelab.run('job create --all --node pve3 --schedule hourly --storage nas --keep-last 1')
+  })
+
+  it('asks when a job starts to prune a guest, and not again for other changes', async () => {
+    await homelab.run('job create git --id second --schedule hourly --storage nas --keep-last 2')
+    for (const flags of ['--add db', '--all', 'db']) {
+      expect(await asks(`job set second ${flags}`)).to.contain('deletes 5 backups on nas')
+    }
+
+    await homelab.run('job set second --add db --yes')
+    await homelab.run('job set second --comment frequent')
+    await homelab.run('job set nightly --keep keep-last=3')
+  })
+
+  it('asks about a disabled job when it is enabled or run', async () => {
+    await homelab.run(`${SECOND} --keep-last 2 --disable`)
+    expect(await asks('job set second --enable')).to.contain('deletes 5 backups on nas')
+    expect(await asks('job run second')).to.contain('backups on nas that would otherwise be kept')
+  })
+
+  it('judges the jobs of one file together', async () => {
+    const job = (name: string, more: string) =>
+      `kind: backup-job\nname: ${name}\nschedule: "03:00"\nstorage: nas\nvmids: [100]\nkeep: keep-last=2\n${more}`
+    const write = (...documents: string[]) => homelab.folder.write('cluster.yaml', documents.join('\n---\n'))
+    await homelab.run(`apply -f ${write(job('quiet', 'options: {remove: 0}'))} --yes`)
+    expect(await asks(`apply -f ${write(job('first', ''))}`)).to.contain('deletes 5 backups on nas')
+
+    const poolJob = 'kind: backup-job\nname: lab\nschedule: "03:00"\nstorage: nas\npool: fresh\nkeep: keep-last=1'
+    const file = write('kind: pool\nname: fresh', poolJob, 'kind: vm\nvmid: 100\npool: fresh')
+    expect(await asks(`apply -f ${file}`)).to.contain('deletes 5 backups on nas')
+  })
+
+  it('warns a guest that joins a pool if the jobs cannot be read', async () => {
+    await homelab.run('pool create fresh')
+    await homelab.cluster.simulator.faults.add({kind: 'fail', status: 403, times: 'always', path: '/cluster/backup'})
+    expect((await homelab.run('pool add fresh db')).stderr).to.contain('may delete older backups')
+  })
+
   it('warns before undo returns to a smaller policy', async () => {
     await homelab.run('job set nightly --keep keep-last=2 --yes')
     await homelab.run('job set nightly --keep-last 9')

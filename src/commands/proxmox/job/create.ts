@@ -2,7 +2,7 @@ import {Args, Flags} from '@oclif/core'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {runChange} from '../../../cli/change.js'
-import {keepExistingFlag, dryRunFlag, textFlag} from '../../../cli/flags.js'
+import {confirmFlags, keepExistingFlag, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {jobFlags, jobRequest, scheduleFlag} from '../../../cli/job/flags.js'
 import {jobText} from '../../../cli/job/table.js'
 import type {Question} from '../../../cli/terminal/questions.js'
@@ -42,7 +42,9 @@ export default class JobCreate extends BaseCommand {
 
 By default, the backup job uses snapshot mode and zstd compression, and saves the guest name in each backup's notes.
 
-The command warns you if a selected guest is on a node that cannot access the storage, because that guest's backup would fail.`
+The command warns you if a selected guest is on a node that cannot access the storage, because that guest's backup would fail.
+
+A job prunes all backups of its guests on its storage, including those of other jobs. The command asks for confirmation if that deletes backups that would otherwise be kept.`
 
   static override strict = false
   static override args = {guest: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
@@ -60,6 +62,7 @@ The command warns you if a selected guest is on a node that cannot access the st
     disable: Flags.boolean({description: 'Create the backup job in a disabled state.'}),
     ...keepExistingFlag,
     ...dryRunFlag,
+    ...confirmFlags,
   }
 
   protected override async questions({argv, flags}: Typed): Promise<readonly Question[]> {

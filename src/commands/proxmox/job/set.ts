@@ -13,7 +13,9 @@ export default class JobSet extends BaseCommand {
 
 A job selects its guests in one of three ways: a list, --all or --pool. Setting any of them replaces the previous selection.
 
-A flag such as --keep-daily changes only its own rule, in the retention policy that the job has or inherits. It replaces keep-all. 0 removes a rule, and a job without rules keeps all backups. --keep replaces the whole policy. If a new policy or storage makes the next run delete backups that would otherwise be kept, the command asks for confirmation.
+A flag such as --keep-daily changes only its own rule, in the retention policy that the job has or inherits. It replaces keep-all. 0 removes a rule, and a job without rules keeps all backups. --keep replaces the whole policy.
+
+The command asks for confirmation if a change makes the jobs delete backups that would otherwise be kept.
 
 The exit code is 6 if someone else changes the job at the same time.`
 
@@ -65,9 +67,6 @@ The exit code is 6 if someone else changes the job at the same time.`
         ...(guests.length > 0 && {guests}),
       }),
     )
-    return runChange(this, plan, flags, {
-      ...jobText(plan),
-      ...(plan.destructive && {question: 'Change the job anyway?'}),
-    })
+    return runChange(this, plan, flags, jobText(plan))
   }
 }

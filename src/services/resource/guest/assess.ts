@@ -27,9 +27,11 @@ import {AddressCheck} from '../../guest-config/address-check.js'
 import {fileRefusal} from '../../guest-config/as-root.js'
 import {nameKey} from '../../guest-config/config.js'
 import {setArgv} from '../../node/node-shell.js'
+import {BackupLosses} from '../../storage/backup-losses.js'
 import {StorageCheck} from '../../storage/check.js'
 import {TemplateService} from '../../template/convert.js'
 import type {Assessment, PlanContext, Refusal} from '../kind.js'
+import {pruningChanges} from '../kinds/checks.js'
 import {guestIndex, requireGuest} from './lookup.js'
 import {guestPath, readState} from './read.js'
 import {configKeys, valueToSend} from './update.js'
@@ -57,10 +59,16 @@ export function assessUpdate(change: Change, context: PlanContext): ResultAsync<
     const state = yield* readState(reader, yield* requireGuest(reader, change.id))
     const assessment = yield* assessAgainst(state, change, context)
     const free = await reader.pve.service(AddressCheck).checkChange(state.guest, state.settings, change.settings)
-    if (free.isOk()) return ok(assessment)
-
+    const warnings = [...(assessment.warnings ?? [])]
     // This is no refusal, because another file of the same run may take the address from its owner.
-    return ok({...assessment, warnings: [...(assessment.warnings ?? []), free.error.message]})
+    if (free.isErr()) warnings.push(free.error.message)
+
+    if (change.keys.includes('pool') && change.settings['pool'] !== undefined) {
+      const losses = reader.pve.service(BackupLosses)
+      warnings.push(...(await losses.ofPoolMembers([state.guest.vmid], pruningChanges(context))))
+    }
+
+    return ok({...assessment, warnings})
   })
 }
 

@@ -5,7 +5,9 @@ import {failure, type Failure} from '../../../domain/failure.js'
 import type {Change, ResourceId} from '../../../domain/resource/resource.js'
 import {splitList, type Settings} from '../../../domain/resource/settings.js'
 import type {Prose} from '../../../domain/text/advice.js'
+import {jobFrom} from '../../../repositories/cluster/jobs.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
+import type {PlannedChanges} from '../../storage/backup-losses.js'
 import type {Assessment, PlanContext, Reference} from '../kind.js'
 
 /** Helpers that the resource kinds use to assess changes. */
@@ -30,6 +32,19 @@ export function combined(parts: readonly (Assessment | false)[]): Assessment {
 /** @param losses warnings about the backups that a change deletes later */
 export function deletesBackups(losses: readonly string[]): Assessment {
   return {warnings: losses, destructive: losses.length > 0}
+}
+
+/** The changes of a run that decide together which backups are kept. */
+export function pruningChanges({changes}: PlanContext): PlannedChanges {
+  const jobs = changes.filter(({kind}) => kind === 'backup-job')
+  const storages = changes.filter(({kind}) => kind === 'storage')
+  const guests = changes.filter((change) => isGuest(change) && change.keys.includes('pool'))
+  const jobAfter = ({action, id, settings}: Change) => (action === 'delete' ? undefined : jobFrom({...settings, id}))
+  return {
+    jobs: new Map(jobs.map((change) => [change.id, jobAfter(change)])),
+    storages: new Map(storages.map(({id, settings}) => [id, settings])),
+    pools: new Map(guests.map(({id, settings}) => [Number(id), splitList(settings['pool'])[0]])),
+  }
 }
 
 export function refuseDeletion({action}: Change): Assessment {

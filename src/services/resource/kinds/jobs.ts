@@ -1,17 +1,16 @@
 import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {REPLICATION} from '../../../domain/entry/cluster.js'
-import type {EntryKind, Values} from '../../../domain/entry/kind.js'
+import type {EntryKind} from '../../../domain/entry/kind.js'
 import type {Failure} from '../../../domain/failure.js'
 import {entryFields, isOn, itemsOf, type Field} from '../../../domain/resource/fields.js'
 import type {Mistake} from '../../../domain/resource/format.js'
 import type {Change, Desired, Document, Resource} from '../../../domain/resource/resource.js'
 import {applyPatch, splitList, type Patch, type Settings} from '../../../domain/resource/settings.js'
 import {prose, runOn} from '../../../domain/text/advice.js'
-import {jobFrom} from '../../../repositories/cluster/jobs.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
-import {RetentionService} from '../../storage/retention.js'
+import {BackupLosses} from '../../storage/backup-losses.js'
 import type {Assessment, PlanContext, ResourceKind} from '../kind.js'
-import {combined, deletesBackups, GUEST_DELETION, guestRow, loginOf, named, refuse} from './checks.js'
+import {combined, deletesBackups, GUEST_DELETION, guestRow, loginOf, named, pruningChanges, refuse} from './checks.js'
 import {ConfigResource} from './config-resource.js'
 
 const BACKUP_JOB: EntryKind = {
@@ -63,17 +62,13 @@ function selection(name: string, replaced: (present: Settings) => Patch): Field 
 /** Only root@pam may set these, and no token of it (`assert_param_permission_common` in PVE::API2::Backup). */
 const ROOT_ONLY = ['dumpdir', 'script', 'tmpdir']
 
-/** @param row the job as the API returns it */
-function assessRetention({present, settings}: Change, {changes, reader}: PlanContext, row: Values) {
-  if (present === undefined) return okAsync<Assessment, Failure>({})
-
-  const storages = changes.filter(({kind}) => kind === 'storage')
-  const planned = new Map(storages.map((storage) => [storage.id, storage.settings]))
-  const before = jobFrom({...present.settings, 'next-run': row['next-run']})
-  return reader.pve.service(RetentionService).jobLosses(before, jobFrom(settings), planned).map(deletesBackups)
+function assessRetention(change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
+  // An undo can reduce a change, which is then not the one in the context.
+  const planned = pruningChanges({...context, changes: [...context.changes, change]})
+  return context.reader.pve.service(BackupLosses).ofJob(change.id, planned).map(deletesBackups)
 }
 
-function assessBackupJob(change: Change, context: PlanContext, row: Values) {
+function assessBackupJob(change: Change, context: PlanContext) {
   const {action, id, keys, present, settings} = change
   if (action === 'delete') return {}
 
@@ -82,28 +77,25 @@ function assessBackupJob(change: Change, context: PlanContext, row: Values) {
     runOn(
       'node',
     )`pvesh set /cluster/backup/${id} ${key in settings ? [`--${key}`, String(settings[key])] : ['--delete', key]}`
-  return ResultAsync.combine([loginOf(context.reader), assessRetention(change, context, row)]).map(
-    ([login, retention]) =>
-      combined([
-        retention,
-        !selects && refuse('selects no guests', 'Set vmids, pool or "all: true"'),
-        action === 'update' &&
-          'pool' in settings &&
-          'exclude' in settings &&
-          refuse('is removed by every change of a job for a pool', 'Set "exclude: null"', 'exclude'),
-        login !== 'root@pam' &&
-          present?.settings['dumpdir'] !== undefined &&
-          refuse('only root@pam with a password may change a job with dumpdir', 'Change it with pvesh on a node'),
-        ...['dow', 'starttime'].map(
-          (key) => keys.includes(key) && refuse('is not stored', 'Use schedule instead', key),
-        ),
-        ...ROOT_ONLY.map(
-          (key) =>
-            login !== 'root@pam' &&
-            keys.includes(key) &&
-            refuse('only root@pam with a password may change this', prose`Run on a node: ${command(key)}`, key),
-        ),
-      ]),
+  return ResultAsync.combine([loginOf(context.reader), assessRetention(change, context)]).map(([login, retention]) =>
+    combined([
+      retention,
+      !selects && refuse('selects no guests', 'Set vmids, pool or "all: true"'),
+      action === 'update' &&
+        'pool' in settings &&
+        'exclude' in settings &&
+        refuse('is removed by every change of a job for a pool', 'Set "exclude: null"', 'exclude'),
+      login !== 'root@pam' &&
+        present?.settings['dumpdir'] !== undefined &&
+        refuse('only root@pam with a password may change a job with dumpdir', 'Change it with pvesh on a node'),
+      ...['dow', 'starttime'].map((key) => keys.includes(key) && refuse('is not stored', 'Use schedule instead', key)),
+      ...ROOT_ONLY.map(
+        (key) =>
+          login !== 'root@pam' &&
+          keys.includes(key) &&
+          refuse('only root@pam with a password may change this', prose`Run on a node: ${command(key)}`, key),
+      ),
+    ]),
   )
 }
 

@@ -7,8 +7,8 @@ import {base64, MASK} from '../../../domain/resource/masks.js'
 import type {Change} from '../../../domain/resource/resource.js'
 import {checkStorageValues} from '../../../domain/storage/new-storage.js'
 import {SHARED_TYPES, STORAGE_TYPES, storageTypeOf} from '../../../domain/storage/types.js'
+import {BackupLosses} from '../../storage/backup-losses.js'
 import {StorageRemovalService} from '../../storage/remove.js'
-import {RetentionService} from '../../storage/retention.js'
 import type {Assessment, PlanContext, ResourceKind} from '../kind.js'
 import {combined, deletesBackups, plannedFor, plannedGuest, refuse, refuseDeletion, refuseIfUsed} from './checks.js'
 import {ConfigResource, without} from './config-resource.js'
@@ -177,8 +177,8 @@ export const STORAGE_KIND: ResourceKind = new ConfigResource(STORAGE, {
     if (action === 'delete') return id === 'local' ? refuseDeletion(change) : assessDeletion(change, context)
     if (present === undefined) return assessSettings(change, context)
     return context.reader.pve
-      .service(RetentionService)
-      .storageLosses(id, present.settings, settings)
+      .service(BackupLosses)
+      .ofStorage(id, present.settings, settings)
       .map((losses) => combined([assessSettings(change, context), deletesBackups(losses)]))
   },
 })

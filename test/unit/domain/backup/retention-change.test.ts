@@ -1,8 +1,16 @@
 import {expect} from 'chai'
-import {keepsLess, lostBackups, retentionIn, withRules} from '../../../../src/domain/backup/retention-change.js'
+import {
+  keepsLess,
+  lostBackups,
+  retentionIn,
+  withRules,
+  type Pruner,
+} from '../../../../src/domain/backup/retention-change.js'
 import type {Retention, RetentionMark} from '../../../../src/domain/backup/retention.js'
 
 const DAY = 86_400
+const nightly = (keep: Retention): Pruner => ({keep, runsPerDay: 1})
+const hourly = (keep: Retention): Pruner => ({keep, runsPerDay: 24})
 
 describe('changes of a retention policy', () => {
   const MERGES: [Retention, Retention, Retention][] = [
@@ -32,8 +40,10 @@ describe('changes of a retention policy', () => {
   })
 
   const lostDays = (marks: RetentionMark[], before: Retention, after: Retention) => {
-    const backups = marks.map((mark, day) => ({day, mark, time: day * DAY, type: 'qemu' as const, vmid: 100}))
-    return lostBackups(backups, before, after, {time: marks.length * DAY, timeZone: 'UTC'}).map(({day}) => day)
+    const backups = marks.map((mark, day) => ({day, mark, time: day * DAY}))
+    return lostBackups(backups, [nightly(before)], [nightly(after)], {time: marks.length * DAY, timeZone: 'UTC'}).map(
+      ({day}) => day,
+    )
   }
 
   it('counts the backup that the next run adds towards the new policy', () => {
@@ -46,5 +56,29 @@ describe('changes of a retention policy', () => {
 
   it('does not report protected or renamed backups as lost', () => {
     expect(lostDays(['protected', 'renamed', 'keep'], {all: true}, {last: 1})).to.deep.equal([2])
+  })
+
+  const WEEK = nightly({daily: 7})
+  const SETS: [string, Pruner[], Pruner[], number][] = [
+    ['a second job that keeps less', [WEEK], [WEEK, hourly({last: 2})], 6],
+    ['a second job with the same daily rule', [WEEK], [WEEK, hourly({daily: 7})], 0],
+    ['a second job that keeps one day of its own runs', [WEEK], [WEEK, hourly({hourly: 24})], 6],
+    ['a second job that keeps more', [WEEK], [WEEK, hourly({last: 48, daily: 7})], 0],
+    ['a smaller policy that another job already has', [WEEK, nightly({daily: 3})], [nightly({daily: 3})], 0],
+    ['more runs under keep-last', [nightly({last: 7})], [hourly({last: 7})], 6],
+    ['protected runs', [nightly({last: 7})], [nightly({last: 7}), {...hourly({all: true}), protected: true}], 0],
+    ['the first job of a guest', [], [nightly({daily: 5})], 3],
+  ]
+  for (const [change, before, after, count] of SETS) {
+    it(`loses ${count} of a week of backups to ${change}`, () => {
+      const backups = Array.from({length: 7}, (_, day) => ({mark: 'keep' as const, time: day * DAY}))
+      expect(lostBackups(backups, before, after, {time: 7 * DAY, timeZone: 'UTC'})).to.have.length(count)
+    })
+  }
+
+  it('reports what a new job deletes if it runs before the job that thins out the backups', () => {
+    const backups = [0, DAY, DAY + 60, DAY + 120].map((time) => ({mark: 'keep' as const, time}))
+    const lost = lostBackups(backups, [WEEK], [WEEK, nightly({last: 4})], {time: 2 * DAY, timeZone: 'UTC'})
+    expect(lost.map(({time}) => time)).to.deep.equal([0])
   })
 })

@@ -4,6 +4,7 @@ import {failure} from '../../../../src/domain/failure.js'
 import {PoolRepository} from '../../../../src/repositories/cluster/pools.js'
 import {PoolService} from '../../../../src/services/cluster/pools.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
+import {BackupLosses} from '../../../../src/services/storage/backup-losses.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 import {expectErr, expectOk} from '../../../helpers/result.js'
 
@@ -43,6 +44,7 @@ describe('pools', () => {
     const pools = pve.stub(PoolRepository)
     pools.members.returns(okAsync({vmids: [100], storages: ['nas'], others: []}))
     pools.changeMembers.returns(okAsync(undefined) as never)
+    pve.stub(BackupLosses).ofPoolMembers.resolves([])
     const guests = [100, 101].map((vmid) => ({vmid, name: `g${vmid}`, type: 'qemu', tags: [], template: false}))
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], storages: [], guests} as never))
     const change = async (names: readonly string[], storages: readonly string[], remove: boolean) => {

@@ -1,0 +1,271 @@
+import {ok, ResultAsync, type Result} from 'neverthrow'
+import {hasPrivilege} from '../../domain/access/permissions.js'
+import {keepsLess, lostBackups, retentionIn, type Pruner} from '../../domain/backup/retention-change.js'
+import {formatRetention, keepsAll, type Retention} from '../../domain/backup/retention.js'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {compact} from '../../domain/compact.js'
+import {failAsync, type Failure} from '../../domain/failure.js'
+import {jobsOfGuests, type GuestJobs, type JobChanges} from '../../domain/job/job-changes.js'
+import {optionText, type BackupJob} from '../../domain/job/job.js'
+import {counted} from '../../domain/text/lines.js'
+import {runsPerDay} from '../../domain/time/calendar-event.js'
+import {formatDate} from '../../domain/time/format.js'
+import {isTimeZone} from '../../domain/time/zone.js'
+import {AccessRepository} from '../../repositories/access/access.js'
+import {JobRepository} from '../../repositories/cluster/jobs.js'
+import {NodeRepository} from '../../repositories/node/nodes.js'
+import {BackupRepository, type PruneEntry} from '../../repositories/storage/backups.js'
+import {StorageRepository} from '../../repositories/storage/storages.js'
+import {Visibility} from '../access/visibility.js'
+import {Service} from '../service.js'
+import {isOffline, KEEP_ALL, RetentionService, type Options, type PlannedStorages} from './retention.js'
+
+/** Changes that are made together. */
+export interface PlannedChanges extends JobChanges {
+  readonly storages?: PlannedStorages
+}
+
+/** A pruner whose policy may be unreadable. */
+interface StoragePruner extends Omit<Pruner, 'keep'> {
+  /** Absent for a manual backup. */
+  readonly job?: string
+  readonly storage: string
+  readonly keep: Result<Retention, Failure>
+}
+
+/** The pruners of some backups that one node makes on one storage, before and after a change. */
+interface PruningChange {
+  readonly node: string
+  readonly storage: string
+  readonly before: readonly StoragePruner[]
+  readonly after: readonly StoragePruner[]
+  /** In ms since 1970, if it is known. */
+  readonly nextRunMs?: number
+  includes(backup: PruneEntry): boolean
+}
+
+/** Stands for a storage whose name cannot be read. Its backups count as unlisted. */
+const UNKNOWN_STORAGE = 'the default storage'
+const DAY_MS = 86_400_000
+
+/**
+ * Finds the existing backups that later runs would delete because of a change. It compares the effect of all jobs,
+ * because a job prunes all backups of its guests on its storage, whichever job made them.
+ *
+ * Each method returns warnings, which are empty if the change is safe. What cannot be read counts as a possible loss.
+ */
+export class BackupLosses extends Service {
+  readonly #retention = this.pve.service(RetentionService)
+  readonly #definitions = this.pve.repository(StorageRepository)
+
+  /** The losses in which a new or changed job takes part. Passes on the failures of reading the cluster's configuration. */
+  ofJob(id: string, planned: PlannedChanges): ResultAsync<string[], Failure> {
+    return this.#ofJobs(planned, (job) => job.id === id)
+  }
+
+  /** The losses of guests that join a pool. */
+  async ofPoolMembers(vmids: readonly number[], planned: PlannedChanges): Promise<string[]> {
+    const losses = await this.#ofJobs(planned, (job, vmid) => job.pool !== undefined && vmids.includes(vmid))
+    return losses.match(
+      (warnings) => warnings,
+      ({message}) => [`if the pool has a backup job, it may delete older backups of its new guests (${message})`],
+    )
+  }
+
+  /**
+   * Like `ofJob`, for new options of a storage. It counts the backups of all guests, because a manual backup prunes by
+   * the storage's policy even if the guest's job has its own.
+   */
+  ofStorage(storage: string, before: Options, after: Options): ResultAsync<string[], Failure> {
+    return this.steps(async function* () {
+      const isSame = (key: string) => optionText(key, before[key]) === optionText(key, after[key])
+      if (isSame('maxfiles') && isSame('prune-backups')) return ok([])
+
+      const storages = yield* this.#definitions.list()
+      const resources = yield* this.cluster.resources('node')
+      const allowed = storages.find((definition) => definition.storage === storage)?.nodes
+      const manualBackup = async (node: string, planned?: PlannedStorages): Promise<StoragePruner> => ({
+        storage,
+        keep: await this.#retention.inherited(node, storage, storages, planned),
+        runsPerDay: 1,
+      })
+      const changes: PruningChange[] = []
+      for (const node of allowed ?? resources.nodes.map((member) => member.node)) {
+        changes.push({
+          node,
+          storage,
+          before: [await manualBackup(node)],
+          after: [await manualBackup(node, new Map([[storage, after]]))],
+          includes: () => true,
+        })
+      }
+
+      return ok(await this.#warnings(changes))
+    })
+  }
+
+  /** @param isOfInterest selects the guests and storages to report, by a job that they have after the change */
+  #ofJobs(
+    planned: PlannedChanges,
+    isOfInterest: (job: BackupJob, vmid: number) => boolean,
+  ): ResultAsync<string[], Failure> {
+    return this.steps(async function* () {
+      const guests = yield* this.#guestJobs(planned)
+      const affected = guests.filter(({after, vmid}) => after.some((job) => isOfInterest(job, vmid)))
+      if (affected.length === 0) return ok([])
+
+      const storages = yield* this.#definitions.list()
+      const readPruner = async (job: BackupJob, node: string, changed?: PlannedStorages): Promise<StoragePruner> => {
+        const storage = await this.#retention.storageOf(job, node).unwrapOr(UNKNOWN_STORAGE)
+        const own = String(job.options['remove']) === '0' ? ok(KEEP_ALL) : retentionIn(job.options)
+        const keep = own ?? (await this.#retention.inherited(node, storage, storages, changed))
+        return {job: job.id, storage, keep, runsPerDay: runsPerDay(job.schedule), protected: job.protected === true}
+      }
+
+      // Most guests share their jobs and their node.
+      const known = new Map<string, Promise<StoragePruner>>()
+      const prunersOf = (guest: GuestJobs, time: 'after' | 'before') =>
+        guest[time].map((job) => {
+          const key = `${time} ${job.id} ${guest.node}`
+          const pruner = known.get(key) ?? readPruner(job, guest.node, time === 'after' ? planned.storages : undefined)
+          known.set(key, pruner)
+          return pruner
+        })
+
+      const changes: PruningChange[] = []
+      for (const guest of affected) {
+        const {includes, node, vmid} = guest
+        const before = await Promise.all(prunersOf(guest, 'before'))
+        const after = await Promise.all(prunersOf(guest, 'after'))
+        const ids = guest.after.filter((job) => isOfInterest(job, vmid)).map(({id}) => id)
+        const added = after.filter((pruner) => ids.includes(pruner.job ?? '') && !isAmong(pruner, before))
+        const nextRuns = compact(guest.before.map(({nextRunAt}) => nextRunAt)).map((time) => Date.parse(time))
+        for (const storage of new Set(added.map((pruner) => pruner.storage))) {
+          if (storages.find((definition) => definition.storage === storage)?.nodes?.includes(node) === false) continue
+
+          changes.push({
+            node,
+            storage,
+            before: before.filter((pruner) => pruner.storage === storage),
+            after: after.filter((pruner) => pruner.storage === storage),
+            includes,
+            ...(nextRuns.length > 0 && {nextRunMs: Math.min(...nextRuns)}),
+          })
+        }
+      }
+
+      return ok(await this.#warnings(changes))
+    })
+  }
+
+  #guestJobs(planned: PlannedChanges): ResultAsync<GuestJobs[], Failure> {
+    const reads = ResultAsync.combine([this.pve.repository(JobRepository).list(), this.cluster.resources()])
+    return reads.map(async ([jobs, resources]) => {
+      const permissions = await this.pve.repository(AccessRepository).permissions().unwrapOr({})
+      const written = compact([...(planned.jobs?.values() ?? [])])
+      const marked = await this.pve.service(Visibility).withHiddenPools([...jobs, ...written])
+      return jobsOfGuests(jobs, planned, {
+        resources,
+        seesAllGuests: hasPrivilege(permissions, '/vms/*', 'VM.Audit'),
+        hiddenPools: compact(marked.filter(({isPoolHidden}) => isPoolHidden).map(({pool}) => pool)),
+      })
+    })
+  }
+
+  async #warnings(changes: readonly PruningChange[]): Promise<string[]> {
+    const pruning = changes.filter(({after}) => after.some(({keep}) => keep.isErr() || !keepsAll(keep.value)))
+    if (pruning.length === 0) return []
+
+    const resources = await this.cluster.resources(undefined, [...new Set(pruning.map(({storage}) => storage))])
+    const lists = new Map<string, Result<PruneEntry[], Failure>>()
+    const zones = new Map<string, string>()
+    const lost = new Map<string, PruneEntry>()
+    const warnings = new Map<string, string>()
+    for (const change of pruning) {
+      const {node, storage} = change
+      const isLocal = resources.isOk() && !isShared(storage, resources.value)
+      const place = isLocal ? `${storage} of ${node}` : storage
+      const listed = lists.get(place) ?? (await resources.asyncAndThen((all) => this.#list(change, all)))
+      lists.set(place, listed)
+      const backups = listed.map((entries) => entries.filter((backup) => change.includes(backup)))
+      if (backups.isOk() && backups.value.length === 0) continue
+
+      const added = change.after.filter((pruner) => !isAmong(pruner, change.before))
+      const [unknown] = compact(added.map(({keep}) => keep.isErr() && keep.error))
+      if (unknown !== undefined) {
+        warnings.set(
+          place,
+          `backups on ${place} may be deleted: the new retention policy is unknown (${unknown.message})`,
+        )
+      } else if (backups.isOk()) {
+        const timeZone = zones.get(node) ?? (await this.#timeZone(node))
+        zones.set(node, timeZone)
+        for (const backup of this.#lost(backups.value, change, timeZone)) lost.set(`${place} ${backup.volume}`, backup)
+      } else if (added.some((pruner) => mayDeleteMore(pruner, change.before))) {
+        const reason = `they cannot be listed (${backups.error.message})`
+        warnings.set(place, `backups on ${place} may be deleted: the new retention policy keeps less, and ${reason}`)
+      }
+    }
+
+    return [...lossWarning([...lost.values()]), ...warnings.values()]
+  }
+
+  #lost(backups: readonly PruneEntry[], {after, before, nextRunMs = 0}: PruningChange, timeZone: string): PruneEntry[] {
+    // The simulated runs fill a whole day, so it cannot be today.
+    const time = Math.max(nextRunMs, this.pve.serverClock.now() + DAY_MS) / 1000
+    const groupOf = ({type, vmid}: PruneEntry): string => `${type}/${vmid}`
+    return [...new Set(backups.map(groupOf))].flatMap((group) => {
+      const own = backups.filter((backup) => groupOf(backup) === group)
+      return lostBackups(own, before.map(asPruner), after.map(asPruner), {time, timeZone})
+    })
+  }
+
+  async #timeZone(node: string): Promise<string> {
+    const zone = await this.pve.repository(NodeRepository).timeZone(node).unwrapOr('UTC')
+    return isTimeZone(zone) ? zone : 'UTC'
+  }
+
+  /** A prune preview lists all backups, whereas the content list silently omits those that the login may not read. */
+  #list({node, storage}: PruningChange, resources: ClusterResources): ResultAsync<PruneEntry[], Failure> {
+    const usable = resources.storages.filter(
+      (entry) => entry.storage === storage && entry.available && !isOffline(entry.node, resources),
+    )
+    const reader = usable.find((entry) => isShared(storage, resources) || entry.node === node)
+    if (reader === undefined) return failAsync('refused', 'the storage is not available')
+    return this.pve.repository(BackupRepository).prunePlan(reader.node, storage, {keep: formatRetention(KEEP_ALL)})
+  }
+}
+
+function isShared(name: string, {storages}: ClusterResources): boolean {
+  return storages.some(({shared, storage}) => storage === name && shared)
+}
+
+/** An unknown policy must not explain a loss, so it counts as keeping everything. */
+function asPruner(pruner: StoragePruner): Pruner {
+  return {...pruner, keep: pruner.keep.unwrapOr(KEEP_ALL)}
+}
+
+/** True if the same job already prunes in the same way. A manual backup is always judged. */
+function isAmong(pruner: StoragePruner, others: readonly StoragePruner[]): boolean {
+  const effectOf = ({job, keep, protected: isProtected, runsPerDay: runs, storage}: StoragePruner): string =>
+    [job, storage, runs, isProtected, keep.map((policy) => formatRetention(policy)).unwrapOr('unknown')].join(' ')
+  return pruner.job !== undefined && others.some((other) => effectOf(other) === effectOf(pruner))
+}
+
+/** Judges by the rules alone, for backups that cannot be listed. */
+function mayDeleteMore(pruner: StoragePruner, before: readonly StoragePruner[]): boolean {
+  const {keep} = asPruner(pruner)
+  const policies = [KEEP_ALL, ...before.map((other) => asPruner(other).keep)]
+  return policies.every((old) => keepsLess(keep, old))
+}
+
+function lossWarning(lost: readonly PruneEntry[]): string[] {
+  const [oldest] = lost.toSorted((a, b) => a.time - b.time)
+  if (oldest === undefined) return []
+
+  const storages = [...new Set(lost.map(({volume}) => volume.split(':')[0]))].join(' and ')
+  const date = formatDate(oldest.time * 1000)
+  return [
+    `after this change, pruning deletes ${counted(lost.length, 'backup')} on ${storages} that would otherwise be kept, back to ${date}`,
+  ]
+}

@@ -30,6 +30,10 @@ export default class AutopilotAck extends AutopilotCommand {
     const findings = [...new Set(argv as string[])].map((id) => this.unwrap(findingToAcknowledge(autopilot, id)))
     if (!flags['dry-run']) for (const finding of findings) acknowledge(autopilot, finding)
 
+    if (findings.some(({holds = []}) => holds.length > 0)) {
+      await this.warning('the retention policy may delete a released backup after the next backup run')
+    }
+
     const verb = flags['dry-run'] ? 'would acknowledge' : 'acknowledged'
     const lines = findings.map(({holds = [], id, message}) => {
       const released = holds.length === 0 ? '' : '\n  it no longer holds a backup'

@@ -6,6 +6,8 @@ import type {Question} from '../../../cli/terminal/questions.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
+import {counted} from '../../../domain/text/lines.js'
+import {expiredAt} from '../../backup/prune.js'
 import {checkNotAdopting} from '../../backup/removed.js'
 import {unsupportedExclude} from '../../backup/unsupported-excludes.js'
 import {draftText} from '../../config/draft.js'
@@ -18,7 +20,7 @@ import {checkTar} from '../../core/programs/system.js'
 import {sshAddress} from '../../core/settings/fields.js'
 import {validName} from '../../core/settings/known-guest.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
-import {primaryTarget, storesFiles} from '../../core/settings/target.js'
+import {primaryTarget, storesFiles, targetsOf} from '../../core/settings/target.js'
 import {confined} from '../../platforms/files/confinement/confinement.js'
 import {chooseLogin} from '../../platforms/files/host-login.js'
 import type {Fields} from '../../platforms/service-kind.js'
@@ -245,9 +247,22 @@ export abstract class AddServiceCommand extends AddCommand {
       warnings.push(...(yield* checkDestination(autopilot, target.destination, {services: [service]})))
       const address = yield* (yield* drivers.destination(target)).describe()
       yield* await checkNotAdopting(autopilot, service, folder)
+      warnings.push(...expiryWarnings(autopilot, service))
       return ok(`${folder} is readable, and its backups will go to ${address}`)
     })
   }
+}
+
+/** A service that is added again has lost its own retention policy, but not its backups. */
+function expiryWarnings(autopilot: Autopilot, service: ServiceSettings): Prose[] {
+  const expired = targetsOf(autopilot.settings, service).flatMap((target) => {
+    const newest = Math.max(...autopilot.catalog.replicas(target).map(({receipt}) => receipt.time))
+    return Number.isFinite(newest) ? expiredAt(autopilot, target, newest) : []
+  })
+  if (expired.length === 0) return []
+
+  const loss = `the retention policy deletes ${counted(expired.length, 'earlier backup')} of ${service.name} after its next backup`
+  return [prose`${loss}. To keep them, first change the policy: ${homelab`autopilot edit`}`]
 }
 
 /** Returns the default name of the service for a folder. */

@@ -40,6 +40,8 @@ export default class AutopilotBackupProtect extends AutopilotCommand {
     const isDryRun = flags['dry-run']
     const isChanged = await this.unwrap(protectBackup(autopilot, {service, backup, isProtected: !flags.off, isDryRun}))
 
+    if (flags.off && isChanged) await this.warning('the retention policy may then delete this backup and its copies')
+
     // Without an ID, --off means the newest backup, which is rarely the protected one.
     if (flags.off && !isChanged) {
       for (const {heldBy, id} of knownBackups(autopilot, primaryTarget(autopilot.settings, service))) {

@@ -24,6 +24,8 @@ export default class BackupProtect extends BackupCommand<WithCreatedAt<ChangedBa
       await this.warning(
         'Proxmox VE now prunes this upload with the backups of the guest that has its VMID, and may delete one of those instead',
       )
+    } else if (changed.changed && !changed.protected) {
+      await this.warning('the next backup job or prune may delete this backup')
     }
 
     const state = `${changed.changed ? 'now' : 'already'} ${changed.protected ? 'protected' : 'unprotected'}`

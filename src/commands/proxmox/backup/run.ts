@@ -98,6 +98,12 @@ The exit code is 12 if the command cannot tell whether a backup started.`
     const finder = await this.use(GuestService)
     const guests = await this.unwrap(finder.select(undefined, {names, selectors, all: flags.all}))
 
+    if (flags.prune && flags.storage !== undefined) {
+      await this.warning(
+        `--prune may delete any unprotected backup of these guests on ${flags.storage}, also those of jobs`,
+      )
+    }
+
     return backUpGuests(this, flags, {
       guests,
       several: flags.all || selectors.length > 0 || names.length > 1,

@@ -26,6 +26,7 @@ import {findingStatus, type FindingStatus} from './catalog/status.js'
 import type {ChangeCounts} from './changes/diff.js'
 import {succession} from './changes/moves.js'
 import {pathOfSubject} from './changes/wording.js'
+import type {CopyDeletion} from './deleted-copies.js'
 import {applyFindings, expireNotices, reviewTarget} from './findings.js'
 import {reviewSpace, type DestinationForecast} from './forecast.js'
 import {reportUnstoredLosses, writeOrList} from './full-destination.js'
@@ -70,6 +71,8 @@ export interface ServiceResult {
   readonly findings?: readonly FindingStatus[]
   /** Destinations to which the backup was copied. */
   readonly copies?: readonly string[]
+  /** The old copies that were deleted, for each destination that had any. */
+  readonly deletedCopies?: readonly CopyDeletion[]
 }
 
 /** The preview of a service's backup for `--dry-run`. */

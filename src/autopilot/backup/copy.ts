@@ -27,6 +27,7 @@ import type {ServiceResult} from './backup.js'
 import {shortBackupId} from './catalog/selection.js'
 import {targetStatus} from './catalog/target-status.js'
 import {assess, isUsable} from './catalog/verdict.js'
+import {DeletedCopies, deletedCopiesText, withDeletedCopies} from './deleted-copies.js'
 import {reviewTarget, storeCommand} from './findings.js'
 import {reviewSpace} from './forecast.js'
 import {probeTargets} from './immutability.js'
@@ -34,7 +35,7 @@ import {openBackup, recordDamage} from './lookup.js'
 import {bundleWarning} from './lost-guests.js'
 import {reviewBundles} from './missing-bundles.js'
 import {protectedRuns} from './protections.js'
-import {maintainPools, maintainUnlessPooled, type Maintenance} from './prune.js'
+import {maintainPools, maintainUnlessPooled, overdueForPruning, pruneBeforeCopies, type Maintenance} from './prune.js'
 import {ensureBundle, refreshBundle, storeBundleBeforeCopy} from './recovery-bundle.js'
 import {copiesAhead, holdWhileCopying} from './running-copies.js'
 import {ScanBatch, scanTarget} from './scan.js'
@@ -51,6 +52,7 @@ export interface CopyResult {
   readonly sizeBytes: number
   /** False if the destination already had the newest backup, so that nothing was copied. */
   readonly isNew: boolean
+  /** The old copies that the run has deleted, before or after this copy. */
   readonly deleted: readonly string[]
   readonly warnings?: readonly string[]
 }
@@ -100,14 +102,20 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
       const delays = postponed
         .filter(({service}) => service.name === result.target)
         .map(({destination}) => `not copied to ${destination.name} yet: an earlier copy is still running`)
-      if (!result.ok || (own.length === 0 && delays.length === 0)) return result
+      const deletedCopies = own
+        .filter((copy) => copy.ok)
+        .map(({value}) => ({place: value.place, deleted: value.deleted}))
+        .filter(({deleted}) => deleted.length > 0)
+      if (!result.ok) return {...result, error: withDeletedCopies(result.error, deletedCopies)}
+      if (own.length === 0 && delays.length === 0) return result
 
       const copies = own.filter((copy) => copy.ok).map(({value}) => value.place)
       const copyWarnings = own.flatMap((copy) =>
         copy.ok ? (copy.value.warnings ?? []) : `not copied to ${copy.target.split('@')[1]}: ${copy.error.message}`,
       )
       const warnings = [...(result.value.warnings ?? []), ...copyWarnings, ...delays]
-      return {...result, value: {...result.value, copies, ...(warnings.length > 0 && {warnings})}}
+      const value = {...result.value, copies, ...(deletedCopies.length > 0 && {deletedCopies})}
+      return {...result, value: {...value, ...(warnings.length > 0 && {warnings})}}
     })
     const failedCopies = copied
       .filter((copy) => !copy.ok)
@@ -142,7 +150,8 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
 
       // After damage, an attempt can download an entire cloud repository. At a full destination, it uploads as much as
       // fits, and deletes that again.
-      const isCostly = last.result?.kind === 'check-failed' || last.result?.kind === 'no-capacity'
+      const isStillFull = last.result?.kind === 'no-capacity' && !canFreeSpace(autopilot, target)
+      const isCostly = last.result?.kind === 'check-failed' || isStillFull
       if (isCostly && pauseMs > 0) return now - (last.endedAt ?? last.startedAt) >= DAY_MS
       if (last.outcome !== 'ok') return now - last.startedAt >= pauseMs
 
@@ -228,6 +237,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     // A repository runs one command at a time, so the check of a small copy would wait for the upload of a large one.
     const isRepository = targets.some(({destination}) => repositoryAddress(destination.backup) !== undefined)
     const parallel = isRepository ? 1 : options.parallel
+    await pruneBeforeCopies(autopilot, run, targets)
     const {results} = await super.executeRun(run, ordered, {
       ...options,
       parallel,
@@ -240,10 +250,11 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     }
 
     const maintained = await maintainPools(autopilot, run, updated)
-    const completed = this.amend(run, results, (value, name) => {
+    const amended = this.amend(run, results, (value, name) => {
       const maintenance = maintained.get(name)
       return maintenance && withMaintenance(value, maintenance)
     })
+    const completed = this.reportDeleted(run, targets[0]!.destination.name, amended)
     // After copying backups to a destination, also update its recovery bundle (the configuration backup). For a rarely
     // connected disk, this may be the only chance.
     const reached = new Set(updated.map(({target}) => target.destination.name))
@@ -260,6 +271,31 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     reviewBundles(autopilot, bundles)
     await probeTargets(autopilot, targets)
     return {run, results: completed}
+  }
+
+  /** Adds all copies that the run has deleted at a destination to its results. */
+  private reportDeleted(
+    run: string,
+    place: string,
+    results: RunResult<CopyResult>['results'],
+  ): RunResult<CopyResult>['results'] {
+    const {autopilot} = this
+    const deleted = autopilot.part(DeletedCopies).take(place)
+    for (const [name, ids] of deleted) {
+      if (results.some(({target}) => target === name)) continue
+
+      autopilot.installation.onWarning?.(`${name}: ${deletedCopiesText(place, ids)}, because it was full`)
+    }
+
+    const amended = this.amend(run, results, (value, name) => {
+      const ids = deleted.get(name)
+      return ids && {...value, deleted: ids}
+    })
+    return amended.map((result) => {
+      const ids = deleted.get(result.target)
+      if (result.ok || ids === undefined) return result
+      return {...result, error: withDeletedCopies(result.error, [{place, deleted: ids}])}
+    })
   }
 
   protected work(
@@ -314,6 +350,15 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
       return ok(withMaintenance(result, maintenance))
     })
   }
+}
+
+/** True if a destination has expired copies that can be deleted, as it has after its policy was shortened. */
+function canFreeSpace(autopilot: Autopilot, {destination}: BackupTarget): boolean {
+  const cannotPrune = autopilot.catalog
+    .openFindings()
+    .some((finding) => finding.code === 'prune-failed' && finding.destination === destination.name)
+  const targets = allCopyTargets(autopilot).filter((target) => target.destination.name === destination.name)
+  return !cannotPrune && targets.some((target) => overdueForPruning(autopilot, target) !== undefined)
 }
 
 function withMaintenance(result: CopyResult, maintenance: Maintenance): CopyResult {

@@ -1,4 +1,5 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -8,6 +9,7 @@ import {targetsOf, type BackupTarget} from '../core/settings/target.js'
 import type {FindingDraft, Receipt, Replica} from '../core/state/catalog-records.js'
 import {expiredReplicas} from './catalog/retention.js'
 import {assess} from './catalog/verdict.js'
+import {DeletedCopies} from './deleted-copies.js'
 import {reportFindings, reviewTarget, scopeOf} from './findings.js'
 import {checkProtections, protectedRuns, saveProtections} from './protections.js'
 import {copyHolds} from './running-copies.js'
@@ -76,6 +78,39 @@ export async function maintainPools(
 }
 
 /**
+ * Deletes the copies at one destination that have expired even without the next copy, so that this copy can use their
+ * space. On an ordinary night there are none, and nothing is listed or pruned. Targets that another run has locked are
+ * skipped. A failure opens the `prune-failed` warning.
+ */
+export async function pruneBeforeCopies(
+  autopilot: Autopilot,
+  run: string,
+  targets: readonly BackupTarget[],
+): Promise<void> {
+  const {signal, state} = autopilot
+  const due = compact(targets.map((target) => overdueForPruning(autopilot, target)))
+  const [first] = due
+  if (first === undefined || signal.aborted) return
+  // An unplugged disk is no failed prune. The copy reports it.
+  if ((await scanTarget(autopilot, first.target, {isNamed: true})).isErr()) return
+
+  const groups = (await isPooled(autopilot, first.target)) ? [due] : due.map((entry) => [entry])
+  for (const group of groups) {
+    if (signal.aborted) break
+
+    const locked = group.filter(({target}) => state.lock(run, target.name).isOk())
+    await maintain(autopilot, locked)
+    for (const {target} of locked) state.unlock(run, target.name)
+  }
+}
+
+/** Returns a target with the time of its newest intact backup, if older backups have expired by that time. */
+export function overdueForPruning(autopilot: Autopilot, target: BackupTarget): UpdatedTarget | undefined {
+  const time = autopilot.catalog.replicas(target).find((replica) => assess(replica).condition === 'ok')?.receipt.time
+  return time === undefined || expiredAt(autopilot, target, time).length === 0 ? undefined : {target, time}
+}
+
+/**
  * Frees space at a full destination by deleting the data of failed uploads and the expired backups of all services.
  * Services that are in use by another step are skipped. Returns the number of deleted backups.
  */
@@ -84,7 +119,7 @@ export async function reclaimSpace(
   full: BackupTarget,
   destination: Destination,
 ): Promise<number> {
-  const {catalog, drivers, settings, state} = autopilot
+  const {drivers, settings, state} = autopilot
   if (!full.destination.prune) return 0
 
   ignoreFailure(await destination.reclaim?.(), 'deleting backups may still free enough space')
@@ -100,11 +135,11 @@ export async function reclaimSpace(
 
     if (target.name !== full.name && state.checkUnlocked(target.name).isErr()) continue
 
-    const time = catalog.replicas(target).find((replica) => assess(replica).condition === 'ok')?.receipt.time
-    if (time === undefined || expiredAt(autopilot, target, time).length === 0) continue
+    const overdue = overdueForPruning(autopilot, target)
+    if (overdue === undefined) continue
 
     const other = await drivers.destination(target).unwrapOr(undefined)
-    if (other?.folder === destination.folder && other?.isPooled === destination.isPooled) due.push({target, time})
+    if (other?.folder === destination.folder && other?.isPooled === destination.isPooled) due.push(overdue)
   }
 
   let count = 0
@@ -135,14 +170,23 @@ function beyondRetention(
   until: number,
   planned: readonly Replica[],
 ): Receipt[] {
+  const managed = autopilot.catalog.replicas(target).filter((replica) => isManaged(autopilot, replica))
+  return expiredAmong(autopilot, target, [...planned, ...managed], until)
+}
+
+/** Like `expiredAt`, for backups that the autopilot may prune, whether they are recorded or not. */
+export function expiredAmong(
+  autopilot: Autopilot,
+  target: BackupTarget,
+  replicas: readonly Replica[],
+  until: number,
+): Receipt[] {
   const {catalog, settings} = autopilot
   const {destination, service} = target
   if (!destination.prune || destination.isPaused || catalog.owningJob(target) !== undefined) return []
   if (checkProtections(autopilot).isErr()) return []
 
-  const managed = catalog.replicas(target).filter((replica) => isManaged(autopilot, replica))
   const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until}
-  const replicas = [...planned, ...managed]
   const holds = [
     ...catalog.holds(service.name),
     ...updateHolds(autopilot, target, replicas),
@@ -196,6 +240,7 @@ export function prune(
       for (const id of ids) catalog.forget(target, id)
 
       deleted.set(target.name, ids)
+      autopilot.part(DeletedCopies).add(target, ids)
     }
 
     return ok(deleted)

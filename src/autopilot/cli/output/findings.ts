@@ -13,6 +13,7 @@ import {
   type ServiceStatus,
 } from '../../backup/catalog/status.js'
 import {CopyRuns} from '../../backup/copy.js'
+import {withDeletedCopies} from '../../backup/deleted-copies.js'
 import {spaceWarning, type DestinationForecast} from '../../backup/forecast.js'
 import {endangersRestore} from '../../backup/inspect.js'
 import {bundleNotes, exportNotes} from '../../backup/recovery-bundle.js'
@@ -117,7 +118,7 @@ export function withProblems({results, run}: RunResult<ServiceResult>): RunResul
     const problems = open.filter(({kind, severity}) => endangersRestore(kind, severity))
     if (!result.ok || problems.length === 0) return result
 
-    const {backup, findings, service} = result.value
+    const {backup, deletedCopies = [], findings, service} = result.value
     const error = failure(
       'check-failed',
       `${service} was backed up, but ${problems.map(({message}) => message).join('; ')}`,
@@ -129,7 +130,7 @@ export function withProblems({results, run}: RunResult<ServiceResult>): RunResul
         details: {run, backup, findings},
       },
     )
-    return {ok: false as const, target: result.target, error}
+    return {ok: false as const, target: result.target, error: withDeletedCopies(error, deletedCopies)}
   })
   return {run, results: judged}
 }

@@ -10,6 +10,7 @@ import {shortBackupId} from '../../backup/catalog/selection.js'
 import {countsText} from '../../backup/changes/diff.js'
 import {quoted} from '../../backup/changes/wording.js'
 import type {CopyResult} from '../../backup/copy.js'
+import {deletedCopiesText, oldCopies} from '../../backup/deleted-copies.js'
 import type {LeftoverGuest, RestoreResult} from '../../core/drivers/restorer.js'
 import {restoreOutput} from '../../core/runs/output.js'
 import {leftOutText} from '../../core/settings/component.js'
@@ -29,14 +30,15 @@ export const BACKUPS: RunTexts<ServiceResult> = {
   title: 'back up services',
   output: withCreatedAt,
   done({backup, changes, copies = [], deleted, service, sizeBytes, wasPaused, ...result}) {
-    const {findings = [], leftOut = [], warnings = []} = result
+    const {deletedCopies = [], findings = [], leftOut = [], warnings = []} = result
     const files = changes === undefined ? '' : `\n  files: ${countsText(changes)}`
     const pruned = deleted.length === 0 ? '' : `, ${counted(deleted.length, 'old backup')} deleted`
     const copied = copies.length === 0 ? '' : `, copied to ${copies.join(', ')}`
     const paused = wasPaused ? '\n  containers were paused while their files were copied' : ''
     const id = `${shortBackupId(backup)}${result.protected ? ', protected' : ''}`
     const headline = `${service}: backed up (${formatSize(sizeBytes)}): ${id}${copied}${pruned}`
-    const text = withWarnings(`${headline}${files}${paused}`, [
+    const prunedCopies = deletedCopies.map((copy) => `\n  ${deletedCopiesText(copy.place, copy.deleted)}`).join('')
+    const text = withWarnings(`${headline}${files}${prunedCopies}${paused}`, [
       ...leftOut.map((component) => leftOutText(component)),
       ...warnings.filter((warning) => !findings.some(({message}) => message.includes(quoted(String(warning))))),
     ])
@@ -49,7 +51,7 @@ export const COPIES: RunTexts<CopyResult> = {
   title: 'copy backups',
   output: withCreatedAt,
   done({backup, deleted, isNew, place, service, sizeBytes, warnings = []}) {
-    const pruned = deleted.length === 0 ? '' : `, ${counted(deleted.length, 'old backup')} deleted`
+    const pruned = deleted.length === 0 ? '' : `, ${oldCopies(deleted)} deleted`
     const what = isNew ? `copied to ${place}` : `is already in ${place}`
     return withWarnings(`${service}: ${shortBackupId(backup)} ${what} (${formatSize(sizeBytes)})${pruned}`, warnings)
   },

@@ -188,7 +188,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
         snapshots.some((snapshot) => snapshot.id === id && hasTags(snapshot, COMPLETE)),
       )
       const {incoming, integrity, repository} = opened
-      const prune = () => integrity.afterPrune(repository.forget(existing, {prune: true}))
+      const prune = () => integrity.afterPrune(repository.prune(existing))
       const isPruned = !incoming.hasUnfinished && (yield* incoming.cleanUp(prune))
       // The first prune after the copy frees the space of these snapshots.
       return isPruned ? ok() : repository.forget(existing)

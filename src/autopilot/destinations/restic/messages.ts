@@ -25,8 +25,18 @@ export const NO_SSH_LOGIN = /Permission denied \([\w,@.-]+\)|Host key verificati
 /** The error of `restic dump` for an extended attribute whose name a tar header cannot hold. */
 export const UNENCODABLE_HEADER = 'cannot encode header'
 
-/** Matches the errors for a full disk, including the HTTP status of rest-server. */
-export const NO_SPACE = /no space left on device|disk quota exceeded|507 Insufficient Storage/i
+/** Matches the errors for a full disk or an exhausted quota, including the HTTP status of rest-server. */
+export const NO_SPACE = /no space left on device|(?:quota|cap)[ _]?exceeded|507 Insufficient Storage/i
+
+/** Matches restic's errors for a file that it could not store. */
+const FAILED_UPLOAD = /Save\(<(?:data|index|snapshot)\/|client\.PutObject/
+
+/** Matches the reasons for a failed upload that free space would not cure. */
+const UNRELATED_TO_SPACE =
+  /create lock|permission denied|time(?:d )?out|\b(?:429|50[0234])\b(?!\.)|unavailable|internal (?:server )?error|try again|request rate/i
+
+/** Matches one frame of a Go stack trace: a function, and its indented source line. */
+const STACK_FRAME = /^(?:goroutine \d+ .*\n)?.*\n\t.*\.(?:go|s):\d+.*\n?/gm
 
 /** Matches restic's error for a repository that another process has locked. */
 export const LOCKED = /`unlock` command/
@@ -84,6 +94,20 @@ const FORGED_PACK = /pack ([\da-f]{8})[\da-f]* contains \d+ errors.*(?:Blob ID d
 export function lostConnectionIn(stderr: string): string | undefined {
   if (MISSING_PACK.test(stderr) || NO_SSH_LOGIN.test(stderr)) return undefined
   return (NO_CONNECTION.exec(stderr) ?? ENDED_CONNECTION.exec(stderr))?.[0]
+}
+
+/**
+ * True if a server was reachable and accepted restic's lock, but refused its data. Servers have too many ways to say that
+ * they are full to list them, and SFTP only says "failure".
+ */
+export function isUploadRefused(stderr: string): boolean {
+  const text = withoutStackTrace(stderr)
+  return FAILED_UPLOAD.test(text) && !UNRELATED_TO_SPACE.test(text) && lostConnectionIn(text) === undefined
+}
+
+/** Removes the Go stack trace that restic 0.14 prints after an error, and every version after a panic. */
+export function withoutStackTrace(stderr: string): string {
+  return stderr.replaceAll(STACK_FRAME, '')
 }
 
 /** Parses JSON that restic printed. Returns undefined for any other text. */

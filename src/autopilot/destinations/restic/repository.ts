@@ -10,7 +10,15 @@ import type {DestinationSettings} from '../../core/settings/settings.js'
 import {adoptCommand, type MarkedFolder} from '../marker.js'
 import type {RepositoryFolder} from './folder.js'
 import {S3_CONNECTION_LIMIT, passwordFile, type Login} from './login.js'
-import {lostConnectionIn, NO_CONNECTION, NO_REPOSITORY, NO_SPACE, NO_SSH_LOGIN, parseJson} from './messages.js'
+import {
+  isUploadRefused,
+  lostConnectionIn,
+  NO_CONNECTION,
+  NO_REPOSITORY,
+  NO_SPACE,
+  NO_SSH_LOGIN,
+  parseJson,
+} from './messages.js'
 import {Queue} from './queue.js'
 import {Restic} from './restic.js'
 import {identityOf, idSchema, snapshotSchema, type SnapshotRecord} from './snapshots.js'
@@ -198,6 +206,17 @@ export class Repository {
       })
   }
 
+  /** Removes snapshots and their data. If a full repository has no space for repacking, deletes what needs none. */
+  prune(ids: readonly string[]): ResultAsync<void, Failure> {
+    return this.forget(ids, {prune: true}).orElse((failed) => {
+      if (failed.kind !== 'no-capacity') return err(failed)
+      return this.snapshots().andThen((snapshots) => {
+        const remaining = ids.filter((id) => snapshots.some((snapshot) => snapshot.id === id))
+        return this.deleteUnusedPacks(remaining)
+      })
+    })
+  }
+
   /**
    * Deletes the restic pack files that no snapshot uses. Partly used files are not repacked, so restic needs free space
    * only for its lock and its index.
@@ -260,6 +279,10 @@ export class Repository {
       // restic's cache or temporary files.
       const isOwnDisk = this.folder !== undefined && message.includes(`${this.folder.path}/`)
       return {...failed, kind: 'no-capacity', ...(isOwnDisk && {message: 'the backup folder is full'})}
+    }
+
+    if (this.folder === undefined && WRITING_COMMANDS.has(command) && isUploadRefused(stderr)) {
+      return {...failed, kind: 'no-capacity', hint: 'The server may be full. Free some space, or keep fewer backups'}
     }
 
     const lost = this.folder === undefined && READING_COMMANDS.has(command) ? lostConnectionIn(stderr) : undefined

@@ -6,13 +6,13 @@ import {defined} from '../../../domain/defined.js'
 import {failAsync, failure, type Failure} from '../../../domain/failure.js'
 import type {Clock} from '../../../domain/time/clock.js'
 import type {Sink} from '../../core/drivers/payload.js'
-import {failureOfProgram, type Program, type Programs, type View} from '../../core/programs/program.js'
+import {failureOfProgram, type Ended, type Program, type Programs, type View} from '../../core/programs/program.js'
 import {metered} from '../../core/programs/progress.js'
 import {codeOf} from '../shared-folder.js'
 import {guardInput, type GuardedProgram} from './immutable/input-guard.js'
 import {brokenLock, FIRST_PAUSE_MS, lockRetries, lockText} from './lock-wait.js'
 import {packBytes, type Login} from './login.js'
-import {BROKEN_LOCK, DAMAGE_CAUSE, LOCKED, NO_SPACE, UNREADABLE} from './messages.js'
+import {BROKEN_LOCK, DAMAGE_CAUSE, LOCKED, NO_SPACE, UNREADABLE, withoutStackTrace} from './messages.js'
 import {Queue} from './queue.js'
 import {isSftp, SFTP_ARGS_SINCE, sftpOptions} from './sftp.js'
 import {followStatus, statusVariables} from './status-lines.js'
@@ -259,7 +259,7 @@ async function collect(
 
   child.stdin.end()
   const end = await ended
-  return {stdout: Buffer.concat(chunks).toString(), stderr, code: end.code, failure: failureOfProgram(program, end)}
+  return {stdout: Buffer.concat(chunks).toString(), stderr, code: end.code, failure: failureOf(program, end, stderr)}
 }
 
 async function pipeOutput(programs: Programs, program: Program, sink: Sink): Promise<ResticExit> {
@@ -269,7 +269,7 @@ async function pipeOutput(programs: Programs, program: Program, sink: Sink): Pro
   const read = async (): Promise<Uint8Array | undefined> => (await output.next().catch(() => undefined))?.value
   const outcome = async (): Promise<ResticExit> => {
     const end = await ended
-    return {stdout: '', stderr: end.stderr, code: end.code, failure: failureOfProgram(program, end)}
+    return {stdout: '', stderr: end.stderr, code: end.code, failure: failureOf(program, end)}
   }
 
   // Once `sink` has started reading, the command cannot be retried. So wait for restic's first output, in case it fails
@@ -292,6 +292,13 @@ async function pipeOutput(programs: Programs, program: Program, sink: Sink): Pro
   // If restic failed first, report its error. The receiver would only complain about a truncated archive.
   const failedFirst = result.failure !== undefined && (!isCutOff || cause !== undefined || hasStalled === true)
   return consumed.isOk() || failedFirst ? result : {...result, failure: consumed.error, isSinkFailure: true}
+}
+
+/** @param stderr all of it, because a stack trace may push the error out of `Ended.stderr` */
+function failureOf(program: Program, end: Ended, stderr = end.stderr): Failure | undefined {
+  const messages = withoutStackTrace(stderr)
+  if (messages === stderr) return failureOfProgram(program, end)
+  return failureOfProgram(program, {...end, stderr: messages.slice(-end.stderr.length)})
 }
 
 /** Converts an error of the code that consumes restic's output. */

@@ -4,6 +4,7 @@ import {ok} from 'neverthrow'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {formatDuration} from '../../../domain/time/duration.js'
 import type {CopyResult} from '../../backup/copy.js'
+import {deletedCopiesText} from '../../backup/deleted-copies.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {RunResult} from '../../core/runs/service-runs.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
@@ -76,15 +77,17 @@ export async function executeRun(
   )
   for (const result of done.isOk() ? done.value.results : []) {
     if (!result.ok) log(`${kind} of ${result.target} failed: ${result.error.message}`)
-    else if (kind === 'copy') logWarnings(result.target, result.value as CopyResult, log)
+    else if (kind === 'copy') logCopy(result.target, result.value as CopyResult, log)
   }
 
   await reporter.deliver()
   if (kind === 'backup' && done.isOk()) await loadDumps(autopilot.fresh(), done.value.results, signal, reporter)
 }
 
-/** A copy's warnings are not recorded with the backup, so the log is their only trace. */
-function logWarnings(target: string, {warnings = []}: CopyResult, log: Log): void {
+/** A copy's deletions and warnings are not recorded with the backup, so they are logged. */
+function logCopy(target: string, {deleted, place, warnings = []}: CopyResult, log: Log): void {
+  if (deleted.length > 0) log(`copy of ${target}: ${deletedCopiesText(place, deleted)}`)
+
   for (const warning of warnings) log(`warning: copy of ${target}: ${warning}`)
 }
 

@@ -97,6 +97,51 @@ describe('the copy job', () => {
     expect(due()).to.deep.equal([])
   })
 
+  describe('after the policy of the copies was shortened', () => {
+    let runs: string[]
+    beforeEach(async () => {
+      lab.addCopies({}, {retention: {last: 9}})
+      runs = await lab.nights(3)
+      lab.addCopies({}, {retention: {last: 1}})
+    })
+
+    it('the expired copies go before the next copy, and the run reports all that it deleted', async () => {
+      const ids = lab.autopilot.catalog.replicas(lab.target('db@usb')).map(({receipt}) => receipt.id)
+      let duringCopy: string[] = []
+      lab.usb.during('write', async () => void (duringCopy = lab.usb.runs('db').slice(0, 1)))
+      const {results, run} = await lab.night()
+      expect([duringCopy, lab.usb.runs('db')]).to.deep.equal([runs.slice(2), [run]])
+      expect(results[0]).to.have.nested.property('value.deletedCopies[0].deleted').with.members(ids)
+    })
+
+    it('a failed copy keeps the newest copy, and reports the deleted ones', async () => {
+      lab.clock.advance(DAY_MS)
+      await lab.backups.start(lab.settings.services, RUN_OPTIONS)
+      lab.primary.replicas.at(-1)!.isCorrupt = true
+      const {results} = await lab.copies.start(lab.copies.due(), RUN_OPTIONS)
+      expect(lab.usb.runs('db')).to.deep.equal(runs.slice(2))
+      expect(results[0]).to.have.nested.property('error.message').that.contains('2 old copies deleted in usb')
+    })
+
+    it('an unplugged disk is no failed prune', async () => {
+      lab.usb.isOffline = true
+      await lab.night()
+      expect(lab.findingKinds()).not.to.include('prune-failed')
+    })
+
+    it('the daemon does not wait a day to try a full destination again', async () => {
+      lab.clock.advance(DAY_MS)
+      await lab.backups.start(lab.settings.services, RUN_OPTIONS)
+      const run = lab.copies.plan(lab.copies.due())
+      expectOk(lab.state.startStep(run, 'db@usb'))
+      lab.state.endStep(run, 'db@usb', 'failed', {kind: 'no-capacity', message: 'full'})
+      lab.clock.advance(15 * MINUTE_MS)
+      expect(due(15 * MINUTE_MS)).to.deep.equal(['db@usb'])
+      lab.addCopies({}, {retention: {last: 9}})
+      expect(due(15 * MINUTE_MS)).to.deep.equal([])
+    })
+  })
+
   it('a destination with prune: false keeps every copy', async () => {
     lab.addCopies({prune: false})
     const runs = await lab.nights(4)

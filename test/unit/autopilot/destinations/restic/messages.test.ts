@@ -1,5 +1,10 @@
 import {expect} from 'chai'
-import {lostConnectionIn, NO_REPOSITORY} from '../../../../../src/autopilot/destinations/restic/messages.js'
+import {
+  isUploadRefused,
+  lostConnectionIn,
+  NO_REPOSITORY,
+  withoutStackTrace,
+} from '../../../../../src/autopilot/destinations/restic/messages.js'
 
 function openError(cause: string, address: string): string {
   return `Fatal: unable to open config file: ${cause}\nIs there a repository at the following location?\n${address}`
@@ -29,5 +34,31 @@ describe("a lost connection in restic's errors", () => {
 
   it('does not hide a pack that the server reported as missing', () => {
     expect(lostConnectionIn('Load(<data/1a2b>): file does not exist\nconnection lost')).to.equal(undefined)
+  })
+})
+
+describe("restic's error for a failed upload", () => {
+  const retry = (cause: string) => `Save(<data/5031a2f7c4>) returned error, retrying after 1.503s: ${cause}\n`
+  const TRACE = [
+    'github.com/restic/restic/internal/backend/s3.(*Backend).Save',
+    '\tgithub.com/restic/restic/internal/backend/s3/s3.go:503',
+    'runtime.goexit',
+    '\truntime/asm_amd64.s:1594\n',
+  ].join('\n')
+
+  for (const cause of ['client.PutObject: upgrade your plan', 'Write: sftp: "Failure" (SSH_FX_FAILURE)']) {
+    it(`counts as a refusal with "${cause}"`, () => {
+      expect(isUploadRefused(retry(cause) + TRACE)).to.equal(true)
+    })
+  }
+
+  for (const cause of ['connection lost', 'server response unexpected: 503 Service Unavailable (503)']) {
+    it(`is no refusal with "${cause}", so that the uploaded data is kept`, () => {
+      expect(isUploadRefused(retry(cause) + TRACE)).to.equal(false)
+    })
+  }
+
+  it('loses its stack trace', () => {
+    expect(withoutStackTrace(`storage cap exceeded\n${TRACE}`)).to.equal('storage cap exceeded\n')
   })
 })

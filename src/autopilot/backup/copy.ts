@@ -1,7 +1,7 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
-import {fail, type Failure} from '../../domain/failure.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
 import {groupBy} from '../../domain/group-by.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {DAY_MS} from '../../domain/time/duration.js'
@@ -317,12 +317,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
   ): Promise<Result<CopyResult, Failure>> {
     const {autopilot} = this
     const {destination, name, service} = target
-    if (destination.isSynced) {
-      return fail(
-        'not-supported',
-        `${destination.name} gets its copies from a sync job on its backup server, not from the autopilot`,
-      )
-    }
+    if (destination.isSynced) return err(syncedFailure(target))
 
     const last = autopilot.state.lastStep(name, 'copy', run)
     const isResumed = before.state !== 'planned' || (last !== undefined && last.outcome !== 'ok')
@@ -393,7 +388,7 @@ export function checkCopyable(
  * Chooses the newest usable backup to copy. Unless a job makes the backups, prefers the autopilot's own. Copies get
  * signed, so copying a backup planted by an attacker would make it look authentic.
  */
-function backupToCopy({catalog}: Autopilot, primary: BackupTarget): Receipt | undefined {
+export function backupToCopy({catalog}: Autopilot, primary: BackupTarget): Receipt | undefined {
   const usable = catalog
     .replicas(primary)
     .filter((replica) => isUsable(assess(replica)))
@@ -407,19 +402,27 @@ function copyNewest(
   target: BackupTarget,
   options: Parameters<typeof ensureCopy>[3],
 ): ReturnType<typeof ensureCopy> {
-  const {name} = target.service
   const primary = primaryTarget(autopilot.settings, target.service)
   return scanTarget(autopilot, primary, {isNamed: true}).andThen(() => {
     const original = backupToCopy(autopilot, primary)
-    if (original !== undefined) return ensureCopy(autopilot, target, original, options)
-
-    const hint = prose`To make a backup: ${homelab`autopilot backup run ${name}`}`
-    return fail('not-found', `no verified backup of ${name} found`, {hint})
+    return original === undefined ? err(nothingToCopy(target)) : ensureCopy(autopilot, target, original, options)
   })
 }
 
-/** Copies the protected backups that a destination has missed, and returns a warning for each failure. */
-async function copyProtected(autopilot: Autopilot, target: BackupTarget): Promise<string[]> {
+export function nothingToCopy({service: {name}}: BackupTarget): Failure {
+  const hint = prose`To make a backup: ${homelab`autopilot backup run ${name}`}`
+  return failure('not-found', `no verified backup of ${name} found`, {hint})
+}
+
+export function syncedFailure({destination: {name}}: BackupTarget): Failure {
+  return failure(
+    'not-supported',
+    `${name} gets its copies from a sync job on its backup server, not from the autopilot`,
+  )
+}
+
+/** Returns the protected backups that a destination has missed. */
+export function missedProtected(autopilot: Autopilot, target: BackupTarget): Receipt[] {
   const {catalog, settings} = autopilot
   // A copy on a Proxmox storage is a new backup of the live guest, so it cannot be made later.
   if (!storesFiles(target.destination.backup)) return []
@@ -432,8 +435,13 @@ async function copyProtected(autopilot: Autopilot, target: BackupTarget): Promis
   const missed = protectedRuns(autopilot, target.service)
   for (const {run} of usableAt(target)) missed.delete(run)
 
+  return usableAt(primaryTarget(settings, target.service)).filter(({run}) => missed.has(run))
+}
+
+/** Copies the protected backups that a destination has missed, and returns a warning for each failure. */
+async function copyProtected(autopilot: Autopilot, target: BackupTarget): Promise<string[]> {
   const warnings: string[] = []
-  for (const original of usableAt(primaryTarget(settings, target.service)).filter(({run}) => missed.has(run))) {
+  for (const original of missedProtected(autopilot, target)) {
     const copied = await ensureCopy(autopilot, target, original, {batch: undefined, isResumed: false})
     if (copied.isOk()) {
       warnings.push(...(copied.value.warnings ?? []))

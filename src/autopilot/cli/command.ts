@@ -689,10 +689,10 @@ export abstract class AutopilotCommand extends BaseCommand {
     return this.showAll(results, requested, (result) => words.done(result), {exitCode, more: {run}, nothing, output})
   }
 
-  /** Prints the dry-run plan for each service. */
-  protected async preview<T extends object>(
-    services: readonly ServiceSettings[],
-    plan: (service: ServiceSettings) => PromiseLike<Result<T, Failure>>,
+  /** Prints the dry-run plan for each service, or for each of its copies. */
+  protected async preview<S extends {readonly name: string}, T extends object>(
+    services: readonly S[],
+    plan: (service: S) => PromiseLike<Result<T, Failure>>,
     textOf: (value: T) => Prose,
   ): Promise<object> {
     const planned = await fanOut(services, ({name}) => name, plan, {parallel: 4, signal: this.signal})

@@ -69,15 +69,17 @@ export default class AutopilotRemove extends EntryCommand {
 
     const files = edit?.files ?? []
     const from = files.length === 0 ? '' : ` from ${files.join(' and ')}`
+    const settings = removal?.settings
     const describe = (removeVerb: string, deleteVerb: string, backups: readonly OwnBackups[]): string[] => [
       ...(removal === undefined ? [] : [`${removeVerb} ${removal.noun} ${name}${from}`]),
+      ...(settings ?? []).map((line) => `  ${line}`),
       ...backups.map((stored) => deletionText(deleteVerb, stored)),
     ]
     const planned = service === undefined ? [] : await ownBackups(autopilot, service)
     const preview = describe('would remove', 'would delete', planned)
     if (flags['dry-run']) {
       const backups = planned.map((stored) => deletionJson(stored))
-      return this.present({name, files, backups, changed: false, dryRun: true}, {text: preview.join('\n')})
+      return this.present({name, files, settings, backups, changed: false, dryRun: true}, {text: preview.join('\n')})
     }
 
     if (!flags.yes) for (const line of preview) this.note(line)
@@ -101,7 +103,7 @@ export default class AutopilotRemove extends EntryCommand {
     ]
     const backups = done.map((stored) => deletionJson(stored))
     return this.present(
-      {name, files, backups, notes, changed: edit !== undefined || failed.length < done.length},
+      {name, files, settings, backups, notes, changed: edit !== undefined || failed.length < done.length},
       {text: joinProse([...describe('removed', 'deleted', done), ...notes], '\n')},
     )
   }

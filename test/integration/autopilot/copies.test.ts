@@ -82,6 +82,47 @@ describe('copies at other destinations', () => {
     return lines.map((line) => `${JSON.parse(line).title}: ${JSON.parse(line).text}`).join('\n')
   }
 
+  describe('a destination that already has copies', () => {
+    const config = () => fs.readFileSync(at('homelab-autopilot.yaml'), 'utf8')
+    const archives = () => fs.readdirSync(at('usb/photos')).filter((name) => name.includes('.tar'))
+    let removed: string
+    beforeEach(async () => {
+      configure({copies: [disk('usb', {retention: {keep_monthly: 60}, rate: '20MiB', read_back: '25%'})]})
+      await backUp(0, 40, 80)
+      removed = (await homelab.run('autopilot remove copy usb --yes')).stdout
+    })
+
+    it('remove prints its settings, and a command that adds it again without a question', async () => {
+      const command = `autopilot add copy ${at('usb')} --name usb --rate 20MiB --keep-monthly 60`
+      expect(removed).to.contain('read_back: 25%').and.contain(command)
+      await homelab.run(command)
+      expect(parse(config()).backup.copies).to.deep.equal([disk('usb', {retention: {keep_monthly: 60}, rate: '20MiB'})])
+    })
+
+    it('a shorter policy needs --yes, and its deletions are previewed and reported', async () => {
+      const before = config()
+      const add = `autopilot add copy ${at('usb')} --keep-last 1`
+      for (const flags of ['', ' --skip-test']) {
+        expect((await homelab.run(add + flags, {exitCode: 2})).stderr).to.contain('2 of 3 copies of photos')
+      }
+
+      expect(config()).to.equal(before)
+      await homelab.run(`${add} --yes`)
+      expect((await homelab.run('autopilot backup copy --dry-run')).stdout).to.contain('would delete 2 old copies')
+      expect(archives()).to.have.length(3)
+      expect((await homelab.run('autopilot backup run')).stdout).to.contain('3 old copies deleted in usb')
+      expect(archives()).to.have.length(1)
+    })
+  })
+
+  it('adding a Proxmox storage again asks before its copies are deleted', async () => {
+    configure({storage: 'local', copies: [{name: 'nas', storage: 'nas'}]}, {name: 'dns', type: 'lxc'})
+    await backUp(0, 0)
+    await homelab.run('autopilot remove copy nas --yes')
+    const {stderr} = await homelab.run('autopilot add copy nas --keep-last 1', {exitCode: 2})
+    expect(stderr).to.contain('1 of 2 copies of dns')
+  })
+
   describe('immutable destinations', () => {
     const VAULT = {name: 'vault', storage: 'vault', immutable: true, place: 'home'}
     beforeEach(() => (hasBundles = true))

@@ -138,6 +138,31 @@ const ROUTES: readonly Route[] = [
     },
   },
   {
+    command: 'autopilot add copy',
+    guard: 'asks',
+    says: /would delete 1 of 2 copies/,
+    async prepare(homelab) {
+      await backUpPhotos(homelab)
+      fs.mkdirSync(at(homelab, 'usb'))
+      await homelab.run(`autopilot add copy ${at(homelab, 'usb')} --name usb`)
+      await homelab.run('autopilot backup copy')
+      await homelab.run('autopilot backup run photos')
+      await homelab.run('autopilot remove copy usb --yes')
+      return `${at(homelab, 'usb')} --keep-last 1`
+    },
+  },
+  {
+    command: 'autopilot backup delete',
+    guard: 'asks',
+    says: /would delete the backup of photos/,
+    async prepare(homelab) {
+      await backUpPhotos(homelab)
+      const [first] = await homelab.json('autopilot backup list photos')
+      await homelab.run('autopilot backup run photos')
+      return `photos --backup ${first.id}`
+    },
+  },
+  {
     command: 'autopilot ack',
     guard: 'warns',
     says: /may delete/,
@@ -182,7 +207,7 @@ const UNGUARDED: Record<string, readonly string[]> = {
     'proxmox pool set',
   ],
   'it has the guard of autopilot add folder, but needs Docker': ['autopilot add compose'],
-  'it sets no policy of its own': ['autopilot add copy', 'autopilot init'],
+  'it has the guard of autopilot add copy': ['autopilot init'],
   'a new storage is pruned only once a job uses it': ['btrfs', 'cephfs', 'cifs', 'dir', 'nfs', 'pbs'].map(
     (type) => `proxmox storage add ${type}`,
   ),

@@ -9,6 +9,7 @@ import type {BackupPreview, ServiceResult} from '../../backup/backup.js'
 import {shortBackupId} from '../../backup/catalog/selection.js'
 import {countsText} from '../../backup/changes/diff.js'
 import {quoted} from '../../backup/changes/wording.js'
+import type {CopyPreview} from '../../backup/copy-preview.js'
 import type {CopyResult} from '../../backup/copy.js'
 import {deletedCopiesText, oldCopies} from '../../backup/deleted-copies.js'
 import type {LeftoverGuest, RestoreResult} from '../../core/drivers/restorer.js'
@@ -115,6 +116,16 @@ export function backupPreviewText({delete: expired, destination, service}: Backu
   const pruned =
     expired.length === 0 ? '' : `, and delete the expired backups ${expired.map((id) => shortBackupId(id)).join(', ')}`
   return `would back up ${service} to ${destination}${pruned}`
+}
+
+/** Describes a planned copy for `backup copy --dry-run`. */
+export function copyPreviewText({copy, delete: expired, place, service}: CopyPreview): string {
+  const list = (ids: readonly string[]): string => ids.map((id) => shortBackupId(id)).join(', ')
+  const copied =
+    copy.length === 0
+      ? `would copy nothing of ${service}: ${place} has its newest backup`
+      : `would copy ${list(copy)} of ${service} to ${place}`
+  return expired.length === 0 ? copied : `${copied}\n  would delete ${oldCopies(expired)}: ${list(expired)}`
 }
 
 /** Describes a planned test for `backup test --dry-run`. */

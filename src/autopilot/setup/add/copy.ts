@@ -3,6 +3,8 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
 import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
+import {KEEP_RULES, keepsAll, type Retention} from '../../../domain/backup/retention.js'
+import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose, type Advice} from '../../../domain/text/advice.js'
 import {Secret} from '../../../domain/text/secret.js'
@@ -88,6 +90,17 @@ export class PendingPassword {
   remove(): void {
     fs.rmSync(this.file, {force: true})
   }
+}
+
+/** Returns a policy as the `retention` setting. A policy whose rules are all 0 keeps every copy. */
+export function retentionSetting(retention: Retention): object {
+  if (keepsAll(retention)) return {keep_last: 0}
+  return defined(Object.fromEntries(KEEP_RULES.map((rule) => [`keep_${rule}`, retention[rule]])))
+}
+
+/** Returns a rate in KiB per second in a form that both `--rate` and the `rate` setting accept. */
+export function rateText(kib: number): string {
+  return kib % 1024 === 0 ? `${kib / 1024}MiB` : `${kib}KiB`
 }
 
 /** Fails with `already-exists` if the config file has a destination at this address. */

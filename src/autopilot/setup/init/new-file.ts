@@ -1,6 +1,6 @@
 import {err, ok} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
-import {prose, type Prose} from '../../../domain/text/advice.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {namedLocalZone} from '../../../domain/time/zone.js'
 import {freeSpace} from '../../backup/forecast.js'
 import {currentContext} from '../../cli/cluster-context.js'
@@ -12,6 +12,7 @@ import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {destinationsOf} from '../../core/settings/target.js'
 import {AutopilotInventory} from '../../platforms/proxmox/discovery.js'
 import {prepareDestination} from '../add/destination-check.js'
+import {confirmExistingCopies} from '../add/existing-copies.js'
 import {mailPassword, testChannels} from './alerts.js'
 import {chooseBackend} from './backend.js'
 import {copiesOf, createTopic, mailChannels, rootPassword} from './choices.js'
@@ -66,6 +67,7 @@ export async function writeNewFile(
   const choices = {context: context?.name, hosted, root, mount, backend, except, updates, timeZone: namedLocalZone()}
   const planned = await command.unwrap(draftSettings(init, draft, {...choices, ...unsaved}))
   const warnings = flags['skip-test'] ? [] : await requireDestinations(init, planned, hosted, diskSize)
+  warnings.push(...(await confirmCopies(init, planned, flags)))
 
   const mail = mailChannels(flags, await mailPassword(init, flags), environment)
   const topic = command.unwrap(createTopic(flags, environment))
@@ -110,6 +112,23 @@ async function requireDestinations(
   const failed = blameMounts(init, checked.error, hosted, Math.min(...compact(free)))
   const {hint = 'Fix the cause and try again, or add --skip-test'} = failed
   return init.command.fail({...failed, hint: prose`Nothing was saved. ${hint}`})
+}
+
+/** Asks before the default policy is applied to existing copies. Returns the warnings. */
+async function confirmCopies(init: InitContext, settings: AutopilotSettings, flags: InitFlags): Promise<string[]> {
+  const [copy] = settings.copies
+  if (copy === undefined) return []
+  if (flags['skip-test']) {
+    return [`the default retention policy also applies to any copies that are already in ${copy.name}`]
+  }
+
+  const unlisted = await confirmExistingCopies(init.command, await init.openWith(settings, 'read'), copy, {
+    advice: prose`To keep more, leave this destination out, and add it later with --keep flags: ${homelab`autopilot add copy`}`,
+    isDeployed: flags.mount !== undefined,
+    isDryRun: false,
+    yes: flags.yes === true,
+  })
+  return compact([unlisted])
 }
 
 /** Returns the choices that may need a repository password. New passwords are stored only with `isSaved`. */

@@ -20,6 +20,7 @@ import {Monitor} from '../../monitoring/monitor.js'
 import {endStop} from '../../monitoring/stops.js'
 import {Outbox} from '../../notifications/outbox.js'
 import type {Fields} from '../../platforms/service-kind.js'
+import {addCopyFlags, settingLines} from './copy-settings.js'
 
 /** The removal of one entry from the config file. */
 export interface Removal {
@@ -27,6 +28,8 @@ export interface Removal {
   readonly noun: string
   readonly name: string
   readonly edit: TextEdit
+  /** The removed settings as lines of YAML, if the user may need them again. */
+  readonly settings?: readonly string[]
   /** Sentences about what stays, and how to use it. */
   readonly notes: readonly Prose[]
   /** Runs before the config file is saved. */
@@ -109,17 +112,18 @@ export function copyRemoval(autopilot: Autopilot, copy: DestinationSettings, env
   const movedTo = typeof password === 'string' && unusedSecretFile(`autopilot-${name}-repository_password`, environment)
   const passwordFile = movedTo || entry['repository_password_file']
   const address = withoutLogin(repository ?? root ?? storage ?? name)
-  const flag = typeof passwordFile === 'string' ? ['--password-file', passwordFile] : []
+  const flags = addCopyFlags(copy, {...entry, repository_password_file: passwordFile}, settings.file, environment)
   return {
     noun: 'destination',
     name,
     edit,
+    settings: settingLines(entry),
     notes: [
       `The copies in ${address} stay.`,
       ...(copy.backup.repositoryPassword === undefined
         ? []
         : ['Keep their password, because they cannot be read without it.']),
-      prose`To use them again: ${homelab`autopilot add copy ${address} ${flag}`}`,
+      prose`To use them again: ${homelab`autopilot add copy ${address} ${flags}`}`,
     ],
     prepare() {
       if (movedTo) writeSecret(movedTo, password, environment)

@@ -1,5 +1,6 @@
 import {Args, Flags, type Interfaces} from '@oclif/core'
 import {ok, safeTry} from 'neverthrow'
+import {DEFAULT_RETENTION} from '../../../autopilot/config/backup-settings.js'
 import {localPath} from '../../../autopilot/core/programs/paths.js'
 import {destinationsOf} from '../../../autopilot/core/settings/target.js'
 import {recommendCopyTest} from '../../../autopilot/restore/restore-tests/copy-advice.js'
@@ -9,17 +10,22 @@ import {
   destinationName,
   parseDestination,
   PendingPassword,
+  rateText,
   REMOVABLE_MAX_AGE,
+  retentionSetting,
   stepAfterCopy,
   type CopyAddress,
 } from '../../../autopilot/setup/add/copy.js'
 import {checkDestination, prepareDestination} from '../../../autopilot/setup/add/destination-check.js'
 import {copyChoices} from '../../../autopilot/setup/add/disks.js'
+import {confirmExistingCopies} from '../../../autopilot/setup/add/existing-copies.js'
 import {copyQuestions, refusalOf} from '../../../autopilot/setup/add/questions.js'
 import type {Typed} from '../../../cli/ask-missing.js'
-import {durationTextFlag, textFlag, textsFlag} from '../../../cli/flags.js'
+import {bandwidthFlag, confirmFlags, durationTextFlag, textFlag, textsFlag} from '../../../cli/flags.js'
+import {keepFlags, retentionOf} from '../../../cli/storage/keep-flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {secretFrom} from '../../../cli/terminal/secret.js'
+import {formatRetention} from '../../../domain/backup/retention.js'
 import {defined} from '../../../domain/defined.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Secret} from '../../../domain/text/secret.js'
@@ -35,11 +41,12 @@ export default class AutopilotAddCopy extends AddCommand {
     'Checks that the destination is writable, large enough and outside the files to back up. Then prepares it, and adds it to the config file. The autopilot then copies each new backup there. The command warns if a folder is on the same disk as the backups.',
     'Copying VMs and containers to a folder or restic repository needs SSH access to the nodes, which the command also tests. To leave the guests out, select other services with --service.',
     'Copies in a remote repository are always encrypted. Without --password-file, the command generates the password. Print the recovery kit afterwards, because you cannot restore encrypted copies without the password.',
+    `The --keep flags replace the default retention policy, ${formatRetention(DEFAULT_RETENTION)}. If the policy would delete copies that are already at the destination, the command asks first.`,
     `Verification ${DOWNLOAD_COST}.`,
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> /mnt/usb --removable',
-    '<%= config.bin %> <%= command.id %> sftp:me@example.org:/homelab --name offsite',
+    '<%= config.bin %> <%= command.id %> sftp:me@example.org:/homelab --name offsite --keep-monthly 24 --rate 2MiB',
     '<%= config.bin %> <%= command.id %> s3:s3.example.org/bucket --environment-file s3.env',
   ]
   static override args = {
@@ -54,7 +61,10 @@ export default class AutopilotAddCopy extends AddCommand {
     encrypt: Flags.boolean({description: 'Encrypt the copies in a folder with a password that is not on its disk.'}),
     'password-file': textFlag('Read the repository password from this file (- for stdin). Implies --encrypt.', 'FILE'),
     'environment-file': textFlag('File with credentials for restic, one NAME=value per line.', 'FILE'),
+    rate: bandwidthFlag({description: 'Limit the upload to this much per second, e.g. 5MiB. Default: no limit.'}),
+    ...keepFlags,
     ...addFlags,
+    ...confirmFlags,
   }
 
   /** The password from `--password-file`, which can be read only once if it comes from stdin. */
@@ -80,7 +90,10 @@ export default class AutopilotAddCopy extends AddCommand {
     const {args, flags} = await this.parse(AutopilotAddCopy)
     const copy = this.unwrap(parseDestination(args.destination, this.environment))
     const {addition, generated, services} = await this.additionOf(copy, flags)
+    // A generated password opens no existing copies.
+    const unlisted = generated === undefined ? await this.confirmRetention(addition, flags) : undefined
     const result = await this.add(addition, flags)
+    if (unlisted !== undefined) await this.warning(unlisted)
     if (copy.key === 'repository') this.note(`verification ${DOWNLOAD_COST}`)
 
     const isAdded = copy.key !== 'storage' && !flags['dry-run']
@@ -95,6 +108,17 @@ export default class AutopilotAddCopy extends AddCommand {
       prose`the copies need the password in ${saved}. To print it for safekeeping: ${homelab`autopilot recovery-kit`}`,
     )
     return result
+  }
+
+  private async confirmRetention(addition: Addition, flags: CopyFlags): Promise<string | undefined> {
+    const autopilot = await this.openWith(await this.settingsWith(addition), 'read')
+    const destination = autopilot.settings.copies.find(({name}) => name === addition.name)!
+    return confirmExistingCopies(this, autopilot, destination, {
+      advice: 'To keep more, add flags such as --keep-monthly 60, or --keep keep-all=1',
+      isDeployed: this.container !== undefined,
+      isDryRun: flags['dry-run'],
+      yes: flags.yes,
+    })
   }
 
   private async additionOf(copy: CopyAddress, flags: CopyFlags) {
@@ -114,10 +138,13 @@ export default class AutopilotAddCopy extends AddCommand {
     const {settings} = await this.open()
     const backedUp = settings.services.filter(({backup}) => backup)
     const services = flags.service === undefined ? backedUp : await this.named(backedUp, flags.service)
+    const retention = retentionOf(flags)
     const options = defined({
       environment_file: variables && localPath(variables, this.environment),
       max_age: flags['max-age'] ?? (flags.removable ? REMOVABLE_MAX_AGE : undefined),
       place: flags.place,
+      rate: flags.rate ? rateText(flags.rate) : undefined,
+      retention: retention && retentionSetting(this.unwrap(retention)),
       services: flags.service && services.map((service) => service.name),
     })
     const addition: Addition = {

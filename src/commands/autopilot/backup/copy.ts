@@ -1,11 +1,13 @@
 import {err} from 'neverthrow'
+import {previewCopy} from '../../../autopilot/backup/copy-preview.js'
 import {CopyRuns} from '../../../autopilot/backup/copy.js'
+import {ScanBatch} from '../../../autopilot/backup/scan.js'
 import {refreshTargets} from '../../../autopilot/backup/verify.js'
 import {AutopilotCommand, runFlags, serviceArgs} from '../../../autopilot/cli/command.js'
-import {COPIES} from '../../../autopilot/cli/output/runs.js'
+import {COPIES, copyPreviewText} from '../../../autopilot/cli/output/runs.js'
 import {isActive, pausedDestination, resumeHint} from '../../../autopilot/core/settings/target.js'
 import {recommendCopyTests} from '../../../autopilot/restore/restore-tests/copy-advice.js'
-import {textFlag} from '../../../cli/flags.js'
+import {dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
 import {prose} from '../../../domain/text/advice.js'
 
@@ -13,15 +15,17 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
   static override summary = 'Copy the latest backups to additional destinations.'
   static override description = [
     'Copies the latest backup of each service to the destinations listed under backup.copies in the autopilot config file. Each backup copy is verified. A backup that is already at the destination is not copied again.',
-    'Old backup copies are deleted according to the retention policy of each destination. A destination with enabled: false is paused, and is skipped.',
+    'Old backup copies are deleted according to the retention policy of each destination. Those that have already expired are deleted first, to free space. A destination with enabled: false is paused, and is skipped.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> photos --to cloud',
+    {description: 'Preview what would be copied and deleted', command: '<%= config.bin %> <%= command.id %> --dry-run'},
   ]
   static override args = serviceArgs
   static override strict = false
   static override flags = {
+    ...dryRunFlag,
     ...runFlags,
     to: textFlag('Copy backups only to this destination.', 'PLACE'),
   }
@@ -42,8 +46,15 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
     }
 
     const targets = copies.filter(isActive).filter(({destination}) => !destination.isSynced || to !== undefined)
-    const autopilot = await this.open('create')
     const texts = paused.size === 0 ? COPIES : {...COPIES, nothing: 'nothing to copy'}
+    const autopilot = await this.open(flags['dry-run'] ? 'read' : 'create')
+    if (flags['dry-run']) {
+      if (targets.length === 0) return this.showAll([], 0, copyPreviewText, {nothing: texts.nothing})
+
+      const batch = new ScanBatch(autopilot, targets)
+      return this.preview(targets, (target) => previewCopy(autopilot, target, batch), copyPreviewText)
+    }
+
     return this.report(autopilot, targets.length, texts, async (onDone) => {
       const copied = await new CopyRuns(autopilot).start(targets, {parallel, signal: this.signal, onDone})
       await refreshTargets(autopilot, [])

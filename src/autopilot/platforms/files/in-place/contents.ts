@@ -29,7 +29,7 @@ import {TEMPORARY} from '../../../core/work-folder.js'
 import {tarOfPart, withLocalCopy} from '../restore-part.js'
 import {foreignFile, pipeInto} from '../unpack.js'
 import {queryScript, quote, runScript, userPrefix, type Host} from './host.js'
-import type {Request} from './scope.js'
+import type {Request} from './skipped.js'
 import type {Context} from './steps.js'
 import {
   copyString,

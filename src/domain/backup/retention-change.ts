@@ -5,12 +5,12 @@ import {clockOf} from '../time/zone.js'
 import {decideRetention, KEEP_RULES, keepsAll, parseRetention, type Retention, type RetentionMark} from './retention.js'
 
 const DAY_SECONDS = 86_400
-/** Limits the work for jobs that run every few minutes. */
-const MAX_RUNS = 24
+const WEEK_DAYS = 7
 
 /** A job or a command that backs up a guest to a storage, and then prunes all backups of the guest there. */
 export interface Pruner {
   readonly keep: Retention
+  /** Below 1 if it skips days, such as 1/7 for a weekly job. */
   readonly runsPerDay: number
   /** True if its own backups are protected, and so count towards no rule. */
   readonly protected?: boolean
@@ -52,9 +52,10 @@ export function keepsLess(policy: Retention, other: Retention): boolean {
 }
 
 /**
- * The backups of one guest on one storage that the new pruners delete within a day of runs, but the old ones do not.
- * Each run adds a backup, which counts towards the rules of all pruners.
- * @param day any time of that day in seconds since 1970, and the node's time zone
+ * The backups of one guest on one storage that the new pruners delete earlier than the old ones. Each run adds a backup,
+ * which counts towards the rules of all pruners. For a single daily job, only its next run counts, because any policy
+ * deletes every backup in the end. Otherwise a week counts, in which frequent runs can crowd out the older backups.
+ * @param day any time of the first day in seconds since 1970, and the node's time zone
  */
 export function lostBackups<T extends Listed>(
   backups: readonly T[],
@@ -65,35 +66,58 @@ export function lostBackups<T extends Listed>(
   const {hour, minute, second} = clockOf(day.timeZone)(day.time)
   const midnight = day.time - (hour * 3600 + minute * 60 + second)
   const prunable = backups.filter(({mark}) => mark !== 'protected' && mark !== 'renamed')
+  const isCrowded = after.length > 1 || after.some(({runsPerDay}) => runsPerDay > 1)
+  const period = {midnight, days: isCrowded ? WEEK_DAYS : 1, timeZone: day.timeZone}
 
-  function survivors(pruners: readonly Pruner[]): Set<T | undefined> {
-    let left: {backup?: T; time: number; group: string}[] = prunable.map((backup) => ({
-      backup,
-      time: backup.time,
-      group: 'guest',
-    }))
-    for (const {pruner, time} of runsOf(pruners, midnight)) {
+  // What a job deletes depends on what the others have left, and either may run first.
+  const orders = [
+    {old: daysKept(prunable, before, period), now: daysKept(prunable, after, period)},
+    {old: daysKept(prunable, before.toReversed(), period), now: daysKept(prunable, after.toReversed(), period)},
+  ]
+  return prunable.filter((backup) => orders.some(({now, old}) => now(backup) < old(backup)))
+}
+
+interface Period {
+  /** The start, in seconds since 1970. */
+  readonly midnight: number
+  readonly days: number
+  readonly timeZone: string
+}
+
+/** Simulates the runs of a period. Returns a function that tells how many of its days a backup outlasts. */
+function daysKept<T extends Listed>(
+  backups: readonly T[],
+  pruners: readonly Pruner[],
+  {days, midnight, timeZone}: Period,
+): (backup: T) => number {
+  const outlasted = new Map<T | undefined, number>()
+  let left: {backup?: T; time: number; group: string}[] = backups.map((backup) => ({
+    backup,
+    time: backup.time,
+    group: 'guest',
+  }))
+  for (let day = 0; day < days; day++) {
+    const due = pruners.filter(({runsPerDay}) => runsPerDay >= 1 || day % Math.round(1 / runsPerDay) === 0)
+    const runs = runsOf(due, midnight + day * DAY_SECONDS)
+    for (const [index, {pruner, time}] of runs.entries()) {
       if (pruner.protected !== true) left.push({time, group: 'guest'})
+      // This saves work for a job that runs every few minutes. Its next run deletes the same backups.
+      if (runs[index + 1]?.pruner === pruner) continue
 
-      const decisions = decideRetention(left, pruner.keep, day.timeZone)
+      const decisions = decideRetention(left, pruner.keep, timeZone)
       left = decisions.filter(({mark}) => mark !== 'remove').map(({item}) => item)
     }
 
-    return new Set(left.map(({backup}) => backup))
+    for (const {backup} of left) outlasted.set(backup, day + 1)
   }
 
-  // What a job deletes depends on what the others have left, and either may run first.
-  const outcomes = [
-    {old: survivors(before), now: survivors(after)},
-    {old: survivors(before.toReversed()), now: survivors(after.toReversed())},
-  ]
-  return prunable.filter((backup) => outcomes.some(({now, old}) => old.has(backup) && !now.has(backup)))
+  return (backup) => outlasted.get(backup) ?? 0
 }
 
 /** Spreads the runs of each pruner evenly over a day, and sorts them by time. */
 function runsOf(pruners: readonly Pruner[], midnight: number): {pruner: Pruner; time: number}[] {
   const runs = pruners.flatMap((pruner, position) => {
-    const count = Math.min(pruner.runsPerDay, MAX_RUNS)
+    const count = Math.ceil(pruner.runsPerDay)
     const interval = DAY_SECONDS / count
     // Two backups of the same second would count as one.
     const first = midnight + position

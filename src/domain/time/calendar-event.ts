@@ -164,10 +164,12 @@ export function parseCalendarEvent(text: string): Result<CalendarEvent, string> 
   return ok({...event, ...time})
 }
 
-/** How often a schedule is due on a day on which it is due at all. 1 if it is absent or invalid. */
+/** How often a schedule is due on an average day, such as 24 for `hourly` and 1/7 for `weekly`. 1 if it is absent or invalid. */
 export function runsPerDay(schedule: string | undefined): number {
-  return parseCalendarEvent(schedule ?? '').match(
-    ({hours, minutes}) => (hours?.size ?? 24) * (minutes?.size ?? 60),
-    () => 1,
-  )
+  const event = parseCalendarEvent(schedule ?? '').unwrapOr(undefined)
+  if (event === undefined) return 1
+
+  const {days, hours, minutes, months, weekdays} = event
+  const shareOfDays = ((weekdays?.size ?? 7) / 7) * ((days?.size ?? 31) / 31) * ((months?.size ?? 12) / 12)
+  return shareOfDays * (hours?.size ?? 24) * (minutes?.size ?? 60)
 }

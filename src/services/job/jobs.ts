@@ -115,7 +115,8 @@ export class BackupJobService extends Service {
       const [job, {guests}] = yield* ResultAsync.combine([this.find(id), this.cluster.resources('vm')])
       yield* this.visibility.requirePools(compact([job.pool]))
       const plan = yield* jobRunPlan(job, guests)
-      const losses = job.enabled ? [] : yield* this.lossesOf({...job, enabled: true, schedule: 'daily'})
+      const runOnce = {...job, enabled: true, schedule: 'yearly'}
+      const losses = job.enabled ? [] : yield* this.lossesOf(runOnce)
       return ok({...plan, losses})
     })
   }

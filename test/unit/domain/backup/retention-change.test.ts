@@ -59,6 +59,7 @@ describe('changes of a retention policy', () => {
   })
 
   const WEEK = nightly({daily: 7})
+  const weekly = {keep: {daily: 7, weekly: 4}, runsPerDay: 1 / 7}
   const SETS: [string, Pruner[], Pruner[], number][] = [
     ['a second job that keeps less', [WEEK], [WEEK, hourly({last: 2})], 6],
     ['a second job with the same daily rule', [WEEK], [WEEK, hourly({daily: 7})], 0],
@@ -67,6 +68,10 @@ describe('changes of a retention policy', () => {
     ['a smaller policy that another job already has', [WEEK, nightly({daily: 3})], [nightly({daily: 3})], 0],
     ['more runs under keep-last', [nightly({last: 7})], [hourly({last: 7})], 6],
     ['protected runs', [nightly({last: 7})], [nightly({last: 7}), {...hourly({all: true}), protected: true}], 0],
+    ['a job that runs every 15 minutes', [WEEK], [WEEK, {keep: {last: 48}, runsPerDay: 96}], 6],
+    ['a daily job that crowds out a weekly one within days', [weekly], [weekly, nightly({last: 9})], 5],
+    ['an hourly job that needs two days to crowd them out', [], [hourly({last: 48})], 7],
+    ['a first job whose policy is not full yet', [], [nightly({daily: 10})], 0],
     ['the first job of a guest', [], [nightly({daily: 5})], 3],
   ]
   for (const [change, before, after, count] of SETS) {
@@ -78,7 +83,8 @@ describe('changes of a retention policy', () => {
 
   it('reports what a new job deletes if it runs before the job that thins out the backups', () => {
     const backups = [0, DAY, DAY + 60, DAY + 120].map((time) => ({mark: 'keep' as const, time}))
-    const lost = lostBackups(backups, [WEEK], [WEEK, nightly({last: 4})], {time: 2 * DAY, timeZone: 'UTC'})
+    const monthly = {keep: {last: 4}, runsPerDay: 1 / 31}
+    const lost = lostBackups(backups, [WEEK], [WEEK, monthly], {time: 2 * DAY, timeZone: 'UTC'})
     expect(lost.map(({time}) => time)).to.deep.equal([0])
   })
 })

@@ -32,7 +32,7 @@ import {
 import {targetStatus} from './catalog/target-status.js'
 import {assess} from './catalog/verdict.js'
 import {findingAlerts, nameOf, plural, subjectOf} from './finding-alerts.js'
-import {dismissPaused, isAboutPaused} from './paused-destinations.js'
+import {dismissPaused, isAboutPaused, isJustResumed} from './paused-destinations.js'
 import {hasDeletedRecentBackup} from './requested-deletions.js'
 import {excludeFindings} from './unsupported-excludes.js'
 
@@ -296,8 +296,10 @@ function overdueFinding(autopilot: Autopilot, target: BackupTarget, hasOtherProb
   // a backup.
   const isStillOverdue = newest === undefined && isAgeReported(autopilot, target)
   if (!(isOverdue || isStillOverdue) || (newest === undefined && hasOtherProblem)) return []
-  // The status shows the gap at once, but the alert comes no earlier than it would have without the deletion.
-  if (!isAgeReported(autopilot, target) && hasDeletedRecentBackup(autopilot, target, now)) return []
+
+  // The status shows at once a gap that the owner has made, but the next run gets its chance before an alert.
+  const isOwnGap = hasDeletedRecentBackup(autopilot, target, now) || isJustResumed(autopilot, target, now)
+  if (isOwnGap && !isAgeReported(autopilot, target)) return []
   if (!destination.isPrimary) {
     // Do not report a copy as overdue if there is no newer backup to copy. The overdue backup has its own alert.
     const original = targetStatus(autopilot, primaryTarget(settings, service), now).newest

@@ -1,10 +1,21 @@
 /** Keeps the autopilot quiet about destinations with `enabled: false`. */
 
 import type {Autopilot} from '../core/autopilot.js'
-import {copyTargets, isActive, withExport} from '../core/settings/target.js'
+import {copyTargets, isActive, withExport, type BackupTarget} from '../core/settings/target.js'
 import type {StoredFinding} from '../core/state/catalog-records.js'
+import {StoredValue} from '../core/state/stored-value.js'
 import {Outbox} from '../notifications/outbox.js'
 import {subjectOf} from './finding-alerts.js'
+import {isRecentEnough} from './requested-deletions.js'
+
+/** When a destination was last seen paused, in ms since 1970, by its name. */
+const LAST_PAUSED = new StoredValue<number>('last-paused')
+
+/** True if a destination was paused so recently that a copy from then would not be overdue yet. */
+export function isJustResumed(autopilot: Autopilot, target: BackupTarget, now: number): boolean {
+  const pausedAt = LAST_PAUSED.get(autopilot.state, target.destination.name)
+  return pausedAt !== undefined && isRecentEnough(autopilot, target, pausedAt, now)
+}
 
 /** True if a finding concerns a paused destination. */
 export function isAboutPaused({settings}: Autopilot, {destination}: StoredFinding): boolean {
@@ -16,9 +27,12 @@ export function isAboutPaused({settings}: Autopilot, {destination}: StoredFindin
  * that still exists is found again after the pause.
  */
 export function dismissPaused(autopilot: Autopilot): void {
-  const {catalog, settings} = autopilot
+  const {catalog, settings, state, timing} = autopilot
   const paused = copyTargets(settings, withExport(settings)).filter((target) => !isActive(target))
   if (paused.length === 0) return
+
+  for (const name of new Set(paused.map(({destination}) => destination.name)))
+    LAST_PAUSED.set(state, name, timing.now())
 
   const outbox = autopilot.part(Outbox)
   for (const finding of catalog.openFindings().filter((open) => isAboutPaused(autopilot, open))) {

@@ -82,6 +82,20 @@ describe('a paused destination', () => {
     expect([lab.findingKinds(), await lab.alerts()]).to.deep.equal([[], []])
   })
 
+  it('raises no alert about its old copy when it is resumed, unless no new one follows', async () => {
+    await lab.night()
+    pause()
+    await lab.nights(9)
+    lab.addCopies({}, POLICY)
+    expect((await lab.scan()).state).to.equal('problem')
+    expect(await lab.alerts()).to.deep.equal([])
+
+    lab.usb.isOffline = true
+    await lab.nights(4)
+    await lab.scan()
+    expect(lab.findingKinds()).to.deep.equal(['backup-too-old'])
+  })
+
   it('can be read, and a loss that a read finds is reported after the pause', async () => {
     const [, newest] = await lab.nights(2)
     pause()

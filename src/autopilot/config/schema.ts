@@ -209,7 +209,7 @@ const copy = z.strictObject({
   name: uniqueName('destination'),
   enabled: optional(
     z.boolean(),
-    'Set to `false` to pause (temporarily disable) this destination. It gets no copies, pruning, checks or alerts until you resume it. Its copies are kept, and restores can still use them.',
+    'Pause this destination with `false`, to disable it for a while. It gets no copies, pruning, checks or alerts until you resume it. Its copies are kept, and restores can still use them.',
     true,
   ),
   services: optional(

@@ -102,7 +102,7 @@ describe('autopilot add and autopilot edit', () => {
     await isRefused('add copy ./missing', 5, 'does not exist')
     await isRefused('add copy ./backups', 6, 'holds the primary backups')
     await isRefused('add copy ./photos/cat.txt', 8, 'cat.txt')
-    await isRefused('add copy ./usb --max-age soon', 2, 'max_age')
+    await isRefused('add copy ./usb --max-age soon', 2, '--max-age')
     const {stderr} = await isRefused('add copy rest:https://me:hunter22@nas/', 2, '--environment-file')
     expect(stderr).not.to.contain('hunter22')
   })

@@ -61,7 +61,7 @@ export default class AutopilotAddCopy extends AddCommand {
     encrypt: Flags.boolean({description: 'Encrypt the copies in a folder with a password that is not on its disk.'}),
     'password-file': textFlag('Read the repository password from this file (- for stdin). Implies --encrypt.', 'FILE'),
     'environment-file': textFlag('File with credentials for restic, one NAME=value per line.', 'FILE'),
-    rate: bandwidthFlag({description: 'Limit the upload to this much per second, e.g. 5MiB. Default: no limit.'}),
+    rate: bandwidthFlag({description: 'Bandwidth limit (bwlimit) per second, e.g. 5MiB. Default: no limit.'}),
     ...keepFlags,
     ...addFlags,
     ...confirmFlags,

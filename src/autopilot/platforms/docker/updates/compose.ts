@@ -14,6 +14,7 @@ import {runDocker} from '../containers.js'
 import type {ImageIds} from './image-store.js'
 import {ImageUpdates} from './images.js'
 import listOrphans from './list-orphans.sh'
+import {settleReplacements} from './replacements.js'
 import {sharedNetworks} from './shared-networks.js'
 import {isActive, type Stack} from './stack.js'
 
@@ -64,8 +65,12 @@ function composeStack(location: ComposeLocation, programs: Programs): Stack {
 
     checkOutsiders: async (images) => loadProject().andThen((project) => checkNetworkUsers(project, images, programs)),
 
+    // Compose stops a container before it starts the new one, so an interruption would leave the application off.
     start: async (images, _areNewest, stopped) =>
-      loadProject().andThen((project) => startProject(project, images, stopped, programs)),
+      loadProject().andThen((project) => {
+        const started = startProject(project, images, stopped, programs.uninterruptible())
+        return new ResultAsync(programs.finish(Promise.resolve(started)))
+      }),
   }
 }
 
@@ -91,18 +96,22 @@ function startProject(
 ): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     const services = project.services.filter(({name}) => !stopped.includes(name))
+    const halfReplaced = yield* settleReplacements(project, programs)
     const containers = yield* await containersOf(project, programs)
     // A failed update can leave a container with the wrong image. Recreate that container even if it belongs to a
     // Compose profile that is not running.
     const affected = services.filter(
-      (service) => isActive(service, containers) || hasWrongImage(service, containers, images),
+      (service) =>
+        isActive(service, containers) ||
+        hasWrongImage(service, containers, images) ||
+        halfReplaced.includes(service.name),
     )
     // Compose also recreates a container whose settings were edited, which would cut off the users of its network.
     const shared = yield* sharedNetworks(project, programs)
     const inUse = shared.filter(({owner}) => owner.status === 'running').map(({owner}) => owner.service)
-    const wanted = affected.filter(
-      (service) => !inUse.includes(service.name) && !mustBeLeftAlone(service, containers, images),
-    )
+    const isLeftAlone = (service: ComposeService): boolean =>
+      inUse.includes(service.name) || mustBeLeftAlone(service, containers, images)
+    const wanted = affected.filter((service) => halfReplaced.includes(service.name) || !isLeftAlone(service))
     if (wanted.length === 0) return ok()
 
     // Compose would otherwise start a service that was left out, if another one depends on it.

@@ -5,7 +5,7 @@ import {ServiceRuns, type RunOptions, type RunResult} from '../core/runs/service
 import {inDependencyOrder} from '../core/settings/drill.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {declareStop, endStop} from '../monitoring/stops.js'
-import {StoppedContainers} from './files/stopped-containers.js'
+import {SuspendedPrograms} from './files/suspended-programs.js'
 import {kindOf} from './service-kinds.js'
 
 export interface PowerResult {
@@ -45,7 +45,7 @@ abstract class PowerRuns extends ServiceRuns<PowerChange, RunOptions> {
     const {name, type} = service
     const {state} = this.autopilot
     // The next backup must not undo this stop.
-    if (kind === 'stop') new StoppedContainers(service, this.autopilot).clear()
+    if (kind === 'stop') new SuspendedPrograms(service, this.autopilot).clear()
 
     const changed: Result<unknown, Failure> = await (kindOf(service).power?.(kind, service, this.autopilot) ??
       fail('not-supported', `cannot ${kind} ${name}: services of type ${type} cannot be started or stopped`))

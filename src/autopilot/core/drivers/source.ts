@@ -32,8 +32,8 @@ export interface Capturer {
    */
   databases?(): ResultAsync<readonly DatabasePlan[], Failure>
   /**
-   * Starts the containers that an interrupted backup has left stopped, unless someone has started them or used
-   * `autopilot stop` since. Never fails: returns a warning if they stay stopped, and the next call tries again.
+   * Resumes the containers or the unit that an interrupted backup has left paused or stopped, unless someone has
+   * started them or used `autopilot stop` since. Never fails: returns a warning if they stay stopped, and the next call tries again.
    * @param obstacle a reason to report them instead
    */
   startLeftStopped?(obstacle: string | undefined): Promise<string | undefined>

@@ -1,6 +1,7 @@
 import {spawn, type ChildProcessWithoutNullStreams} from 'node:child_process'
 import {randomUUID} from 'node:crypto'
 import {once} from 'node:events'
+import {setTimeout as sleep} from 'node:timers/promises'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {shellScript} from '../../../domain/shell/script.js'
@@ -125,6 +126,9 @@ interface ProgramsOptions {
   readonly view?: View | undefined
 }
 
+/** The time in which the end of one cleanup leads to the next, as a container's start leads to the `post` hook. */
+const HANDOVER_MS = 1000
+
 /** Runs external programs on this machine, or on other hosts over SSH. */
 export class Programs {
   readonly simulation: () => SimulatedHosts | undefined
@@ -208,6 +212,30 @@ export class Programs {
     }
   }
 
+  /**
+   * Runs `work`, whose programs get `graceMs` to end by themselves after SIGTERM, as when the daemon is stopped. Ctrl-C
+   * still ends them at once, because someone is waiting.
+   */
+  async withGrace<T>(graceMs: number, work: (programs: Programs) => Promise<T>): Promise<T> {
+    const {signal} = this.options
+    if (signal === undefined || signal.aborted) return work(this)
+
+    const delayed = new AbortController()
+    let timer: NodeJS.Timeout | undefined
+    const abortLater = (): void => {
+      const isTerminated = (signal.reason as Partial<Failure> | undefined)?.kind === 'terminated'
+      timer = setTimeout(() => delayed.abort(signal.reason), isTerminated ? graceMs : 0)
+    }
+
+    signal.addEventListener('abort', abortLater)
+    try {
+      return await this.finish(work(this.with({signal: delayed.signal})))
+    } finally {
+      clearTimeout(timer)
+      signal.removeEventListener('abort', abortLater)
+    }
+  }
+
   /** Marks work that must be completed before this process exits, even after an interruption. */
   async finish<T>(work: Promise<T>): Promise<T> {
     this.last.add(work)
@@ -216,7 +244,10 @@ export class Programs {
 
   /** Waits for the work that must complete before this process exits. Such work is registered with `finish`. */
   async finished(): Promise<void> {
-    await Promise.allSettled(this.last)
+    while (this.last.size > 0) {
+      await Promise.allSettled(this.last)
+      await sleep(HANDOVER_MS)
+    }
   }
 
   /**

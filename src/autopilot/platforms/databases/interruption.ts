@@ -6,6 +6,7 @@ import type {Consistency} from '../../core/settings/database.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Writer} from './containers.js'
 import interrupt from './scripts/interrupt.sh'
+import suspend from './scripts/suspend.sh'
 import {watchOutput, type Shell} from './shell.js'
 
 /** The containers or systemd unit to pause or stop while their files are copied. */
@@ -18,10 +19,10 @@ export interface Interruption {
   readonly limitSeconds?: number
 }
 
-/** Remembers the IDs of stopped containers, because the script that starts them does not survive a power cut. */
+/** Remembers what is paused or stopped, because the script that resumes it does not survive a power cut or SIGKILL. */
 export interface StopRecord {
-  add(ids: readonly string[]): Promise<void>
-  remove(ids: readonly string[]): void
+  add(interruption: Interruption): Promise<void>
+  remove(targets: readonly string[]): void
 }
 
 export interface InterruptionOptions {
@@ -52,6 +53,15 @@ export function interruptionOf(
   }
 }
 
+/** Resumes programs that an earlier process has paused or stopped, or had begun to stop. Fails like `Shell.run`. */
+export function resumeInterrupted(
+  {consistency, kind, targets}: Interruption,
+  host: Shell,
+): ResultAsync<unknown, Failure> {
+  const script = shellScript([suspend, 'finish_and_resume "$@"'], {CONSISTENCY: consistency, KIND: kind})
+  return host.run(script, {args: targets})
+}
+
 /**
  * Pauses or stops programs while `work` runs. A script on their host suspends them, and resumes them when its stdin
  * closes. That way, they resume even if the autopilot is killed or the connection breaks. Fails if they were resumed
@@ -63,11 +73,14 @@ export function whileInterrupted<T>(
   {onNotResumed, onPaused, stops}: InterruptionOptions,
   work: () => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
-  const script = shellScript([interrupt], {CONSISTENCY: consistency, KIND: kind, LIMIT_SECONDS: limitSeconds ?? ''})
+  const script = shellScript([suspend, interrupt], {
+    CONSISTENCY: consistency,
+    KIND: kind,
+    LIMIT_SECONDS: limitSeconds ?? '',
+  })
 
   async function run(): Promise<Result<T, Failure>> {
-    const stopsContainers = consistency === 'stop' && kind === 'containers'
-    if (stopsContainers) await stops.add(targets)
+    await stops.add({consistency, kind, targets})
 
     // In a process group of its own, the script survives a signal to the autopilot's whole group. ssh needs the terminal.
     const program = {command: 'sh', args: ['-c', script, 'sh', ...targets], host, withoutTerminal: host === undefined}
@@ -88,7 +101,7 @@ export function whileInterrupted<T>(
     const failed = failureOfProgram({command: kind === 'unit' ? 'systemctl' : 'docker', args: [], host}, await ended)
     if (result === undefined) return err(failed ?? failure('task-failed', `cannot ${consistency} it`))
     if (failed !== undefined) onNotResumed(failed)
-    else if (stopsContainers) stops.remove(targets)
+    else stops.remove(targets)
     if (result.isErr() || output.text().includes('held')) return result
     return fail(
       'task-failed',

@@ -21,7 +21,7 @@ import {checkPaths} from './paths.js'
 import {rootComponents, type Roots} from './roots.js'
 import {selectFiles, type Selection} from './selection.js'
 import {captureStaged} from './staging.js'
-import {StoppedContainers} from './stopped-containers.js'
+import {SuspendedPrograms} from './suspended-programs.js'
 import {removeLeftovers} from './temporary.js'
 import {checkReadable, unreadableAdvice, withUnreadable} from './unreadable.js'
 
@@ -34,7 +34,7 @@ type Use<T> = (payload: Payload) => ResultAsync<T, Failure>
  */
 export function fileCapturer(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Capturer {
   const {programs} = autopilot
-  const stops = new StoppedContainers(service, autopilot)
+  const stops = new SuspendedPrograms(service, autopilot)
 
   function capture<T>(context: CaptureContext, use: Use<T>): ResultAsync<Captured<T>, Failure> {
     return safeTry(async function* () {

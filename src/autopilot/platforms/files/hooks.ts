@@ -7,6 +7,8 @@ import type {ServiceFiles} from './kind.js'
 
 /** Default time limit for each of a service's `pre` and `post` backup hooks. */
 export const COMMAND_MS = 3_600_000
+/** Enough for a container that takes two minutes to shut down. */
+const PRE_GRACE_MS = 130_000
 /** Time limit for merging the changes made during a backup into the disks of a virtual machine. */
 const THAW_MS = 2 * 3_600_000
 
@@ -33,9 +35,18 @@ export function withHooks<T>(
     return ended.mapErr((failed) => ({...failed, message: `${hook}: ${failed.message}`}))
   }
 
+  /**
+   * A `pre` hook that is paired with a `post` hook often stops something. Its server would finish that stop although the
+   * hook is killed, and `post` would come too early. So the hook may end by itself when the daemon is stopped.
+   */
+  function runPre(): Promise<Result<unknown, Failure>> {
+    if (service.post === undefined) return runHook('pre', programs)
+    return programs.withGrace(PRE_GRACE_MS, (patient) => runHook('pre', patient))
+  }
+
   function prepareAndRead(): ResultAsync<T, Failure> {
     return safeTry(async function* () {
-      yield* await runHook('pre', programs)
+      yield* await runPre()
       if (files.freeze !== undefined) yield* await files.freeze(service, programs)
       return read()
     })

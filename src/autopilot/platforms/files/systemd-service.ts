@@ -48,8 +48,12 @@ async function stopUnit(
   {host, unit}: UnitService,
   programs: Programs,
 ): Promise<Result<RestoreSteps['start'], Failure>> {
-  const systemctl = (action: string) => programs.run({command: 'systemctl', args: [action, '--', unit], host})
-  const stopped = await systemctl('stop')
+  // systemd finishes a stop without its client, so an interrupted restore must see it through, and start the unit.
+  const lasting = programs.uninterruptible()
+  const systemctl = (action: string) => lasting.run({command: 'systemctl', args: [action, '--', unit], host})
+  let stopped = await systemctl('stop')
+  // A signal to all processes has also ended systemctl.
+  if (stopped.isErr() && stopped.error.kind === 'task-failed') stopped = await systemctl('stop')
   if (stopped.isOk()) return ok(() => new ResultAsync(systemctl('start')).map(() => []))
   if (stopped.error.kind === 'unreachable' || (await systemctl('is-active')).isOk()) return err(stopped.error)
   return ok(() => okAsync([`${unit} was not started: ${stopped.error.message}`]))

@@ -6,25 +6,6 @@
 # Output: "interrupted", and then "held" if the line has arrived in time
 # Runs: on the host of a service, as its login, which is often root
 
-interrupt() {
-  case "$CONSISTENCY $KIND" in
-    'pause containers') docker pause "$@" ;;
-    'pause unit') systemctl kill --signal=STOP -- "$@" ;;
-    # Docker's default of 10 seconds is too short for a database to shut down cleanly.
-    'stop containers') docker stop -t 120 "$@" ;;
-    'stop unit') systemctl stop -- "$@" ;;
-  esac
-}
-
-resume() {
-  case "$CONSISTENCY $KIND" in
-    'pause containers') docker unpause "$@" ;;
-    'pause unit') systemctl kill --signal=CONT -- "$@" ;;
-    'stop containers') docker start "$@" ;;
-    'stop unit') systemctl start -- "$@" ;;
-  esac
-}
-
 wait_for_line() {
   if [ -z "$LIMIT_SECONDS" ]; then
     read -r _
@@ -44,7 +25,7 @@ if [ "$KIND" = unit ] && ! systemctl is-active --quiet -- "$@"; then
 fi
 
 if ! interrupt "$@" >/dev/null; then
-  resume "$@" >/dev/null 2>&1
+  finish_and_resume "$@" >/dev/null 2>&1
   exit 1
 fi
 echo interrupted

@@ -1,5 +1,6 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {ignoreFailure} from '../../../../domain/minor-failure.js'
 import type {Container} from '../compose/types.js'
 import {membersOf, retryInDependencyOrder} from './create.js'
 import {docker, type Docker} from './definitions.js'
@@ -35,6 +36,9 @@ export function stopContainers(
 /** Returns the containers from `stopContainers` to their earlier state, oldest first. Fails like `Programs.run`. */
 export function resumeContainers(containers: readonly Container[], daemon: Docker): ResultAsync<void, Failure> {
   return safeTry(async function* () {
+    // After an interrupted stop, a container may still be shutting down, and `docker start` would have no effect.
+    for (const {id} of containers) ignoreFailure(await docker(['stop', id], daemon), 'the start reports what matters')
+
     yield* retryInDependencyOrder(containers.toReversed(), ({id}) => docker(['start', id], daemon))
     for (const {id, status} of containers) if (status === 'paused') yield* docker(['pause', id], daemon)
     return ok()

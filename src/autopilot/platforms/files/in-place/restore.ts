@@ -166,7 +166,7 @@ function restore(
     const start = (): ResultAsync<readonly Prose[], Failure> =>
       steps.start().andThrough(() => (startsServers && databases ? databases.waitForServers() : okAsync()))
     const restored = await (loadsFirst ? loading.load() : okAsync()).andThen(() =>
-      whileStopped(name, {...steps, start}, replace, {
+      whileStopped(context, {...steps, start}, replace, {
         hasChanged: () => hasChanged,
         isUnfinished: unfinished.length > 0,
       }),

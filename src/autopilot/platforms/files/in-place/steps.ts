@@ -113,7 +113,7 @@ export async function stopsRunningService({autopilot, files, service}: Context, 
  * @param state `isUnfinished` is true if an earlier restore has not completed
  */
 export function whileStopped<T>(
-  service: string,
+  {autopilot: {programs}, service: {name: service}}: Context,
   steps: Steps,
   work: () => ResultAsync<T, Failure>,
   {hasChanged, isUnfinished}: {readonly hasChanged: () => boolean; readonly isUnfinished: boolean},
@@ -131,12 +131,14 @@ export function whileStopped<T>(
     return {...failed, hint: failed.hint === undefined ? stopped : prose`${failed.hint}\n${stopped}`}
   }
 
-  return safeTry(async function* () {
+  const restored = safeTry(async function* () {
     yield* inPhase('stopping', () => steps.stop()).mapErr(recover)
     const value = yield* work().mapErr(recover)
     const started = await inPhase('starting', () => steps.start())
     return started.isOk() ? ok({value, warnings: started.value}) : err({...started.error, isPartial: true})
   })
+  // An interruption ends the work at once, but the process must stay until the service runs again.
+  return steps.stopsService ? new ResultAsync(programs.finish(Promise.resolve(restored))) : restored
 }
 
 /** Runs `checkNotInUse` on the paths to be restored. */

@@ -104,7 +104,7 @@ export function undoRestore(context: Context, id: string): ResultAsync<RestoreEf
           folder,
         )
         const isUnfinished = (yield* journal.interrupted()).length > 0
-        const started = yield* whileStopped(service.name, steps, revertAll, {
+        const started = yield* whileStopped(context, steps, revertAll, {
           hasChanged: () => hasChanged,
           isUnfinished,
         })

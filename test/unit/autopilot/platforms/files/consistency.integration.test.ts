@@ -277,7 +277,7 @@ esac`
 import {whileInterrupted} from '${sources}/platforms/databases/interruption.js'
 import {Shell} from '${sources}/platforms/databases/shell.js'
 const pause = {consistency: 'pause', kind: 'containers', targets: ['own']}
-await whileInterrupted(pause, new Shell(new Programs(process.env)), {}, () => process.kill(0, 'SIGKILL'))`
+await whileInterrupted(pause, new Shell(new Programs(process.env)), {stops: {add() {}}}, () => process.kill(0, 'SIGKILL'))`
     const env = {...process.env, PATH: `${home}/bin:${process.env['PATH']}`}
     const args = [IMPORT_SOURCES, '--input-type=module', '--eval', script]
     const autopilot = spawn(process.execPath, args, {detached: true, env, stdio: 'ignore'})

@@ -51,6 +51,8 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   protected readonly queryKind: QueryKind | undefined = undefined
   /** The list that the login must see completely before `--if-exists` accepts that a target is absent. */
   protected readonly filteredList: FilteredList | undefined = undefined
+  /** Set if a signal is the normal way to end the command. `run()` must then end the process in time by itself. */
+  protected readonly endsOnSignal: boolean = false
   readonly #parser: CommandParser = new CommandParser(this, this.ctor, {
     parse: (input, argv) => super.parse(input, argv),
     queryKind: () => this.queryKind,
@@ -442,6 +444,8 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
   async #runOrStop(): Promise<R> {
     const work = this.#runRepeatably()
+    if (this.endsOnSignal) return work
+
     const first = await this.interruption.orStopped(work)
     if (first !== 'grace-over') return first
 

@@ -1,4 +1,4 @@
-import {execFileSync, spawn, type ChildProcess} from 'node:child_process'
+import {spawn, type ChildProcess} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
 import path from 'node:path'
@@ -7,16 +7,7 @@ import {expect} from 'chai'
 import {isAlive, processIdentity} from '../../src/config/process/identity.js'
 import {ConfigFolder} from '../helpers/cli/config-folder.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
-
-function childrenOf(pid: number): number[] {
-  const rows = execFileSync('ps', ['-eo', 'pid=,ppid='], {encoding: 'utf8'}).trim().split('\n')
-  const pairs = rows.map((row) => row.trim().split(/\s+/).map(Number))
-  return pairs.filter(([, parent]) => parent === pid).map(([child]) => child!)
-}
-
-function descendantsOf(pid: number): number[] {
-  return childrenOf(pid).flatMap((child) => [child, ...descendantsOf(child)])
-}
+import {childrenOf, commandLineOf, descendantsOf, signalAll} from '../helpers/programs/process-tree.js'
 
 async function until(isMet: () => Promise<boolean> | boolean): Promise<void> {
   while (!(await isMet())) await sleep(50)
@@ -61,8 +52,7 @@ describe("the daemon's workers", function () {
   }
 
   function worker(): number {
-    const commandOf = (pid: number) => execFileSync('sh', ['-c', `ps -o args= -p ${pid} || true`], {encoding: 'utf8'})
-    return childrenOf(daemon.pid!).find((pid) => commandOf(pid).includes('autopilot worker'))!
+    return childrenOf(daemon.pid!).find((pid) => commandLineOf(pid).includes('autopilot worker'))!
   }
 
   beforeEach(async () => {
@@ -117,7 +107,7 @@ describe("the daemon's workers", function () {
     const run = await startBackup()
     const pids = [daemon.pid!, ...descendantsOf(daemon.pid!)]
     const exit = once(daemon, 'exit')
-    execFileSync('sh', ['-c', `kill -TERM ${pids.join(' ')} 2>/dev/null || true`])
+    signalAll('TERM', pids)
     expect(await exit).to.deep.equal([0, null])
     expect(linesOf('hooks')).to.deep.equal(['pre', 'post'])
 
@@ -127,13 +117,28 @@ describe("the daemon's workers", function () {
     expect(folder.read('alerts')).not.to.contain('backup_failed')
   })
 
+  it('a stop of the daemon lets the pre hook end before the post hook, and is no error', async () => {
+    await startBackup()
+    const hook = processIdentity(childrenOf(worker())[0]!)
+    const exit = once(daemon, 'exit')
+    daemon.kill()
+    // An interrupted command gives other work two seconds.
+    await sleep(4000)
+    expect([isAlive(hook), linesOf('hooks')]).to.deep.equal([true, ['pre']])
+
+    fs.rmSync(at('hold'))
+    expect(await exit).to.deep.equal([0, null])
+    expect(linesOf('hooks')).to.deep.equal(['pre', 'post'])
+    expect(folder.read('state/autopilot/daemon.log')).not.to.match(/error|failed/)
+  })
+
   it('a backup fails with an alert after three crashes', async () => {
     const run = await startBackup()
     for (const attempt of [1, 2, 3]) {
       await until(() => linesOf('hooks').length === attempt)
       const pid = worker()
       process.kill(pid, 'SIGSTOP')
-      execFileSync('sh', ['-c', `kill -KILL ${[...descendantsOf(pid), pid].join(' ')} 2>/dev/null || true`])
+      signalAll('KILL', [...descendantsOf(pid), pid])
     }
 
     await until(() => folder.read('alerts').includes('was killed by SIGKILL'))
@@ -152,7 +157,6 @@ describe("the daemon's workers", function () {
       process.kill(pid, 'SIGCONT')
     }
 
-    await until(() => linesOf('hooks').length === 3)
     fs.rmSync(at('hold'))
     await until(async () => (await outcomeOf(run)) === 'ok')
     expect(linesOf('hooks')).to.deep.equal(['pre', 'post', 'pre', 'post'])

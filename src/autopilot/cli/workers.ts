@@ -20,7 +20,7 @@ export interface Assignment {
 
 export type WorkerMessage =
   | {readonly type: 'hello'; readonly version: string}
-  | {readonly type: 'alerts' | 'begun' | 'ended'}
+  | {readonly type: 'alerts' | 'begun' | 'ended' | 'stopping'}
   | {readonly type: 'error' | 'log'; readonly text: string}
   | {readonly type: 'group-ended' | 'group-started'; readonly id: number}
 
@@ -31,10 +31,14 @@ interface WorkerOptions {
 
 /** A worker that hangs while it starts delays the next one no longer than this. */
 const START_MS = 60_000
+/** A worker that has not answered the order to stop after this time hangs, and is not waited for. */
+const ANSWER_MS = 25_000
 
 /** Starts the daemon's workers, and follows them to their end. */
 export class Workers {
   readonly #running = new Set<Promise<unknown>>()
+  /** Those of `#running` that are cleaning up after the order to stop. */
+  readonly #stopping = new Set<Promise<unknown>>()
   /** Workers start one after another, so that runs take their locks in the order in which the daemon began them. */
   #lastStart: Promise<unknown> = Promise.resolve()
 
@@ -51,14 +55,16 @@ export class Workers {
 
     const starting = settledWithin([this.#lastStart], START_MS).then(start)
     this.#lastStart = starting
-    const running = starting.then((started) => (started instanceof Worker ? started.follow() : started))
+    const onStopping = (): void => void this.#stopping.add(running)
+    const running = starting.then((started) => (started instanceof Worker ? started.follow(onStopping) : started))
     this.#running.add(running)
     return running.finally(() => this.#running.delete(running))
   }
 
   /** Waits for the current workers to end, but no longer than `limitMs`, because one may hang. */
   async ended(limitMs: number): Promise<void> {
-    await settledWithin(this.#running, limitMs)
+    await settledWithin(this.#running, ANSWER_MS)
+    await settledWithin(this.#stopping, limitMs - ANSWER_MS)
   }
 }
 
@@ -100,7 +106,7 @@ class Worker {
   }
 
   /** Waits for the end of the run, and passes on the daemon's order to stop. */
-  async follow(): Promise<WorkerEnd> {
+  async follow(onStopping: () => void): Promise<WorkerEnd> {
     const {child, signal} = this
     const stop = (): void => void child.stdin.end()
     if (signal.aborted) stop()
@@ -111,6 +117,7 @@ class Worker {
     while (event !== undefined && event.type !== 'ended') {
       if (event.type === 'group-started') groups.add(event.id)
       if (event.type === 'group-ended') groups.delete(event.id)
+      if (event.type === 'stopping') onStopping()
       if (event.type === 'alerts') await this.reporter.deliver()
       if (event.type === 'error') this.reporter.log(`error: ${event.text}`)
 

@@ -17,6 +17,7 @@ import {Workers} from '../../autopilot/cli/workers.js'
 import {Daemon} from '../../autopilot/server/daemon/daemon.js'
 import {LoginWatch} from '../../autopilot/server/daemon/login-watch.js'
 import {SettingsWatch, type Reader} from '../../autopilot/server/daemon/settings-watch.js'
+import {STOP_SECONDS} from '../../autopilot/setup/install/systemd-unit.js'
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
@@ -24,8 +25,8 @@ import type {Prose} from '../../domain/text/advice.js'
 
 /** How long running jobs get to save their progress when the daemon is stopped. */
 const SHUTDOWN_MS = 700
-/** How long the daemon waits for its workers' `post` hooks. Its systemd unit allows 30 seconds. */
-const CLEANUP_MS = 25_000
+/** How long the daemon waits for its workers to resume applications. It exits before systemd would kill it. */
+const CLEANUP_MS = (STOP_SECONDS - 10) * 1000
 
 export default class AutopilotServe extends CredentialCommand {
   static override summary = 'Run the autopilot daemon and serve the dashboard.'
@@ -50,6 +51,7 @@ export default class AutopilotServe extends CredentialCommand {
     'backups and checks continue, but updates wait and old backups are kept'
 
   protected override readonly hasOwnLog = true
+  protected override readonly endsOnSignal = true
   private readonly daemonLog = new DaemonLog(
     () => this.runtime.now(),
     (problem) => void super.warning(problem),
@@ -166,6 +168,9 @@ export default class AutopilotServe extends CredentialCommand {
 
   /** Also logs an error that ends the daemon, so that `autopilot logs` shows why a systemd service does not start. */
   protected override async catch(error: Error): Promise<void> {
+    // A stop during the start aborts its requests, which is no error.
+    if (this.signal.aborted) return
+
     this.daemonLog.write(`error: ${error.message}`)
     return super.catch(error)
   }

@@ -11,7 +11,7 @@ import {limitHeapGrowth} from '../../cli/process/heap.js'
 import {defined} from '../../domain/defined.js'
 import type {Prose} from '../../domain/text/advice.js'
 
-/** How long a signal makes the worker wait for the daemon, which gets the same signal from systemd. */
+/** How long a signal makes the worker wait for the daemon, which may have got the same signal. */
 const DAEMON_REACTION_MS = 3000
 
 export default class AutopilotWorker extends AutopilotCommand {
@@ -40,7 +40,12 @@ export default class AutopilotWorker extends AutopilotCommand {
 
     const autopilot = await this.#open(assignment)
     let hasEnded = false
-    void receive().then(() => hasEnded || this.interruption.stop('terminated'))
+    void receive().then(() => {
+      if (hasEnded) return
+
+      this.#send({type: 'stopping'})
+      this.interruption.stop('terminated')
+    })
     this.#send({type: 'begun'})
     await executeRun(autopilot, assignment.order, this.signal, {
       log: (text) => this.#send({type: 'log', text}),
@@ -77,7 +82,7 @@ export default class AutopilotWorker extends AutopilotCommand {
   }
 
   /**
-   * systemd signals all processes, and the daemon then stops its workers. Counting both would skip the cleanup, as a
+   * A terminal or an old systemd unit signals all processes, and the daemon then stops its workers. Counting both would skip the cleanup, as a
    * second Ctrl-C does.
    */
   #ignoreSignals(): void {

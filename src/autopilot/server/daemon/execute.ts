@@ -35,6 +35,7 @@ export type RunExecutor = (
   reporter: RunReporter,
 ) => Promise<WorkerEnd>
 
+type StepResult = RunResult<object>['results'][number]
 type Log = (text: string) => void
 
 /** What only the daemon's own process does for a run. */
@@ -76,8 +77,8 @@ export async function executeRun(
     ),
   )
   for (const result of done.isOk() ? done.value.results : []) {
-    if (!result.ok) log(`${kind} of ${result.target} failed: ${result.error.message}`)
-    else if (kind === 'copy') logCopy(result.target, result.value as CopyResult, log)
+    if (hasFailed(result)) log(`${kind} of ${result.target} failed: ${result.error.message}`)
+    if (result.ok && kind === 'copy') logCopy(result.target, result.value as CopyResult, log)
   }
 
   await reporter.deliver()
@@ -108,7 +109,14 @@ async function loadDumps(
 /** Summarizes a run for the log. The summary names every service, so that `autopilot logs SERVICE` finds it. */
 function summary(results: RunResult<object>['results']): string {
   const succeeded = results.filter(({ok}) => ok).map(({target}) => target)
-  const failed = results.filter(({ok}) => !ok).map(({target}) => target)
-  const okText = succeeded.length === 0 ? '0 ok' : `${succeeded.length} ok (${succeeded.join(', ')})`
-  return failed.length === 0 ? okText : `${okText}, ${failed.length} failed (${failed.join(', ')})`
+  const failed = results.filter(hasFailed).map(({target}) => target)
+  const interrupted = results.filter((result) => !result.ok && !hasFailed(result)).map(({target}) => target)
+  const groups = Object.entries({ok: succeeded, failed, interrupted}).filter(([, names]) => names.length > 0)
+  const counts = groups.map(([outcome, names]) => `${names.length} ${outcome} (${names.join(', ')})`)
+  return (succeeded.length === 0 ? ['0 ok', ...counts] : counts).join(', ')
+}
+
+/** False for a step that a stop of the daemon has interrupted, because the next start resumes it. */
+function hasFailed(result: StepResult): result is StepResult & {readonly ok: false} {
+  return !result.ok && result.error.kind !== 'interrupted' && result.error.kind !== 'terminated'
 }

@@ -31,12 +31,18 @@ const PRIORITY = `Nice=10
 IOSchedulingClass=best-effort
 IOSchedulingPriority=7`
 
-/** Returns the text of the systemd unit that runs the daemon. */
+/** How long a stop may take: two minutes for a container that is shutting down, and then its start and a `post` hook. */
+export const STOP_SECONDS = 300
+
+/**
+ * Returns the text of the systemd unit that runs the daemon. With `KillMode=mixed`, only the daemon gets SIGTERM, so
+ * its programs can resume an application. At shutdown, `After=` keeps Docker running for that.
+ */
 export function systemdUnit({command, environment, user}: UnitRequest): string {
   return `[Unit]
 Description=homelab autopilot: backups, updates and monitoring
 Wants=network-online.target
-After=network-online.target
+After=network-online.target docker.service
 
 [Service]
 ExecStart=${command.map((word) => quoted(word, true)).join(' ')}
@@ -44,7 +50,8 @@ ${Object.entries(environment)
   .map(([name, value]) => `Environment=${quoted(`${name}=${value}`, false)}\n`)
   .join('')}${user === undefined ? '' : `User=${user}\n`}Restart=on-failure
 RestartSec=10
-TimeoutStopSec=30
+KillMode=mixed
+TimeoutStopSec=${STOP_SECONDS}
 OOMPolicy=continue
 ${PRIORITY}
 ${HARDENING}

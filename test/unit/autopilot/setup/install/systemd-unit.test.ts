@@ -18,6 +18,12 @@ describe('the systemd unit', () => {
     expect(own).to.contain('WantedBy=default.target')
   })
 
+  it('a stop signals only the daemon, and leaves time for a container that takes two minutes to shut down', () => {
+    const unit = systemdUnit({command, environment: {}})
+    expect(unit).to.contain('KillMode=mixed\n')
+    expect(Number(/^TimeoutStopSec=(\d+)$/m.exec(unit)![1])).to.be.above(2 * 120)
+  })
+
   it('the unit allows restoring setgid files, and runs with low priority', () => {
     const unit = systemdUnit({command, environment: {}, user: 'ann'})
     expect(unit).to.contain('Nice=10\n').and.contain('IOSchedulingPriority=7\n').and.not.contain('SUIDSGID')

@@ -26,6 +26,7 @@ export function settleReplacements(project: ComposeProject, programs: Programs):
       if (replaced === undefined) {
         // Only this container still refers to the anonymous volumes.
         if (!containers.some((other) => other.name === finalName)) yield* await docker('rename', id, finalName)
+
         continue
       }
 

@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {dictionary} from '../domain/dictionary.js'
 import {fail, failAsync, failure, type Failure} from '../domain/failure.js'
+import {exitText, killedText} from '../domain/shell/signals.js'
 import {homelab, prose, runOn} from '../domain/text/advice.js'
 import {decodeText} from '../domain/text/decode.js'
 import {Secret} from '../domain/text/secret.js'
@@ -110,7 +111,7 @@ async function fromCommand(argv: readonly string[], environment: SecretEnvironme
   })
 }
 
-type CommandError = Error & {code?: number | string | null; killed?: boolean}
+type CommandError = Error & {code?: number | string | null; killed?: boolean; signal?: string | null}
 
 function commandFailure(program: string, error: CommandError, timeout: number): Failure {
   return failure('config-invalid', `secret command ${program} ${failureReason(error, timeout)}`, {
@@ -121,7 +122,8 @@ function commandFailure(program: string, error: CommandError, timeout: number): 
 function failureReason(error: CommandError, timeout: number): string {
   if (error.code === 'ENOENT') return 'does not exist'
   if (error.killed) return `timed out after ${timeout / 1000} s`
-  if (typeof error.code === 'number') return `failed with exit code ${error.code}`
+  if (typeof error.signal === 'string') return killedText(error.signal)
+  if (typeof error.code === 'number') return exitText(error.code)
   return `failed (${error.code ?? error.name})`
 }
 

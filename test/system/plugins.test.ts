@@ -93,7 +93,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     expect(result.results.map((outcome: {error?: {message: string}}) => outcome.error?.message)).to.deep.equal([
       undefined,
       'plugin hangs: the program did not end within 1s',
-      'plugin crashes: the program was stopped',
+      'plugin crashes: the program was killed by SIGKILL, probably because it ran out of memory',
       'plugin nonsense: the output is not a single JSON document',
       'plugin floods: the program printed more than 1 MiB',
     ])

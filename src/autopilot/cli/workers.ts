@@ -6,6 +6,7 @@
 import {once} from 'node:events'
 import {receiver, type OwnProcess} from '../../cli/process/detached.js'
 import {defined} from '../../domain/defined.js'
+import {killedText} from '../../domain/shell/signals.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
 import {endProcessGroups} from '../core/programs/ending.js'
 import type {ConfigSnapshot} from '../core/settings/snapshot.js'
@@ -134,7 +135,7 @@ class Worker {
 
   async #crash(): Promise<WorkerEnd> {
     const {code, killedBy} = await this.#exit
-    return {type: 'crashed', cause: killedBy === null ? `exited with code ${code}` : `was killed by ${killedBy}`}
+    return {type: 'crashed', cause: killedBy === null ? `exited with code ${code}` : killedText(killedBy)}
   }
 
   /** Logs the worker's lines up to its next other message. Returns undefined if the worker has ended. */

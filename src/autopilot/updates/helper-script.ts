@@ -3,6 +3,7 @@ import {ok, type Result} from 'neverthrow'
 import {dictionary} from '../../domain/dictionary.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {SCRIPT_ENVIRONMENT} from '../../domain/shell/container-environment.js'
+import {exitText} from '../../domain/shell/signals.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import type {Applied} from '../core/settings/update.js'
 
@@ -43,7 +44,7 @@ export function readHelperResult(code: string, log: string): Result<Applied, Fai
   const outputSuffix = lines.length === 0 ? '' : `: ${lines.slice(-3).join('; ')}`
   const refusal = REFUSALS[code]
   if (refusal !== undefined) return fail('task-failed', `${HELPER_COMMAND} exited with code ${code}: ${refusal}`)
-  if (code !== '0') return fail('task-failed', `${HELPER_COMMAND} failed with exit code ${code}${outputSuffix}`)
+  if (code !== '0') return fail('task-failed', `${HELPER_COMMAND} ${exitText(code)}${outputSuffix}`)
   if (lines.every((line) => /^(?:curl|wget):/.test(line))) {
     return fail('task-failed', `${HELPER_COMMAND} could not download its script${outputSuffix}`)
   }

@@ -3,6 +3,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import {namedScript} from '../../domain/shell/script-name.js'
 import {shellScript} from '../../domain/shell/script.js'
+import {exitText} from '../../domain/shell/signals.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import type {Clock} from '../../domain/time/clock.js'
@@ -179,9 +180,7 @@ ${after}mv '${folder}/new' '${folder}/code'`
         .map((line) => line.slice(0, MAX_LINE))
         .join('; ')
       const outputSuffix = last === '' ? '' : `: ${last}`
-      return code === '0'
-        ? ok({warnings: []})
-        : fail('task-failed', `${this.name} failed with exit code ${code}${outputSuffix}`)
+      return code === '0' ? ok({warnings: []}) : fail('task-failed', `${this.name} ${exitText(code)}${outputSuffix}`)
     }
 
     const found = readPackages(strategy, before)

@@ -47,7 +47,7 @@ const BAD_EXPORTS: Readonly<Record<string, readonly [script: string, message: st
   ],
   'writes two archives': ['pack config >"$pipe"; pack disk >"$pipe"; ok', 'the data consists of several tar archives'],
   'compresses the archive': ['pack -z config disk >"$pipe"; ok', 'not an uncompressed tar archive'],
-  'dies after a complete archive': ['pack config disk >"$pipe"; kill -9 $$', 'was stopped'],
+  'dies after a complete archive': ['pack config disk >"$pipe"; kill -9 $$', 'was killed by SIGKILL'],
   'answers while its child still holds the pipe': [
     '{ pack -b1 config | head -c -1024; sleep 600; } >"$pipe" & ok',
     'exited while one of its child processes was still running',

@@ -1,6 +1,7 @@
 import {err, ok, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {failure, type Failure} from '../../../domain/failure.js'
+import {killedText} from '../../../domain/shell/signals.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import {redact} from '../../../domain/text/redact.js'
 import {formatDuration} from '../../../domain/time/duration.js'
@@ -177,13 +178,14 @@ async function superviseTransfer(
 }
 
 function answerOf<Keys extends z.core.$ZodShape>(
-  {code, notFound, stderr}: Ended,
+  {code, killedBy, notFound, stderr}: Ended,
   text: string,
   keys: Keys,
 ): Result<AnswerWith<Keys>, string> {
   if (notFound) return err('the program cannot be started: the interpreter in its #! line is not installed')
   if (code !== 0) {
     const last = trimmedLines(stderr).slice(-3).join('; ')
+    if (killedBy !== undefined) return err(`the program ${killedText(killedBy)}${last === '' ? '' : `: ${last}`}`)
     if (last !== '') return err(last)
     return err(code === undefined ? 'the program was stopped' : `the program failed with exit code ${code}`)
   }

@@ -5,6 +5,7 @@ import {setTimeout as sleep} from 'node:timers/promises'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {shellScript} from '../../../domain/shell/script.js'
+import {killedText, signalOfExitCode} from '../../../domain/shell/signals.js'
 import {notSimulated, type SimulatedHosts} from '../../../domain/shell/simulation.js'
 import {parseSshAddress} from '../../../domain/shell/ssh-address.js'
 import {homelab, prose, runOn} from '../../../domain/text/advice.js'
@@ -60,6 +61,8 @@ export interface Running {
 export interface Ended {
   /** Exit code; absent if the program was killed or not found. */
   readonly code?: number
+  /** The signal that killed the program, also behind a shell. Absent if the autopilot itself ended the program. */
+  readonly killedBy?: string | undefined
   /** The end of the program's stderr, without trailing line breaks. */
   readonly stderr: string
   /** The line of stderr that explains why the program failed: the first one that matches `Program.cause`. */
@@ -348,6 +351,13 @@ export class Programs {
         ? undefined
         : // restic removes its locks only after this signal.
           new StallWatch(child, stallMs, () => (limit === undefined ? child.kill('SIGKILL') : limit.expire('SIGINT')))
+    let dying: NodeJS.Timeout | undefined
+    let killedBy: string | undefined
+    // Decide at the exit, because callers also stop a program afterwards, to end its child processes.
+    child.once('exit', (exitCode, exitSignal) => {
+      const isOwnKill = child.killed || dying !== undefined || signal?.aborted === true
+      if (!isOwnKill) killedBy = exitSignal ?? signalOfExitCode(exitCode)
+    })
     const ended = new Promise<Ended>((resolve) => {
       child.on('error', (error: NodeJS.ErrnoException) =>
         resolve({stderr: error.message, notFound: error.code === 'ENOENT'}),
@@ -360,6 +370,7 @@ export class Programs {
             notFound: false,
             ...(afterBanner?.unmarked && {loginText: afterBanner.unmarked}),
             ...(cause !== undefined && {cause}),
+            ...(killedBy !== undefined && {killedBy}),
             ...(stall?.isStalled === true && {hasStalled: true}),
             ...(limit?.hasExpired === true || (code === null && signal !== undefined && isTimeLimitAbort(signal))
               ? {hasTimedOut: true}
@@ -373,7 +384,6 @@ export class Programs {
     if (detached && child.pid !== undefined) this.options.onProcessGroup?.(child.pid, ended)
     if (!isLimited) return {process: child, ended, stop: () => void child.kill()}
 
-    let dying: NodeJS.Timeout | undefined
     const stop = (): void => {
       killProcessGroup(child, mark && `AUTOPILOT_PROGRAM=${mark.AUTOPILOT_PROGRAM}`)
       dying ??= setTimeout(abandon, DYING_MS, child)
@@ -511,7 +521,7 @@ export const DOCKER_DOWN = /Cannot connect to the Docker daemon|failed to connec
  */
 export function failureOfProgram(
   {command, host}: Program,
-  {cause: causeLine, code, hasTimedOut, hasStalled, loginText, notFound, refusal, stderr}: Ended,
+  {cause: causeLine, code, hasTimedOut, hasStalled, killedBy, loginText, notFound, refusal, stderr}: Ended,
   accepted: readonly number[] = [0],
 ): Failure | undefined {
   if (refusal !== undefined) return refusal
@@ -532,6 +542,14 @@ export function failureOfProgram(
     )
   }
 
+  const last = trimmedLines(stderr).slice(-3).join('; ')
+  const lastWords = last === '' ? '' : `: ${last}`
+  if (killedBy !== undefined) {
+    // Without an exit code, the signal has hit the local ssh, and not the program on its host.
+    const victim = host !== undefined && code === undefined ? `ssh to ${host.destination}` : `${command}${where}`
+    return failure('task-failed', `${victim} ${killedText(killedBy)}${lastWords}`)
+  }
+
   if (causeLine !== undefined) {
     return failure('task-failed', `${command}${where} failed: ${causeLine.slice(0, MAX_STDERR_LENGTH)}`)
   }
@@ -544,7 +562,6 @@ export function failureOfProgram(
     )
   }
 
-  const last = trimmedLines(stderr).slice(-3).join('; ')
   if (host !== undefined && code === SSH_FAILED) {
     return failure('unreachable', `cannot connect to ${host.destination}: ${last || 'the connection was lost'}`, {
       hint: prose`This command must work without a password: ${runOn('this-computer')`ssh ${sshOptions(host)} ${host.destination} true`}`,
@@ -586,5 +603,5 @@ export function failureOfProgram(
 
   const stopped = hasTimedOut === true ? 'timed out' : 'was stopped'
   const how = code === undefined ? stopped : `failed with exit code ${code}`
-  return failure('task-failed', `${command}${where} ${how}${last === '' ? '' : `: ${last}`}`)
+  return failure('task-failed', `${command}${where} ${how}${lastWords}`)
 }

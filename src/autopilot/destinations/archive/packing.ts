@@ -108,7 +108,9 @@ async function* pipeThrough(input: Chunks, program: Program, programs: Programs,
   const failed = failureOfProgram(program, end)
   if (failed === undefined && outputError !== undefined) throw outputError
   if (failed === undefined) return
-  if (validates && isDrained && end.code !== undefined) throw new Damaged(`the archive is damaged: ${failed.message}`)
+
+  const hasRejectedInput = end.code !== undefined && end.killedBy === undefined
+  if (validates && isDrained && hasRejectedInput) throw new Damaged(`the archive is damaged: ${failed.message}`)
 
   throw new StreamFailure(failed)
 }

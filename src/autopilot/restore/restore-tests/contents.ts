@@ -15,7 +15,7 @@ import type {TestProof, RunningTest} from './trial.js'
 import {reportUnconfirmed} from './unconfirmed.js'
 
 /** Matches the report about a container that got SIGKILL, which the kernel sends when memory runs out. */
-const KILLED = /\bcode 137\b/
+const KILLED = /\bcode 137\b|\bSIGKILL\b/
 
 interface Limits {
   readonly lacksFiles: boolean

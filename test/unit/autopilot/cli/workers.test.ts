@@ -50,7 +50,10 @@ describe("the daemon's side of a worker", () => {
   })
 
   it('a worker that is killed while it starts has crashed', async () => {
-    expect((await executeWith([HELLO], 'SIGKILL')).end).to.deep.equal({type: 'crashed', cause: 'was killed by SIGKILL'})
+    expect((await executeWith([HELLO], 'SIGKILL')).end).to.deep.equal({
+      type: 'crashed',
+      cause: 'was killed by SIGKILL, probably because it ran out of memory',
+    })
   })
 
   it('a worker that cannot start or open the database leaves the run to the daemon', async () => {

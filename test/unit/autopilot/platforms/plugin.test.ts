@@ -14,7 +14,7 @@ const MISTAKES: Readonly<Record<string, readonly [script: string, message: strin
   'says why it fails': ['echo "no space left" >&2; exit 3', 'no space left'],
   'says it in JSON': [`echo '{"error": "3 jobs wait"}'`, '3 jobs wait'],
   'fails without a word': ['exit 3', 'the program failed with exit code 3'],
-  'is killed': ['kill -9 $$', 'the program was stopped'],
+  'is killed': ['kill -9 $$', 'the program was killed by SIGKILL, probably because it ran out of memory'],
   'hangs, with all that it has started': ['sleep 600 & echo $! >"$0.child"; wait', 'the program did not end within 1s'],
   'hangs, with what has left its session and its parent': [
     `setsid sh -c 'sleep 600 & echo $! >"$0.new"; mv "$0.new" "$0.child"' "$0" & sleep 600`,

@@ -75,7 +75,8 @@ export class Keeper {
       }
 
       const failed = failureOfProgram(program, ended)
-      const isCutOff = failed !== undefined && (ended.code === undefined || failed.kind === 'unreachable')
+      const wasKilled = ended.code === undefined || ended.killedBy !== undefined
+      const isCutOff = failed !== undefined && (wasKilled || failed.kind === 'unreachable')
       return isCutOff ? err(failed) : ok(undefined)
     })
   }

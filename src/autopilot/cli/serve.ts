@@ -56,23 +56,9 @@ export const serveFlags = {
 export type ServeFlags = Interfaces.InferredFlags<typeof serveFlags>
 
 /** True if the dashboard is served over HTTPS. */
-export function usesTls(flags: ServeFlags): boolean {
+export function usesTls(flags: {listen: string; tls?: boolean | undefined; 'tls-cert'?: string | undefined}): boolean {
   const isOnNetwork = !LOOPBACK.test(addressOf(flags.listen).host)
-  return flags['tls-cert'] !== undefined || ((flags.tls as boolean | undefined) ?? isOnNetwork)
-}
-
-/** Converts the `serve` flags back to arguments, with absolute paths so that they work from any directory. */
-export function serveArguments(flags: ServeFlags, cwd: string): string[] {
-  const words = ['--listen', flags.listen, ...(flags.host ?? []).flatMap((name) => ['--host', name])]
-  if (flags['read-only']) words.push('--read-only')
-  if ((flags.tls as boolean | undefined) !== undefined) words.push(flags.tls ? '--tls' : '--no-tls')
-
-  for (const name of ['tls-cert', 'tls-key'] as const) {
-    const file = flags[name]
-    if (file !== undefined) words.push(`--${name}`, path.resolve(cwd, file))
-  }
-
-  return words
+  return flags['tls-cert'] !== undefined || (flags.tls ?? isOnNetwork)
 }
 
 /** Splits the value of `--listen` into host and port. */

@@ -17,6 +17,7 @@ import {Workers} from '../../autopilot/cli/workers.js'
 import {Daemon} from '../../autopilot/server/daemon/daemon.js'
 import {LoginWatch} from '../../autopilot/server/daemon/login-watch.js'
 import {SettingsWatch, type Reader} from '../../autopilot/server/daemon/settings-watch.js'
+import {installedUnit} from '../../autopilot/setup/install/install.js'
 import {STOP_SECONDS} from '../../autopilot/setup/install/systemd-unit.js'
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 import {compact} from '../../domain/compact.js'
@@ -67,7 +68,8 @@ export default class AutopilotServe extends CredentialCommand {
     this.daemonLog.logFile = autopilot.settings.logFile
     const {daemons} = autopilot.state
     this.unwrap(await daemons.lock(folder))
-    this.unwrap(daemons.register())
+    const origin = {version: this.config.version, unitDigest: installedUnit(this.environment)?.digest}
+    this.unwrap(daemons.register(origin))
     this.onClose(() => daemons.unregister())
     const reader: Reader = {
       load: (guests) => this.load({...(guests && {guests}), onUnapproved() {}}),

@@ -25,7 +25,7 @@ export default class AutopilotStatus extends AutopilotCommand {
   static override description = [
     'Checks each backup at the destination where it is stored. A backup that cannot be checked is shown as unverified and counts as a problem. Exits with code 10 if any service has a problem, or is pending because it has no backup yet.',
     'Open findings are listed below the table, each with its next step. To close one, use `homelab autopilot ack`.',
-    'The HEALTH column shows the result of the last health check, or unknown if that result is out of date. The output also says whether the autopilot daemon is running on this machine.',
+    'The HEALTH column shows the result of the last health check, or unknown if that result is out of date. The output also says whether the autopilot daemon is running on this machine. A warning, and the JSON field daemonOutdated, say if the daemon is older than this program or its systemd unit is outdated. That does not change the exit code.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -83,7 +83,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     const checked = currentHealth(health.last().values(), settings.monitoring, timing.now())
     const transfers = autopilot.part(Transfers).all()
     const statuses = serviceStatus({catalog, settings, state, testRecord, transfers}, timing.now(), checked)
-    const all = statuses.map((row) => ({...(output.isTable ? withBackupProblem(row) : row), daemon}))
+    const all = statuses.map((row) => ({...(output.isTable ? withBackupProblem(row) : row), ...daemon}))
     const rows = args.service === undefined ? all : await this.named(all, [args.service])
     if (rows.some((row) => needsAttention(row))) this.endWith(EXIT_CODES['check-failed'])
 

@@ -6,6 +6,7 @@ import {isLoopbackHost} from '../../../domain/shell/simulation.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {parseJson, type Database} from './database.js'
 import {loadSqlite, type Sqlite} from './sqlite.js'
+import {StoredValue, type ValueStore} from './stored-value.js'
 
 /** Where a running daemon serves its dashboard. */
 export interface DashboardAddress {
@@ -15,8 +16,20 @@ export interface DashboardAddress {
   readonly fingerprint?: string | undefined
 }
 
-interface RunningDaemon {
+/** What a daemon was started with. */
+interface DaemonOrigin {
+  readonly version: string
+  /** The digest of the systemd unit at that time. Absent if none was installed. */
+  readonly unitDigest?: string | undefined
+}
+
+/** It names its process, because a daemon of version 0.12.0 or older leaves this value as it is. */
+const ORIGIN = new StoredValue<DaemonOrigin & {readonly holder: string}>('daemon-origin')
+
+export interface RunningDaemon {
   readonly processId: number
+  /** Undefined for a daemon of version 0.12.0 or older. */
+  readonly origin: DaemonOrigin | undefined
   /** The address of the daemon's dashboard. Undefined until the daemon has opened its port. */
   readonly dashboard: DashboardAddress | undefined
 }
@@ -31,6 +44,7 @@ export class DaemonRecords {
   constructor(
     private readonly database: Database,
     private readonly processId: number,
+    private readonly values?: ValueStore,
   ) {}
 
   /**
@@ -58,13 +72,15 @@ export class DaemonRecords {
   }
 
   /** Records this process as the daemon. Fails with `conflict` if another daemon already uses the state database. */
-  register(): Result<void, Failure> {
+  register(origin?: DaemonOrigin): Result<void, Failure> {
     return this.database.transaction(() => {
       const [other] = this.running()
       if (other !== undefined) return alreadyRunning(other)
 
       this.database.run('delete from daemons')
-      this.database.put('daemons', {holder: processIdentity(this.processId)})
+      const holder = processIdentity(this.processId)
+      this.database.put('daemons', {holder})
+      if (origin && this.values) ORIGIN.set(this.values, '', {...origin, holder})
       return ok(undefined)
     })
   }
@@ -93,7 +109,9 @@ export class DaemonRecords {
 
   private running(): RunningDaemon[] {
     const rows = this.database.all('select * from daemons').filter((row) => isAlive(String(row['holder'])))
+    const origin = this.values && ORIGIN.get(this.values, '')
     return rows.map((row) => ({
+      origin: origin?.holder === row['holder'] ? origin : undefined,
       processId: Number.parseInt(String(row['holder']), 10),
       dashboard: parseJson<DashboardAddress>(row['dashboard']),
     }))

@@ -507,7 +507,7 @@ export class AutopilotState implements ValueStore {
 
   /** Tracks which daemon process is using this state database. */
   get daemons(): DaemonRecords {
-    return new DaemonRecords(this.database, this.processId)
+    return new DaemonRecords(this.database, this.processId, this)
   }
 
   /** Returns when a scheduled job last ran, in ms since 1970. */

@@ -170,7 +170,7 @@ export class Deployment {
         () =>
           inside.run(
             'start the autopilot',
-            `${PROGRAM} autopilot install --listen 0.0.0.0:${PORT} ${parts.tls ? '--tls' : '--no-tls'} --host "$1" --host "$2" && systemctl daemon-reload && systemctl enable -q homelab-autopilot && systemctl restart homelab-autopilot`,
+            `${PROGRAM} autopilot install --reset --listen 0.0.0.0:${PORT} ${parts.tls ? '--tls' : '--no-tls'} --host "$1" --host "$2" && systemctl daemon-reload && systemctl enable -q homelab-autopilot && systemctl restart homelab-autopilot`,
             {words: [ip, name]},
           ),
       ],

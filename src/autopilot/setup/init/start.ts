@@ -13,7 +13,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {copyTargets} from '../../core/settings/target.js'
 import {LOGIN_LINK_MINUTES} from '../../server/dashboard/access/login-codes.js'
 import {chooseProgram} from '../deploy/program.js'
-import {hasSystemd} from '../install/install.js'
+import {hasSystemd, hasUnit} from '../install/install.js'
 
 /** How long a new systemd service may take to open its dashboard. */
 const STARTUP_MS = 60_000
@@ -218,7 +218,9 @@ async function install(setup: Setup): Promise<Proof> {
     )
   }
 
-  const exitCode = await runStep(setup, 'install', '--start')
+  // An installed service would keep its config file, unless even the default one is named.
+  const fileArgs = hasUnit(command.environment) ? ['--file', autopilot.settings.file] : setup.fileArgs
+  const exitCode = await runStep({...setup, fileArgs}, 'install', '--start')
   if (exitCode !== 0 && exitCode !== EXIT_CODES.partial) {
     return notRunning(prose`To try again: ${homelab`autopilot install --start`}`)
   }

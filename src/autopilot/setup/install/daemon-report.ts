@@ -1,23 +1,39 @@
 import os from 'node:os'
 import type {BaseCommand} from '../../../cli/base-command.js'
 import {DEPLOYED_TAG} from '../../../domain/backup/autopilot-disk.js'
+import {defined} from '../../../domain/defined.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {daemonText} from './install.js'
+import {outdatedDaemon, type Outdated} from './outdated.js'
 
-/** Tells the user whether a daemon runs on this machine or in a container, and returns the state of the local daemon. */
+/** The fields that `status` adds to each service. */
+interface DaemonReport {
+  readonly daemon: 'running' | 'stopped'
+  /** Absent if the daemon and its systemd unit are current. */
+  readonly daemonOutdated?: Outdated
+}
+
+/**
+ * Tells the user whether a daemon runs on this machine or in a container, and warns if the local one is outdated.
+ * Returns the state of the local daemon.
+ */
 export async function reportDaemon(
   command: BaseCommand,
   autopilot: Autopilot,
   {isLocal, isTable}: {readonly isLocal: boolean; readonly isTable: boolean},
-): Promise<'running' | 'stopped'> {
-  const processId = autopilot.state.daemons.find()?.processId
+): Promise<DaemonReport> {
+  const daemon = autopilot.state.daemons.find()
+  const processId = daemon?.processId
   const deployed = processId === undefined && !isLocal ? await unrecordedDeployment(autopilot) : undefined
   if (deployed !== undefined) await command.warning(deployed)
   else if (isTable) command.note(daemonText(processId, command.runtime.platform))
-  return processId === undefined ? 'stopped' : 'running'
+
+  const outdated = outdatedDaemon(daemon, autopilot.settings.file, command.environment)
+  if (outdated !== undefined) await command.warning(outdated.message)
+  return {daemon: daemon === undefined ? 'stopped' : 'running', ...defined({daemonOutdated: outdated})}
 }
 
 /**

@@ -1,12 +1,16 @@
+import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
-import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, Result, safeTry, type ResultAsync} from 'neverthrow'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {replaceFile} from '../../../config/replace-file.js'
 import type {Failure} from '../../../domain/failure.js'
 import {homelab, joinProse, prose, runOn, type Prose} from '../../../domain/text/advice.js'
 import type {Programs} from '../../core/programs/program.js'
+import {parseOptions, type DaemonOptions} from './options.js'
 import {systemdUnit} from './systemd-unit.js'
+import {parseUnit} from './unit-parser.js'
+
 const NAME = 'homelab-autopilot'
 /**
  * Environment variables that are copied to the systemd unit, so that the daemon uses the same config and state folders
@@ -46,8 +50,16 @@ export async function hasSystemd(programs: Programs): Promise<boolean> {
   return (await programs.run({command: 'sh', args: ['-c', line]})).isOk()
 }
 
-/** Returns a systemd unit that runs a command: a system unit if called by root, otherwise a unit of the user. */
-export function unitFor(command: readonly string[], {env, home, uid}: AppEnvironment): Unit {
+/**
+ * Returns a systemd unit that runs a command: a system unit if called by root, otherwise a unit of the user.
+ * @param keptVariables variables of the installed unit that the environment does not set
+ */
+export function unitFor(
+  command: readonly string[],
+  {env, home, uid}: AppEnvironment,
+  keptVariables: Readonly<Record<string, string>> = {},
+): Unit {
+  const variables = {...env, ...keptVariables}
   const isRoot = uid === 0
   const folder = isRoot
     ? '/etc/systemd/system'
@@ -58,13 +70,46 @@ export function unitFor(command: readonly string[], {env, home, uid}: AppEnviron
     text: systemdUnit({
       command,
       environment: {
-        ...Object.fromEntries(PASSED_VARIABLES.flatMap((name) => (env[name] ? [[name, env[name]]] : []))),
+        ...Object.fromEntries(PASSED_VARIABLES.flatMap((name) => (variables[name] ? [[name, variables[name]]] : []))),
         PATH: isRoot ? SYSTEM_PATH : `${path.join(home, '.local/bin')}:${SYSTEM_PATH}`,
       },
       ...(isRoot && {user: 'root'}),
     }),
     restart: local`${control} try-restart ${NAME}`,
     next: [local`${control} daemon-reload`, local`${control} enable --now ${NAME}`, ...(isRoot ? [] : [LINGER])],
+  }
+}
+
+/** What an earlier `autopilot install` has written. */
+export interface InstalledUnit {
+  readonly options: DaemonOptions
+  /** True if the file in `options` exists. */
+  readonly hasConfigFile: boolean
+  /** The variables that select the config and state folders. */
+  readonly variables: Readonly<Record<string, string>>
+  /** Changes with the text of the unit. */
+  readonly digest: string
+  /** True if the unit lacks a line that this version writes, or if its program is gone. Added lines do not count. */
+  readonly isOutdated: boolean
+}
+
+/** Reads the systemd unit of this user. Returns undefined if there is none, or if it does not run the daemon. */
+export function installedUnit(environment: AppEnvironment): InstalledUnit | undefined {
+  const current = unitFor([], environment)
+  const text = Result.fromThrowable(() => fs.readFileSync(current.file, 'utf8'))().unwrapOr('')
+  const {command, environment: variables, otherLines} = parseUnit(text)
+  const start = command.findIndex((word, index) => word === 'autopilot' && command[index + 1] === 'serve')
+  if (start === -1) return undefined
+
+  const lacksLine = parseUnit(current.text).otherLines.some((line) => !otherLines.includes(line))
+  const lacksProgram = command.slice(0, start).some((word) => path.isAbsolute(word) && !fs.existsSync(word))
+  const options = parseOptions(command.slice(start + 2))
+  return {
+    options,
+    hasConfigFile: fs.existsSync(options.file ?? ''),
+    variables: Object.fromEntries(Object.entries(variables).filter(([name]) => PASSED_VARIABLES.includes(name))),
+    digest: createHash('sha256').update(text).digest('hex'),
+    isOutdated: lacksLine || lacksProgram,
   }
 }
 

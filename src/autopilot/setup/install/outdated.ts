@@ -1,0 +1,61 @@
+import type {AppEnvironment} from '../../../config/locations.js'
+import {homelab, prose, runOn, type Prose} from '../../../domain/text/advice.js'
+import type {RunningDaemon} from '../../core/state/daemons.js'
+import {installedUnit} from './install.js'
+
+export interface Outdated {
+  /** `version`: the daemon is older than this program. `unit`: its systemd unit is, or has changed since its start. */
+  readonly reasons: readonly ('unit' | 'version')[]
+  /** Says what is outdated, and gives the command that renews it. */
+  readonly message: Prose
+}
+
+/**
+ * Checks the daemon of a config file and its systemd unit. Returns undefined if both are current.
+ * @param daemon undefined if it is not running
+ */
+export function outdatedDaemon(
+  daemon: RunningDaemon | undefined,
+  file: string,
+  environment: AppEnvironment,
+): Outdated | undefined {
+  const installed = installedUnit(environment)
+  const unit = (installed?.options.file ?? file) === file ? installed : undefined
+  const origin = daemon?.origin
+  const reasons: ('unit' | 'version')[] = []
+  const problems: string[] = []
+  if (daemon !== undefined && isOlderVersion(origin?.version, environment.version)) {
+    const version = origin === undefined ? '' : ` (${origin.version})`
+    reasons.push('version')
+    problems.push(`the running daemon${version} is older than this program (${environment.version})`)
+  }
+
+  const hasChanged = unit !== undefined && origin?.unitDigest !== undefined && origin.unitDigest !== unit.digest
+  if (unit?.isOutdated || hasChanged) {
+    reasons.push('unit')
+    problems.push(
+      unit.isOutdated
+        ? "the daemon's systemd unit is outdated"
+        : 'the systemd unit has changed since the daemon started',
+    )
+  }
+
+  if (reasons.length === 0) return undefined
+
+  const fix =
+    unit === undefined
+      ? prose`Restart it as you started it, e.g. stop process ${daemon!.processId} and run: ${homelab`autopilot serve`}`
+      : prose`To renew the service and restart it with the same options: ${installCommand(environment)}`
+  return {reasons, message: prose`${problems.join(', and ')}. ${fix}`}
+}
+
+/** Without sudo, the command would install a second daemon for the user. */
+function installCommand({env, uid}: AppEnvironment): Prose {
+  const usesSudo = uid === 0 && env['SUDO_USER'] !== undefined
+  return usesSudo ? runOn('this-computer')`sudo homelab autopilot install --start` : homelab`autopilot install --start`
+}
+
+/** Daemons up to 0.12.0 did not record their version. */
+function isOlderVersion(version: string | undefined, other: string): boolean {
+  return version === undefined || version.localeCompare(other, 'en', {numeric: true}) < 0
+}

@@ -178,6 +178,23 @@ describeAsRoot('a daemon that is stopped while a slow container shuts down', fun
     }
   }
 
+  it('an update starts a container of a profile that Compose had replaced before it was killed', async () => {
+    const {services} = JSON.parse(fs.readFileSync(site.at('app/compose.yaml'), 'utf8'))
+    const worker = {image: docker.image('app'), network_mode: 'none', profiles: ['extra']}
+    site.write('app/compose.yaml', JSON.stringify({services: {...services, worker}}))
+    docker.compose(site.at('app'), '--profile=extra', 'up', '--detach')
+    await setUp('update')
+    await BEGIN.update()
+    await until(() => containers('{{.Names}} {{.State}}').split('\n').includes('app-worker-1 created'))
+    await kill()
+    release()
+
+    await serve()
+    await until(() => /update \S+: \d ok/.test(log))
+    expect(log).to.contain('1 ok (app)')
+    expect(containers('{{.State}} {{.Label "org.opencontainers.image.version"}}')).to.equal('running 2\nrunning 2')
+  })
+
   it('an update keeps the anonymous volume if Compose was killed after it had deleted the old container', async () => {
     const originalVolumes = volumes()
     await setUp('update')

@@ -70,6 +70,9 @@ export function withHooks<T>(
 
     if (cleaned.isOk()) return result.map((value) => ({value}))
     if (result.isOk()) return ok({value: result.value, cleanupFailure: cleaned.error})
+
+    // The failure of an interrupted run is replaced by the news of its interruption.
+    programs.onWarning?.(`${service.name} may still be stopped: ${cleaned.error.message}`)
     return err({...result.error, message: `${result.error.message}; ${cleaned.error.message}`})
   }
 

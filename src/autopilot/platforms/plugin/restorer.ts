@@ -1,7 +1,7 @@
 import {randomUUID} from 'node:crypto'
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
-import {warnOnFailure} from '../../../domain/minor-failure.js'
+import {ignoreFailure, warnOnFailure} from '../../../domain/minor-failure.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import {shortBackupId, UNSIGNED} from '../../backup/catalog/selection.js'
 import type {
@@ -113,7 +113,8 @@ export function restoreGuest(
       const stopped = await host.state(guest).andThen((state) => {
         wasRunning ||= state !== 'stopped'
         context.onProgress({before: {tasks: [], wasRunning, isPartial}})
-        return host.power(guest, 'stop')
+        // The hypervisor would finish the stop anyway, and leave the guest off.
+        return host.uninterrupted((lasting) => lasting.power(guest, 'stop'))
       })
       if (stopped.isErr()) {
         const deleted = await host.uninterrupted((lasting) => lasting.delete(imported))
@@ -212,6 +213,9 @@ async function abandon({guest, host}: PluginGuest, start: boolean): Promise<Rest
   for (const leftover of leftovers) {
     warnOnFailure(await host.delete(leftover), `delete the imported guest ${leftover}`, host.programs)
   }
+
+  // A guest that is still shutting down counts as running, and would not be started.
+  if (start) ignoreFailure(await host.power(guest, 'stop'), 'the guest then keeps running')
 
   const started = start ? await host.power(guest, 'start') : ok()
   const message = started.isOk()

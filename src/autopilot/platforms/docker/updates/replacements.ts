@@ -2,6 +2,7 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import type {Programs} from '../../../core/programs/program.js'
 import {containersOf, type ComposeProject} from '../compose/project.js'
+import {LABEL} from '../containers.js'
 
 /** Compose creates a replacement as `OLDID_name`. Then it stops and deletes the old container, and renames the new one. */
 const TEMPORARY_NAME = /^([\da-f]{12})_(.+)$/
@@ -15,9 +16,14 @@ export function settleReplacements(project: ComposeProject, programs: Programs):
   return safeTry(async function* () {
     const containers = yield* await containersOf(project, programs)
     const services: string[] = []
-    for (const {id, name, service = '', status} of containers) {
+    for (const {id, labels, name, service = ''} of containers.filter(({status}) => status === 'created')) {
       const [, replacedId, finalName] = TEMPORARY_NAME.exec(name) ?? []
-      if (replacedId === undefined || finalName === undefined || status !== 'created') continue
+      if (replacedId === undefined || finalName === undefined) {
+        // Compose replaces all containers before it starts the first.
+        if (`${LABEL}.replace` in labels) services.push(service)
+        continue
+      }
+
       // Compose v1 gives such a name to the old container instead.
       if (id.startsWith(replacedId)) continue
 

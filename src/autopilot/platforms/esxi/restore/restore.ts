@@ -1,6 +1,7 @@
 import {randomUUID} from 'node:crypto'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {failure, isOutcomeUnknown, type Failure} from '../../../../domain/failure.js'
+import {ignoreFailure} from '../../../../domain/minor-failure.js'
 import {shortBackupId} from '../../../backup/catalog/selection.js'
 import type {RestoreContext, RestoreResult, RestoreFailure, RestoreRequest} from '../../../core/drivers/restorer.js'
 import {toBytes, toText} from '../../../core/programs/tar-format.js'
@@ -8,7 +9,7 @@ import {newRunId} from '../../../core/settings/run.js'
 import {folderOf, formatPath, hostPath, parsePath, resolvePath, type Datastore} from '../api/datastores.js'
 import {readHardware, type VirtualDisk} from '../api/devices.js'
 import {isLicenseRestriction} from '../api/soap.js'
-import {listVms, powerOn, refresh, vmAt, type Vm} from '../api/vms.js'
+import {shutDown, listVms, powerOn, refresh, vmAt, type Vm} from '../api/vms.js'
 import {readVmx} from '../backup/read-vm.js'
 import type {Context} from '../context.js'
 import {restoredVmx, withHostDevices, type RestoredVmx} from '../format/restored-vmx.js'
@@ -87,6 +88,9 @@ function restoreToHost(
     // hours after the restore command ended.
     if (isScheduled && staged !== undefined && goal.original !== undefined) {
       const cause = failure('refused', 'the restore was interrupted before it replaced the VM')
+      // After the upload, the VM may be shutting down. It then counts as running, and would not be started again.
+      if (vmx !== undefined) ignoreFailure(await shutDown(esxi, goal.original), 'the VM then keeps running')
+
       return abandon(esxi, swapOf(vmx === undefined ? staged : folderOf(vmx).path, goal.original), cause)
     }
 

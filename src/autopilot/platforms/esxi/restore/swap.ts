@@ -23,10 +23,10 @@ export interface Swap {
 export function swapVms(esxi: Esxi, swap: Swap, vmx: DatastorePath, name: string): ResultAsync<Vm, Failure> {
   const {original} = swap
   const swapped = safeTry(async function* () {
-    // Ignore Ctrl-C from here on. Stopping halfway would leave neither the original nor the restored VM registered.
+    // Ignore Ctrl-C from here on. The host would finish the shutdown anyway, and later neither VM would be registered.
     const steady = esxi.uninterrupted()
     if (original !== undefined) {
-      yield* stop(esxi, original)
+      yield* stop(steady, original)
       yield* unregister(steady, original)
     }
 

@@ -7,7 +7,7 @@ import type {Wiring} from './core/autopilot.js'
 import {BuiltInDrivers} from './destinations/drivers.js'
 import {Outbox} from './notifications/outbox.js'
 import {readActivity} from './platforms/activity.js'
-import {kindOf} from './platforms/check-kinds.js'
+import {checkKindOf} from './platforms/check-kinds.js'
 import {isDeployed} from './platforms/proxmox/deployed.js'
 import {Updaters} from './platforms/updaters.js'
 
@@ -15,7 +15,7 @@ export const WIRING: Wiring = {
   drivers: BuiltInDrivers,
   outbox: Outbox,
   updaters: Updaters,
-  checkKind: kindOf,
+  checkKind: checkKindOf,
   readActivity,
   isDeployed,
   async missingGrants(autopilot) {

@@ -1,6 +1,6 @@
 import type {Command} from '@oclif/core'
 import {CachedNames} from './completion/complete.js'
-import {valuesOf} from './completion/values.js'
+import {completionValues} from './completion/values.js'
 import {askQuestions, type Answers, type Choice, type Question} from './terminal/questions.js'
 
 /** The incomplete command line. */
@@ -46,7 +46,7 @@ export async function askMissing(
       const asked = own.flatMap(({key: name}) => (isArgument(name) ? (answers[name] ?? []) : []))
       const flag = command.flags?.[key.slice(2)]
       const value = flag?.type === 'option' ? (flag.options ?? flag.helpValue) : command.args?.[key]?.options
-      const values = valuesOf(key, value as string | undefined, {
+      const values = completionValues(key, value as string | undefined, {
         command: id,
         current: '',
         given: [...typed.argv.map(String), ...asked],

@@ -14,7 +14,7 @@ import type {ContextPart} from './all-contexts/command.js'
 import type {Output} from './all-contexts/merge.js'
 import type {Typed} from './ask-missing.js'
 import {CommandError} from './command-error.js'
-import {CommandParser, type QueryKind, type Values} from './command-parser.js'
+import {CommandParser, type QueryKind, type ParsedValues} from './command-parser.js'
 import type {warningsFlag} from './flags.js'
 import {globalFlags, type GlobalFlags} from './global-flags.js'
 import type {Recording} from './history/recording.js'
@@ -26,7 +26,7 @@ import {terminalWidth, wrapProse} from './output/wrap.js'
 import {Printer} from './printer.js'
 import {createEnvironment} from './process/environment.js'
 import {resolveRuntime, type Runtime} from './process/runtime.js'
-import {Session} from './session.js'
+import {CommandSession} from './session.js'
 import {Interruption} from './terminal/interruption.js'
 import {createProgress, type Progress} from './terminal/progress.js'
 import {createPrompt, type Prompt} from './terminal/prompt.js'
@@ -59,7 +59,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     questions: (typed) => this.questions(typed),
     answered: (answers) => this.answered(answers),
   })
-  readonly #session: Session = new Session(this, {
+  readonly #session: CommandSession = new CommandSession(this, {
     isRecorded: () => this.isRecorded,
     undoOf: () => this.undoOf,
     jumpProbe: async () => (await import('./shell/jump.js')).contextProbe(this),
@@ -354,7 +354,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     this.runtime.setExitCode(failureExitCode(failed))
   }
 
-  protected override async parse<F extends Values, B extends Values, A extends Values>(
+  protected override async parse<F extends ParsedValues, B extends ParsedValues, A extends ParsedValues>(
     options?: Interfaces.Input<F, B, A>,
     argv?: string[],
   ): Promise<Interfaces.ParserOutput<F, B, A>> {

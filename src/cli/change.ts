@@ -56,7 +56,7 @@ export interface PlannedTarget<T, P extends object, D extends TaskResult> {
 }
 
 /** Targets that are changed at the same time. */
-export interface Stage<T, D> {
+export interface ChangeStage<T, D> {
   readonly targets: readonly T[]
   /** Title for the user: `startup order 2`. */
   readonly title?: string
@@ -76,7 +76,7 @@ export interface ChangeTargets<T, P extends object, D extends TaskResult> {
   /** Checks all plans before anything is shown or changed; can end the command. */
   review?(planned: readonly PlannedTarget<T, P, D>[]): Promise<void>
   /** Groups of targets that are changed at the same time, in their order. Default: one group. */
-  stages?(): Promise<readonly Stage<T, D>[]>
+  stages?(): Promise<readonly ChangeStage<T, D>[]>
   /** Targets with the same queue are changed one after the other. */
   queueOf?(target: T): string
 }
@@ -246,7 +246,7 @@ class Change<T, P extends object, D extends TaskResult> {
     return command.present(only ?? ({} as Preview<P>), view)
   }
 
-  private async stages(): Promise<readonly Stage<T, D>[]> {
+  private async stages(): Promise<readonly ChangeStage<T, D>[]> {
     return (await this.change.stages?.()) ?? [{targets: this.change.targets}]
   }
 
@@ -331,7 +331,7 @@ class Change<T, P extends object, D extends TaskResult> {
     return `${this.text.progress}: ${this.#results.size} of ${this.change.targets.length}`
   }
 
-  private async pauseAfter(stage: Stage<T, D>, results: readonly TargetResult<D>[]): Promise<void> {
+  private async pauseAfter(stage: ChangeStage<T, D>, results: readonly TargetResult<D>[]): Promise<void> {
     const {command} = this
     const pauseMs = stage.pauseMs?.(successfulValues(results)) ?? 0
     if (pauseMs > 0) {

@@ -27,9 +27,9 @@ import type {Runtime} from './process/runtime.js'
 import {misplacedFlag, withSeparatorHint} from './remote-command.js'
 import type {Progress} from './terminal/progress.js'
 import type {Answers, Question} from './terminal/questions.js'
-import type {CommandLine} from './usage-errors.js'
+import type {UsageContext} from './usage-errors.js'
 
-export type Values = Record<string, unknown>
+export type ParsedValues = Record<string, unknown>
 
 /** The flags that `BaseCommand` reads. Only some commands declare those that are not global. */
 export type CommonFlags = GlobalFlags &
@@ -60,7 +60,7 @@ interface Host extends Pick<Command, 'argv' | 'config'> {
 /** The protected members of the command that take part in parsing. */
 interface Hooks {
   /** oclif's own parser. */
-  parse<F extends Values, B extends Values, A extends Values>(
+  parse<F extends ParsedValues, B extends ParsedValues, A extends ParsedValues>(
     input: Interfaces.Input<F, B, A>,
     argv: string[],
   ): Promise<Interfaces.ParserOutput<F, B, A>>
@@ -86,7 +86,7 @@ export class CommandParser {
     return this.command.commandWords.join(':')
   }
 
-  async parse<F extends Values, B extends Values, A extends Values>(
+  async parse<F extends ParsedValues, B extends ParsedValues, A extends ParsedValues>(
     input: Interfaces.Input<F, B, A>,
     argv: string[],
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
@@ -133,7 +133,7 @@ export class CommandParser {
   }
 
   /** Accepts `--json a,b` in list, show and status commands. Others would report a wrong field only after making their change. */
-  private async parseWithFields<F extends Values, B extends Values, A extends Values>(
+  private async parseWithFields<F extends ParsedValues, B extends ParsedValues, A extends ParsedValues>(
     input: Interfaces.Input<F, B, A>,
     argv: string[],
     surplus?: string,
@@ -155,7 +155,7 @@ export class CommandParser {
     })
   }
 
-  private async parseOrAsk<F extends Values, B extends Values, A extends Values>(
+  private async parseOrAsk<F extends ParsedValues, B extends ParsedValues, A extends ParsedValues>(
     input: Interfaces.Input<F, B, A>,
     argv: string[],
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
@@ -220,7 +220,7 @@ export class CommandParser {
     })
   }
 
-  private commandLine(): CommandLine {
+  private commandLine(): UsageContext {
     const flags = Object.entries({...this.definition.flags, ...this.definition.baseFlags}).flatMap(([name, flag]) =>
       flag.type === 'boolean' && flag.allowNo === true ? [name, `no-${name}`] : [name],
     )

@@ -14,7 +14,7 @@ import {reportLine} from './output/report.js'
 import {printableLines} from './output/text-width.js'
 import {terminalWidth} from './output/wrap.js'
 import {isOutputMerged, wantsColor, type Runtime} from './process/runtime.js'
-import type {Session} from './session.js'
+import type {CommandSession} from './session.js'
 import type {Progress} from './terminal/progress.js'
 
 /** The members of `BaseCommand` that this file uses. Importing the class would create a cycle. */
@@ -45,7 +45,7 @@ export class Printer {
     private readonly command: Host,
     private readonly definition: typeof Command,
     private readonly parser: CommandParser,
-    private readonly session: Session,
+    private readonly session: CommandSession,
   ) {}
 
   async printResult(result: object): Promise<void> {

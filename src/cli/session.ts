@@ -49,7 +49,7 @@ interface Hooks extends Required<Pick<typeof externalNetwork, 'jumpProbe'>> {
 }
 
 /** The context, the connection and the history record of one command. Each is created on first use. */
-export class Session {
+export class CommandSession {
   /** Set if the command runs for one of all contexts. */
   part: ContextPart | undefined
   #recording: Promise<Recording> | undefined

@@ -9,7 +9,7 @@ import type {HelpQuery} from './help-search.js'
 import {READ_ONLY_COMMANDS} from './hooks/other-words.js'
 import {nativeOptionHint} from './native-option.js'
 
-export interface CommandLine {
+export interface UsageContext {
   /** The words of the command's name, e.g. `proxmox`, `vm`, `create`. */
   readonly command: readonly string[]
   /** Names without dashes. */
@@ -77,7 +77,7 @@ export function meantFlag(typed: string, flags: readonly string[]): string | und
 const JQ_HINT = 'use --jq EXPR to format the output; --json shows the available fields'
 
 /** A hint for a flag of gh or kubectl that has no equivalent flag here. */
-function foreignFlagHint(flag: string, {argv, command, flags}: CommandLine): Prose | undefined {
+function foreignFlagHint(flag: string, {argv, command, flags}: UsageContext): Prose | undefined {
   const verb = command.at(-1) ?? ''
   if (/^(-X|--method$)/.test(flag) && command.includes('api')) {
     return prose`the method is part of the command (get, post, put or delete): ${homelab`proxmox api get PATH`}`
@@ -104,19 +104,19 @@ function foreignFlagHint(flag: string, {argv, command, flags}: CommandLine): Pro
 }
 
 /** A hint for a network flag of `lxc create` that was given to `lxc set`. */
-function networkFlagHint(typed: string, {command}: CommandLine): Prose | undefined {
+function networkFlagHint(typed: string, {command}: UsageContext): Prose | undefined {
   if (!/^proxmox (lxc|ct) set$/.test(command.join(' ')) || !/^(ip|gateway|gw)$/.test(typed)) return undefined
   return prose`the address belongs to a network interface: ${homelab`proxmox lxc nic set NAME net0 --ip ADDRESS --gateway GATEWAY`}`
 }
 
 /** A hint for a value of `--output` that kubectl or docker accept. */
-function foreignOutputHint(value: string, {flags}: CommandLine): string | undefined {
+function foreignOutputHint(value: string, {flags}: UsageContext): string | undefined {
   if (value.startsWith('custom-columns') && flags.includes('columns')) return 'use --columns a,b to choose the columns'
   return /^(custom-columns|jsonpath|(go-)?template)|\{\{/.test(value) ? JQ_HINT : undefined
 }
 
 /** A hint for an argument that gh would take as the value of `--json` or `-q`. */
-function foreignValueHint(value: string, {argv, command}: CommandLine): Prose | undefined {
+function foreignValueHint(value: string, {argv, command}: UsageContext): Prose | undefined {
   if (/^proxmox (apply|diff|plan)$/.test(command.join(' '))) {
     return prose`put -f before each path: ${homelab`${command} -f ${value}`}`
   }
@@ -133,7 +133,7 @@ function fieldsHint(list: string): string | undefined {
 }
 
 /** The usage failure for a boolean flag with a value, such as `--dry-run=client`. */
-export function valueOfBoolean(word: string, line: CommandLine): Failure {
+export function valueOfBoolean(word: string, line: UsageContext): Failure {
   const [, name = '', value = ''] = /^--([^=]+)=(.*)$/s.exec(word) ?? []
   const isOff = /^(0|false|no|none|off)$/i.test(value)
   const turnOff = line.flags.includes(`no-${name}`) ? `use --no-${name}` : `omit --${name}`
@@ -144,7 +144,7 @@ export function valueOfBoolean(word: string, line: CommandLine): Failure {
 }
 
 /** The usage failure for words that a command does not take. */
-export function unexpectedArguments(values: readonly string[], line: CommandLine): Failure {
+export function unexpectedArguments(values: readonly string[], line: UsageContext): Failure {
   // A value whose --env or --data was forgotten may be a password.
   const takesPairs = line.flags.includes('env') || line.flags.includes('data')
   const shown = takesPairs ? values.map((value) => value.replace(/=.*/s, '=…')) : values
@@ -155,7 +155,7 @@ export function unexpectedArguments(values: readonly string[], line: CommandLine
   })
 }
 
-function surplusHint({args, command, flags, valueFlags = []}: CommandLine): Prose {
+function surplusHint({args, command, flags, valueFlags = []}: UsageContext): Prose {
   const help = prose`see ${homelab`${command} --help`}`
   if (flags.includes('selector')) return prose`to filter: -l name=…, node=…, status=… or tag=…; ${help}`
   if (args.length === 0) return prose`leave it out: ${homelab`${command}`}; ${help}`
@@ -171,7 +171,7 @@ interface OclifError extends Error {
   flags?: string[]
 }
 
-export function failureFromError(error: unknown, line: CommandLine): Failure {
+export function failureFromError(error: unknown, line: UsageContext): Failure {
   if (error instanceof CommandError) return error.failure
   if (!(error instanceof Error)) return unexpected(String(error))
   // The user pressed Ctrl-C at a prompt.
@@ -180,7 +180,7 @@ export function failureFromError(error: unknown, line: CommandLine): Failure {
 }
 
 /** Converts errors of oclif's parser. Its own messages are not used, because they can contain secrets. */
-function failureFromParser(error: OclifError, line: CommandLine): Failure | undefined {
+function failureFromParser(error: OclifError, line: UsageContext): Failure | undefined {
   const help = prose`see ${homelab`${line.command} --help`}`
   const text = plainMessage(error.message)
   switch (error.constructor.name) {
@@ -227,7 +227,7 @@ function failureFromParser(error: OclifError, line: CommandLine): Failure | unde
   }
 }
 
-function unknownFlagHint(flags: readonly string[], line: CommandLine, help: Prose): Prose {
+function unknownFlagHint(flags: readonly string[], line: UsageContext, help: Prose): Prose {
   const [first = ''] = flags
   const typed = first.replace(/^-+/, '')
   const network = networkFlagHint(typed, line)
@@ -263,7 +263,7 @@ function unknownFlagHint(flags: readonly string[], line: CommandLine, help: Pros
   return joinProse([matches, native, help], matches === undefined ? '; ' : '\n')
 }
 
-function invalidFlagValue(text: string, line: CommandLine): Failure {
+function invalidFlagValue(text: string, line: UsageContext): Failure {
   const [, flag = '', value = '', options = ''] = /^Expected --(\S+?)=([\s\S]*) to be one of: (.*)$/.exec(text) ?? []
   const foreign = flag === 'output' ? foreignOutputHint(value, line) : undefined
   return failure('usage', `--${flag}: invalid value "${value}"`, {hint: foreign ?? optionsHint(value, options)})

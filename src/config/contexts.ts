@@ -182,7 +182,7 @@ export function forgetLogin(environment: AppEnvironment, name: string, file: str
  * Fails with `config-invalid` if the config folder is not writable. Call this before creating a token, whose secret
  * would otherwise be lost.
  */
-export function checkWritable(environment: AppEnvironment): Result<void, Failure> {
+export function checkConfigWritable(environment: AppEnvironment): Result<void, Failure> {
   const folder = secretsFolder(environment)
   const file = path.join(folder, `${environment.unique()}.tmp`)
   try {

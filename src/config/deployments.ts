@@ -32,7 +32,7 @@ export interface DeploymentRecord {
  * Returns the fields that identify a deployment of the autopilot: the config file, the container name and the cluster
  * context.
  */
-export function identityOf(
+export function deploymentIdentity(
   {file, login}: {readonly file: string; readonly login?: unknown},
   context: string,
   name: string,

@@ -12,7 +12,7 @@ import type {EndpointInfo} from './endpoints.js'
 import {Engine, type DownloadOptions, type EngineDeps, type RequestOptions, type UploadOptions} from './engine.js'
 import type {Reply} from './reply.js'
 import {RequestError, type Method} from './request-error.js'
-import type {ConnectionSettings, Credentials, Session} from './settings.js'
+import type {ConnectionSettings, Credentials, ConnectionState} from './settings.js'
 import {StorageWatch} from './storage-watch.js'
 import type {UploadForm} from './upload.js'
 
@@ -57,7 +57,7 @@ export interface Connection {
   /** The ticket of a password login; undefined for an API token, and before the first request. */
   ticket(): Promise<Secret | undefined>
   /** Exports endpoints and login for `resumeSession`. */
-  session(): Promise<Session>
+  session(): Promise<ConnectionState>
   /** Aborts all requests and closes all connections. */
   close(): void
 }
@@ -123,7 +123,7 @@ export function openConnection(settings: ConnectionSettings, deps: ConnectionDep
  * @param maxConnections limits the number of sockets
  */
 export function resumeSession(
-  {endpoints, learned, login, proxy, trust}: Session,
+  {endpoints, learned, login, proxy, trust}: ConnectionState,
   deps: ConnectionDeps,
   maxConnections?: number,
 ): Connection {
@@ -139,7 +139,7 @@ export function resumeSession(
   )
 }
 
-function sessionCredentials({kind, name, secret}: NonNullable<Session['login']>): Credentials {
+function sessionCredentials({kind, name, secret}: NonNullable<ConnectionState['login']>): Credentials {
   return kind === 'token'
     ? {kind, id: name, secret: new Secret(secret)}
     : {kind, username: name, password: new Secret(secret)}

@@ -11,7 +11,7 @@ import {ExchangeError, HttpEndpoint, type ExchangeProblem, type HttpReply, type 
 import {readReply, type Reply} from './reply.js'
 import {
   RequestError,
-  type Attempt,
+  type EndpointAttempt,
   type Method,
   type NotConnected,
   type NotConnectedReason,
@@ -19,7 +19,7 @@ import {
 } from './request-error.js'
 import {locksFirst, mayHaveBlocked, retryPause} from './retry.js'
 import type {AskSecondFactor} from './second-factor.js'
-import type {ConnectionSettings, Session} from './settings.js'
+import type {ConnectionSettings, ConnectionState} from './settings.js'
 import {reportIfSlow, type OnSlowResponse} from './slow-answer.js'
 import type {UploadForm, UploadOutcome} from './upload.js'
 
@@ -249,7 +249,7 @@ export class Engine {
     return (await this.#authenticator)?.ticket?.()
   }
 
-  async session(): Promise<Session> {
+  async session(): Promise<ConnectionState> {
     const {credentials, endpoints, proxy, trust} = this.#settings
     const session = {endpoints, proxy, trust, learned: this.endpoints.knowledge()}
     if (credentials === undefined) return session
@@ -336,7 +336,7 @@ export class Engine {
     call: Call,
     send: (endpoint: string) => Promise<UploadOutcome | {problem: RequestProblem}>,
   ): Promise<Reply> {
-    const attempts: Attempt[] = []
+    const attempts: EndpointAttempt[] = []
     let untrusted: {problem: RequestProblem; endpoint: string} | undefined
     for (const endpoint of endpoints) {
       const started = this.#deps.clock.now()
@@ -374,7 +374,7 @@ export class Engine {
   }
 
   /** Remembers which endpoint has answered, and how far its clock is ahead. */
-  #recordAnswer(endpoint: string, reply: HttpReply, failedAttempts: readonly Attempt[]): void {
+  #recordAnswer(endpoint: string, reply: HttpReply, failedAttempts: readonly EndpointAttempt[]): void {
     this.#seen = true
     this.#deps.onAnswer?.()
 
@@ -510,11 +510,11 @@ function asProblem(problem: ExchangeProblem | RequestProblem): RequestProblem {
   return problem.kind === 'not-connected' ? {attempts: [], ...problem} : problem
 }
 
-function failedAttempt(endpoint: string, {code, proxyError, reason}: NotConnected): Attempt {
+function failedAttempt(endpoint: string, {code, proxyError, reason}: NotConnected): EndpointAttempt {
   return {endpoint, reason, ...defined({code, proxyError})}
 }
 
-function noEndpointConnected(attempts: readonly Attempt[]): RequestProblem {
+function noEndpointConnected(attempts: readonly EndpointAttempt[]): RequestProblem {
   const [first] = attempts
   const reason = (first?.reason as NotConnectedReason | undefined) ?? 'other'
   return {kind: 'not-connected', reason, ...defined({code: first?.code}), attempts}

@@ -13,7 +13,7 @@ export type NotConnectedReason =
   | 'unreachable'
 
 /** A failed attempt at one endpoint. */
-export interface Attempt {
+export interface EndpointAttempt {
   readonly endpoint: string
   readonly reason: NotConnectedReason | 'untrusted'
   /** The error code from Node.js or OpenSSL. */
@@ -22,7 +22,7 @@ export interface Attempt {
   readonly proxyError?: string | undefined
 }
 
-export interface NotConnected extends Omit<Attempt, 'endpoint'> {
+export interface NotConnected extends Omit<EndpointAttempt, 'endpoint'> {
   readonly kind: 'not-connected'
   readonly reason: NotConnectedReason
 }
@@ -33,7 +33,7 @@ export interface NotConnected extends Omit<Attempt, 'endpoint'> {
  */
 export type RequestProblem =
   /** No endpoint accepted a connection; nothing was sent. */
-  | (NotConnected & {readonly attempts: readonly Attempt[]})
+  | (NotConnected & {readonly attempts: readonly EndpointAttempt[]})
   /** The certificate does not match the pinned fingerprint; nothing was sent. */
   | {readonly kind: 'certificate-changed'; readonly expected: string; readonly actual: string}
   /** The certificate is not trusted; nothing was sent. */
@@ -151,7 +151,7 @@ export function describe(problem: RequestProblem): string {
   }
 }
 
-const REASONS: Record<Attempt['reason'], string> = {
+const REASONS: Record<EndpointAttempt['reason'], string> = {
   closed: 'closed the connection',
   dns: 'has no IP address',
   other: 'does not accept connections',
@@ -165,7 +165,7 @@ const REASONS: Record<Attempt['reason'], string> = {
 }
 
 /** Says why an attempt failed, in words that follow its address. */
-export function describeReason({code, proxyError, reason}: Omit<Attempt, 'endpoint'>): string {
+export function describeReason({code, proxyError, reason}: Omit<EndpointAttempt, 'endpoint'>): string {
   const text = reason === 'other' && code ? `${REASONS.other} (${code})` : REASONS[reason]
   if (proxyError === undefined) return text
   return reason === 'proxy' ? `${text}: ${proxyError}` : `${text}, and ${proxyError}`

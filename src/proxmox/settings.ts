@@ -61,7 +61,7 @@ export interface ConnectionSettings {
 }
 
 /** The state of a connection as JSON values, for another process. Contains a secret in plain text: send it only through a pipe. */
-export interface Session extends Pick<ConnectionSettings, 'endpoints' | 'proxy' | 'trust'> {
+export interface ConnectionState extends Pick<ConnectionSettings, 'endpoints' | 'proxy' | 'trust'> {
   readonly learned: LearnedEndpoints
   /** `name` is the token ID or the user name; `secret` is the token secret or a ticket. */
   readonly login?: {readonly kind: Credentials['kind']; readonly name: string; readonly secret: string}

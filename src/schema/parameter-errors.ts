@@ -2,7 +2,7 @@
 export type ParameterErrors = Record<string, string>
 
 export const MISSING = 'property is missing and it is not optional'
-export const UNKNOWN = 'property is not defined in schema and the schema does not allow additional properties'
+export const UNKNOWN_PARAMETER = 'property is not defined in schema and the schema does not allow additional properties'
 
 /** Returns an empty error map. It has no prototype, so that a parameter may have any name. */
 export function newErrors(): ParameterErrors {

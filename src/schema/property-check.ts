@@ -1,7 +1,7 @@
 import {normalBoolean, splitPropertyString} from '../domain/text/property-string.js'
 import type {CompiledProperties, CompiledProperty, PropertyStringFormat} from './compiled-properties.js'
 import type {FormatContext} from './format-check.js'
-import {addError, hasErrors, MISSING, newErrors, type ParameterErrors, UNKNOWN} from './parameter-errors.js'
+import {addError, hasErrors, MISSING, newErrors, type ParameterErrors, UNKNOWN_PARAMETER} from './parameter-errors.js'
 import {PROPERTY_STRING_RULES} from './property-string-rules.js'
 import {isAtLeast, type PveVersion} from './release.js'
 
@@ -242,6 +242,6 @@ export function checkObject(
     }
   }
 
-  for (const name of unknown) addError(errors, prefix + name, UNKNOWN)
+  for (const name of unknown) addError(errors, prefix + name, UNKNOWN_PARAMETER)
   return checked
 }

@@ -4,7 +4,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {setTimeout} from 'node:timers/promises'
 import {expect} from 'chai'
-import {nameOf} from '../../src/domain/backup/archive.js'
+import {volumeFileName} from '../../src/domain/backup/archive.js'
 import {withUploadMark} from '../../src/domain/backup/upload-mark.js'
 import {nodeCommand} from '../../src/domain/shell/node-commands.js'
 import {shellLine} from '../../src/domain/text/shell-words.js'
@@ -51,7 +51,7 @@ describe('backup download and upload through a real SSH server', () => {
     const download = (exitCode: number) => run(exitCode, 'download', `local:backup/${name}`)
 
     beforeEach(async () => {
-      name = nameOf((await run(0, 'run', 'pihole', '--storage', 'local', '--notes', NOTES)).volume)
+      name = volumeFileName((await run(0, 'run', 'pihole', '--storage', 'local', '--notes', NOTES)).volume)
       fs.writeFileSync(at('backup', name), DATA)
     })
 

@@ -82,7 +82,7 @@ export function findingAlert(
   more: readonly StoredFinding[] = [],
 ): ProblemAlert {
   const {audit, destination, holds = [], id, code, message} = finding
-  const name = nameOf(finding)
+  const name = findingAlertName(finding)
   const {explanations, hasCommand, step} = alertAdvice(finding.advice)
   const messages = [message, ...more.slice(0, MAX_LISTED - 1).map((notice) => notice.message)]
   if (more.length >= MAX_LISTED) messages.push(`and ${more.length - MAX_LISTED + 1} more`)
@@ -128,7 +128,7 @@ function possibleOutages(
   if (code === 'export-failed') return {outage: monitored('api').name, needsNightlyRun: true}
   if (code !== 'backup-too-old') return {outage: audit?.outages, needsNightlyRun: true}
 
-  const step = autopilot.state.lastStep(nameOf(finding), destination === undefined ? 'backup' : 'copy')
+  const step = autopilot.state.lastStep(findingAlertName(finding), destination === undefined ? 'backup' : 'copy')
   return causeOfStep(autopilot, step)
 }
 
@@ -152,7 +152,7 @@ function severityOf({audit, destination, isCritical, code, severity}: StoredFind
 }
 
 /** Returns the name to show in an alert: `db` for a service, or `db@usb` for its copies at the destination `usb`. */
-export function nameOf({audit, destination, guestDisk, service}: StoredFinding): string {
+export function findingAlertName({audit, destination, guestDisk, service}: StoredFinding): string {
   if (guestDisk !== undefined) return guestDisk.service ?? guestDisk.name
   if (audit !== undefined) return audit.job === undefined ? 'backup audit' : `job ${audit.job}`
   return [service, destination].filter(Boolean).join('@') || PRIMARY

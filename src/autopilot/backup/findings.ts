@@ -31,7 +31,7 @@ import {
 } from './catalog/findings.js'
 import {targetStatus} from './catalog/target-status.js'
 import {assess} from './catalog/verdict.js'
-import {findingAlerts, nameOf, plural, subjectOf} from './finding-alerts.js'
+import {findingAlerts, findingAlertName, plural, subjectOf} from './finding-alerts.js'
 import {dismissPaused, isAboutPaused, isJustResumed} from './paused-destinations.js'
 import {hasDeletedRecentBackup} from './requested-deletions.js'
 import {excludeFindings} from './unsupported-excludes.js'
@@ -83,7 +83,7 @@ export function applyFindings(
       if ((isAwaited || isJob) && isGone && !isSilenced && isFixed(finding)) {
         outbox.queue({
           event: 'service_recovered',
-          name: nameOf(finding),
+          name: findingAlertName(finding),
           body: 'the problem is resolved',
           ...subjectOf(finding),
         })

@@ -31,8 +31,8 @@ export function dismissPaused(autopilot: Autopilot): void {
   const paused = copyTargets(settings, withExport(settings)).filter((target) => !isActive(target))
   if (paused.length === 0) return
 
-  for (const name of new Set(paused.map(({destination}) => destination.name)))
-    LAST_PAUSED.set(state, name, timing.now())
+  const names = new Set(paused.map(({destination}) => destination.name))
+  for (const name of names) LAST_PAUSED.set(state, name, timing.now())
 
   const outbox = autopilot.part(Outbox)
   for (const finding of catalog.openFindings().filter((open) => isAboutPaused(autopilot, open))) {

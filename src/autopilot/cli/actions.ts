@@ -17,7 +17,7 @@ import type {Action, ActionPlan} from '../server/dashboard/site.js'
 import {previewUpdate} from '../updates/preview.js'
 import {plannedEffects, RollbackRuns} from '../updates/rollback.js'
 import {backupPreviewText, hasOnlyImages, rollbackText, testPreviewText, updatePreviewText} from './output/runs.js'
-import {planRestore, type RestoreEngine} from './restore-action.js'
+import {planRestoreAction, type RestoreEngine} from './restore-action.js'
 
 /** The daemon functions that dashboard actions call to start runs. */
 interface Engine extends Omit<RestoreEngine, 'home'> {
@@ -62,7 +62,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
   const restore = (inPlace: boolean): Pick<Action, 'fits' | 'plan'> => ({
     fits: (service) => service.backup || service.isGone === true,
     plan: async (service, chosen) =>
-      planRestore(installed.fresh(), {...engine, home: engine.environment.home}, service, chosen, inPlace),
+      planRestoreAction(installed.fresh(), {...engine, home: engine.environment.home}, service, chosen, inPlace),
   })
   const isUpdated = ({update}: ServiceSettings): boolean => update !== undefined
   const isBackedUp = ({backup}: ServiceSettings): boolean => backup

@@ -8,7 +8,7 @@ import {replaceFile} from '../../config/replace-file.js'
 import {selfSignedCertificate, type Certificate} from '../../domain/access/certificate.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {readPrivateFile} from '../server/dashboard/access/credentials.js'
-import {addressOf, CERTIFICATE_FILE, reachableHosts, type ServeFlags} from './serve.js'
+import {listenAddressOf, CERTIFICATE_FILE, reachableHosts, type ServeFlags} from './serve.js'
 
 const KEY_FILE = 'dashboard-key.pem'
 /** The self-signed certificate is long-lived, because clients pin it and must be reconfigured after each renewal. */
@@ -47,7 +47,7 @@ async function generatedCertificate(flags: ServeFlags, options: TlsOptions): Pro
   const {folder, now, uid, unique} = options
   // Regenerate the TLS certificate only if it lacks a name that the user gave in `--host` or `--listen`. Ignore
   // automatically detected IP addresses, because they can change at every start, for example in Docker.
-  const {host} = addressOf(flags.listen)
+  const {host} = listenAddressOf(flags.listen)
   const detected = reachableHosts(host, [])
   const required = [...(flags.host ?? []), ...detected.filter((name) => name === host)]
   const [certFile, keyFile] = [path.join(folder, CERTIFICATE_FILE), path.join(folder, KEY_FILE)]

@@ -41,7 +41,7 @@ interface TargetChoice extends Pick<ActionPlan, 'effect' | 'fields' | 'hidden' |
 }
 
 /** Plans a restore for the dashboard, as `autopilot restore` does. Fails with `usage` for an invalid selection. */
-export function planRestore(
+export function planRestoreAction(
   autopilot: Autopilot,
   engine: RestoreEngine,
   service: ServiceSettings,

@@ -15,7 +15,7 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import {findVersions} from '../platforms/files/versions.js'
 import {canPutBack, canRestoreInPlace, searchFiles, type Match} from '../restore/browse/search.js'
-import {chooseForRestore, optionsOf, type RestoreRequest} from '../restore/choice.js'
+import {chooseForRestore, optionsOf, type ChoiceRequest} from '../restore/choice.js'
 import {questionTexts} from '../restore/question.js'
 import {newerDataText} from './backup-question.js'
 import type {backupFlags} from './chosen-backup.js'
@@ -156,7 +156,7 @@ export async function datesToOffer(
   const isMissingOnly = what.startsWith('/')
   const folder = isMissingOnly ? what : '/'
   const scope = {paths: [what === 'version' ? file!.path : folder], isExact: true, isMissingOnly}
-  const judge = (request: RestoreRequest) => command.unwrap(chooseForRestore(autopilot, service, request))
+  const judge = (request: ChoiceRequest) => command.unwrap(chooseForRestore(autopilot, service, request))
   const placeholder = {value: NO_DATE, text: 'Choose a date below'}
   const {isInDoubt, verdict} = await judge(scope)
   const dates = listed.map((date) => (isInDoubt(date.value) ? {...date, text: `${date.text}  (in doubt)`} : date))

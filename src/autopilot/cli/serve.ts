@@ -57,12 +57,12 @@ export type ServeFlags = Interfaces.InferredFlags<typeof serveFlags>
 
 /** True if the dashboard is served over HTTPS. */
 export function usesTls(flags: {listen: string; tls?: boolean | undefined; 'tls-cert'?: string | undefined}): boolean {
-  const isOnNetwork = !LOOPBACK.test(addressOf(flags.listen).host)
+  const isOnNetwork = !LOOPBACK.test(listenAddressOf(flags.listen).host)
   return flags['tls-cert'] !== undefined || (flags.tls ?? isOnNetwork)
 }
 
 /** Splits the value of `--listen` into host and port. */
-export function addressOf(listen: string): {readonly host: string; readonly port: number} {
+export function listenAddressOf(listen: string): {readonly host: string; readonly port: number} {
   const [, bracketed, plain = '', port] = ADDRESS.exec(listen) ?? []
   return {host: bracketed ?? plain, port: Number(port)}
 }
@@ -91,12 +91,12 @@ export function reachableHosts(host: string, names: readonly string[], interface
 export function allowedHosts(flags: ServeFlags, {dashboardUrl = ''}: {readonly dashboardUrl?: string}): string[] {
   // Always accept the host name in the `dashboard.url` setting, because alerts and login links point to that URL.
   const configured = URL.canParse(dashboardUrl) ? [new URL(dashboardUrl).hostname.replaceAll(/[[\]]/g, '')] : []
-  return [addressOf(flags.listen).host, 'localhost', ...(flags.host ?? []), ...configured]
+  return [listenAddressOf(flags.listen).host, 'localhost', ...(flags.host ?? []), ...configured]
 }
 
 /** Returns the base URLs, without a trailing slash, at which browsers reach a dashboard that listens at `serverUrl`. */
 export function dashboardUrls(serverUrl: string, flags: ServeFlags): string[] {
-  return reachableHosts(addressOf(flags.listen).host, flags.host ?? []).map((name) => {
+  return reachableHosts(listenAddressOf(flags.listen).host, flags.host ?? []).map((name) => {
     const url = new URL(serverUrl)
     url.hostname = name.includes(':') ? `[${name}]` : name
     return url.origin

@@ -76,7 +76,7 @@ function retentionOf({retention, retention_days: days}: RawBackup): Retention {
 const INHERITED = ['compression', 'compression_algorithm', 'compression_level'] as const
 
 /** Returns the copy destinations from `backup.copies` and the sync jobs. */
-export function copiesOf(raw: RawBackup, reading: ConfigContext): DestinationSettings[] {
+export function copyDestinationsOf(raw: RawBackup, reading: ConfigContext): DestinationSettings[] {
   const {copies = []} = raw
   const inherited = {backend: backendOf(raw), ...defined(Object.fromEntries(INHERITED.map((key) => [key, raw[key]])))}
   const copied = copies.map(({enabled, immutable, name, place, prune, rate, schedule, services, ...own}) => ({

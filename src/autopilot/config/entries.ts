@@ -1,9 +1,9 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import type {Failure} from '../../domain/failure.js'
-import {insertSetting, removeAt, replaceAt, servicePath, valueAt, valuesOf, type Path} from './insert.js'
+import {insertSetting, removeAt, replaceAt, servicePath, valueAt, yamlValues, type Path} from './insert.js'
 import {existingText, serviceFiles} from './load.js'
-import {checkChanges, checkEditable, saveConfig, type ConfigTarget, type FileChange} from './save.js'
+import {checkChanges, checkEditable, saveConfig, type ConfigTarget, type ConfigFileChange} from './save.js'
 
 /** Changes the text of a config file. It is also called for each file in `services.d`. */
 export type TextEdit = (text: string) => Result<string, Failure>
@@ -28,12 +28,12 @@ const REFERENCE_KEYS = /(?:^|\.)(?:depends_on|services|steps\.restore|deploy\.(?
 export function prepareEdit(target: ConfigTarget, edit: TextEdit): ResultAsync<ConfigEdit, Failure> {
   const main = target.file
   return safeTry(async function* () {
-    const changes: FileChange[] = []
+    const changes: ConfigFileChange[] = []
     for (const file of [main, ...serviceFiles(main)]) {
       const before = file === main ? yield* checkEditable(main, target.environment) : (existingText(file) ?? '')
       const after = yield* edit(before)
       // A file in services.d must define a service, so it goes with its last one.
-      const isEmptied = file !== main && after !== before && valuesOf(after).length === 0
+      const isEmptied = file !== main && after !== before && yamlValues(after).length === 0
       changes.push({file, before, after: isEmptied ? undefined : after})
     }
 
@@ -49,11 +49,11 @@ export function prepareEdit(target: ConfigTarget, edit: TextEdit): ResultAsync<C
 /** Removes a service's entry, and its name from the settings that refer to it. Fails like `removeAt`. */
 export function removeService(before: string, name: string): Result<string, Failure> {
   return safeTry(function* () {
-    const entry = servicePath(valuesOf(before), name)
+    const entry = servicePath(yamlValues(before), name)
     let text = entry === undefined ? before : yield* removeAt(before, entry)
-    for (const path of referencesTo(name, valuesOf(text)).toReversed()) {
+    for (const path of referencesTo(name, yamlValues(text)).toReversed()) {
       const listPath = typeof path.at(-1) === 'number' ? path.slice(0, -1) : path
-      const isLast = [valueAt(valuesOf(text), listPath)].flat().length === 1
+      const isLast = [valueAt(yamlValues(text), listPath)].flat().length === 1
       // An absent list means "all services", so it must stay. Only dependencies are different.
       const mustStay = isLast && listPath.at(-1) !== 'depends_on'
       text = yield* mustStay ? replaceAt(text, listPath, []) : removeAt(text, path)
@@ -69,7 +69,7 @@ export function removeService(before: string, name: string): Result<string, Fail
  */
 export function renameService(before: string, from: string, to: string, storedAs: string): Result<string, Failure> {
   return safeTry(function* () {
-    const values = valuesOf(before)
+    const values = yamlValues(before)
     const entry = servicePath(values, from)
     let text = before
     for (const path of referencesTo(from, values)) text = yield* replaceAt(text, path, to)

@@ -22,7 +22,7 @@ import {
   settingsAfter,
   withInsertions,
   type ConfigTarget,
-  type FileChange,
+  type ConfigFileChange,
 } from './save.js'
 
 /** An entry for one of a service's lists in the config file. */
@@ -158,7 +158,7 @@ export function previewEntry(
   autopilot: Autopilot,
   entry: ServiceEntry,
   environment: AppEnvironment,
-): ResultAsync<FileChange, Failure> {
+): ResultAsync<ConfigFileChange, Failure> {
   const {file} = autopilot.settings
   return safeTry(async function* () {
     yield* checkEditable(file, environment)
@@ -183,7 +183,7 @@ export function previewIgnore(
   autopilot: Autopilot,
   plan: IgnorePlan,
   environment: AppEnvironment,
-): ResultAsync<FileChange, Failure> {
+): ResultAsync<ConfigFileChange, Failure> {
   return safeTry(async function* () {
     if (!plan.isListed) yield* await checkNotDeployed(autopilot, plan.finding)
     return previewEntry(autopilot, plan, environment)

@@ -23,7 +23,7 @@ export interface Insertion {
 
 /** True if a config file, or a file in `services.d`, has an entry for a service. */
 export function definesService(text: string, name: string): boolean {
-  return servicePath(valuesOf(text), name) !== undefined
+  return servicePath(yamlValues(text), name) !== undefined
 }
 
 /**
@@ -31,7 +31,7 @@ export function definesService(text: string, name: string): boolean {
  * change other values, for example through a YAML anchor. JSON text stays valid JSON.
  */
 export function insertSetting(text: string, {keys, service, value}: Insertion): Result<string, Failure> {
-  const before = valuesOf(text)
+  const before = yamlValues(text)
   const parent = service === undefined ? sectionPath(before, keys[0]!) : servicePath(before, service)
   if (parent !== undefined) {
     const [index, ...path] = [...parent, ...keys]
@@ -39,7 +39,7 @@ export function insertSetting(text: string, {keys, service, value}: Insertion): 
     const after = Result.fromThrowable(JSON.parse)(text).isOk()
       ? `${escapeControls(JSON.stringify(valueAt(wanted, [0]), undefined, /^[\t ]+/m.exec(text)?.[0]))}\n`
       : insertInto(text, documentsOf(text)[Number(index)]?.contents, path, value)
-    if (after !== undefined && isDeepStrictEqual(valuesOf(after), wanted)) return ok(after)
+    if (after !== undefined && isDeepStrictEqual(yamlValues(after), wanted)) return ok(after)
   }
 
   return fail(
@@ -56,7 +56,7 @@ export function insertSetting(text: string, {keys, service, value}: Insertion): 
  * `not-supported` if the edit would also change other values, for example through a YAML anchor.
  */
 export function replaceSetting(text: string, keys: readonly string[], value: string): Result<string, Failure> {
-  const before = valuesOf(text)
+  const before = yamlValues(text)
   const path = [...sectionPath(before, keys[0]!), ...keys]
   if (valueAt(before, path) === undefined) return insertSetting(text, {keys, value})
   return replaceAt(text, path, value)
@@ -68,7 +68,7 @@ export function replaceAt(text: string, path: Path, value: string | readonly [])
   const [start] = rangeOf(node)
   const isPlain = isScalar(node) && node.type === 'PLAIN' && /^[A-Za-z][\w.-]*$/.test(String(value))
   const after = text.slice(0, start) + (isPlain ? inline(value) : JSON.stringify(value)) + text.slice(contentEnd(node))
-  return checkEdit(after, withReplaced(valuesOf(text), path, value), path)
+  return checkEdit(after, withReplaced(yamlValues(text), path, value), path)
 }
 
 /**
@@ -76,7 +76,7 @@ export function replaceAt(text: string, path: Path, value: string | readonly [])
  * around it. Fails like `replaceSetting`.
  */
 export function removeAt(text: string, path: Path): Result<string, Failure> {
-  const wanted = withReplaced(valuesOf(text), path, undefined)
+  const wanted = withReplaced(yamlValues(text), path, undefined)
   const parentPath = path.slice(0, -1)
   if (parentPath.length === 0) {
     const [start, , end] = documentsOf(text)[Number(path[0])]?.range ?? [0, 0, 0]
@@ -96,7 +96,7 @@ export function removeAt(text: string, path: Path): Result<string, Failure> {
   const after = text.slice(0, start) + text.slice(end)
   if (!isLast) return checkEdit(after, wanted, path)
   // Remove the emptied key in a step of its own, so that the comments below it stay.
-  return checkEdit(after, withReplaced(valuesOf(text), parentPath, null), path).andThen(() =>
+  return checkEdit(after, withReplaced(yamlValues(text), parentPath, null), path).andThen(() =>
     removeAt(after, parentPath),
   )
 }
@@ -116,7 +116,7 @@ function spanOf(text: string, {flow, items}: YAMLMap | YAMLSeq, index: number): 
 
 function checkEdit(after: string, wanted: unknown, path: Path): Result<string, Failure> {
   // Parsing throws if the edit has removed an anchor that is still in use.
-  const values = Result.fromThrowable(valuesOf)(after).unwrapOr(undefined)
+  const values = Result.fromThrowable(yamlValues)(after).unwrapOr(undefined)
   return isDeepStrictEqual(values, wanted) ? ok(after) : notEditable(path)
 }
 
@@ -147,7 +147,7 @@ function documentsOf(text: string) {
 }
 
 /** Parses YAML text, and returns one value per document. Returns an empty array if the text is invalid. */
-export function valuesOf(text: string): unknown[] {
+export function yamlValues(text: string): unknown[] {
   const documents = documentsOf(text)
   return documents.some(({errors}) => errors.length > 0) ? [] : documents.map((document): unknown => document.toJS())
 }

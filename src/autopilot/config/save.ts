@@ -13,12 +13,12 @@ import {homelab, prose} from '../../domain/text/advice.js'
 import {decodeText} from '../../domain/text/decode.js'
 import {localZone} from '../../domain/time/zone.js'
 import type {AutopilotSettings} from '../core/settings/settings.js'
-import {definesService, insertSetting, valuesOf, type Insertion} from './insert.js'
+import {definesService, insertSetting, yamlValues, type Insertion} from './insert.js'
 import {existingText, loadAutopilot, serviceFiles, type AutopilotOptions} from './load.js'
 import {holdsPlainSecret} from './settings.js'
 
 /** A change to the config file, or to a file in `services.d`. An undefined text means that the file does not exist. */
-export interface FileChange {
+export interface ConfigFileChange {
   readonly file: string
   readonly before: string | undefined
   readonly after: string | undefined
@@ -31,7 +31,7 @@ export interface ConfigTarget extends Pick<AutopilotOptions, 'guests' | 'signal'
 }
 
 /** Returns the changes to save. It runs under the lock, so no other command changes the files that it reads. */
-type ChangePlan = () => Result<readonly FileChange[], Failure> | ResultAsync<readonly FileChange[], Failure>
+type ChangePlan = () => Result<readonly ConfigFileChange[], Failure> | ResultAsync<readonly ConfigFileChange[], Failure>
 
 /**
  * Validates changes to a config file and its `services.d` folder, and then saves them. Files that were approved with
@@ -77,7 +77,7 @@ export function saveConfig(
 /** Returns the settings as they would be after the changes, and saves nothing. Fails like `loadAutopilot`. */
 export function settingsAfter(
   {environment, ...options}: ConfigTarget,
-  changes: readonly FileChange[],
+  changes: readonly ConfigFileChange[],
 ): ResultAsync<AutopilotSettings, Failure> {
   const serviceTexts = new Map(changes.map(({after, file}) => [file, after]))
   const unsaved = {...defined({text: serviceTexts.get(options.file)}), serviceTexts}
@@ -85,7 +85,10 @@ export function settingsAfter(
 }
 
 /** Fails with `refused` if the changes would make the config file invalid. */
-export function checkChanges(target: ConfigTarget, changes: readonly FileChange[]): ResultAsync<unknown, Failure> {
+export function checkChanges(
+  target: ConfigTarget,
+  changes: readonly ConfigFileChange[],
+): ResultAsync<unknown, Failure> {
   return settingsAfter(target, changes).mapErr((invalid) =>
     failure('refused', `nothing was changed, because the result would be invalid: ${invalid.message}`, {
       hint: prose`Change those settings first: ${homelab`autopilot edit`}`,
@@ -93,7 +96,7 @@ export function checkChanges(target: ConfigTarget, changes: readonly FileChange[
   )
 }
 
-function checkUnchanged(changes: readonly FileChange[]): Result<void, Failure> {
+function checkUnchanged(changes: readonly ConfigFileChange[]): Result<void, Failure> {
   const changed = changes.find(({before, file}) => existingText(file) !== before)
   if (changed === undefined) return ok()
   return fail('conflict', `${changed.file} was changed in the meantime, so nothing was saved`, {
@@ -113,12 +116,12 @@ function keepCopy(file: string, now: number): string {
  * An existing file is written through its symlinks. It keeps its owner and read permissions, because the daemon might
  * run as another user. If the new text contains a secret, only the owner gets access.
  */
-function write({after, before, file}: FileChange, {unique}: AppEnvironment): void {
+function write({after, before, file}: ConfigFileChange, {unique}: AppEnvironment): void {
   if (after === undefined) return fs.rmSync(file)
   if (before === undefined) return replaceFile(file, after, unique())
 
   const {gid, mode, uid} = fs.statSync(file)
-  const allowed = holdsPlainSecret(valuesOf(after)) ? 0o600 : 0o644
+  const allowed = holdsPlainSecret(yamlValues(after)) ? 0o600 : 0o644
   replaceFile(fs.realpathSync(file), after, unique(), {uid, gid, mode: mode & allowed})
 }
 
@@ -159,7 +162,7 @@ export function withInsertions(
   configFile: string,
   insertions: readonly Insertion[],
   initial = '',
-): Result<FileChange, Failure> {
+): Result<ConfigFileChange, Failure> {
   return safeTry(function* () {
     const file = fileWithService(configFile, insertions[0]?.service) ?? configFile
     const before = existingText(file)

@@ -30,12 +30,12 @@ import type {UpdateSettings} from '../core/settings/update.js'
 import {isProjectCheck} from '../monitoring/checks/probe.js'
 import {isSecret, newChannel} from '../notifications/channels/kind.js'
 import {CHANNEL_SECRETS, CHANNELS} from '../notifications/channels/list.js'
-import {kindOf as kindOfCheck, insideCheck} from '../platforms/check-kinds.js'
+import {checkKindOf as kindOfCheck, insideCheck} from '../platforms/check-kinds.js'
 import {esxiHostOf, esxiVmOf} from '../platforms/esxi/config.js'
 import {withoutPreset} from '../platforms/files/presets.js'
 import type {RawDatabase} from '../platforms/files/settings.js'
 import {kindOf} from '../platforms/service-kinds.js'
-import {backupOf, copiesOf, ineffectiveBackupKeys} from './backup-settings.js'
+import {backupOf, copyDestinationsOf, ineffectiveBackupKeys} from './backup-settings.js'
 import {guestServices, guestOverrides, exceptMatcher, serviceFor} from './guest-services.js'
 import {expandHypervisor, type LongForm} from './hypervisor.js'
 import {platformOf} from './platforms.js'
@@ -121,7 +121,7 @@ export function autopilotSettings(
     backup,
     hasSystemFiles: raw.backup?.system_files ?? false,
     isExportEnabled: raw.backup?.export_cluster ?? true,
-    copies: copiesOf(raw.backup ?? {}, reading),
+    copies: copyDestinationsOf(raw.backup ?? {}, reading),
     monitoring: {
       ...monitoringOf(monitoring, services, reading),
       cluster: hypervisor !== undefined || raw.guests !== undefined || enabled.some((service) => isInCluster(service)),

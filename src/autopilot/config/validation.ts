@@ -3,7 +3,7 @@ import {SECRET_SOURCES} from '../core/settings/fields.js'
 import {command} from '../monitoring/checks/command.js'
 import {isSecret} from '../notifications/channels/kind.js'
 import {CHANNEL_SECRETS, CHANNELS} from '../notifications/channels/list.js'
-import {kindOf} from '../platforms/check-kinds.js'
+import {checkKindOf} from '../platforms/check-kinds.js'
 import {compose} from '../platforms/docker/service.js'
 import {withoutPreset} from '../platforms/files/presets.js'
 import {fileSettings} from '../platforms/files/settings.js'
@@ -126,7 +126,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
   }
 
   for (const [index, check] of listOf(service['health_checks']).map(fieldsOf).entries()) {
-    if (kindOf({type: String(check['type'])}) !== command || 'command' in check !== 'script' in check) continue
+    if (checkKindOf({type: String(check['type'])}) !== command || 'command' in check !== 'script' in check) continue
 
     const isMissing = !('command' in check)
     violations.push({

@@ -1,7 +1,7 @@
-import {commandLinesIn, Advice, homelab, partsOf, type Prose} from '../../domain/text/advice.js'
+import {commandLinesIn, Advice, homelab, proseParts, type Prose} from '../../domain/text/advice.js'
 import type {Token} from '../../domain/text/command-line.js'
 import {splitProse} from './prose-lines.js'
-import {CLUSTER, serviceOf, type Monitored} from './settings/monitored.js'
+import {CLUSTER_KINDS, serviceOf, type Monitored} from './settings/monitored.js'
 import type {GoodNewsEvent, NextStep, ProblemEvent, Severity, Topic} from './settings/notification.js'
 
 interface AlertText {
@@ -61,7 +61,7 @@ export function nextStep(purpose: string, command: Advice): NextStep {
 export function healthStep(subject: Monitored): NextStep {
   const service = serviceOf(subject)
   if (service !== undefined) return nextStep('To see more', homelab`autopilot check ${service}`)
-  if (CLUSTER.has(subject.kind)) return nextStep('To see more', homelab`doctor`)
+  if (CLUSTER_KINDS.has(subject.kind)) return nextStep('To see more', homelab`doctor`)
   if (subject.kind === 'folder') return nextStep('To see more', homelab`autopilot estimate`)
 
   const isChecked = ['docker', 'internet', 'memory'].includes(subject.kind)
@@ -125,7 +125,7 @@ function overwritesNothing(words: readonly Token[]): boolean {
 
 /** Returns a sentence as a next step, if it ends with its only command, and that is one of this program. */
 export function asStep(sentence: Prose): NextStep | undefined {
-  const [purpose, line, ...rest] = partsOf(sentence)
+  const [purpose, line, ...rest] = proseParts(sentence)
   if (typeof purpose !== 'string' || namesProgram(purpose) || typeof line !== 'object') return undefined
 
   const isSingle = line.commands.length === 1 && rest.every((part) => part === '.')

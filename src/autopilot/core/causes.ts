@@ -23,7 +23,7 @@ interface Part {
   readonly cause: Cause | undefined
 }
 
-function partsOf({audit, destination, code, service, severity}: StoredFinding): Part[] {
+function causeParts({audit, destination, code, service, severity}: StoredFinding): Part[] {
   if (audit === undefined) {
     const isDamaged = code === 'replica-damaged' && severity === 'problem'
     return [{code, service, destination, cause: isDamaged ? 'damaged' : undefined}]
@@ -46,19 +46,19 @@ function causesOf(
     causes.includes(other.cause) &&
     other.service === service &&
     (other.destination === undefined || other.destination === destination)
-  return service === undefined ? [] : open.filter((finding) => partsOf(finding).some((other) => explains(other)))
+  return service === undefined ? [] : open.filter((finding) => causeParts(finding).some((other) => explains(other)))
 }
 
 /** True if the open findings explain everything that a finding says. A cause is never a consequence. */
 export function isConsequence(finding: StoredFinding, open: readonly StoredFinding[]): boolean {
-  return partsOf(finding).every(
+  return causeParts(finding).every(
     (part) => part.cause === undefined && causesOf(part, EXPLAINED_BY[part.code] ?? [], open).length > 0,
   )
 }
 
 /** True if a finding has ended only because another one describes its cause now, as when a failing job is disabled. */
 export function isReplaced(finding: StoredFinding, open: readonly StoredFinding[]): boolean {
-  const parts = partsOf(finding).filter(({service}) => service !== undefined)
+  const parts = causeParts(finding).filter(({service}) => service !== undefined)
   const causes = ({cause, code}: Part): readonly Cause[] => (cause === undefined ? (EXPLAINED_BY[code] ?? []) : [cause])
   return parts.length > 0 && parts.every((part) => causesOf(part, causes(part), open).length > 0)
 }

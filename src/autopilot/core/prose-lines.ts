@@ -1,9 +1,9 @@
-import {Advice, joinProse, partsOf, type Prose} from '../../domain/text/advice.js'
+import {Advice, joinProse, proseParts, type Prose} from '../../domain/text/advice.js'
 
 /** Like `String.split`, but keeps the commands, and never splits one. */
 export function splitProse(text: Prose, separator: RegExp | string): Prose[] {
   const pieces: Prose[][] = [[]]
-  for (const part of partsOf(text)) {
+  for (const part of proseParts(text)) {
     const [first = '', ...others] = typeof part === 'string' ? part.split(separator) : [new Advice([part])]
     pieces.at(-1)!.push(first)
     pieces.push(...others.map((other) => [other]))

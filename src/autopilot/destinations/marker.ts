@@ -69,7 +69,7 @@ export function openMarkedFolder(
       readMarker(root).andThen((now) =>
         id === undefined || now === id ? ok() : err(wrongDiskFailure(root, destination)),
       )
-    return ok({...(id !== undefined && {medium: printable(id)}), device, check})
+    return ok({...(id !== undefined && {medium: printableId(id)}), device, check})
   })
 }
 
@@ -154,7 +154,7 @@ export function firstDiskId(root: string, autopilot: Autopilot): string | undefi
  * Makes the disk ID from a backup folder's marker file safe to print, because anyone with write access to the folder
  * can change it.
  */
-function printable(id: string): string {
+function printableId(id: string): string {
   return /^[\w-]{1,64}$/.test(id) ? id : createHash('sha256').update(id).digest('hex')
 }
 

@@ -12,7 +12,7 @@ const PUBLIC = Buffer.from('302a300506032b6570032100', 'hex')
  * The result of checking a manifest's signature. `changed`: signed with this key, but modified since. `unsigned`: not
  * signed with this key.
  */
-export type Trust = 'changed' | 'signed' | 'unsigned'
+export type SignatureState = 'changed' | 'signed' | 'unsigned'
 
 /**
  * The key that signs this installation's manifests. Others who can write to a destination can change backups, but cannot sign them.
@@ -65,7 +65,7 @@ export class SigningKey {
     return `${this.id}.${sign(null, textOf(manifest), this.#private).toString('base64url')}`
   }
 
-  check(manifest: object, signature: unknown): Trust {
+  check(manifest: object, signature: unknown): SignatureState {
     const [id, value = ''] = typeof signature === 'string' ? signature.split('.') : []
     if (id !== this.id) return 'unsigned'
 

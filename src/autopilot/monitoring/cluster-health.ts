@@ -13,7 +13,7 @@ import type {Autopilot} from '../core/autopilot.js'
 import {daysUntilFull, type StoragePoint} from './forecast.js'
 
 /** The cluster data that health checks need: nodes, guests, storages and quorum. */
-export interface ClusterFacts extends Omit<ClusterResources, 'storages'> {
+export interface ClusterHealthFacts extends Omit<ClusterResources, 'storages'> {
   readonly quorate: boolean
   /** The available storages. A shared storage is listed once, not once per node. */
   readonly storages: readonly GrowingStorage[]
@@ -44,7 +44,7 @@ export class ClusterHealth extends Service {
    * `unreachable` or `authentication`.
    * @param minUsage read the usage history only for storages that are fuller than this fraction
    */
-  read(minUsage = MIN_FORECAST_USAGE): ResultAsync<ClusterFacts, Failure> {
+  read(minUsage = MIN_FORECAST_USAGE): ResultAsync<ClusterHealthFacts, Failure> {
     return ResultAsync.combine([this.cluster.resources(undefined, 'all'), this.cluster.status()] as const).andThen(
       ([resources, {cluster}]) => {
         const usable = asReported(resources).storages.filter(({available}) => available)
@@ -113,8 +113,8 @@ export class ClusterWatch {
    * Reads the cluster's state. Fails if the time limit is exceeded. Also returns the failures of `ClusterHealth.read`.
    * @param minUsage read the usage history only for storages that are fuller than this fraction
    */
-  read(minUsage?: number): PromiseLike<Result<ClusterFacts, Failure>> {
-    const read = async (): Promise<Result<ClusterFacts, Failure>> =>
+  read(minUsage?: number): PromiseLike<Result<ClusterHealthFacts, Failure>> {
+    const read = async (): Promise<Result<ClusterHealthFacts, Failure>> =>
       (await this.autopilot.cluster()).asyncAndThen((pve) => pve.service(ClusterHealth).read(minUsage))
     return within(read(), TIMEOUT_MS)
   }

@@ -11,7 +11,7 @@ import {nextStep} from '../core/alert.js'
 import {CANNOT_CHECK} from '../core/settings/health-check.js'
 import type {Health} from '../core/settings/health.js'
 import {monitored, clusterUnreachableText, type Monitored} from '../core/settings/monitored.js'
-import type {ClusterFacts} from './cluster-health.js'
+import type {ClusterHealthFacts} from './cluster-health.js'
 import type {Observation} from './up-or-down.js'
 
 export const API = monitored('api')
@@ -26,7 +26,10 @@ const DEPLOY_STEP = nextStep(
 )
 
 /** True for a node or storage that was removed from the cluster. */
-export function isGone({key, kind}: Monitored, {nodes, skipped = [], storages, unavailable}: ClusterFacts): boolean {
+export function hasLeftCluster(
+  {key, kind}: Monitored,
+  {nodes, skipped = [], storages, unavailable}: ClusterHealthFacts,
+): boolean {
   const isNode = kind === 'node' || kind === 'capacity'
   if (!isNode && kind !== 'storage') return false
 
@@ -43,7 +46,7 @@ export function isGone({key, kind}: Monitored, {nodes, skipped = [], storages, u
 type ClusterObservation = Omit<Observation, 'at'>
 
 export function clusterObservations(
-  cluster: Result<ClusterFacts, Failure>,
+  cluster: Result<ClusterHealthFacts, Failure>,
   previous: ReadonlyMap<string, Health>,
   now: number,
   isDeployed = false,

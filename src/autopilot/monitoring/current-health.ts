@@ -1,6 +1,6 @@
 import {isChecked} from '../core/settings/health-check.js'
 import type {Health} from '../core/settings/health.js'
-import {CLUSTER, monitored, serviceOf} from '../core/settings/monitored.js'
+import {CLUSTER_KINDS, monitored, serviceOf} from '../core/settings/monitored.js'
 import type {MonitoringSettings} from '../core/settings/settings.js'
 import {watchedCertificates} from './certificates.js'
 
@@ -35,7 +35,7 @@ export function currentHealth(
     const isRecent = (result: Health): boolean => Math.abs(now - result.checkedAt) <= lifetimeMs
     // The latest check of the cluster gave no result for this node or storage. Show its health as unknown instead of
     // using an older result.
-    if (api !== undefined && isRecent(api) && CLUSTER.has(kind) && checkedAt < api.checkedAt) {
+    if (api !== undefined && isRecent(api) && CLUSTER_KINDS.has(kind) && checkedAt < api.checkedAt) {
       const node = all.get(monitored('node', key.split('/')[0]).name)
       const cause = [api, node].find((needed) => needed?.problem !== undefined)
       const reason = cause === undefined ? '' : `: ${cause.problem}`

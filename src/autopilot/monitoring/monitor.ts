@@ -9,15 +9,15 @@ import {healthStep, type Alert} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {CANNOT_CHECK, isChecked, isRedirected, type HealthCheck} from '../core/settings/health-check.js'
 import type {Health} from '../core/settings/health.js'
-import {CLUSTER, monitored, serviceOf, type Monitored, type MonitoredKind} from '../core/settings/monitored.js'
+import {CLUSTER_KINDS, monitored, serviceOf, type Monitored, type MonitoredKind} from '../core/settings/monitored.js'
 import type {ProblemEvent} from '../core/settings/notification.js'
 import {guestSelector, type ServiceChecks} from '../core/settings/settings.js'
 import {Outbox} from '../notifications/outbox.js'
 import {dropUnwatchedCertificates, observeCertificates, type CheckOutcome} from './certificates.js'
 import {Checker} from './checks/checker.js'
 import {isExternal} from './checks/probe.js'
-import {ClusterWatch, type ClusterFacts} from './cluster-health.js'
-import {API, clusterObservations, isGone} from './cluster-observations.js'
+import {ClusterWatch, type ClusterHealthFacts} from './cluster-health.js'
+import {API, clusterObservations, hasLeftCluster} from './cluster-observations.js'
 import {hasComponents, observeComponents} from './components.js'
 import {dockerDaemons, observeDocker} from './docker-daemons.js'
 import {LateResults} from './late-results.js'
@@ -55,7 +55,7 @@ const FRESH = {maxAgeMs: 0, withCluster: false} as const
 interface CheckContext extends Pick<ObserveOptions, 'sharesLogin'> {
   /** The reason why the internet connection is down. Absent if the connection works. */
   readonly offline?: string
-  readonly cluster?: Result<ClusterFacts, Failure>
+  readonly cluster?: Result<ClusterHealthFacts, Failure>
   /** When the cluster's state was read, in ms since 1970. */
   readonly clusterAt?: number
 }
@@ -74,7 +74,7 @@ export class Monitor {
   private readonly stops = new LateResults<boolean>()
   private readonly daemons = new LateResults<Observation[]>()
   private readonly uplink: Cache<string | undefined>
-  private readonly cluster: Cache<Result<ClusterFacts, Failure>>
+  private readonly cluster: Cache<Result<ClusterHealthFacts, Failure>>
 
   constructor(private readonly autopilot: Autopilot) {
     this.uplink = new Cache(() => this.offline(), autopilot.timing)
@@ -254,7 +254,7 @@ export class Monitor {
     const usesCluster =
       (only === undefined && withCluster) ||
       due.some(({guest}) => guest !== undefined) ||
-      [...(only?.values() ?? [])].some(({kind}) => CLUSTER.has(kind))
+      [...(only?.values() ?? [])].some(({kind}) => CLUSTER_KINDS.has(kind))
     const {settings, timing} = this.autopilot
     const [uplinkFound, clusterFound] = await Promise.all([
       usesInternet ? this.uplink.get(maxAgeMs) : undefined,
@@ -324,10 +324,12 @@ export class Monitor {
    * Converts the cluster's state to health check results. Deletes the records of nodes and storages that were removed
    * from the cluster.
    */
-  private async clusterResults(cluster: Result<ClusterFacts, Failure>, at: number): Promise<Observation[]> {
+  private async clusterResults(cluster: Result<ClusterHealthFacts, Failure>, at: number): Promise<Observation[]> {
     const {health, installation} = this.autopilot
     const isDeployed = cluster.isErr() && (await installation.isDeployed(this.autopilot))
-    if (cluster.isOk()) health.forget([...health.last().values()].filter((result) => isGone(result, cluster.value)))
+    if (cluster.isOk()) {
+      health.forget([...health.last().values()].filter((result) => hasLeftCluster(result, cluster.value)))
+    }
     return clusterObservations(cluster, health.last(), at, isDeployed).map((result) => ({...result, at}))
   }
 
@@ -514,7 +516,7 @@ const DOWN = 'service_down'
 function guestState(
   guest: NonNullable<ServiceChecks['guest']>,
   name: string,
-  cluster: Result<ClusterFacts, Failure>,
+  cluster: Result<ClusterHealthFacts, Failure>,
 ): Pick<Observation, 'dependsOn' | 'fix' | 'isExpected' | 'problem'> {
   const [type, selector] = guestSelector({name, ...guest})
   const guests = cluster.map((facts) => facts.guests)

@@ -4,7 +4,7 @@ import type {Autopilot} from '../core/autopilot.js'
 import type {Activity} from '../core/drivers/hypervisor.js'
 import {monitored, serviceInName} from '../core/settings/monitored.js'
 import type {NextStep} from '../core/settings/notification.js'
-import type {Subject} from '../core/state/messages.js'
+import type {AlertSubject} from '../core/state/messages.js'
 import {StoredValue, type ValueStore} from '../core/state/stored-value.js'
 
 interface DeclaredStop extends Pick<Activity, 'starts'> {
@@ -24,7 +24,7 @@ export function hasDeclaredStop(state: ValueStore, service: string): boolean {
  * True for the outage of a service that has since been stopped on purpose. The outbox keeps it, so that the channels
  * which got the alert get the all-clear when the service runs again.
  */
-export function isIntendedOutage(state: ValueStore, {key, name}: Subject): boolean {
+export function isIntendedOutage(state: ValueStore, {key, name}: AlertSubject): boolean {
   const service = serviceInName(name)
   if (service === undefined || !hasDeclaredStop(state, service)) return false
   return key === `health ${service}` || key === `health ${monitored('external', service).name}`

@@ -10,8 +10,8 @@ import {damageOf, isLockId} from '../core/causes.js'
 import {monitored, serviceInName} from '../core/settings/monitored.js'
 import {isFailureEvent, kindOfEvent, type Topic} from '../core/settings/notification.js'
 import type {Channel} from '../core/settings/settings.js'
-import {isOver, type StoredNotification, type Subject, type SubjectChange} from '../core/state/messages.js'
-import {nameOf, recipientOf} from './channel-failures.js'
+import {isOver, type StoredNotification, type AlertSubject, type SubjectChange} from '../core/state/messages.js'
+import {channelAlertName, recipientOf} from './channel-failures.js'
 import {explainingEvents} from './consequences.js'
 import {Delivery} from './delivery.js'
 import {dueMessage, type DueMessage, type LastReceived} from './due.js'
@@ -85,13 +85,13 @@ export class Outbox {
   }
 
   /** Closes all matching problems without a recovery notification. */
-  dismissAll(matches: (subject: Subject) => boolean): void {
+  dismissAll(matches: (subject: AlertSubject) => boolean): void {
     for (const subject of this.autopilot.state.messages.unsettled()) if (matches(subject)) this.close(subject)
   }
 
   /** Closes the failures of a notification channel that is being removed. */
   dismissChannel(channel: Channel): void {
-    this.dismissAll(({name}) => name === nameOf(channel) || name === recipientOf(channel))
+    this.dismissAll(({name}) => name === channelAlertName(channel) || name === recipientOf(channel))
   }
 
   /** True if the channels that want an alert have already heard of it, through an open problem that it explains. */
@@ -105,7 +105,7 @@ export class Outbox {
     )
   }
 
-  private close(subject: Subject): void {
+  private close(subject: AlertSubject): void {
     const {settings, state} = this.autopilot
     for (const {name} of settings.channels) {
       const {waiting} = state.messages.about(subject.key, name)
@@ -183,7 +183,7 @@ export class Outbox {
    * True if an alert should wait until its job has finished, so that failures with the same cause become one message.
    * The wait is limited to a quarter of the alert cooldown.
    */
-  private waitsForRun(topic: Topic, {name, turns}: Subject): boolean {
+  private waitsForRun(topic: Topic, {name, turns}: AlertSubject): boolean {
     const {settings, state, timing} = this.autopilot
     const {at = 0} = turns.at(-1) ?? {}
     const isRun = topic === 'backup' || topic === 'update' || topic === 'restore-test'
@@ -211,7 +211,7 @@ export class Outbox {
    * True if an alert waits, because it is a consequence of a problem that the channel hears about, such as a backup that
    * failed while its node was down. If the consequence ends in that time, nothing is sent about it.
    */
-  private waitsForCause({key: own, turns}: Subject, {on}: Channel): boolean {
+  private waitsForCause({key: own, turns}: AlertSubject, {on}: Channel): boolean {
     const {health, state, timing} = this.autopilot
     const latest = turns.findLast(({event}) => kindOfEvent(event).isEnd !== true)
     if (latest?.causes === undefined) return false
@@ -226,7 +226,7 @@ export class Outbox {
   }
 
   /** True for a health problem of a service that was removed from the config file. */
-  private isRemovedService({key, name}: Subject): boolean {
+  private isRemovedService({key, name}: AlertSubject): boolean {
     const service = serviceInName(name)
     const {services} = this.autopilot.settings.monitoring
     return key.startsWith('health ') && service !== undefined && !services.some((known) => known.name === service)
@@ -236,7 +236,7 @@ export class Outbox {
    * Brings the unsent notifications about a problem up to date with its current state.
    * @returns the channels that will be told that the problem is resolved
    */
-  private settle(subject: Subject): readonly Channel[] {
+  private settle(subject: AlertSubject): readonly Channel[] {
     const {settings, state, timing} = this.autopilot
     const {key, name, turns} = subject
     const topic = key.split(' ')[0] as Topic
@@ -248,7 +248,7 @@ export class Outbox {
     const isEarly = this.waitsForRun(topic, subject)
     let isSettled = isOver(subject)
     const informed = settings.channels.filter((channel) => {
-      if (name === nameOf(channel)) return false
+      if (name === channelAlertName(channel)) return false
 
       const {sent, waiting} = state.messages.about(key, channel.name)
       // Leave a notification alone while a process is sending it.
@@ -257,7 +257,7 @@ export class Outbox {
       const isDoubtful = waiting?.message !== undefined
       const last = lastReceived(isDoubtful ? waiting : sent)
       // A failing channel gets no alerts about other failing channels, because both failures probably have the same cause.
-      const isFailing = topic === 'channel' && state.messages.isOpen(topic, nameOf(channel))
+      const isFailing = topic === 'channel' && state.messages.isOpen(topic, channelAlertName(channel))
       const isSilent = isMuted || isFailing || (!isOver(subject) && this.waitsForCause(subject, channel))
       if (isSilent) isSettled = false
 
@@ -285,7 +285,7 @@ export class Outbox {
    * Returns until when alerts for a service or node are muted, or undefined if they are not. A mute without an end time
    * does not apply to problems such as a damaged backup, because it could hide them forever.
    */
-  private mutedUntil({key, name}: Pick<Subject, 'key' | 'name'>): number | undefined {
+  private mutedUntil({key, name}: Pick<AlertSubject, 'key' | 'name'>): number | undefined {
     const {messages} = this.autopilot.state
     const until = messages.mutedUntil(name, name.split(' (')[0] ?? '')
     return until === Infinity && key.startsWith('backup #') ? messages.mutedUntil() : until
@@ -295,7 +295,7 @@ export class Outbox {
    * Handles a resolved problem, and ends any "mute until recovered" setting. If the original alert was suppressed, the
    * "resolved" notification is suppressed too.
    */
-  private resolved(subject: Subject): Subject {
+  private resolved(subject: AlertSubject): AlertSubject {
     const {settings, state} = this.autopilot
     const until = this.mutedUntil(subject)
     const isCovered = settings.channels.some((channel) => this.waitsForCause(subject, channel))
@@ -323,7 +323,7 @@ export class Outbox {
     const isPartial = failed?.kind === 'partial'
     const step = nextStep('To test the channel', homelab`autopilot notify ${channel.name}`)
     state.transaction(() => {
-      for (const name of [nameOf(channel), recipientOf(channel)]) {
+      for (const name of [channelAlertName(channel), recipientOf(channel)]) {
         const problem = isPartial === (name === recipientOf(channel)) ? failed?.message : undefined
         const last = state.messages.subject(`channel ${name}`)?.turns.at(-1)
         const known = last?.event === 'channel_failed' ? last.text : undefined

@@ -5,7 +5,7 @@ import {dns} from '../monitoring/checks/dns.js'
 import {guest} from '../monitoring/checks/guest.js'
 import {http} from '../monitoring/checks/http.js'
 import {ping} from '../monitoring/checks/ping.js'
-import {plugin} from '../monitoring/checks/plugin.js'
+import {pluginCheck} from '../monitoring/checks/plugin.js'
 import {push} from '../monitoring/checks/push.js'
 import {systemd} from '../monitoring/checks/systemd.js'
 import {tcp} from '../monitoring/checks/tcp.js'
@@ -24,13 +24,13 @@ export const CHECKS: readonly CheckKind[] = [
   systemd,
   docker,
   unraid,
-  plugin,
+  pluginCheck,
   compose,
   guest,
 ]
 
 /** Returns the implementation of a health check. The config schema guarantees that it exists. */
-export function kindOf({type}: Pick<HealthCheck, 'type'>): CheckKind {
+export function checkKindOf({type}: Pick<HealthCheck, 'type'>): CheckKind {
   return CHECKS.find((kind) => kind.type === type || kind.otherTypes?.includes(type))!
 }
 
@@ -39,5 +39,5 @@ export function kindOf({type}: Pick<HealthCheck, 'type'>): CheckKind {
  * does not support that.
  */
 export function insideCheck(check: HealthCheck): InsideCheck | undefined {
-  return kindOf(check).inside?.(check)
+  return checkKindOf(check).inside?.(check)
 }

@@ -6,7 +6,7 @@ import {host} from './files/host-service.js'
 import {systemd} from './files/systemd-service.js'
 import {libvirt} from './libvirt/service.js'
 import {pluginGuest} from './plugin/guest-service.js'
-import {plugin} from './plugin/service.js'
+import {pluginServiceKind} from './plugin/service.js'
 import {clusterExport} from './proxmox/cluster-export.js'
 import {lxc, vm} from './proxmox/service.js'
 import type {ServiceKind} from './service-kind.js'
@@ -23,7 +23,7 @@ export const SERVICES: readonly ServiceKind[] = [
   esxi,
   systemd,
   generic,
-  plugin,
+  pluginServiceKind,
   pluginGuest,
 ]
 

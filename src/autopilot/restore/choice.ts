@@ -23,7 +23,7 @@ import {
   recordedProblems,
   type Evidence,
   type Problem,
-  type Scope,
+  type ProblemScope,
 } from './problems.js'
 
 export interface Choice {
@@ -44,7 +44,7 @@ export interface Question {
   readonly skipped: readonly string[]
 }
 
-export interface RestoreRequest extends BackupChoice, Scope {
+export interface ChoiceRequest extends BackupChoice, ProblemScope {
   /** The name of the only destination to search. */
   readonly from?: string
   /** True if `paths` are full paths in the backup. Otherwise they may be relative to a source folder. */
@@ -67,7 +67,7 @@ type PathFinder = (backup: Backup) => Promise<readonly string[]>
 export function chooseForRestore(
   autopilot: Autopilot,
   service: ServiceSettings,
-  request: RestoreRequest,
+  request: ChoiceRequest,
 ): ResultAsync<RestoreSearch, Failure> {
   const {before = Infinity, from, id, isMissingOnly} = request
   const find = pathFinder(autopilot, service, request)
@@ -117,7 +117,7 @@ export async function chooseAmong(
   backups: readonly Backup[],
   newest: Backup,
   evidence: Evidence,
-  {find, isMissingOnly}: Pick<Scope, 'isMissingOnly'> & {readonly find?: PathFinder | undefined} = {},
+  {find, isMissingOnly}: Pick<ProblemScope, 'isMissingOnly'> & {readonly find?: PathFinder | undefined} = {},
 ): Promise<Choice | Question> {
   const future = backups.filter(({time}) => isInFuture(time, evidence.now))
   const skipped = new Map(future.map((backup) => [backup, "its date is in the future; check this machine's clock"]))
@@ -159,7 +159,13 @@ export function optionsOf(verdict: Choice | Question): Choice[] {
 }
 
 /** @param older the backups that a warning may name, newest first */
-function describe(backup: Backup, older: readonly Backup[], evidence: Evidence, scope: Scope, lossSuffix = ''): Choice {
+function describe(
+  backup: Backup,
+  older: readonly Backup[],
+  evidence: Evidence,
+  scope: ProblemScope,
+  lossSuffix = '',
+): Choice {
   const doubts = doubtsAbout(backup, evidence, scope)
   const recorded = recordedProblems(backup, evidence.history, scope)
   const warnings = [...new Set([...doubts, ...recorded].map((problem) => problemText(backup, problem, lossSuffix)))]
@@ -210,7 +216,7 @@ function skippedWarnings(reasons: ReadonlyMap<Backup, string>, chosen: Backup): 
   return [`skipped the newer backup ${shortBackupId(id)}${more}: ${reason}`]
 }
 
-function pathFinder(autopilot: Autopilot, service: ServiceSettings, request: RestoreRequest): PathFinder | undefined {
+function pathFinder(autopilot: Autopilot, service: ServiceSettings, request: ChoiceRequest): PathFinder | undefined {
   const {id, isExact = false, paths} = request
   // The backups of a container have no file list, so a search would read every archive in full.
   if (paths === undefined || paths.includes('/') || isInCluster(service)) return undefined

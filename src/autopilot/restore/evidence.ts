@@ -1,4 +1,4 @@
-import {nameOf} from '../../domain/backup/archive.js'
+import {volumeFileName} from '../../domain/backup/archive.js'
 import {conclusiveTest, isFailedRestore} from '../../domain/restore-test/recorded.js'
 import {hasPassed, testOfStep, type ServiceTest} from '../backup/catalog/test-outcome.js'
 import {knownBackups} from '../backup/lookup.js'
@@ -43,10 +43,10 @@ export function evidenceFor(
 function guestTests({testRecord}: Autopilot, history: readonly Backup[]): Evidence['failedTest'] {
   const tests = testRecord?.list() ?? []
   const originals = new Map(history.map(({id, volume}) => [id, volume]))
-  const archiveOf = (id: string): string => originals.get(id) ?? nameOf(id)
+  const archiveOf = (id: string): string => originals.get(id) ?? volumeFileName(id)
   // Data that cannot be read at one destination may be intact at the others.
   const shared = tests.filter((test) => !test.unreadable && !isFailedRestore(test))
-  return ({id, volume = nameOf(id)}) => {
+  return ({id, volume = volumeFileName(id)}) => {
     const test =
       conclusiveTest(tests.filter(({backup}) => backup?.volume === id)) ??
       conclusiveTest(shared.filter(({backup}) => backup !== undefined && archiveOf(backup.volume) === volume))

@@ -44,7 +44,7 @@ export interface Evidence {
   readonly failedTest: (backup: Backup) => {readonly reason: string; readonly isUnreadable?: boolean} | undefined
 }
 
-export interface Scope {
+export interface ProblemScope {
   /** The requested absolute paths, with `/` for one that could not be resolved. Absent for the whole service. */
   readonly paths?: readonly string[] | undefined
   /** True if only missing files are put back. */
@@ -52,7 +52,7 @@ export interface Scope {
 }
 
 /** Lists the reasons why only the user may choose a backup. The rules are in docs/concepts/backups.md. */
-export function doubtsAbout(backup: Backup, evidence: Evidence, scope: Scope): Problem[] {
+export function doubtsAbout(backup: Backup, evidence: Evidence, scope: ProblemScope): Problem[] {
   const {failedTest, findings, history} = evidence
   const older = history.filter((other) => isNewer(backup, other))
   const doubts = recordedProblems(backup, history, scope).filter(
@@ -84,7 +84,7 @@ export function doubtsAbout(backup: Backup, evidence: Evidence, scope: Scope): P
 }
 
 /** Lists the problems that a backup recorded when it was made. `all` supplies the components that it lacks. */
-export function recordedProblems(backup: Backup, all: readonly Backup[], {paths}: Scope = {}): Problem[] {
+export function recordedProblems(backup: Backup, all: readonly Backup[], {paths}: ProblemScope = {}): Problem[] {
   const {components = [], findings = []} = backup
   const older = all.filter((other) => isNewer(backup, other)).flatMap((other) => other.components ?? [])
   const known = [...components, ...older]
@@ -118,7 +118,7 @@ function recordsFinding({findings = []}: Backup, id: string | undefined): boolea
 }
 
 /** True if a finding reports a loss that matters for a restore of this scope. */
-function affects(finding: StoredFinding, {isMissingOnly, paths}: Scope, history: readonly Backup[]): boolean {
+function affects(finding: StoredFinding, {isMissingOnly, paths}: ProblemScope, history: readonly Backup[]): boolean {
   if (!isDataLoss({kind: finding.code})) return false
 
   const components = history.flatMap((backup) => backup.components ?? [])
@@ -151,7 +151,7 @@ function overlap(paths: readonly string[], others: readonly string[]): boolean {
 }
 
 /** True if a problem means that data is missing from a restore of this scope. */
-export function lacksData({component, kind}: Problem, {paths}: Scope): boolean {
+export function lacksData({component, kind}: Problem, {paths}: ProblemScope): boolean {
   if (kind !== 'data') return false
   return paths === undefined || paths.some((path) => pathsOf(component).some((own) => isWithin(own, path)))
 }

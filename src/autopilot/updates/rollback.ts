@@ -16,7 +16,7 @@ import type {Step} from '../core/state/state.js'
 import {Checker} from '../monitoring/checks/checker.js'
 import {Monitor, type Checked} from '../monitoring/monitor.js'
 import {keptText, pathsToKeep} from './shared-paths.js'
-import {restoreCommand, UpdateBackups} from './update-backups.js'
+import {preUpdateRestoreCommand, UpdateBackups} from './update-backups.js'
 
 export interface RollbackProgress {
   /**
@@ -95,7 +95,7 @@ export abstract class CheckedChanges<
       const backup = backups.find(to.wayBack.run, service)
       if (backup === undefined || signal.aborted) return err(rollback.error)
 
-      const hint = prose`To restore the backup from before the update: ${restoreCommand(service, backup)}`
+      const hint = prose`To restore the backup from before the update: ${preUpdateRestoreCommand(service, backup)}`
       const withHint = (failed: Failure): Failure => ({...failed, hint: sentences(failed.hint, hint)})
       if (NOT_TRIED.has(rollback.error.kind) || confirmRestore === undefined) return err(withHint(rollback.error))
 
@@ -153,7 +153,7 @@ export abstract class CheckedChanges<
     return sentences(
       UNCONFIRMED,
       `Backup ${shortBackupId(backup.id)} has the data from before the update`,
-      prose`If ${service.name} does not work, restore it: ${restoreCommand(service, backup)}`,
+      prose`If ${service.name} does not work, restore it: ${preUpdateRestoreCommand(service, backup)}`,
     )
   }
 

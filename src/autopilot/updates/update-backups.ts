@@ -30,7 +30,7 @@ export function isBackedUpFirst(service: ServiceSettings): boolean {
 }
 
 /** Returns the command that restores the backup from before an update. */
-export function restoreCommand({name}: ServiceSettings, {id}: Backup): Advice {
+export function preUpdateRestoreCommand({name}: ServiceSettings, {id}: Backup): Advice {
   return homelab`autopilot restore ${name} --in-place --backup ${shortBackupId(id)}`
 }
 

@@ -1,4 +1,4 @@
-import {parseCommandLine, unknownFlag, type CommandLine} from '../../domain/access/command-line.js'
+import {parseCommandLine, unknownFlag, type ParsedCommandLine} from '../../domain/access/command-line.js'
 import type {Grantee} from '../../domain/access/grant-commands.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {splitCommand} from '../../domain/text/split-command.js'
@@ -9,7 +9,7 @@ import {granteeOf} from './grantee.js'
 /** Base of commands that show which privileges other commands need. */
 export abstract class PrivilegeCommand<R extends object> extends BaseCommand<R> {
   /** Parses a command, and reads the file and the configuration that its privileges depend on. */
-  protected async commandLine(typed: string): Promise<CommandLine> {
+  protected async commandLine(typed: string): Promise<ParsedCommandLine> {
     const line =
       parseCommandLine(splitCommand(typed) ?? [], this.config.commands) ??
       this.fail('usage', `unknown command "${typed}"`, {
@@ -21,7 +21,7 @@ export abstract class PrivilegeCommand<R extends object> extends BaseCommand<R> 
   }
 
   /** A mistyped flag would otherwise give a role that lacks the flag's privileges. */
-  private async rejectUnknownFlag({args, command}: CommandLine): Promise<void> {
+  private async rejectUnknownFlag({args, command}: ParsedCommandLine): Promise<void> {
     // The built manifest has no flags, so the command is loaded.
     const {baseFlags, flags} = await this.config.findCommand(command.replaceAll(' ', ':'), {must: true}).load()
     const unknown = unknownFlag(args, {

@@ -6,7 +6,7 @@ import {localSink} from '../process/local-file.js'
 const REPORT_NAME = 'backup-test.html'
 
 /** Ends the command with `usage` if the report could not be written after the tests. */
-export async function checkWritable(command: BaseCommand, file: string): Promise<void> {
+export async function checkReportWritable(command: BaseCommand, file: string): Promise<void> {
   if (file === '-') command.fail('usage', '--report: invalid value "-"', {hint: 'Name a file, e.g. report.html'})
 
   const {sink} = await command.unwrap(

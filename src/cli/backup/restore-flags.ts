@@ -6,7 +6,7 @@ import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {splitVmid} from '../../domain/guest/vmid.js'
 import {MIB} from '../../domain/units.js'
-import type {RestoreRequest} from '../../services/backup/restore-request.js'
+import type {GuestRestoreRequest} from '../../services/backup/restore-request.js'
 import {bandwidthFlag, countFlag, duplicateFlag, memoryFlag, textFlag, textsFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 import {memoryCeilingFlag, newGuestPlacement, overcommitDataFlag, vmidFlag} from '../placement-flags.js'
@@ -91,7 +91,7 @@ export function restoreRequest(
   backup: string,
   flags: RestoreFlagValues,
   context: Pick<ContextSettings, 'defaults' | 'memoryCeiling' | 'nodes'>,
-): Result<RestoreRequest, Failure> {
+): Result<GuestRestoreRequest, Failure> {
   const storage = parseStorageMap(flags.storage ?? [])
   if (storage.isErr()) return err(storage.error)
 

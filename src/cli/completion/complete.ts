@@ -6,7 +6,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {splitLeadingContexts} from '../leading-context.js'
-import {valuesOf, type Answer, type Candidate, type Names} from './values.js'
+import {completionValues, type Answer, type CompletionCandidate, type Names} from './values.js'
 
 /** A command in the file that the build creates. `name?` is the kind of value that an argument or flag takes. */
 interface CommandWords {
@@ -43,7 +43,7 @@ export function answer(words: readonly string[], vocabulary: Vocabulary, names: 
   const ids = Object.keys(commands)
   const [first = ''] = typed
   if (typed.length === 1 && (first === '-c' || first === '--context')) {
-    return choose(current, valuesOf('--context', 'NAME', {command: '', current, given: [], names}))
+    return choose(current, completionValues('--context', 'NAME', {command: '', current, given: [], names}))
   }
 
   const stands = (start: string) => ids.some((id) => `${id} `.startsWith(`${start} `))
@@ -72,12 +72,12 @@ export function answer(words: readonly string[], vocabulary: Vocabulary, names: 
   const open = flagOf(typed.at(-1) ?? '')
   const ask = {command: id, current, given, names}
   if (typed.length > length && open?.value !== undefined) {
-    return choose(current, valuesOf(open.names[0] ?? '', open.value, ask))
+    return choose(current, completionValues(open.names[0] ?? '', open.value, ask))
   }
 
   const [, flag, value] = /^(--[\w-]+)=(.*)$/.exec(current) ?? []
   if (flag !== undefined && value !== undefined) {
-    const values = choose(value, valuesOf(flag, flagOf(flag)?.value, ask))
+    const values = choose(value, completionValues(flag, flagOf(flag)?.value, ask))
     return values === 'files' ? values : values.map(([word, meaning = '']) => [`${flag}=${word}`, meaning])
   }
 
@@ -85,17 +85,17 @@ export function answer(words: readonly string[], vocabulary: Vocabulary, names: 
     const unused = known.filter((option) => !option.names.some((name) => typed.includes(name)))
     return startingWith(
       current,
-      unused.flatMap((option) => option.names.map((name): Candidate => [name, option.description])),
+      unused.flatMap((option) => option.names.map((name): CompletionCandidate => [name, option.description])),
     )
   }
 
   const arg = command.args[given.length] ?? (command.many ? command.args.at(-1) : undefined)
-  const values = arg === undefined ? [] : choose(current, valuesOf(arg, undefined, ask))
+  const values = arg === undefined ? [] : choose(current, completionValues(arg, undefined, ask))
   return values === 'files' ? values : [...startingWith(current, below), ...values]
 }
 
 /** The next words of all commands that start with these. */
-function wordsBelow(id: string, {commands, topics}: Vocabulary): Candidate[] {
+function wordsBelow(id: string, {commands, topics}: Vocabulary): CompletionCandidate[] {
   const start = id === '' ? '' : `${id} `
   const next = Object.keys(commands)
     .filter((other) => other.startsWith(start) && other !== id)
@@ -119,18 +119,18 @@ function choose(current: string, values: Answer): Answer {
 }
 
 /** Candidates that start with the current word, without duplicates. */
-function startingWith(current: string, candidates: readonly Candidate[]): Candidate[] {
+function startingWith(current: string, candidates: readonly CompletionCandidate[]): CompletionCandidate[] {
   const fitting = candidates.filter(([word]) => word.startsWith(current))
   return fitting.filter(([word], at) => fitting.findIndex((other) => other[0] === word) === at)
 }
 
 /** Bash splits words at `:`, `=` and `@`, and replaces only the part after them. */
-function forBash(words: readonly string[], candidates: readonly Candidate[]): string[] {
+function forBash(words: readonly string[], candidates: readonly CompletionCandidate[]): string[] {
   const replaced = /^.*[:=@]/.exec(words.at(-1) ?? '')?.[0].length ?? 0
   return candidates.map(([word]) => word.slice(replaced).replaceAll('!', '\\!'))
 }
 
-function lineOf([word, meaning = '']: Candidate): string {
+function lineOf([word, meaning = '']: CompletionCandidate): string {
   return `${word}\t${meaning.replaceAll(/[\p{Cc}\p{Cf}]/gu, ' ')}`
 }
 

@@ -1,8 +1,8 @@
 /** A candidate for a word, and its description. */
-export type Candidate = readonly [word: string, meaning?: string]
+export type CompletionCandidate = readonly [word: string, meaning?: string]
 
 /** `files`: the shell completes file names itself. */
-export type Answer = readonly Candidate[] | 'files'
+export type Answer = readonly CompletionCandidate[] | 'files'
 
 type Row = Readonly<Record<string, unknown>>
 
@@ -25,13 +25,13 @@ interface Asked {
 const CLUSTER = ['proxmox', 'api', 'get', '/cluster/resources']
 
 const text = (value: unknown): string => (typeof value === 'string' || typeof value === 'number' ? String(value) : '')
-const unique = (words: readonly string[]): Candidate[] => [...new Set(words)].map((word) => [word])
-const column = (rows: readonly Row[], key: string, meaning = ''): Candidate[] =>
+const unique = (words: readonly string[]): CompletionCandidate[] => [...new Set(words)].map((word) => [word])
+const column = (rows: readonly Row[], key: string, meaning = ''): CompletionCandidate[] =>
   rows.map((row) => [text(row[key]), text(row[meaning])])
 
 const guests =
   (isMeant: (row: Row) => boolean) =>
-  ({names}: Asked): Candidate[] =>
+  ({names}: Asked): CompletionCandidate[] =>
     names
       .rows(CLUSTER)
       .filter((row) => row['vmid'] !== undefined && isMeant(row))
@@ -45,15 +45,15 @@ const guests =
       ])
 const templatesOfType = (type: 'lxc' | 'qemu') => guests((row) => row['type'] === type && row['template'] === 1)
 /** Template files by their package name, which selects the newest version, and containers that are templates. */
-const containerTemplates = (asked: Asked): Candidate[] => [
+const containerTemplates = (asked: Asked): CompletionCandidate[] => [
   ...asked.names
     .rows(['proxmox', 'template', 'files'])
-    .map(({name}): Candidate => [text(name).replace(/_.*/, ''), text(name)]),
+    .map(({name}): CompletionCandidate => [text(name).replace(/_.*/, ''), text(name)]),
   ...templatesOfType('lxc')(asked),
 ]
 const ofCluster =
   (type: string, key: string) =>
-  ({names}: Asked): Candidate[] =>
+  ({names}: Asked): CompletionCandidate[] =>
     unique(
       names
         .rows(CLUSTER)
@@ -62,7 +62,7 @@ const ofCluster =
     )
 const listed =
   (argv: readonly string[], key: string, meaning?: string) =>
-  ({names}: Asked): Candidate[] =>
+  ({names}: Asked): CompletionCandidate[] =>
     column(names.rows(argv), key, meaning)
 
 /** `autopilot status` has the names too, but it scans the destinations and sends alerts. */
@@ -103,7 +103,7 @@ const VALUES: Readonly<Record<string, (asked: Asked) => Answer>> = {
 
 /** Candidates for placeholders in API paths. */
 // eslint-disable-next-line no-restricted-syntax -- the keys are not user input, and a shared import would slow every start
-const IN_PATHS: Readonly<Record<string, (asked: Asked) => Candidate[]>> = {
+const IN_PATHS: Readonly<Record<string, (asked: Asked) => CompletionCandidate[]>> = {
   node: ofCluster('node', 'node'),
   storage: ofCluster('storage', 'storage'),
   vmid: ({names}) =>
@@ -117,7 +117,7 @@ const isLike = (template: readonly string[], parts: readonly string[]): boolean 
   parts.every((part, index) => template[index] === part || template[index]?.startsWith('{') === true)
 
 /** Candidates for the next segment of an API path, or for the parameters of a complete one. */
-function forApi(asked: Asked, isParameter: boolean): Candidate[] {
+function forApi(asked: Asked, isParameter: boolean): CompletionCandidate[] {
   const rows = asked.names.rows(['proxmox', 'api', 'paths'])
   const templates = rows.map((row) => ({row, parts: text(row['path']).split('/')}))
   if (isParameter) {
@@ -132,7 +132,7 @@ function forApi(asked: Asked, isParameter: boolean): Candidate[] {
   const start = typed.map((part) => `${part}/`).join('')
   const matching = templates.filter(({parts}) => isLike(parts, typed))
   const next = new Set(matching.map(({parts}) => parts[typed.length] ?? '').filter(Boolean))
-  return [...next].flatMap((part): Candidate[] =>
+  return [...next].flatMap((part): CompletionCandidate[] =>
     part.startsWith('{')
       ? (IN_PATHS[part.slice(1, -1)]?.(asked) ?? []).map(([word, meaning = '']) => [start + word, meaning])
       : [[start + part]],
@@ -155,7 +155,7 @@ const TOPICS: readonly (readonly [RegExp, kind: string])[] = [
  * @param name name of the argument, or of the flag with its dashes
  * @param value choices of a flag, or the name of its value in the help text
  */
-export function valuesOf(name: string, value: string | readonly string[] | undefined, asked: Asked): Answer {
+export function completionValues(name: string, value: string | readonly string[] | undefined, asked: Asked): Answer {
   if (typeof value === 'object') return value.map((choice) => [choice])
 
   const {command, given} = asked

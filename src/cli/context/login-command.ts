@@ -4,7 +4,7 @@ import {isDeepStrictEqual} from 'node:util'
 import {errAsync, type ResultAsync} from 'neverthrow'
 import type {ContextSettings, TrustSetting} from '../../config/configuration.js'
 import {
-  checkWritable,
+  checkConfigWritable,
   keepTokenSecret,
   putContext,
   setTrust,
@@ -351,7 +351,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
       }
     }
 
-    this.unwrap(checkWritable(this.environment))
+    this.unwrap(checkConfigWritable(this.environment))
     let name = flags['token-name']
     const created =
       name === undefined

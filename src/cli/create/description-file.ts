@@ -2,7 +2,7 @@ import path from 'node:path'
 import {safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {keysAt} from '../../config/format/known-keys.js'
-import type {Values} from '../../config/format/parse-checked.js'
+import type {LocatedValues} from '../../config/format/parse-checked.js'
 import {problemsFailure} from '../../config/problem.js'
 import {dictionary} from '../../domain/dictionary.js'
 import {withDetails, type Failure} from '../../domain/failure.js'
@@ -73,7 +73,7 @@ export function readGuestSpecs<T>(
   file: string,
   schema: z.ZodMiniType<T>,
   runtime: Runtime,
-): ResultAsync<Values<T>, Failure> {
+): ResultAsync<LocatedValues<T>, Failure> {
   return safeTry(async function* () {
     const read = file === '-' ? readStdin(runtime) : readTextFile(path.resolve(runtime.cwd, file))
     const content = yield* read.mapErr((failed) => withDetails(failed, {field: '--file', value: file}))

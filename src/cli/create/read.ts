@@ -1,7 +1,7 @@
 import {ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import type * as z from 'zod/mini'
 import type {MachineClass} from '../../config/configuration.js'
-import type {Values} from '../../config/format/parse-checked.js'
+import type {LocatedValues} from '../../config/format/parse-checked.js'
 import {loadConfiguration} from '../../config/load-configuration.js'
 import type {AppEnvironment} from '../../config/locations.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -59,7 +59,7 @@ export function readBatches<Options extends GuestFileOptions, Inputs, R>(
   return safeTry(async function* () {
     yield* checkStdin(flags)
 
-    const noFile: Values<Options> = {values: [{} as Options], several: false}
+    const noFile: LocatedValues<Options> = {values: [{} as Options], several: false}
     const file = flags.file === undefined ? noFile : yield* readGuestSpecs(flags.file, schema, runtime)
     yield* checkShared(typed, file.values.length, flags.file)
 

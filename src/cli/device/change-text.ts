@@ -43,7 +43,7 @@ export function plannedText(preview: DevicePreview): string {
 }
 
 /** Describes a disk, e.g. `local-lvm:vm-101-disk-1, 32 GiB at /data (ssd, discard=on)`. */
-export function diskText(disk: DiskLine): string {
+export function changedDiskText(disk: DiskLine): string {
   const size = disk.sizeBytes === undefined ? '' : `, ${formatSize(disk.sizeBytes)}`
   const path = disk.mountPath === undefined ? '' : ` at ${disk.mountPath}`
   const options = optionsText(disk.options)
@@ -86,7 +86,7 @@ function facts(change: DeviceChange | DevicePreview): string {
   const from = previousStorage === undefined || previousStorage === disk.storage ? '' : `, from ${previousStorage}`
   // A resize or a move acts on the attached volume at once, even if another change is pending.
   const shown = action === 'resize' || action === 'move' ? disk : (disk.next ?? disk)
-  return `: ${diskText(shown)}${before}${from}`
+  return `: ${changedDiskText(shown)}${before}${from}`
 }
 
 function restart({restartNeeded}: DeviceFacts): string {

@@ -4,7 +4,7 @@ import type {DevicePreview} from '../../services/device/change.js'
 import {DiskReleaseService} from '../../services/device/remove-disk.js'
 import {ifExistsFlag, confirmFlags, textFlag} from '../flags.js'
 import {DeviceChangeCommand, deviceFlags, diskArg, guestArg} from './change-command.js'
-import {diskText} from './change-text.js'
+import {changedDiskText} from './change-text.js'
 
 interface DiskArgs {
   readonly name: string
@@ -31,7 +31,7 @@ export abstract class GuestDiskRemoveCommand extends DeviceChangeCommand<DiskArg
   }
 
   protected override question({disk, key, ...guest}: DevicePreview): string {
-    return `Remove ${key}${disk === undefined ? '' : ` (${diskText(disk)})`} of ${guestLabel(guest)} and all its data?`
+    return `Remove ${key}${disk === undefined ? '' : ` (${changedDiskText(disk)})`} of ${guestLabel(guest)} and all its data?`
   }
 }
 

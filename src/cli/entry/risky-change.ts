@@ -1,6 +1,6 @@
 import {fillPath, type EntryKind, type Place} from '../../domain/entry/kind.js'
 import {ALIAS, FIREWALL_OPTIONS, INTERFACE, RULE, SUBNET, VNET, ZONE} from '../../domain/entry/network.js'
-import {CLUSTER} from '../../domain/resource/firewall/format.js'
+import {CLUSTER_FIREWALL} from '../../domain/resource/firewall/format.js'
 import {itemKey, RULES} from '../../domain/resource/firewall/items.js'
 import {splitList} from '../../domain/resource/settings.js'
 import type {EntryPreview} from '../../services/entry/entries.js'
@@ -27,7 +27,7 @@ function targetOf(kind: EntryKind, {values}: Place, name: string, {parameters = 
   if (kind === VNET) return {kind: 'sdn-vnet', id: name}
   if (kind === SUBNET) return {kind: 'sdn-subnet', id: `${String(vnet)}/${name}`}
 
-  const firewall = {kind: 'firewall', id: node === undefined ? CLUSTER : `node/${String(node)}`}
+  const firewall = {kind: 'firewall', id: node === undefined ? CLUSTER_FIREWALL : `node/${String(node)}`}
   const {delete: removed, ...options} = parameters
   if (kind === FIREWALL_OPTIONS) return {...firewall, keys: [...Object.keys(options), ...splitList(removed)]}
   if (kind === RULE) return {...firewall, keys: [group === undefined ? RULES : itemKey('group', String(group))]}

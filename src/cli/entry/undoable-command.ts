@@ -7,7 +7,7 @@ import type {Plan, TaskResult} from '../../services/operation/plan.js'
 import type {ChangingResource} from '../../services/resource/revert.js'
 import {BaseCommand} from '../base-command.js'
 import {createPrompt} from '../terminal/prompt.js'
-import type {Answer, Job, Order, WatchdogOutcome, Reply} from './watchdog.js'
+import type {Answer, Job, Order, WatchdogOutcome, WatchdogReply} from './watchdog.js'
 
 const CONFIRM_MS = 60_000
 /**
@@ -124,7 +124,7 @@ export abstract class UndoableCommand extends BaseCommand {
     const send = (message: Job | Order): void => void stdin.write(`${JSON.stringify(message)}\n`)
     const receive = receiver(stdout)
     send(job)
-    const first = await receive<Reply>()
+    const first = await receive<WatchdogReply>()
     if (first?.type !== 'armed' || this.signal.aborted) {
       send({type: 'rejected'})
       stdin.end()

@@ -4,7 +4,7 @@ import type {Readable, Writable} from 'node:stream'
 import type {Failure} from '../../domain/failure.js'
 import {oneLine} from '../../domain/text/lines.js'
 import {resumeSession, type Connection} from '../../proxmox/connection.js'
-import type {Session} from '../../proxmox/settings.js'
+import type {ConnectionState} from '../../proxmox/settings.js'
 import {Pve} from '../../repositories/pve.js'
 import {RevertService, type InFlight, type Recorded} from '../../services/resource/revert.js'
 import {printable} from '../output/text-width.js'
@@ -19,7 +19,7 @@ import {processRuntime, type Runtime} from '../process/runtime.js'
  */
 
 export interface Job {
-  readonly session: Session
+  readonly session: ConnectionState
   /** The resources to restore. */
   readonly recorded: readonly Recorded[]
   /** True if one request changes the recorded settings. */
@@ -42,7 +42,7 @@ export type WatchdogOutcome =
   | {readonly type: 'kept' | 'unchanged'}
   | {readonly type: 'undone'; readonly reason: string}
 
-export type Reply = WatchdogOutcome | {readonly type: 'armed'}
+export type WatchdogReply = WatchdogOutcome | {readonly type: 'armed'}
 
 /** Interval of the keep-alive requests. Idle connections are closed after 4 seconds. */
 const KEEP_ALIVE_MS = 2000
@@ -56,7 +56,7 @@ export function watchdogMain(): Promise<void> {
 export async function runWatchdog(input: Readable, output: Writable, runtime: Runtime): Promise<void> {
   // The command may be dead by the time of a reply.
   output.on('error', () => {})
-  const reply = (message: Reply): void => void output.write(`${JSON.stringify(message)}\n`)
+  const reply = (message: WatchdogReply): void => void output.write(`${JSON.stringify(message)}\n`)
   const receive = receiver(input)
   const job = await receive<Job>()
   if (job === undefined) return
@@ -106,7 +106,10 @@ class Watchdog {
     private readonly runtime: Runtime,
   ) {}
 
-  async guard(receive: () => Promise<Order | undefined>, reply: (message: Reply) => void): Promise<WatchdogOutcome> {
+  async guard(
+    receive: () => Promise<Order | undefined>,
+    reply: (message: WatchdogReply) => void,
+  ): Promise<WatchdogOutcome> {
     const {job, pve, runtime} = this
     const prepared = await pve.service(RevertService).prepare()
     if (prepared.isErr()) return {type: 'failed', failure: prepared.error}

@@ -23,7 +23,7 @@ import {
   type ChangeTargets,
   type ChangeText,
   type PlannedTarget,
-  type Stage,
+  type ChangeStage,
 } from '../change.js'
 import {confirmFlags, dryRunFlag, parallelFlags, selectorFlags, waitFlags, warningsFlag} from '../flags.js'
 import type {GlobalFlags} from '../global-flags.js'
@@ -224,7 +224,7 @@ export abstract class GuestActionCommand<
   protected async prepare(_guests: readonly Guest[], _flags: Flags): Promise<void> {}
 
   /** Groups of guests that are changed at the same time, in their order. Default: one group. */
-  protected async stages(guests: readonly Guest[], _flags: Flags): Promise<Stage<Guest, Change>[]> {
+  protected async stages(guests: readonly Guest[], _flags: Flags): Promise<ChangeStage<Guest, Change>[]> {
     return [{targets: guests}]
   }
 

@@ -7,7 +7,7 @@ import {PowerService, type PowerPreview, type PowerVerb} from '../../services/gu
 import {ProgramWatch} from '../../services/guest/program-watch.js'
 import {WaitService, type StartedGuest} from '../../services/guest/wait.js'
 import {guestChange} from '../../services/lookup/guests.js'
-import type {Stage} from '../change.js'
+import type {ChangeStage} from '../change.js'
 import {durationFlag, nativeFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 import {DEFAULT_TIMEOUT_MS} from '../terminal/wait-options.js'
@@ -121,7 +121,10 @@ export abstract class GuestPowerCommand extends GuestActionCommand<PowerFlags, S
   }
 
   /** Groups guests by startup order, like a node does at boot and shutdown. Each group waits for the previous one and its delay. */
-  protected override async stages(guests: readonly Guest[], flags: PowerFlags): Promise<Stage<Guest, StartedGuest>[]> {
+  protected override async stages(
+    guests: readonly Guest[],
+    flags: PowerFlags,
+  ): Promise<ChangeStage<Guest, StartedGuest>[]> {
     const direction = VERBS[this.verb][2]
     if (direction === undefined || flags.order === false || guests.length < 2) return [{targets: guests}]
 

@@ -1,4 +1,4 @@
-import {mapText, partsOf, type Prose} from '../../domain/text/advice.js'
+import {mapText, proseParts, type Prose} from '../../domain/text/advice.js'
 import {commandText} from '../../domain/text/command-line.js'
 import {oneLine} from '../../domain/text/lines.js'
 import {printable, printableLines, textWidth} from './text-width.js'
@@ -24,7 +24,7 @@ interface Line {
  */
 export function wrapProse(text: Prose, width: number | undefined): string {
   if (width === undefined) {
-    const parts = partsOf(text)
+    const parts = proseParts(text)
     return parts
       .map((part) => (typeof part === 'string' ? printableLines(part) : printable(commandText(part))))
       .join('')
@@ -59,7 +59,7 @@ export function terminalWidth(stream: {
 
 function splitIntoLines(text: Prose): Line[] {
   const lines: Line[] = [{texts: [''], commands: []}]
-  for (const part of partsOf(text)) {
+  for (const part of proseParts(text)) {
     const {commands, texts} = lines.at(-1)!
     if (typeof part === 'string') {
       const [first = '', ...others] = printableLines(part).split('\n')

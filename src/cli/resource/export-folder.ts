@@ -7,7 +7,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {keyOf, type Desired, type Document} from '../../domain/resource/resource.js'
 import {filePaths, fileText, headerOf, pathStem} from '../../services/resource/export-files.js'
 import {withEarlierValue, type Exported} from '../../services/resource/export.js'
-import {isNested, kindOf} from '../../services/resource/stages.js'
+import {isNested, resourceKindOf} from '../../services/resource/stages.js'
 import {readTextFile} from '../process/read-file.js'
 import {DocumentParser} from './documents.js'
 import {resourceFiles} from './files.js'
@@ -22,14 +22,14 @@ interface ExistingFile {
 }
 
 /** What happens to a file. `kept`: the resource is described in a file that the user maintains. */
-export interface FileChange {
+export interface ExportChange {
   readonly file: string
   readonly action: 'created' | 'kept' | 'removed' | 'unchanged' | 'updated'
   readonly kind: string
   readonly id: string
 }
 
-interface PlannedFile extends FileChange {
+interface PlannedFile extends ExportChange {
   readonly text?: string
 }
 
@@ -176,7 +176,7 @@ function isRenamed(file: ExistingFile, resource: Exported): boolean {
  * creation.
  */
 function unreportedKeys({document, secrets}: Desired, resource: Exported): Document {
-  const {fields} = kindOf(resource)
+  const {fields} = resourceKindOf(resource)
   const isCreationOnly = (key: string) => Object.hasOwn(fields, key) && fields[key]?.toApi === undefined
   const isKept = (key: string) =>
     !Object.hasOwn(resource.document, key) && (isCreationOnly(key) || secrets.some(({field}) => field === key))

@@ -7,7 +7,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {byName} from '../../domain/resource/format.js'
 import {keyOf, type Desired} from '../../domain/resource/resource.js'
 import {homelab, prose} from '../../domain/text/advice.js'
-import {titleOf} from '../../services/resource/report.js'
+import {resourceTitle} from '../../services/resource/report.js'
 import {isNested} from '../../services/resource/stages.js'
 import {readStdin, readTextFile} from '../process/read-file.js'
 import type {Runtime} from '../process/runtime.js'
@@ -101,7 +101,7 @@ function duplicates(all: readonly Desired[]): ConfigProblem[] {
     if (first === undefined) seen.set(keyOf(desired), desired)
     if (first === undefined || isNested(desired)) return []
 
-    const message = `${titleOf(desired)} is already described in ${first.file}:${first.line}`
+    const message = `${resourceTitle(desired)} is already described in ${first.file}:${first.line}`
     return [{file: '', ...desired.locate?.([]), message, remedy: 'remove one of them'}]
   })
 }

@@ -6,7 +6,7 @@ import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import type {Plan} from '../../services/operation/plan.js'
 import type {Applied, Diff} from '../../services/resource/apply.js'
 import type {ApplySettings} from '../../services/resource/kind.js'
-import {titleOf} from '../../services/resource/report.js'
+import {resourceTitle} from '../../services/resource/report.js'
 import {runChange, type ChangeFlags} from '../change.js'
 import {UndoableCommand} from '../entry/undoable-command.js'
 import {defaultSetName, loadResources} from './files.js'
@@ -73,7 +73,7 @@ export abstract class ResourceCommand extends UndoableCommand {
       return run()
     }
 
-    const title = changes.map((change) => `${change.action} ${titleOf(change.present ?? change)}`).join(', ')
+    const title = changes.map((change) => `${change.action} ${resourceTitle(change.present ?? change)}`).join(', ')
     const targets = changes.map(({action, id, keys, kind}) => ({kind, id, ...(action === 'update' && {keys})}))
     const result = await this.keepOrUndoStep({title, targets, isAtomic: false}, run)
     if (result.isOk()) this.progress.start('apply the changes')

@@ -5,7 +5,7 @@ import {DaemonLog} from '../../autopilot/cli/log/file.js'
 import {recentEntries} from '../../autopilot/cli/log/reader.js'
 import {dashboardLines} from '../../autopilot/cli/login-link.js'
 import {
-  addressOf,
+  listenAddressOf,
   allowedHosts,
   dashboardAssets,
   dashboardUrls,
@@ -115,7 +115,7 @@ export default class AutopilotServe extends CredentialCommand {
           assets: dashboardAssets(this.config.root),
           access: {credentials, hosts: allowedHosts(flags, autopilot.settings), isReadOnly: flags['read-only']},
         },
-        {...addressOf(flags.listen), certificate},
+        {...listenAddressOf(flags.listen), certificate},
       ),
     )
     this.onClose(() => server.close())

@@ -3,12 +3,12 @@ import {Args} from '@oclif/core'
 import {BaseCommand} from '../../cli/base-command.js'
 import {dryRunFlag, textFlag} from '../../cli/flags.js'
 import {kindRemedy} from '../../cli/resource/documents.js'
-import {ExportFolder, type FileChange} from '../../cli/resource/export-folder.js'
+import {ExportFolder, type ExportChange} from '../../cli/resource/export-folder.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {keyOf} from '../../domain/resource/resource.js'
 import {ExportService, yamlOf, type Export} from '../../services/resource/export.js'
 import type {ResourceKind} from '../../services/resource/kind.js'
-import {titleOf} from '../../services/resource/report.js'
+import {resourceTitle} from '../../services/resource/report.js'
 import {KINDS} from '../../services/resource/stages.js'
 
 export default class ClusterExport extends BaseCommand {
@@ -60,7 +60,7 @@ export default class ClusterExport extends BaseCommand {
     // One cause, such as an offline node, usually affects many resources.
     const byCause = new Map<string, Set<string>>()
     for (const {failure, id, kind} of unreadable) {
-      const title = id === undefined ? `the ${kind} list` : titleOf({kind, id})
+      const title = id === undefined ? `the ${kind} list` : resourceTitle({kind, id})
       byCause.set(failure.message, (byCause.get(failure.message) ?? new Set<string>()).add(title))
     }
 
@@ -105,7 +105,12 @@ export default class ClusterExport extends BaseCommand {
     this.unwrap(folder.checkLinks(planned))
     if (!isPreview) this.unwrap(folder.write(planned, this.environment.unique()))
 
-    const files = planned.map(({action, file, id, kind}): FileChange => ({file: path.join(to, file), action, kind, id}))
+    const files = planned.map(({action, file, id, kind}): ExportChange => ({
+      file: path.join(to, file),
+      action,
+      kind,
+      id,
+    }))
     const gaps = unreadable.map(({failure, id, kind}) => ({kind, id, code: failure.kind, message: failure.message}))
     return this.present(
       {...(isPreview && {dryRun: true}), files, unreadable: gaps},
@@ -114,7 +119,7 @@ export default class ClusterExport extends BaseCommand {
   }
 }
 
-function filesText(files: readonly FileChange[], to: string, isPreview: boolean): string {
+function filesText(files: readonly ExportChange[], to: string, isPreview: boolean): string {
   // A first export creates every file, which needs no list.
   const isFirst = !isPreview && files.every(({action}) => action === 'created')
   const listed = isFirst ? [] : files.filter(({action}) => action !== 'unchanged')

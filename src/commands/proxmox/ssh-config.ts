@@ -6,7 +6,7 @@ import {jumpFlag, jumpHostOf} from '../../cli/shell/jump.js'
 import {Ssh} from '../../cli/shell/ssh.js'
 import {hostKeyOptions} from '../../domain/guest-config/host-keys.js'
 import {sshConfig} from '../../domain/guest/host-files.js'
-import type {Host} from '../../domain/guest/hosts.js'
+import type {InventoryHost} from '../../domain/guest/hosts.js'
 import {jumpOptions} from '../../domain/shell/ssh-command.js'
 import {counted} from '../../domain/text/lines.js'
 import {HostKeyService} from '../../services/guest/host-keys.js'
@@ -56,8 +56,8 @@ export default class SshConfig extends HostsCommand {
     return this.present(list, {text: `wrote ${counted(list.hosts.length, 'host')} to ${file.path}`, rows: list.hosts})
   }
 
-  private async jumpTargets(service: HostKeyService, hosts: readonly Host[]): Promise<Host[]> {
-    const targets: Host[] = []
+  private async jumpTargets(service: HostKeyService, hosts: readonly InventoryHost[]): Promise<InventoryHost[]> {
+    const targets: InventoryHost[] = []
     for (const host of hosts) {
       const checked = await service.checkJumpTarget(host.name, host.address)
       if (checked.isOk()) targets.push(host)
@@ -70,13 +70,13 @@ export default class SshConfig extends HostsCommand {
   /** Refreshes the stored host keys, and returns the options that use them, by VMID. */
   private async keyOptions(
     service: HostKeyService,
-    hosts: readonly Host[],
+    hosts: readonly InventoryHost[],
     timeoutMs?: number,
   ): Promise<Map<number, Record<string, string>>> {
     const knownHosts = new KnownHosts(this.environment, (await this.settings()).endpoints)
     const ssh = new Ssh(this.runtime, await this.pve())
     const options = new Map<number, Record<string, string>>()
-    const refresh = async ({address, addressSource, name, node, type, vmid}: Host): Promise<void> => {
+    const refresh = async ({address, addressSource, name, node, type, vmid}: InventoryHost): Promise<void> => {
       if (node === undefined) return
 
       const keys = await service.read({node, type, vmid}, {address, source: addressSource}, timeoutMs)

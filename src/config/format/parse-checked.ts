@@ -30,7 +30,7 @@ export function parseChecked<T>(text: string, file: string, form: TextForm<T>): 
   return parseEach(text, file, form, false).map(({values: [only]}) => only as T)
 }
 
-export interface Values<T> {
+export interface LocatedValues<T> {
   readonly values: readonly T[]
   /** The text has a list or several documents. */
   readonly several: boolean
@@ -46,7 +46,7 @@ export function parseEach<T>(
   file: string,
   form: TextForm<T>,
   several = true,
-): Result<Values<T>, ConfigProblem[]> {
+): Result<LocatedValues<T>, ConfigProblem[]> {
   return readValues(text, file, {exactNumbers: form.exactNumbers === true, several}).andThen((read) => {
     const checked = read.map((located) => checkValue(located, form))
     const problems = checked.flatMap((result) => (result.isErr() ? result.error : []))

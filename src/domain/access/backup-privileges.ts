@@ -1,13 +1,14 @@
 import {compact} from '../compact.js'
 import {dictionary} from '../dictionary.js'
-import type {CommandLine} from './command-line.js'
+import type {ParsedCommandLine} from './command-line.js'
 import {inRelease} from './command-privileges.js'
 import {optionGrants} from './creation-privileges.js'
 
-type Rule = (line: CommandLine, release: string) => readonly string[]
+type Rule = (line: ParsedCommandLine, release: string) => readonly string[]
 
 const onGuests = (...names: string[]): string[] => names.map((name) => `/vms VM.${name}`)
-const hasAny = ({options}: CommandLine, ...flags: string[]): boolean => flags.some((flag) => options.includes(flag))
+const hasAny = ({options}: ParsedCommandLine, ...flags: string[]): boolean =>
+  flags.some((flag) => options.includes(flag))
 
 const CREATE_BACKUPS = ['/storage Datastore.AllocateSpace', '/vms VM.Backup']
 /** Proxmox VE requires the same privileges to list, read, change and delete backups. */
@@ -53,21 +54,21 @@ const RULES = dictionary<Rule>({
  * cover VMs and containers in any state, but not the restore of mapped devices and privileged containers.
  * @param release release of the server, e.g. `9.1`
  */
-export function backupGrants(line: CommandLine, release: string): readonly string[] | undefined {
+export function backupGrants(line: ParsedCommandLine, release: string): readonly string[] | undefined {
   const rule = RULES[line.command]
   if (rule === undefined) return undefined
 
   return inRelease(['/vms VM.Audit', ...rule(line, release)], release)
 }
 
-function runGrants(line: CommandLine): readonly string[] {
+function runGrants(line: ParsedCommandLine): readonly string[] {
   const grants = [...CREATE_BACKUPS]
   // vzdump treats `bwlimit` as a system-wide setting. A restore does not.
   if (hasAny(line, '--bandwidth')) grants.push('/ Sys.Modify')
   return grants
 }
 
-function restoreGrants(line: CommandLine): readonly string[] {
+function restoreGrants(line: ParsedCommandLine): readonly string[] {
   const grants = [...RESTORE_BACKUPS]
   const isInPlace = hasAny(line, '--in-place')
   // A failed in-place restore can delete a container, which is then created again from its safety copy.
@@ -82,7 +83,7 @@ function restoreGrants(line: CommandLine): readonly string[] {
   return [...grants, ...keys.flatMap((key) => optionGrants(key))]
 }
 
-function testGrants(line: CommandLine, release: string): readonly string[] {
+function testGrants(line: ParsedCommandLine, release: string): readonly string[] {
   const agent = hasAny(line, '--exec') ? ['GuestAgent.Audit', 'GuestAgent.Unrestricted'] : ['GuestAgent.Audit']
   return [
     ...RESTORE_BACKUPS,

@@ -1,7 +1,7 @@
 import {compact} from '../compact.js'
 
 /** A command line without the leading `homelab`. */
-export interface CommandLine {
+export interface ParsedCommandLine {
   /** The command's words, e.g. `proxmox vm start`. */
   readonly command: string
   /** Arguments and values of flags. */
@@ -24,7 +24,10 @@ export interface KnownCommand {
 }
 
 /** Finds the command that a line begins with; `homelab` and `proxmox` may be omitted. */
-export function parseCommandLine(typed: readonly string[], commands: readonly KnownCommand[]): CommandLine | undefined {
+export function parseCommandLine(
+  typed: readonly string[],
+  commands: readonly KnownCommand[],
+): ParsedCommandLine | undefined {
   const line = typed[0] === 'homelab' ? typed.slice(1) : typed
   for (const words of [line, ['proxmox', ...line]]) {
     for (let length = words.length; length > 0; length--) {

@@ -1,4 +1,4 @@
-import type {CommandLine} from './command-line.js'
+import type {ParsedCommandLine} from './command-line.js'
 import {RECORDED_PRIVILEGES} from './recorded-privileges.js'
 
 /** Privileges on an ACL path and on every path below it. */
@@ -16,7 +16,7 @@ export interface RecordedUse {
 }
 
 /** Placeholder for the privileges of a command that could not be recorded. */
-export const UNKNOWN = '?'
+export const UNKNOWN_PRIVILEGES = '?'
 
 /** Proxmox VE 7 does not need some of these privileges, or needs others instead. */
 const IN_RELEASE_7: ReadonlyMap<string, readonly string[]> = new Map([
@@ -45,12 +45,12 @@ export function parseRecordedUses(text: string): readonly RecordedUse[] {
  * The recorded uses of a command; empty if it was never recorded.
  * @param release release of the server, e.g. `9.1`
  */
-export function recordedUses({command}: Pick<CommandLine, 'command'>, release: string): readonly RecordedUse[] {
+export function recordedUses({command}: Pick<ParsedCommandLine, 'command'>, release: string): readonly RecordedUse[] {
   const usesIn = (text: string): readonly RecordedUse[] =>
     parseRecordedUses(text).filter((use) => use.command === command)
   const newer = Number.parseInt(release) >= 9 ? usesIn(RECORDED_PRIVILEGES['9.2']) : []
   const uses = newer.length > 0 ? newer : usesIn(RECORDED_PRIVILEGES['8.4'])
-  const known = uses.filter(({grants}) => !grants.includes(UNKNOWN))
+  const known = uses.filter(({grants}) => !grants.includes(UNKNOWN_PRIVILEGES))
   return known.map((use) => ({...use, grants: inRelease(use.grants, release)}))
 }
 
@@ -61,7 +61,7 @@ export function inRelease(grants: readonly string[], release: string): readonly 
 
 /** The settings to choose from (`memory=`, `cores=`) if the privileges depend on them and none is given. */
 export function missingSettings(
-  {options}: Pick<CommandLine, 'options'>,
+  {options}: Pick<ParsedCommandLine, 'options'>,
   uses: readonly RecordedUse[],
 ): readonly string[] {
   const isClear = uses.some((use) => use.options.length === 0 || use.options.some((option) => options.includes(option)))

@@ -4,7 +4,7 @@
  */
 
 import {failure, type Failure} from '../failure.js'
-import type {CommandLine} from './command-line.js'
+import type {ParsedCommandLine} from './command-line.js'
 import {hasPrivilege, type Permissions} from './permissions.js'
 
 export const POOL_AUDIT = 'Pool.Audit'
@@ -43,7 +43,7 @@ const READS_POOLS: ReadonlySet<string> = new Set([
 ])
 
 /** Returns `/pool Pool.Audit` for a command line that asks which pools guests are in. */
-export function poolGrants({args, command, options}: CommandLine): readonly string[] {
+export function poolGrants({args, command, options}: ParsedCommandLine): readonly string[] {
   const hasSelector = args.some((word) => /^(?:-l|--selector)/.test(word))
   const selectsByPool = hasSelector && args.some((word) => /(?:^(?:-l)?|[=, ])pool(?:!?=|~)/.test(word))
   const backsUpPool = command === 'proxmox backup run' && options.includes('--pool')

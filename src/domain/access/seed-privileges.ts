@@ -1,11 +1,11 @@
-import type {CommandLine} from './command-line.js'
+import type {ParsedCommandLine} from './command-line.js'
 import {grantsFor, recordedUses} from './command-privileges.js'
 
 /** The storage that holds ISO images in a new installation. */
 export const DEFAULT_SEED_STORAGE = 'local'
 
 /** True if a command boots a VM from a cloud-init seed image. A plain `vm create` is assumed to find its template. */
-export function usesSeed({command, newGuests = [], options}: CommandLine): boolean {
+export function usesSeed({command, newGuests = [], options}: ParsedCommandLine): boolean {
   const hasUserData = options.includes('--user-data') || newGuests.flat().some(([flag]) => flag === 'user-data')
   if (command === 'proxmox template build') return hasUserData || !options.includes('--no-agent')
   return command === 'proxmox vm create' && hasUserData

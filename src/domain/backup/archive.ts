@@ -9,7 +9,7 @@ export const ARCHIVE_NAME =
   /^(vzdump-(qemu|lxc)-(\d+)-\d{4}_\d\d_\d\d-\d\d_\d\d_)(\d\d)\.(?:tar|tgz|vma)(?:\.(?:gz|lzo|zst))?$/
 
 /** Returns the file name in a volume ID. */
-export function nameOf(volume: string): string {
+export function volumeFileName(volume: string): string {
   return volume.slice(volume.indexOf('/') + 1)
 }
 

@@ -157,7 +157,7 @@ export function resetsOf({fields}: EntryKind, names: readonly string[]): Paramet
 }
 
 /** The existing values that can be set, to create the same entry again. */
-export const settingsOf = (kind: EntryKind, entry: Entry): Parameters =>
+export const settableValuesOf = (kind: EntryKind, entry: Entry): Parameters =>
   valuesOf(kind, entry, ({flag}) => flag !== undefined)
 
 function valuesOf({fields}: EntryKind, entry: Entry, isWanted: (field: EntryField) => boolean): Parameters {

@@ -1,4 +1,4 @@
-import {met, pending, type Verdict} from '../guest/wait-condition.js'
+import {met, pending, type ConditionVerdict} from '../guest/wait-condition.js'
 
 /** The command that prints the status. All releases of cloud-init support this form, unlike `--format json`. */
 export const CLOUD_INIT_STATUS = ['cloud-init', 'status', '--long'] as const
@@ -7,7 +7,7 @@ export const CLOUD_INIT_STATUS = ['cloud-init', 'status', '--long'] as const
  * Decides from the output of `cloud-init status --long` whether cloud-init is done.
  * @param output output of the command; with an exit code of 2, `status: done` means that cloud-init recovered from errors
  */
-export function cloudInitVerdict(output: string): Verdict {
+export function cloudInitVerdict(output: string): ConditionVerdict {
   const fields = new Map(
     [...output.matchAll(/^([a-z_]+):[ \t]*(.*)$/gm)].map((match) => [match[1] ?? '', (match[2] ?? '').trim()]),
   )

@@ -13,7 +13,7 @@ import {isServerKey} from './server-keys.js'
 import {differingVariables, splitVariables} from './variables.js'
 
 export type ConfigValue = boolean | number | string
-/** A configuration in readable form: flags as booleans, numbers as numbers, SSH keys in plain text. */
+/** A configuration in readable form: flags as booleans, numbers, SSH keys in plain text. */
 export type ConfigValues = Readonly<Record<string, ConfigValue>>
 
 /** Keys in the reply to `GET …/config` that describe the configuration file, not the guest. */
@@ -107,7 +107,7 @@ export function sameConfigValue(key: string, a: ConfigValue | undefined, b: Conf
   if (key === 'env') return sorted(splitVariables(a)) === sorted(splitVariables(b))
   if (key === 'tags') return sorted(parseTags(a)) === sorted(parseTags(b))
   if (key === 'description' || key === 'sshkeys') return a.trimEnd() === b.trimEnd()
-  return a.includes('=') && sorted(partsOf(a)) === sorted(partsOf(b))
+  return a.includes('=') && sorted(valueParts(a)) === sorted(valueParts(b))
 }
 
 export interface ConfigDifference {
@@ -202,7 +202,7 @@ export function plainValue(value: ConfigValue): string {
   return typeof value === 'boolean' ? String(Number(value)) : String(value)
 }
 
-function partsOf(text: string): string[] {
+function valueParts(text: string): string[] {
   return [...parsePropertyString(text)].map(([key, value]) => `${key}=${value}`)
 }
 

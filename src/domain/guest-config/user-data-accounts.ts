@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
 import {isRecord} from '../unknown-value.js'
-import {itemsOf, UNKNOWN, type Settings} from './user-data-settings.js'
+import {itemsOf, COMPUTED_BY_GUEST, type Settings} from './user-data-settings.js'
 import type {UserData} from './user-data.js'
 
 /** The accounts of a cloud-config, by the rules of cloud-init's `distros/ug_util.py`. */
@@ -16,7 +16,7 @@ interface Accounts {
 
 /** Returns undefined if only the guest can tell which accounts the file defines. */
 export function accountsOf({system_info: systemInfo, user, users}: Settings): Accounts | undefined {
-  if (user === UNKNOWN || users === UNKNOWN || systemInfo === UNKNOWN) return undefined
+  if (user === COMPUTED_BY_GUEST || users === COMPUTED_BY_GUEST || systemInfo === COMPUTED_BY_GUEST) return undefined
 
   const entries = isRecord(users) ? entriesOfMapping(users) : itemsOf(users ?? 'default')
   const listed = entries.flat().flatMap((entry) => accountsIn(entry))

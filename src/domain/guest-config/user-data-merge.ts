@@ -1,5 +1,5 @@
 import {accountsOf} from './user-data-accounts.js'
-import {itemsOf, UNKNOWN, type Settings} from './user-data-settings.js'
+import {itemsOf, COMPUTED_BY_GUEST, type Settings} from './user-data-settings.js'
 import type {UserData} from './user-data.js'
 
 /** What a seed needs besides the user's file, so that the data of Proxmox VE does not change the file's meaning. */
@@ -120,7 +120,7 @@ function asDefaultUser(account: Settings, {chpasswd, password}: Settings): Setti
 /** Debian takes its name from `hostname`, and the Red Hat family from `fqdn`, so both must follow the file. */
 function hostnameKeys({fqdn, hostname}: Settings, generated: string): Settings {
   if (fqdn) return {hostname: undefined}
-  if (hostname === UNKNOWN) return {prefer_fqdn_over_hostname: false}
+  if (hostname === COMPUTED_BY_GUEST) return {prefer_fqdn_over_hostname: false}
   if (typeof hostname !== 'string') return {}
 
   const domain = /\..*/.exec(valueIn(generated, 'fqdn') ?? '')?.[0] ?? ''

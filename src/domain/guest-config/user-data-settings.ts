@@ -4,14 +4,14 @@ import {isRecord} from '../unknown-value.js'
 export type Settings = Readonly<Record<string, unknown>>
 
 /** Stands for a value that only the guest can compute, such as one with a Jinja expression. */
-export const UNKNOWN = Symbol('unknown')
+export const COMPUTED_BY_GUEST = Symbol('unknown')
 
 export const MIME_HEADER = /^(?:content-type|mime-version):/i
 export const JINJA_HEADER = /^## template: *jinja.*\s*/i
 export const CLOUD_CONFIG_HEADER = /^#cloud-config(?!-)/i
 
 /** The settings of a part that cannot be read here. It may define any account. */
-const UNREADABLE: Settings = {users: UNKNOWN}
+const UNREADABLE: Settings = {users: COMPUTED_BY_GUEST}
 
 /** A decoded part of a MIME message, or a whole file of another format. */
 interface Part {
@@ -20,7 +20,7 @@ interface Part {
 }
 
 /** Splits a MIME message into its parts, including nested ones. Any other file is a single part without headers. */
-export function partsOf(file: string): Part[] {
+export function messageParts(file: string): Part[] {
   return MIME_HEADER.test(file) ? mimeParts(file.replaceAll('\r\n', '\n')) : [{headers: '', text: file}]
 }
 
@@ -43,7 +43,7 @@ export async function readSettings(parts: readonly Part[]): Promise<Settings> {
   for (const part of parts) {
     const hasMergeRule = /^(?:x-)?merge[_-](?:how|type):/im.test(`${part.headers}\n${part.text}`)
     for (const [key, value] of Object.entries(await settingsOf(part))) {
-      merged.set(key, hasMergeRule && merged.has(key) ? UNKNOWN : value)
+      merged.set(key, hasMergeRule && merged.has(key) ? COMPUTED_BY_GUEST : value)
     }
   }
 
@@ -59,16 +59,16 @@ async function settingsOf({headers, text}: Part): Promise<Settings> {
   return JINJA_HEADER.test(text) ? jinjaSettings(body) : yamlSettings(body)
 }
 
-/** Reads the keys that have no Jinja expression, and are outside of conditions and loops. The others are `UNKNOWN`. */
+/** Reads the keys that have no Jinja expression, and are outside of conditions and loops. The others are `COMPUTED_BY_GUEST`. */
 async function jinjaSettings(template: string): Promise<Settings> {
   const lines: {key: string; line: string}[] = []
-  const computed = new Map<string, typeof UNKNOWN>()
+  const computed = new Map<string, typeof COMPUTED_BY_GUEST>()
   let key = ''
   let depth = 0
   for (const line of template.replaceAll(/\{#.*?#\}/gs, '').split('\n')) {
     const content = line.replaceAll(/\{%.*?%\}/g, '')
     key = /^["']?(\w[\w-]*)["']? *:/.exec(content)?.[1] ?? key
-    if (content.trim() !== '' && (depth > 0 || /\{[{%]/.test(line))) computed.set(key, UNKNOWN)
+    if (content.trim() !== '' && (depth > 0 || /\{[{%]/.test(line))) computed.set(key, COMPUTED_BY_GUEST)
 
     depth += line.match(/\{%[-+]?\s*(?:if|for|macro)\b/g)?.length ?? 0
     depth -= line.match(/\{%[-+]?\s*end(?:if|for|macro)\b/g)?.length ?? 0

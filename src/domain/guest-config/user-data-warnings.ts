@@ -1,7 +1,7 @@
 import type {SeedRequest} from './seed.js'
 import {accountsOf} from './user-data-accounts.js'
 import {setsHostname} from './user-data-merge.js'
-import {UNKNOWN} from './user-data-settings.js'
+import {COMPUTED_BY_GUEST} from './user-data-settings.js'
 import type {UserData} from './user-data.js'
 
 /** A `write_files` entry, a redirection or a common command that changes /etc/hosts. */
@@ -49,7 +49,7 @@ function rebootWarnings(file: UserData): string[] {
     )
   }
 
-  if (bootcmd === UNKNOWN || /^#cloud-boothook/m.test(text)) {
+  if (bootcmd === COMPUTED_BY_GUEST || /^#cloud-boothook/m.test(text)) {
     warnings.push(
       'a boothook, or a bootcmd that uses Jinja or merge rules, does not run after a reboot. ' +
         'Write a script to /var/lib/cloud/scripts/per-boot/ instead',

@@ -7,7 +7,7 @@ import {
   CLOUD_CONFIG_HEADER,
   JINJA_HEADER,
   MIME_HEADER,
-  partsOf,
+  messageParts,
   readSettings,
   type Settings,
 } from './user-data-settings.js'
@@ -41,7 +41,7 @@ export async function parseUserData(text: string, source: string): Promise<Resul
   const detected = await detectFormat(text, source)
   return detected.asyncMap(async (format) => {
     const content = format === 'other' ? text : text.trimStart()
-    const parts = partsOf(content)
+    const parts = messageParts(content)
     const settings = await readSettings(parts)
     const decoded = parts.map((part) => part.text).join('\n')
     return {format, content: new Secret(content), text: new Secret(decoded), settings: () => settings}

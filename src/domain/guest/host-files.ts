@@ -1,9 +1,9 @@
 import {defined} from '../defined.js'
 import {guestNoun} from '../guest.js'
-import {groupsOf, type Host} from './hosts.js'
+import {groupsOf, type InventoryHost} from './hosts.js'
 
 /** The Ansible variables of a host. Notes are left out, because Ansible evaluates templates in every value. */
-export function hostVariables(host: Host): object {
+export function hostVariables(host: InventoryHost): object {
   return defined({
     ansible_host: host.address,
     ansible_user: host.user,
@@ -17,21 +17,21 @@ export function hostVariables(host: Host): object {
 }
 
 /** The document that Ansible's `yaml` inventory plugin reads. */
-export function staticInventory(hosts: readonly Host[]): object {
+export function staticInventory(hosts: readonly InventoryHost[]): object {
   const children = groups(hosts, (names) => Object.fromEntries(names.map((name) => [name, {}])))
   return {all: {hosts: variablesByHost(hosts), children}}
 }
 
 /** The answer of an inventory script to `--list`. With `_meta`, Ansible does not call the script again for each host. */
-export function dynamicInventory(hosts: readonly Host[]): object {
+export function dynamicInventory(hosts: readonly InventoryHost[]): object {
   return {...groups(hosts, (names) => names), _meta: {hostvars: variablesByHost(hosts)}}
 }
 
-function variablesByHost(hosts: readonly Host[]): object {
+function variablesByHost(hosts: readonly InventoryHost[]): object {
   return Object.fromEntries(hosts.map((host) => [host.name, hostVariables(host)]))
 }
 
-function groups(hosts: readonly Host[], members: (names: readonly string[]) => object): object {
+function groups(hosts: readonly InventoryHost[], members: (names: readonly string[]) => object): object {
   const namesByGroup = new Map<string, string[]>()
   for (const host of hosts) {
     for (const group of groupsOf(host)) namesByGroup.set(group, [...(namesByGroup.get(group) ?? []), host.name])
@@ -47,12 +47,12 @@ function groups(hosts: readonly Host[], members: (names: readonly string[]) => o
  * @param common options for every guest
  */
 export function sshConfig(
-  hosts: readonly Host[],
+  hosts: readonly InventoryHost[],
   keyOptions: ReadonlyMap<number, Record<string, string>>,
   common: Readonly<Record<string, string>> = {},
 ): string {
   // The guest reports its own address. With the key stored by name, ssh notices if that address leads to another machine.
-  const optionsOf = (host: Host) => keyOptions.get(host.vmid) ?? {HostKeyAlias: host.name}
+  const optionsOf = (host: InventoryHost) => keyOptions.get(host.vmid) ?? {HostKeyAlias: host.name}
   const blocks = hosts.map((host) => [
     `# ${guestNoun(host.type)} ${host.vmid}: ${groupsOf(host).join(' ')}`,
     `Host ${host.name}`,

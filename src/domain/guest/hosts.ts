@@ -8,7 +8,7 @@ import {checkGuestName} from './name.js'
  * A guest as Ansible and OpenSSH see it. Every text consists of letters, digits and `_.+-/@:`, so none can be a Jinja template,
  * an SSH directive, a pattern or a `%` token.
  */
-export interface Host {
+export interface InventoryHost {
   /** Unique in the cluster; see `hostNames`. */
   readonly name: string
   readonly address: string
@@ -78,7 +78,12 @@ export function reachableAddress(addresses: readonly GuestAddress[]): GuestAddre
 }
 
 /** Omits a user, node, pool or tag that has unsafe characters. */
-export function hostOf(guest: Guest, name: string, {address, source}: GuestAddress, user: string | undefined): Host {
+export function hostOf(
+  guest: Guest,
+  name: string,
+  {address, source}: GuestAddress,
+  user: string | undefined,
+): InventoryHost {
   const {node, pool, status, tags, type, vmid} = guest
   return defined({
     name,
@@ -95,7 +100,7 @@ export function hostOf(guest: Guest, name: string, {address, source}: GuestAddre
 }
 
 /** The Ansible groups of a host, e.g. `tag_production`. */
-export function groupsOf({node, pool, status, tags, type}: Host): string[] {
+export function groupsOf({node, pool, status, tags, type}: InventoryHost): string[] {
   const values = {node: [node], pool: [pool], status: [status], tag: tags, type: [type]}
   return GROUP_KINDS.flatMap((kind) => compact(values[kind]).map((value) => `${kind}_${groupWord(value)}`))
 }

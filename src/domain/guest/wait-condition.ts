@@ -16,7 +16,7 @@ export type WaitCondition = {readonly text: string} & (
 )
 
 /** Whether a condition is met now, or can be met at all. `seen` describes the current state in a few words. */
-export interface Verdict {
+export interface ConditionVerdict {
   readonly state: 'impossible' | 'met' | 'pending'
   readonly seen: string
   /** What to do instead, if the condition cannot be met. */
@@ -111,7 +111,10 @@ export function checkConditions(
 }
 
 /** Checks a condition with the guest's status; undefined if that is not enough to decide. */
-export function checkConditionByStatus(condition: WaitCondition, now: CurrentGuestStatus): Verdict | undefined {
+export function checkConditionByStatus(
+  condition: WaitCondition,
+  now: CurrentGuestStatus,
+): ConditionVerdict | undefined {
   const {kind} = condition
   const {agentEnabled, lock, status} = now
   if (kind === 'url') return undefined
@@ -126,15 +129,15 @@ export function checkConditionByStatus(condition: WaitCondition, now: CurrentGue
   return status === 'running' ? undefined : pending(status)
 }
 
-export const NO_AGENT: Verdict = {
+export const NO_AGENT: ConditionVerdict = {
   state: 'impossible',
   seen: 'the guest agent is not enabled in its configuration',
 }
 
-export function met(seen: string): Verdict {
+export function met(seen: string): ConditionVerdict {
   return {state: 'met', seen}
 }
 
-export function pending(seen: string): Verdict {
+export function pending(seen: string): ConditionVerdict {
   return {state: 'pending', seen}
 }

@@ -56,7 +56,7 @@ export function joinProse(texts: readonly (Prose | false | undefined)[], separat
   if (present.every((text) => typeof text === 'string')) return present.join(separator)
 
   const parts: (CommandLine | string)[] = []
-  for (const part of present.flatMap((text, index) => [index === 0 ? '' : separator, ...partsOf(text)])) {
+  for (const part of present.flatMap((text, index) => [index === 0 ? '' : separator, ...proseParts(text)])) {
     const last = parts.at(-1)
     if (typeof part === 'string' && typeof last === 'string') parts[parts.length - 1] = last + part
     else if (part !== '') parts.push(part)
@@ -76,12 +76,12 @@ export function inSequence(first: Advice, ...others: readonly Advice[]): Advice 
   return mapCommands(first, (line) => ({...line, commands: [...line.commands, ...following]}))
 }
 
-export function partsOf(text: Prose): Advice['parts'] {
+export function proseParts(text: Prose): Advice['parts'] {
   return typeof text === 'string' ? [text] : text.parts
 }
 
 export function commandLinesIn(text: Prose | undefined): CommandLine[] {
-  return partsOf(text ?? '').filter((part) => typeof part !== 'string')
+  return proseParts(text ?? '').filter((part) => typeof part !== 'string')
 }
 
 /** Changes the commands, and keeps the sentences around them. */

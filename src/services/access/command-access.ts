@@ -1,6 +1,6 @@
 import {ok, ResultAsync, type Result} from 'neverthrow'
 import {backupGrants} from '../../domain/access/backup-privileges.js'
-import type {CommandLine} from '../../domain/access/command-line.js'
+import type {ParsedCommandLine} from '../../domain/access/command-line.js'
 import {
   byPath,
   grantsFor,
@@ -42,7 +42,7 @@ export class CommandAccess extends Service {
 
   /** The smallest set of privileges that is enough for all of these commands. */
   needed(
-    lines: readonly CommandLine[],
+    lines: readonly ParsedCommandLine[],
     seedStorage = DEFAULT_SEED_STORAGE,
   ): ResultAsync<readonly PathPrivileges[], Failure> {
     return this.pve
@@ -86,7 +86,7 @@ export class CommandAccess extends Service {
    * Checks whether this login has the privileges that a command needs.
    * @param paths ACL paths to check, e.g. `/storage/nas`. Default: the guests in the command line, or else all paths
    */
-  check(line: CommandLine, paths: readonly string[]): ResultAsync<readonly CheckedPrivilege[], Failure> {
+  check(line: ParsedCommandLine, paths: readonly string[]): ResultAsync<readonly CheckedPrivilege[], Failure> {
     const seedStorage = paths.find((path) => path.startsWith('/storage/'))?.split('/')[2]
     return this.steps(async function* () {
       const needed = yield* this.needed([line], seedStorage)
@@ -114,7 +114,7 @@ export class CommandAccess extends Service {
    * Adds the missing privilege, and the command that grants it, to a refusal. Other failures are returned unchanged.
    * @param line the refused command
    */
-  async explain(failed: Failure, grantee: Grantee, line: CommandLine | undefined): Promise<Failure> {
+  async explain(failed: Failure, grantee: Grantee, line: ParsedCommandLine | undefined): Promise<Failure> {
     const {path, privileges, reason} = failed.details ?? {}
     if (reason === 'privilege-missing') {
       return this.withGrant(failed, {path: path as string, privileges: privileges as string[]}, grantee)
@@ -156,7 +156,7 @@ export class CommandAccess extends Service {
     return this.access.permissions(path).map((permissions) => Object.keys(permissions[path] ?? {}))
   }
 
-  private guestPaths({words}: CommandLine): ResultAsync<readonly string[], Failure> {
+  private guestPaths({words}: ParsedCommandLine): ResultAsync<readonly string[], Failure> {
     return this.cluster
       .resources('vm')
       .map(({guests}) => words.flatMap((word) => findGuestsByName(guests, word).map(({vmid}) => `/vms/${vmid}`)))
@@ -164,7 +164,7 @@ export class CommandAccess extends Service {
 }
 
 /** Returns undefined for a command that has no rules, and relies on its recorded uses. */
-function grantsByRule(line: CommandLine, release: string): readonly string[] | undefined {
+function grantsByRule(line: ParsedCommandLine, release: string): readonly string[] | undefined {
   // `ssh` needs only the guest's address. It reads the host keys and the state of cloud-init if it may.
   if (line.command === 'proxmox vm ssh') return grantsFor([], recordedUses({command: 'proxmox vm ip'}, release))
   if (line.command === 'proxmox lxc ssh') return grantsFor([], recordedUses({command: 'proxmox lxc ip'}, release))
@@ -186,7 +186,7 @@ function grantsByRule(line: CommandLine, release: string): readonly string[] | u
  * True if the privilege applies to the guest that the command creates. The guests on the command line are then only its
  * source.
  */
-function isForNewGuest({command, options}: CommandLine, privilege: string): boolean {
+function isForNewGuest({command, options}: ParsedCommandLine, privilege: string): boolean {
   if (options.includes('--in-place')) return false
   return CREATES_GUEST.has(command) && privilege !== 'VM.Clone'
 }
@@ -195,7 +195,7 @@ function isForNewGuest({command, options}: CommandLine, privilege: string): bool
  * The flags to pass to `auth role`. Values are included only if they name further settings, because other values may be
  * secret.
  */
-function flagsToRepeat({args, newGuests, options}: CommandLine): readonly string[] {
+function flagsToRepeat({args, newGuests, options}: ParsedCommandLine): readonly string[] {
   if (newGuests === undefined) return options
 
   const kept = args.flatMap((word, index) => {

@@ -32,8 +32,8 @@ import {
 } from '../restore-test/test-guests.js'
 import {Service} from '../service.js'
 import {TestCleanupService} from './cleanup.js'
-import {SubjectService, type Subject} from './subjects.js'
-import {INTERRUPTED, Trial, verdictOf, type TrialOptions, type Verdict} from './trial.js'
+import {SubjectService, type GuestToTest} from './subjects.js'
+import {INTERRUPTED, Trial, verdictOf, type TrialOptions, type TrialVerdict} from './trial.js'
 import {TestVmidService} from './vmids.js'
 
 /** Time for the checks and the deletion of a test guest. */
@@ -69,7 +69,7 @@ interface TestNeeds {
 }
 
 /** A planned test, or the verdict on one that cannot run. */
-export type TestPreview = GuestRef & Pick<BackupTest, 'backup'> & (TestNeeds | Verdict)
+export type TestPreview = GuestRef & Pick<BackupTest, 'backup'> & (TestNeeds | TrialVerdict)
 
 interface TestRun extends TaskResult {
   /** After an interruption, the remaining tests are `skipped`. */
@@ -79,7 +79,7 @@ interface TestRun extends TaskResult {
 export type BackupTestPlan = Plan<readonly TestPreview[], TestRun>
 
 interface PlannedTest {
-  readonly subject: Subject
+  readonly subject: GuestToTest
   readonly plan: Result<TestGuestPlan, Failure>
 }
 
@@ -143,7 +143,7 @@ export class BackupTestService extends Service {
     )
   }
 
-  private async place(subject: Subject): Promise<PlannedTest> {
+  private async place(subject: GuestToTest): Promise<PlannedTest> {
     const {node} = this.options
     const plan = await this.planOn(subject, node ?? subject.homeNode)
     const mayMove = node === undefined && subject.homeNode !== undefined
@@ -157,7 +157,7 @@ export class BackupTestService extends Service {
   }
 
   private async planOn(
-    {backup, guest}: Subject,
+    {backup, guest}: GuestToTest,
     node: string | undefined,
     more: Pick<TestGuestRequest, 'isSilent' | 'vmid'> = {},
   ): Promise<Result<TestGuestPlan, Failure>> {
@@ -210,7 +210,7 @@ export class BackupTestService extends Service {
     )
   }
 
-  private async test(subject: Subject, node: string, reserved: Set<number>, races = 0): Promise<BackupTest> {
+  private async test(subject: GuestToTest, node: string, reserved: Set<number>, races = 0): Promise<BackupTest> {
     const {claims, keep, lingerMs = 0} = this.options
     const waitOptions = this.options.waitOptions()
     const isInterrupted = (): boolean => waitOptions.signal?.aborted === true
@@ -270,7 +270,7 @@ export class BackupTestService extends Service {
 
   /** Chooses a VMID and records it. Plans again, because space, memory and jobs may have changed during earlier tests. */
   private async claim(
-    subject: Subject,
+    subject: GuestToTest,
     node: string,
     reserved: Set<number>,
     isSilent: boolean,
@@ -327,7 +327,7 @@ export class BackupTestService extends Service {
       })
   }
 
-  private resultOf(subject: Subject, verdict: Verdict): BackupTest {
+  private resultOf(subject: GuestToTest, verdict: TrialVerdict): BackupTest {
     return {
       ...describe(subject),
       ...verdict,
@@ -340,7 +340,7 @@ export class BackupTestService extends Service {
   }
 }
 
-function failureHint({backup, older}: Subject): Prose | undefined {
+function failureHint({backup, older}: GuestToTest): Prose | undefined {
   const isOnBackupServer = backup.isOk() && parseBackupVolume(backup.value.volume)?.server === true
   const hint = sentences(
     isOnBackupServer && repairAdvice(true),
@@ -349,7 +349,7 @@ function failureHint({backup, older}: Subject): Prose | undefined {
   return hint || undefined
 }
 
-function describe({backup, guest}: Subject): GuestRef & Pick<BackupTest, 'backup'> {
+function describe({backup, guest}: GuestToTest): GuestRef & Pick<BackupTest, 'backup'> {
   if (backup.isErr()) return guest
 
   const {sizeBytes, time, uploaded, volume} = backup.value

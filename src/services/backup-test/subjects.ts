@@ -17,7 +17,7 @@ import {GuestService} from '../lookup/guests.js'
 import {Service} from '../service.js'
 
 /** A guest and the backup to test. */
-export interface Subject {
+export interface GuestToTest {
   readonly guest: GuestRef
   /** Absent for a deleted guest. */
   readonly homeNode?: string
@@ -33,7 +33,7 @@ export class SubjectService extends Service {
    * count. A name may also be a volume ID or `GUEST@DATE`, or name a deleted guest. Fails with `usage` or `not-found`
    * for a bad choice.
    */
-  find(choice: GuestChoice): ResultAsync<{readonly subjects: Subject[]; readonly facts: AuditFacts}, Failure> {
+  find(choice: GuestChoice): ResultAsync<{readonly subjects: GuestToTest[]; readonly facts: AuditFacts}, Failure> {
     const {cluster, pve} = this
     return safeTry(async function* () {
       yield* checkSingleSelection(choice)
@@ -67,7 +67,7 @@ export class SubjectService extends Service {
   }
 }
 
-function newestOf({backups, foreign, guest}: GuestFacts, {unlisted}: AuditFacts): Subject {
+function newestOf({backups, foreign, guest}: GuestFacts, {unlisted}: AuditFacts): GuestToTest {
   const [newest] = backups
   const older = backups.find(({time}) => time !== newest?.time)
   const subject = {guest: guestRef(guest), homeNode: guest.node, ...defined({older})}
@@ -91,7 +91,7 @@ function newestOf({backups, foreign, guest}: GuestFacts, {unlisted}: AuditFacts)
   return {...subject, backup: ok(newest)}
 }
 
-function subjectOf(backup: Backup, {audited, backups}: AuditFacts): Result<Subject, Failure> {
+function subjectOf(backup: Backup, {audited, backups}: AuditFacts): Result<GuestToTest, Failure> {
   const {time, type, uploaded, volume} = backup
   const vmid = originalVmid(backup)
   if (type === undefined || vmid === undefined) {

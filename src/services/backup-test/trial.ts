@@ -29,7 +29,7 @@ const OUTPUT_LENGTH = 2000
 const DEGRADED = 'systemd is degraded'
 const NO_MEMORY = /of memory|cannot allocate memory/i
 
-export type Verdict = Pick<BackupTest, 'hint' | 'reason' | 'result'>
+export type TrialVerdict = Pick<BackupTest, 'hint' | 'reason' | 'result'>
 type Observations = {
   -readonly [
     Key in 'bootSeconds' | 'consoleText' | 'failedUnits' | 'restore' | 'restoreSeconds' | 'screenshot'
@@ -51,10 +51,10 @@ export interface TrialOptions {
   onIsolated(): void
 }
 
-export const INTERRUPTED: Verdict = {result: 'skipped', reason: 'the run was interrupted'}
+export const INTERRUPTED: TrialVerdict = {result: 'skipped', reason: 'the run was interrupted'}
 
 /** The verdict on a test that ended before its guest was running. */
-export function verdictOf(failed: Failure): Verdict {
+export function verdictOf(failed: Failure): TrialVerdict {
   const hint = hintOf(failed)
   return {result: isBackupFault(failed) ? 'failed' : 'skipped', reason: reasonOf(failed), ...defined({hint})}
 }
@@ -101,19 +101,19 @@ export class Trial extends Service {
     super(pve)
   }
 
-  async run(): Promise<Verdict> {
+  async run(): Promise<TrialVerdict> {
     const {lessMemory, prepared} = this.plan
     if (lessMemory !== undefined) this.warnings.push(`the test guest lacks ${lessMemory}, because no more is free`)
     return prepared.request.live ? this.runLive() : this.runFull()
   }
 
-  private async runFull(): Promise<Verdict> {
+  private async runFull(): Promise<TrialVerdict> {
     const restored = await this.restore(this.options.waitOptions)
     return restored.isOk() ? this.bootAndCheck(restored.value) : verdictOf(restored.error)
   }
 
   /** Checks the VM while its restore task is running, and does not wait for the rest of the data. */
-  private async runLive(): Promise<Verdict> {
+  private async runLive(): Promise<TrialVerdict> {
     const {clock, guest, observed} = this
     const {waitOptions} = this.options
     const end = new AbortController()
@@ -149,7 +149,7 @@ export class Trial extends Service {
     return restored
   }
 
-  private async bootAndCheck(guest: Guest): Promise<Verdict> {
+  private async bootAndCheck(guest: Guest): Promise<TrialVerdict> {
     const {observed, options, testGuests} = this
     const missing = await testGuests.addInitOptions(guest, this.plan.prepared.plan.saved)
     if (missing.isErr()) return {...verdictOf(missing.error), result: 'skipped'}
@@ -207,7 +207,7 @@ export class Trial extends Service {
     }
   }
 
-  private async switchedOff(vm: Guest): Promise<Verdict> {
+  private async switchedOff(vm: Guest): Promise<TrialVerdict> {
     const {checks, keep} = this.options
     const started = keep === true ? await this.testGuests.start({...vm, status: 'stopped'}) : ok()
     if (started.isErr()) this.warnings.push(`the test guest was not started again: ${started.error.message}`)
@@ -217,7 +217,7 @@ export class Trial extends Service {
     return {result: 'unconfirmed', reason, hint: 'Install the QEMU guest agent in the VM'}
   }
 
-  private notBooted({hint, kind, message}: Failure, {wasAsked, wasPressed}: Boot): Verdict {
+  private notBooted({hint, kind, message}: Failure, {wasAsked, wasPressed}: Boot): TrialVerdict {
     const {hasBootedBefore, originalAnswers} = this.options
     if (kind === 'check-failed') return this.bootFailure(message)
     if (kind !== 'timeout') return {result: 'skipped', reason: message, ...defined({hint})}
@@ -234,7 +234,7 @@ export class Trial extends Service {
   }
 
   /** A NAS does not boot without its disks, however good its backup is. */
-  private bootFailure(reason: string): Verdict {
+  private bootFailure(reason: string): TrialVerdict {
     const lacks = [...this.plan.lacks, ...this.missingKeys]
     if (lacks.length === 0) return {result: 'failed', reason}
     return {result: 'unconfirmed', reason: `${reason} (the test guest lacks ${lacks.join(', ')})`}
@@ -251,7 +251,7 @@ export class Trial extends Service {
     if (failed.length > 0) this.warnings.push(failedUnitsWarning(failed))
   }
 
-  private async runChecks(guest: Guest, evidence: string): Promise<Verdict> {
+  private async runChecks(guest: Guest, evidence: string): Promise<TrialVerdict> {
     const {observed, options} = this
     let count = 0
     for (const given of options.checks) {

@@ -1,6 +1,6 @@
 import {createHash} from 'node:crypto'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-import {nameOf, noArchivesOn} from '../../domain/backup/archive.js'
+import {volumeFileName, noArchivesOn} from '../../domain/backup/archive.js'
 import {parseBackupVolume, type Backup} from '../../domain/backup/backup.js'
 import {withoutUploadMark} from '../../domain/backup/upload-mark.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -64,7 +64,7 @@ export function planBackupDownload(
   localFile: (name: string) => Result<LocalArchive, Failure>,
 ): ResultAsync<Plan<DownloadPreview, DownloadedBackup>, Failure> {
   const {node, storage, volume} = backup
-  const name = nameOf(volume)
+  const name = volumeFileName(volume)
   return safeTry(async function* () {
     if (parseBackupVolume(volume)?.server === true) return err(noArchivesOn(storage))
     if (!SAFE_NAME.test(name)) {

@@ -44,7 +44,7 @@ import {BackupInventoryService} from './find.js'
 import {allowingMismatch, checkNodeNotLost, otherGuestHint, otherGuestWarning, refusalInPlace} from './in-place.js'
 import {withMissingIsos} from './missing-isos.js'
 import {checkNotOwnConnection} from './own-connection.js'
-import type {PlacedRestore, PreparedRestore, RestoreRequest, RestoreSpace} from './restore-request.js'
+import type {PlacedRestore, PreparedRestore, GuestRestoreRequest, RestoreSpace} from './restore-request.js'
 import {withoutKeys} from './restore-route.js'
 import {isPuttingBack, needsOvercommit, RestoreSpaceCheck, uncheckedSpace} from './restore-space.js'
 import {RestoreVolumes} from './restore-volumes.js'
@@ -64,7 +64,7 @@ export class RestorePreparation extends Service {
   readonly #volumes = this.pve.service(RestoreVolumes)
   readonly #reach = this.pve.service(ReachCheck)
 
-  prepare(asked: RestoreRequest): ResultAsync<PreparedRestore, Failure> {
+  prepare(asked: GuestRestoreRequest): ResultAsync<PreparedRestore, Failure> {
     return this.steps(async function* () {
       yield* checkRequest(asked)
       const backup = yield* this.#inventory.find(asked.backup, asked.places)
@@ -304,7 +304,7 @@ function dataElsewhere({backup, request}: Draft, node: string, survivors: readon
   return `its volume ${local.volume} is on ${local.nodes.join(', ')}`
 }
 
-function checkRequest({inPlace, name, vmid}: RestoreRequest): Result<void, Failure> {
+function checkRequest({inPlace, name, vmid}: GuestRestoreRequest): Result<void, Failure> {
   if (inPlace && vmid !== undefined) {
     return fail('usage', '--vmid cannot be used with --in-place', {hint: 'Omit --vmid: the guest keeps its VMID'})
   }
@@ -316,7 +316,7 @@ function checkRequest({inPlace, name, vmid}: RestoreRequest): Result<void, Failu
   })
 }
 
-function needsOriginalVmid({done, inPlace, keepIdentity, name, vmid}: RestoreRequest, original: number): boolean {
+function needsOriginalVmid({done, inPlace, keepIdentity, name, vmid}: GuestRestoreRequest, original: number): boolean {
   if (done !== undefined) return false
   if (vmid !== undefined) return vmid === original
   return inPlace || (name === undefined && !keepIdentity)
@@ -324,11 +324,11 @@ function needsOriginalVmid({done, inPlace, keepIdentity, name, vmid}: RestoreReq
 
 /** Without a target, a deleted guest gets its VMID back. Fails with `usage` if that VMID is in use. */
 function withTarget(
-  request: RestoreRequest,
+  request: GuestRestoreRequest,
   backup: Backup,
   vmid: number,
   {guests}: ClusterResources,
-): Result<RestoreRequest, Failure> {
+): Result<GuestRestoreRequest, Failure> {
   if (request.inPlace || request.keepIdentity || request.name !== undefined || request.vmid !== undefined) {
     return ok(request)
   }
@@ -354,7 +354,7 @@ function withTarget(
 }
 
 function kindOf(
-  request: RestoreRequest,
+  request: GuestRestoreRequest,
   backup: Backup,
   vmid: number,
   type: GuestType,
@@ -404,7 +404,7 @@ function kindOf(
  * Refuses to overwrite a guest with another name. The name of a deleted guest still finds its backups, but its VMID may
  * have been reused.
  */
-function otherGuest(request: RestoreRequest, {volume}: Backup, guest: Guest): Failure | undefined {
+function otherGuest(request: GuestRestoreRequest, {volume}: Backup, guest: Guest): Failure | undefined {
   const name = otherName(request, guest)
   if (name === undefined) return undefined
   return failure('conflict', `cannot overwrite ${guestLabel(guest)}: it is not called "${name}"`, {
@@ -414,7 +414,7 @@ function otherGuest(request: RestoreRequest, {volume}: Backup, guest: Guest): Fa
 }
 
 /** The name by which the backup was found, unless it is the name or VMID of this guest. */
-function otherName({backup}: RestoreRequest, guest: Guest): string | undefined {
+function otherName({backup}: GuestRestoreRequest, guest: Guest): string | undefined {
   const address = parseBackupAddress(backup)
   if (address.isErr() || 'volume' in address.value) return undefined
 
@@ -422,7 +422,7 @@ function otherName({backup}: RestoreRequest, guest: Guest): string | undefined {
   return findGuestsByName([guest], name).length > 0 ? undefined : name
 }
 
-function withOptions(plan: RestorePlan, {bandwidthKib, live, pool}: RestoreRequest): RestorePlan {
+function withOptions(plan: RestorePlan, {bandwidthKib, live, pool}: GuestRestoreRequest): RestorePlan {
   const options = defined({bwlimit: bandwidthKib, 'live-restore': live || undefined, pool})
   return {...plan, parameters: {...plan.parameters, ...options}}
 }

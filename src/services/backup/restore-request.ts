@@ -13,7 +13,7 @@ import type {WrittenVolume} from '../storage/pool-guard.js'
 import type {BackupPlaces} from './find.js'
 import type {RestoreRoute} from './restore-route.js'
 
-export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' | 'vmidsOn'> {
+export interface GuestRestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' | 'vmidsOn'> {
   /** A volume, `GUEST@WHEN` or `GUEST`. */
   readonly backup: string
   readonly places: BackupPlaces
@@ -76,7 +76,7 @@ export interface RestoreSpace {
 
 /** A validated restore. */
 export interface PreparedRestore {
-  readonly request: RestoreRequest
+  readonly request: GuestRestoreRequest
   readonly backup: Backup
   readonly type: GuestType
   readonly kind: RestoreKind

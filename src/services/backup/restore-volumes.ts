@@ -15,7 +15,7 @@ import {NodeStorageRepository} from '../../repositories/storage/node-storages.js
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
-import type {PlacedRestore, PreparedRestore, RestoreRequest} from './restore-request.js'
+import type {PlacedRestore, PreparedRestore, GuestRestoreRequest} from './restore-request.js'
 import {SurvivorSearch, type Survivor} from './survivors.js'
 
 type Restore = Pick<PreparedRestore, 'backup' | 'kind' | 'request' | 'resources' | 'type'>
@@ -154,7 +154,7 @@ function fatesOf(
 }
 
 /** Plans to attach the disks that a VM had before a failed attempt removed them from its configuration. */
-function withEarlierDisks(fates: readonly VolumeFate[], request: RestoreRequest, target: Values): VolumeFate[] {
+function withEarlierDisks(fates: readonly VolumeFate[], request: GuestRestoreRequest, target: Values): VolumeFate[] {
   const {earlierVolumes = [], isRollback} = request
   const leftOut = excludedDisks('qemu', target)
   // A rollback attaches exactly what the safety copy leaves out.

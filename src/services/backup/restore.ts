@@ -41,7 +41,7 @@ import {
   withSafetyCopyHint,
   withStartHint,
 } from './restore-failures.js'
-import type {PreparedRestore, RestoreRequest} from './restore-request.js'
+import type {PreparedRestore, GuestRestoreRequest} from './restore-request.js'
 import {restoreArgv} from './restore-route.js'
 import {restoreWrites} from './restore-space.js'
 import {RestoreVolumes, unplannedDisks} from './restore-volumes.js'
@@ -103,7 +103,7 @@ export class BackupRestoreService extends Service {
   private readonly volumes = this.pve.service(RestoreVolumes)
   private readonly safetyCopies = this.pve.service(SafetyCopies)
 
-  plan(request: RestoreRequest): ResultAsync<GuestRestorePlan, Failure> {
+  plan(request: GuestRestoreRequest): ResultAsync<GuestRestorePlan, Failure> {
     return this.preparation.prepare(request).map((prepared) => {
       const {backup, kind, node, placement, plan, route, target, type, warnings} = prepared
       const restore = makePlan<RestorePreview, RestoredGuest>({

@@ -12,7 +12,7 @@ import {homelab, prose} from '../../domain/text/advice.js'
 import {GIB} from '../../domain/units.js'
 import type {Pve} from '../../repositories/pve.js'
 import {isRootLogin} from '../node/node-shell.js'
-import type {PlacedRestore, PreparedRestore, RestoreRequest} from './restore-request.js'
+import type {PlacedRestore, PreparedRestore, GuestRestoreRequest} from './restore-request.js'
 import {restoreRoute, withoutKeys} from './restore-route.js'
 
 /** Storage types on which a container volume can be a folder without a size limit. */
@@ -26,7 +26,7 @@ const RUNS_ON_NODE = /^(?:args|hookscript|lxc\.hook\.[\w-]+|lxc\.include):/
 
 /** Fills in the defaults of a request. */
 export function targetFor(
-  {keepMounts, keepNetwork, name, recovery, settings}: RestoreRequest,
+  {keepMounts, keepNetwork, name, recovery, settings}: GuestRestoreRequest,
   kind: RestoreKind,
   {sizeBytes = 0}: Backup,
   {storages}: ClusterResources,

@@ -21,7 +21,7 @@ import {StorageCheck} from '../storage/check.js'
 import {BackupChangeService} from './change.js'
 import {BackupStorages} from './choose-storage.js'
 import {BackupSubmission, type BackupRequest} from './send.js'
-import {backupFacts, type Attempt, type BackupMade, BackupVerification} from './verify.js'
+import {backupFacts, type VzdumpAttempt, type BackupMade, BackupVerification} from './verify.js'
 import {BackupWatch} from './watch.js'
 
 /** How many times a backup follows a migrating guest to another node. */
@@ -176,8 +176,8 @@ export class BackupRunService extends Service {
     {excluded, guest, state}: PreparedBackup,
     upid: string,
     options: ApplyOptions,
-    startOver: () => PromiseLike<Attempt<BackupResult>>,
-  ): Promise<Attempt<BackupResult>> {
+    startOver: () => PromiseLike<VzdumpAttempt<BackupResult>>,
+  ): Promise<VzdumpAttempt<BackupResult>> {
     if (options.detach === true) return ok({...backupFacts(guest, state), upid, adopted: true})
 
     const adopted = await this.#verification.adopt(guest, state, upid, options)
@@ -190,7 +190,7 @@ export class BackupRunService extends Service {
     {before, guest, state}: PreparedBackup,
     upid: string,
     options: ApplyOptions,
-  ): Promise<Attempt<BackupMade>> {
+  ): Promise<VzdumpAttempt<BackupMade>> {
     const what = `backup of ${guestLabel(guest)}`
     options.onStep?.({text: what})
 
@@ -200,7 +200,11 @@ export class BackupRunService extends Service {
   }
 
   /** Removes the temporary protection of a new backup. If that fails, the backup succeeds with a warning. */
-  async #unprotect(made: Attempt<BackupMade>, guest: Guest, state: StorageState): Promise<Attempt<BackupMade>> {
+  async #unprotect(
+    made: VzdumpAttempt<BackupMade>,
+    guest: Guest,
+    state: StorageState,
+  ): Promise<VzdumpAttempt<BackupMade>> {
     if (made.isErr()) return err(withProtectionHint(made.error, guest, state))
     if (made.value === 'moved') return made
 

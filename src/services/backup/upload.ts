@@ -1,7 +1,7 @@
 import {createHash} from 'node:crypto'
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {hasPrivilege} from '../../domain/access/permissions.js'
-import {ARCHIVE_NAME, FILE_STORAGES, nameOf, noArchivesOn} from '../../domain/backup/archive.js'
+import {ARCHIVE_NAME, FILE_STORAGES, volumeFileName, noArchivesOn} from '../../domain/backup/archive.js'
 import type {Backup} from '../../domain/backup/backup.js'
 import {hasUploadMark, withUploadMark} from '../../domain/backup/upload-mark.js'
 import {isSpared, listingWarning} from '../../domain/cluster/stalled.js'
@@ -70,7 +70,7 @@ export function planBackupUpload(
     const {skipped, usable} = yield* usableStorages(pve, request)
     const places = {storages: usable.map(({storage}) => storage), isNamed: request.storage !== undefined}
     const {backups} = yield* pve.service(BackupInventoryService).list(places)
-    const copies = backups.filter((backup) => nameOf(backup.volume) === name)
+    const copies = backups.filter((backup) => volumeFileName(backup.volume) === name)
     // The first upload takes up space, so a repeat could otherwise choose another storage.
     const target = usable.find((entry) => copies.some((copy) => isOn(copy, entry))) ?? usable[0]!
     const {node, storage} = target

@@ -35,7 +35,7 @@ export interface BackupMade extends GuestOnNode {
 }
 
 /** The result of one backup attempt. `moved` means that the guest is on another node, and nothing was done. */
-export type Attempt<T> = Result<T | 'moved', Failure>
+export type VzdumpAttempt<T> = Result<T | 'moved', Failure>
 
 /** Checks whether a backup exists on its storage, whatever the result of its task. */
 export class BackupVerification extends Service {
@@ -69,7 +69,7 @@ export class BackupVerification extends Service {
     state: StorageState,
     before: ReadonlySet<string>,
     ended: EndedBackup,
-  ): Promise<Attempt<BackupMade>> {
+  ): Promise<VzdumpAttempt<BackupMade>> {
     const {log, report} = ended
     const entry = log && readBackupLog(log).guests.get(guest.vmid)
     const archive = entry?.archive
@@ -92,7 +92,7 @@ export class BackupVerification extends Service {
     guest: Guest,
     state: StorageState,
     {log, report}: EndedBackup,
-  ): Promise<Attempt<BackupMade>> {
+  ): Promise<VzdumpAttempt<BackupMade>> {
     const reported = log && readBackupLog(log)
     const entry = reported?.guests.get(guest.vmid)
     if (entry === undefined || /unable to find VM/.test(entry.error ?? '')) {
@@ -112,7 +112,7 @@ export class BackupVerification extends Service {
     before: ReadonlySet<string>,
     upid: string,
     failed: Failure,
-  ): Promise<Attempt<BackupMade>> {
+  ): Promise<VzdumpAttempt<BackupMade>> {
     if (failed.kind !== 'node-offline') return err(failed)
 
     const found = await this.newVolume(guest, state, before, undefined, false)

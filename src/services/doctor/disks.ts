@@ -19,8 +19,9 @@ import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import {VolumeUseService} from '../guest/volume-use.js'
 import {Inventory} from '../lookup/inventory.js'
+import {successfulValues} from '../operation/fan-out.js'
 import {SEVERAL_REQUESTS, type Facts} from './facts.js'
-import {evaluateResults, valuesOf} from './results.js'
+import {evaluateResults} from './results.js'
 
 interface GuestReferences {
   readonly guest: Guest
@@ -48,14 +49,14 @@ export function leftoverDisks(facts: Facts): ResultAsync<Diagnosis[], Failure> {
     const owners = yield* facts.ofEach([...new Set(unlisted.map(({vmid}) => vmid))], (vmid) =>
       inventory.isFree(vmid).map((isFree) => ({vmid, isFree})),
     )
-    const hidden = valuesOf(owners).filter(({isFree}) => !isFree)
+    const hidden = successfulValues(owners).filter(({isFree}) => !isFree)
     const orphaned = unlisted.filter((disk) => !hidden.some(({vmid}) => vmid === disk.vmid))
-    const unused = valuesOf(configs).flatMap(({config, guest}) => unusedDisks(guest, config))
+    const unused = successfulValues(configs).flatMap(({config, guest}) => unusedDisks(guest, config))
     const unavailable = unavailableStorages(storages)
     const unread = [...evaluateResults('disks', owners, () => []), ...evaluateResults('disks', configs, () => [])]
     if (unread.length > 0) return ok([...unavailable, ...unread])
 
-    const stray = await strayVolumes(facts, valuesOf(configs))
+    const stray = await strayVolumes(facts, successfulValues(configs))
     if (stray.isErr()) return ok([...unavailable, notChecked('disks', stray.error)])
     if (unused.length + orphaned.length + stray.value.length === 0) return ok(unavailable)
 
@@ -136,6 +137,6 @@ function referencesOf(facts: Facts, guests: readonly Guest[]): ResultAsync<Guest
   const read = (guest: Guest) => volumeUse.references(guest).map((references) => ({guest, references}))
   return facts.ofEach(guests, read, guestNameOrId, SEVERAL_REQUESTS).andThen((results) => {
     const failed = results.find((result) => !result.ok)
-    return failed === undefined ? ok(valuesOf(results)) : err(failed.error)
+    return failed === undefined ? ok(successfulValues(results)) : err(failed.error)
   })
 }

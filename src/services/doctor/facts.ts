@@ -25,9 +25,8 @@ import {NodeStorageRepository} from '../../repositories/storage/node-storages.js
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import {BackupAuditService} from '../audit/audit.js'
 import {Inventory} from '../lookup/inventory.js'
-import {fanOut, type TargetResult} from '../operation/fan-out.js'
+import {successfulValues, fanOut, type TargetResult} from '../operation/fan-out.js'
 import {within} from '../operation/within.js'
-import {valuesOf} from './results.js'
 
 /** Maximum number of parallel requests per fact (docs/proxmox/api.md, "Load"). */
 const PARALLEL = 8
@@ -119,7 +118,7 @@ export class Facts {
   fullPools(): ResultAsync<FullPool[], Failure> {
     return this.once('fullPools', () =>
       this.pools().map(async (nodes) => {
-        const pools = valuesOf(nodes).flat()
+        const pools = successfulValues(nodes).flat()
         if (pools.every(({sizeBytes}) => sizeBytes === undefined)) return []
         return fullPools(pools, await this.within(this.pve.repository(StorageRepository).list()).unwrapOr([]))
       }),

@@ -10,8 +10,9 @@ import {guestNameOrId} from '../../domain/guest.js'
 import {sentences} from '../../domain/text/advice.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import {PhysicalDiskRepository} from '../../repositories/node/disks.js'
+import {successfulValues} from '../operation/fan-out.js'
 import type {Facts} from './facts.js'
-import {evaluateResults, valuesOf} from './results.js'
+import {evaluateResults} from './results.js'
 
 /** Checks the state, errors and free space of ZFS pools, and the metadata of thin pools. */
 export function poolHealth(facts: Facts): ResultAsync<Diagnosis[], Failure> {
@@ -19,7 +20,7 @@ export function poolHealth(facts: Facts): ResultAsync<Diagnosis[], Failure> {
   return safeTry(async function* () {
     const nodes = yield* facts.pools()
     const onNode = yield* facts.onNode()
-    const pools = valuesOf(nodes).flat()
+    const pools = successfulValues(nodes).flat()
     const details = yield* facts.ofEach(
       pools.filter(({health}) => health !== undefined),
       (pool) => disks.zfsErrors(pool.node, pool.name).map((errors) => zfsErrorFindings({...pool, ...errors}, onNode)),
@@ -72,7 +73,7 @@ function fullThinPool(facts: Facts, pool: StorageOnNode): ResultAsync<Diagnosis[
       (guest) => repository.config(guest).map((config) => trimmableDisks(guest, config, pool.storage)),
       guestNameOrId,
     )
-    const advice = trimAdvice(valuesOf(disks).flat(), guests)
+    const advice = trimAdvice(successfulValues(disks).flat(), guests)
     return ok([{...finding, evidence: sentences(finding.evidence, ...advice)}])
   })
 }

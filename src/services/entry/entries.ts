@@ -4,7 +4,7 @@ import {storedAddress} from '../../domain/entry/cidr.js'
 import {
   repeatedFrom,
   resetsOf,
-  settingsOf,
+  settableValuesOf,
   type Entry,
   type EntryKind,
   type Parameters,
@@ -178,7 +178,7 @@ export class EntryService extends Service {
 
   /** True for changes of the cluster's or a node's firewall that can block access to the nodes. */
   canLockOut(kind: EntryKind, place: Place, {action, entry, parameters}: EntryPreview): ResultAsync<boolean, Failure> {
-    const values = parameters ?? settingsOf(kind, entry ?? {})
+    const values = parameters ?? settableValuesOf(kind, entry ?? {})
     const cluster = {base: '/cluster/firewall', values: {}}
     return kind.owner === 'firewall' || kind.owner === 'firewall-rules'
       ? this.show(FIREWALL_OPTIONS, cluster, '').map(({enabled}) =>

@@ -11,7 +11,7 @@ import {
   type GuestAddress,
 } from '../../domain/guest/address.js'
 import {combineSelectors} from '../../domain/guest/choose.js'
-import {hostNames, hostOf, reachableAddress, type Host} from '../../domain/guest/hosts.js'
+import {hostNames, hostOf, reachableAddress, type InventoryHost} from '../../domain/guest/hosts.js'
 import type {CloudImage} from '../../domain/template/image-catalog.js'
 import {loginUser} from '../../domain/template/login-user.js'
 import {homelab, prose} from '../../domain/text/advice.js'
@@ -43,7 +43,7 @@ interface HostRequest {
 }
 
 export interface HostList {
-  readonly hosts: readonly Host[]
+  readonly hosts: readonly InventoryHost[]
   /** Selected guests without a usable address. */
   readonly skipped: readonly {readonly name: string; readonly vmid: number; readonly reason: string}[]
   /** False if a node or guest could not be read, so that hosts may be missing. */
@@ -53,7 +53,7 @@ export interface HostList {
 
 interface Lookup {
   /** Absent if the guest has no usable address. */
-  readonly host?: Host
+  readonly host?: InventoryHost
   /** Why the guest has no host entry, or what its entry lacks. */
   readonly remark?: string
 }
@@ -100,7 +100,7 @@ export class HostService extends Service {
     )
     if (request.signal.aborted) return fail('interrupted', 'interrupted')
 
-    const hosts: Host[] = []
+    const hosts: InventoryHost[] = []
     const skipped: HostList['skipped'][number][] = []
     // The names and tags of an offline node's guests are unknown, so no selector can rule them out.
     const failures = [...new Set(guests.filter(isOffline).map(({node}) => node))].map(nodeOffline)
@@ -199,7 +199,7 @@ function nodeOffline(node: string): Failure {
  * Warns about hosts that share an address. A clone keeps the static address of its source, so a connection can reach
  * the wrong guest.
  */
-function sharedAddresses(hosts: readonly Host[]): string[] {
+function sharedAddresses(hosts: readonly InventoryHost[]): string[] {
   const namesByAddress = new Map<string, string[]>()
   for (const {address, name} of hosts) namesByAddress.set(address, [...(namesByAddress.get(address) ?? []), name])
   return [...namesByAddress]

@@ -5,7 +5,7 @@ import type {Guest} from '../../domain/guest.js'
 import type {AddressFilter, GuestAddress} from '../../domain/guest/address.js'
 import type {CurrentGuestStatus} from '../../domain/guest/current-status.js'
 import type {ProbeLimits, ProbeResult} from '../../domain/guest/network-probe.js'
-import {met, NO_AGENT, pending, type Verdict, type WaitCondition} from '../../domain/guest/wait-condition.js'
+import {met, NO_AGENT, pending, type ConditionVerdict, type WaitCondition} from '../../domain/guest/wait-condition.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
@@ -81,7 +81,7 @@ export class GuestChecks extends Service {
     now: CurrentGuestStatus,
     waitOptions: WaitOptions,
     request?: AddressFilter,
-  ): {judge(condition: WaitCondition): Promise<Failure | Verdict>} {
+  ): {judge(condition: WaitCondition): Promise<Failure | ConditionVerdict>} {
     let addresses: Promise<Result<readonly GuestAddress[], Failure>> | undefined
     const found = (): Promise<Result<readonly GuestAddress[], Failure>> =>
       (addresses ??= this.limit.run(guest.node, () => this.finder.addresses(guest, request)))
@@ -157,14 +157,14 @@ export class GuestChecks extends Service {
   }
 }
 
-function hostIn(found: Result<readonly GuestAddress[], Failure>): Result<string, Failure | Verdict> {
+function hostIn(found: Result<readonly GuestAddress[], Failure>): Result<string, Failure | ConditionVerdict> {
   if (found.isErr()) return err(unseen(found.error))
 
   const [first] = found.value
   return first === undefined ? err(pending('it has no address')) : ok(first.address)
 }
 
-function unseen(why: Failure): Failure | Verdict {
+function unseen(why: Failure): Failure | ConditionVerdict {
   const reason = why.details?.reason
   // The requested NIC does not exist; the failure lists the existing ones.
   if (FATAL.has(why.kind) || why.details?.cards !== undefined) return why
@@ -185,7 +185,7 @@ export function isAgentRestricted({details}: Failure): boolean {
 }
 
 /** Ends the wait if `cloud-init` is not installed in the guest, or if the agent may not run it. */
-function cloudInitUnseen(guest: GuestRef, why: Failure): Failure | Verdict {
+function cloudInitUnseen(guest: GuestRef, why: Failure): Failure | ConditionVerdict {
   const hint = prose`To wait over SSH: ${homelab`proxmox vm ssh ${guest.vmid} -- sudo cloud-init status --wait`}`
   if (isAgentRestricted(why)) return {...why, hint}
   return why.details?.reason === 'no-such-program'
@@ -197,6 +197,6 @@ function cloudInitUnseen(guest: GuestRef, why: Failure): Failure | Verdict {
     : unseen(why)
 }
 
-function verdict(probed: Result<ProbeResult, Failure>): Failure | Verdict {
+function verdict(probed: Result<ProbeResult, Failure>): Failure | ConditionVerdict {
   return probed.match(({ok: good, seen}) => (good ? met(seen) : pending(seen)), unseen)
 }

@@ -10,7 +10,7 @@ import {
   checkConditionByStatus,
   needsRunning,
   pending,
-  type Verdict,
+  type ConditionVerdict,
   type WaitCondition,
 } from '../../domain/guest/wait-condition.js'
 import {pollDelay} from '../../domain/task/task.js'
@@ -70,8 +70,8 @@ interface Wait {
   status: string
   /** When the guest was started, if it was running at the last check. Conditions that it has met since then are not checked again. */
   runningSince?: number
-  readonly held: Map<WaitCondition, Verdict>
-  verdicts: readonly Verdict[]
+  readonly held: Map<WaitCondition, ConditionVerdict>
+  verdicts: readonly ConditionVerdict[]
 }
 
 /** Waits until guests meet conditions. */
@@ -175,7 +175,7 @@ export class WaitService extends Service {
 
     this.follow(wait, now.value)
 
-    const verdicts: Verdict[] = []
+    const verdicts: ConditionVerdict[] = []
     const checker = this.checks.at(wait.guest, now.value, wait.waitOptions, wait.request.addresses)
     for (const condition of wait.request.conditions) {
       const seen =
@@ -191,7 +191,7 @@ export class WaitService extends Service {
     }
 
     wait.verdicts = verdicts
-    const isMet = ({state}: Verdict): boolean => state === 'met'
+    const isMet = ({state}: ConditionVerdict): boolean => state === 'met'
     if (wait.request.any ? verdicts.some(isMet) : verdicts.every(isMet)) return ok(this.report(wait))
 
     const hopeless = whyImpossible(wait.request, verdicts)
@@ -271,7 +271,7 @@ function evaluateStatus(
   condition: WaitCondition,
   now: CurrentGuestStatus,
   {startedByUs}: WaitRequest,
-): Verdict | undefined {
+): ConditionVerdict | undefined {
   const isOver = startedByUs === true && now.status === 'stopped' && now.lock === undefined && !now.haManaged
   return isOver && needsRunning(condition)
     ? {state: 'impossible', seen: 'it has stopped again'}
@@ -307,7 +307,7 @@ function missing(wait: Wait): string {
 }
 
 /** Why the wait can never succeed. With `any`, that is only the case if none of the conditions can be met. */
-function whyImpossible({conditions, any}: WaitRequest, verdicts: readonly Verdict[]): string | undefined {
+function whyImpossible({conditions, any}: WaitRequest, verdicts: readonly ConditionVerdict[]): string | undefined {
   const impossible = verdicts.flatMap(({state, seen}, index) =>
     state === 'impossible' ? [`${conditions[index]?.text ?? ''}: ${seen}`] : [],
   )

@@ -8,7 +8,7 @@ import type {Pve} from '../../repositories/pve.js'
 import type {WriteOutcome} from '../operation/before-write.js'
 import type {ResourceKind} from '../resource/kind.js'
 import {readAll, Readers} from '../resource/read.js'
-import {titleOf} from '../resource/report.js'
+import {resourceTitle} from '../resource/report.js'
 import {isNested, KINDS} from '../resource/stages.js'
 
 /** One resource or, without an ID, all resources of a kind. */
@@ -209,7 +209,7 @@ function changesOf(watch: Watch, before: Snapshot, after: Snapshot): RecordedCha
     return defined({
       kind: resource.kind,
       id,
-      title: titleOf(resource),
+      title: resourceTitle(resource),
       identity: resource.identity,
       before: old?.settings,
       after: current?.settings,

@@ -14,8 +14,8 @@ import {ApplyService, type Applied, type Diff} from '../resource/apply.js'
 import {prefixed} from '../resource/execute.js'
 import type {ApplySettings, Comparer} from '../resource/kind.js'
 import {inParallel, Readers} from '../resource/read.js'
-import {titleOf, type ResourceReport} from '../resource/report.js'
-import {kindNamed, kindOf} from '../resource/stages.js'
+import {resourceTitle, type ResourceReport} from '../resource/report.js'
+import {kindNamed, resourceKindOf} from '../resource/stages.js'
 import {Service} from '../service.js'
 
 /** How to handle settings that were changed again after the recorded command. */
@@ -100,7 +100,7 @@ function reversalOf(
 
     if (state === 'unreadable') return ok({change, skipped: ['the login could not read the earlier settings']})
 
-    const kind = kindOf(change)
+    const kind = resourceKindOf(change)
     const present = yield* kind.read(reader, change.id)
     if (present !== undefined && kind.isReplaced?.(after ?? before ?? {}, present.settings) === true) {
       return ok({change, skipped: [`its ID now belongs to another ${kind.noun}, which is left alone`]})
@@ -161,7 +161,7 @@ function conflictIn(
   )
   if (contested.length > 0) return {message: 'was changed since', keys: contested}
   // Compare the titles too, because `isReplaced` cannot identify every guest.
-  return titleOf(present) === title ? undefined : {message: `is now ${titleOf(present)}`, keys: []}
+  return resourceTitle(present) === title ? undefined : {message: `is now ${resourceTitle(present)}`, keys: []}
 }
 
 function conflictText({differences = [], message}: Conflict): string {

@@ -5,7 +5,7 @@ import {awakeTime, type Clock} from '../../domain/time/clock.js'
 import type {Waiting} from '../../domain/time/until.js'
 
 /** The current step of a long operation. */
-export interface Step {
+export interface OperationStep {
   readonly text: string
   /** Progress from 0 to 1. */
   readonly fraction?: number
@@ -25,7 +25,7 @@ export interface WaitOptions {
    * `left` is shown to users who force the program to exit. Call the returned function after these steps.
    */
   readonly onCritical?: (left: Prose) => () => void
-  readonly onStep?: (step: Step) => void
+  readonly onStep?: (step: OperationStep) => void
   /** True if no percentages are shown. Each task is then one step, and its log is not read for progress. */
   readonly stepsOnly?: boolean
   /** Called periodically with the new log lines of a long task. */

@@ -6,8 +6,8 @@ import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operat
 import {Service} from '../service.js'
 import {Execution, inOrder, prefixed} from './execute.js'
 import type {ApplySettings} from './kind.js'
-import {refusalFailure, reportOf, titleOf, type ResourceReport} from './report.js'
-import {kindOf} from './stages.js'
+import {refusalFailure, reportOf, resourceTitle, type ResourceReport} from './report.js'
+import {resourceKindOf} from './stages.js'
 import {compareAll, surveyCluster, type Checked, type Survey} from './survey.js'
 
 export interface Diff {
@@ -77,9 +77,11 @@ export class ApplyService extends Service {
       const resources = compact(result.comparisons.map(({present}) => present))
       const waiting = context.restart ? resources.filter(needsRestart) : []
       for (const resource of waiting) {
-        options.onStep?.({text: `restart ${titleOf(resource)}`})
-        const restarted = await kindOf(resource).restart?.(resource, execution.context())
-        if (restarted?.isErr() === true) return err(prefixed(`cannot restart ${titleOf(resource)}`, restarted.error))
+        options.onStep?.({text: `restart ${resourceTitle(resource)}`})
+        const restarted = await resourceKindOf(resource).restart?.(resource, execution.context())
+        if (restarted?.isErr() === true) {
+          return err(prefixed(`cannot restart ${resourceTitle(resource)}`, restarted.error))
+        }
       }
 
       if (waiting.length > 0) result = await compareAgain()
@@ -87,13 +89,19 @@ export class ApplyService extends Service {
       const reports = [...result.comparisons.map((comparison) => reportOf(comparison)), ...result.unknown, ...others]
       const remaining = reports.filter((report) => differs(report) || report.pending !== undefined)
       const changed = execution.done.length + waiting.length > 0
-      return ok({ok: !remaining.some(differs), changed, applied: applied(), restarted: waiting.map(titleOf), remaining})
+      return ok({
+        ok: !remaining.some(differs),
+        changed,
+        applied: applied(),
+        restarted: waiting.map(resourceTitle),
+        remaining,
+      })
     }).mapErr((cause) => withDetails(cause, {applied: applied(), planned: context.changes.length}))
   }
 }
 
 function needsRestart(resource: Resource | undefined): boolean {
-  return resource !== undefined && kindOf(resource).restart !== undefined && (resource.pending?.length ?? 0) > 0
+  return resource !== undefined && resourceKindOf(resource).restart !== undefined && (resource.pending?.length ?? 0) > 0
 }
 
 function reportsOf({checked, context, others}: Survey, showsUnmanaged: boolean): ResourceReport[] {

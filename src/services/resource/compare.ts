@@ -5,7 +5,7 @@ import {isMasked} from '../../domain/resource/masks.js'
 import {stateOf, type Change, type Desired, type Resource} from '../../domain/resource/resource.js'
 import {applyPatch} from '../../domain/resource/settings.js'
 import type {PlanContext} from './kind.js'
-import {kindOf} from './stages.js'
+import {resourceKindOf} from './stages.js'
 
 /** The desired state of a resource, compared with its current state. */
 export interface Comparison {
@@ -21,8 +21,8 @@ export interface Comparison {
  * Reads a resource and works out what has to change. Fails with the failure of the read; the resource must then be
  * treated as unknown, not as unchanged or missing.
  */
-export function compare(desired: Desired, context: PlanContext): ResultAsync<Comparison, Failure> {
-  const kind = kindOf(desired)
+export function compareResource(desired: Desired, context: PlanContext): ResultAsync<Comparison, Failure> {
+  const kind = resourceKindOf(desired)
   return safeTry(async function* () {
     // Read all settings for a deletion, so that it can be assessed and recorded.
     const present = yield* kind.read(context.reader, desired.id, desired.isAbsent ? undefined : desired)

@@ -9,7 +9,16 @@ import {Secret} from '../../domain/text/secret.js'
 import {EntryRepository, type EntryRequest} from '../../repositories/entry.js'
 import type {ClusterReader} from '../../repositories/resource/reader.js'
 import {compareReleases} from '../access/release.js'
-import type {Assessment, Comparer, Gap, Listing, PlanContext, Refusal, ResourceKind, WriteContext} from './kind.js'
+import type {
+  Assessment,
+  Comparer,
+  Gap,
+  ResourceListing,
+  PlanContext,
+  Refusal,
+  ResourceKind,
+  WriteContext,
+} from './kind.js'
 
 /** The options that turn an `EntryKind` into a resource kind. */
 export interface EntryResourceOptions {
@@ -37,7 +46,7 @@ export interface EntryResourceOptions {
   readonly owner?: {
     readonly key: string
     readonly description: string
-    list(reader: ClusterReader): ResultAsync<Listing, Failure>
+    list(reader: ClusterReader): ResultAsync<ResourceListing, Failure>
   }
 }
 
@@ -78,7 +87,7 @@ export class EntryResource implements ResourceKind {
     return owner === undefined ? String(document['name']) : `${String(document[owner.key])}/${String(document['name'])}`
   }
 
-  list(reader: ClusterReader): ResultAsync<Listing, Failure> {
+  list(reader: ClusterReader): ResultAsync<ResourceListing, Failure> {
     const {audit, owner} = this.options
     if (!this.isSupported(reader)) return okAsync({ids: [], gaps: []})
     return (owner?.list(reader) ?? okAsync({ids: [''], gaps: []})).map(async (owners) => {

@@ -3,20 +3,20 @@ import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {byName} from '../../domain/resource/format.js'
 import {stateOf, type Change, type SecretReference} from '../../domain/resource/resource.js'
 import type {ApplyOptions} from '../operation/plan.js'
-import {compare} from './compare.js'
-import type {PlanContext, Stage, WriteContext} from './kind.js'
-import {fileKeyOf, titleOf} from './report.js'
-import {isNested, kindOf, STAGES} from './stages.js'
+import {compareResource} from './compare.js'
+import type {PlanContext, ResourceStage, WriteContext} from './kind.js'
+import {fileKeyOf, resourceTitle} from './report.js'
+import {isNested, resourceKindOf, STAGES} from './stages.js'
 
 /** Changes that are made together. */
 interface Batch {
-  readonly stage: Stage
+  readonly stage: ResourceStage
   readonly changes: readonly Change[]
 }
 
 /** Puts changes in dependency order: creations and updates, then deletions in reverse, then the last stages. */
 export function inOrder(changes: readonly Change[]): Batch[] {
-  const rank = (change: Change) => kindOf(change).rank?.(change) ?? 0
+  const rank = (change: Change) => resourceKindOf(change).rank?.(change) ?? 0
   const batches = STAGES.map((stage) => {
     const sorted = stage.kinds.flatMap(({kind}) =>
       changes.filter((change) => change.kind === kind).sort((a, b) => rank(a) - rank(b) || byName(a.id, b.id)),
@@ -77,7 +77,7 @@ export class Execution {
       for (const reference of desired.secrets) {
         const secret = await (this.plan.readSecret?.(reference, desired) ??
           fail('usage', 'secrets are not available here'))
-        if (secret.isErr()) return err(prefixed(`${titleOf(desired)}: ${reference.field}`, secret.error))
+        if (secret.isErr()) return err(prefixed(`${resourceTitle(desired)}: ${reference.field}`, secret.error))
 
         this.#secrets.set(reference, secret.value.reveal())
       }
@@ -100,12 +100,12 @@ export class Execution {
   }
 
   private write(planned: Change): ResultAsync<void, Failure> {
-    const step = `${planned.action} ${titleOf(planned.present ?? planned)}`
+    const step = `${planned.action} ${resourceTitle(planned.present ?? planned)}`
     if (this.wait.signal?.aborted === true) return failAsync('interrupted', `interrupted before the step "${step}"`)
 
     this.wait.onStep?.({text: step})
     return writeChange(planned, () => this.context()).mapErr((cause) =>
-      prefixed(titleOf(planned.present ?? planned), cause),
+      prefixed(resourceTitle(planned.present ?? planned), cause),
     )
   }
 }
@@ -120,7 +120,7 @@ export function prefixed(subject: string, cause: Failure): Failure {
  * much later.
  */
 function writeChange(planned: Change, freshContext: () => WriteContext): ResultAsync<void, Failure> {
-  const kind = kindOf(planned)
+  const kind = resourceKindOf(planned)
   return safeTry(async function* () {
     const context = freshContext()
     const change = yield* recheck(planned, context)
@@ -130,7 +130,7 @@ function writeChange(planned: Change, freshContext: () => WriteContext): ResultA
     if (change.action !== 'create') return ok(undefined)
 
     const later = {...freshContext(), sendSecrets: false}
-    const rest = (yield* compare(change.desired, later)).change
+    const rest = (yield* compareResource(change.desired, later)).change
     return rest === undefined || rest.action === 'create' ? ok(undefined) : kind.write(rest, later)
   })
 }
@@ -138,14 +138,14 @@ function writeChange(planned: Change, freshContext: () => WriteContext): ResultA
 /** Reads a resource again, and returns the part of its change that is still needed. */
 function recheck(planned: Change, context: PlanContext): ResultAsync<Change | undefined, Failure> {
   // A guest that was found by its name keeps its VMID for the rest of the run.
-  return compare({...planned.desired, id: planned.id}, context).andThen(({change}) =>
+  return compareResource({...planned.desired, id: planned.id}, context).andThen(({change}) =>
     change === undefined ? ok(undefined) : requireUnchanged(planned, change, context).map(() => change),
   )
 }
 
 /** Fails if the run would now overwrite something that the plan did not show. */
 function requireUnchanged(planned: Change, change: Change, {reader}: PlanContext): ResultAsync<void, Failure> {
-  const kind = kindOf(change)
+  const kind = resourceKindOf(change)
   // A nested resource is created with its owner, and may inherit settings from a template.
   const isPart = isNested(change)
   if (planned.present === undefined && (change.present === undefined || isPart)) return okAsync(undefined)

@@ -1,7 +1,7 @@
 import {createHash} from 'node:crypto'
 import type {Document, ResourceId} from '../../domain/resource/resource.js'
 import {yamlOf, type Exported} from './export.js'
-import {kindOf} from './stages.js'
+import {resourceKindOf} from './stages.js'
 
 /** Maximum length of a file name stem. Leaves space for a suffix within the limit of 255 bytes. */
 const MAX_NAME_LENGTH = 100
@@ -46,7 +46,7 @@ export function filePaths(resources: readonly Exported[], taken: readonly string
 
 /** The relative path of a resource's file, without a suffix and the extension. */
 export function pathStem(resource: Pick<Exported, 'document' | 'id' | 'kind'>): string {
-  const kind = kindOf(resource)
+  const kind = resourceKindOf(resource)
   return `${kind.folder}/${safeName(kind.fileName?.(resource.document) ?? resource.id)}`
 }
 

@@ -7,8 +7,8 @@ import type {ClusterReader} from '../../repositories/resource/reader.js'
 import {Service} from '../service.js'
 import type {HiddenSetting, ResourceKind} from './kind.js'
 import {inParallel, readAll, Readers, type Reading, type Unreadable} from './read.js'
-import {titleOf} from './report.js'
-import {isNested, kindOf, KINDS} from './stages.js'
+import {resourceTitle} from './report.js'
+import {isNested, resourceKindOf, KINDS} from './stages.js'
 
 /** A resource as a file describes it, together with the resource nested in it. */
 export interface Exported extends ResourceId {
@@ -60,7 +60,7 @@ export class ExportService extends Service {
   /** Returns those of the given resources that are confirmed not to exist. */
   missing<T extends ResourceId>(resources: readonly T[]): ResultAsync<T[], Failure> {
     return this.readers.open().map(async (reader) => {
-      const answers = await inParallel(resources, (resource) => kindOf(resource).read(reader, resource.id))
+      const answers = await inParallel(resources, (resource) => resourceKindOf(resource).read(reader, resource.id))
       return resources.filter((_, index) => answers[index]?.isOk() === true && answers[index].value === undefined)
     })
   }
@@ -123,7 +123,7 @@ function readNamed(reader: ClusterReader, kind: ResourceKind, names: readonly st
 }
 
 function exported(reader: ClusterReader, resource: Resource): ResultAsync<Exported, Failure> {
-  const kind = kindOf(resource)
+  const kind = resourceKindOf(resource)
   return safeTry(async function* () {
     const document: Record<string, Document[string]> = {
       kind: kind.kind,
@@ -132,7 +132,7 @@ function exported(reader: ClusterReader, resource: Resource): ResultAsync<Export
     }
     if (kind.nested !== undefined) {
       const {format} = kind.nested
-      const part = yield* kindOf(format).read(reader, kind.nested.idOf(resource.id))
+      const part = yield* resourceKindOf(format).read(reader, kind.nested.idOf(resource.id))
       if (Object.keys(part?.settings ?? {}).length > 0) document[format.kind] = toDocument(format, part?.settings ?? {})
     }
 
@@ -141,6 +141,14 @@ function exported(reader: ClusterReader, resource: Resource): ResultAsync<Export
       .map(([name]) => name)
     const hasPending = (resource.pending?.length ?? 0) > 0
     const hidden = yield* kind.hiddenSetting?.(reader, resource) ?? ok(undefined)
-    return ok({kind: resource.kind, id: resource.id, title: titleOf(resource), document, secrets, hasPending, hidden})
+    return ok({
+      kind: resource.kind,
+      id: resource.id,
+      title: resourceTitle(resource),
+      document,
+      secrets,
+      hasPending,
+      hidden,
+    })
   })
 }

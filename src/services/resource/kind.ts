@@ -16,7 +16,7 @@ export interface ResourceKind extends Format {
   /** The action that puts pending settings into effect. Default: `restart`. */
   readonly pendingUntil?: 'reload' | 'restart'
   /** Lists the resources. A kind that the release does not have is empty. */
-  list(reader: ClusterReader): ResultAsync<Listing, Failure>
+  list(reader: ClusterReader): ResultAsync<ResourceListing, Failure>
   /**
    * Reads one resource.
    * @param id a guest can also be named, and is returned with its VMID as the ID
@@ -71,7 +71,7 @@ export interface Reference extends ResourceId {
   readonly isLoose?: boolean
 }
 
-export interface Listing {
+export interface ResourceListing {
   readonly ids: readonly string[]
   /** Why the list may be incomplete, such as a missing privilege or an offline node. */
   readonly gaps: readonly Gap[]
@@ -156,7 +156,7 @@ export interface WriteContext extends PlanContext {
 }
 
 /** Kinds that are changed together. */
-export interface Stage {
+export interface ResourceStage {
   readonly kinds: readonly ResourceKind[]
   /**
    * Makes all changes of the stage, including its deletions, for kinds whose changes take effect together.

@@ -5,14 +5,14 @@ import {keyOf, type Change, type Desired, type ResourceId} from '../../domain/re
 import {applyPatch} from '../../domain/resource/settings.js'
 import type {Assessment, PlanContext, Reference} from './kind.js'
 import {combined, guestRow, isGuest} from './kinds/checks.js'
-import {titleOf} from './report.js'
-import {kindOf} from './stages.js'
+import {resourceTitle} from './report.js'
+import {resourceKindOf} from './stages.js'
 
 /** Checks that a change leaves no reference to a resource that does not exist after the run. */
 export async function assessReferences(change: Change, context: PlanContext): Promise<Assessment> {
   if (change.action === 'delete') return combined((context.described ?? []).map((other) => stillNamed(change, other)))
 
-  const kind = kindOf(change)
+  const kind = resourceKindOf(change)
   const earlier = new Set(change.present && kind.references?.(change.id, change.present.settings).map(keyOf))
   const added = kind.references?.(change.id, change.settings).filter((target) => !earlier.has(keyOf(target))) ?? []
   const assessments: Assessment[] = []
@@ -21,20 +21,24 @@ export async function assessReferences(change: Change, context: PlanContext): Pr
     if ((await willExist(target, context)).unwrapOr(true)) continue
 
     const hint = `Correct the name, or define the ${target.kind} in a file`
-    assessments.push(problem(target, `${titleOf(target)} does not exist`, hint, target.key))
+    assessments.push(problem(target, `${resourceTitle(target)} does not exist`, hint, target.key))
   }
 
   return combined(assessments)
 }
 
 function stillNamed(deleted: Change, other: Desired): Assessment {
-  const kind = kindOf(other)
+  const kind = resourceKindOf(other)
   if (other.isAbsent || kind.references === undefined) return {}
 
   const settings = applyPatch({}, other.patch(dictionary({})))
   const reference = kind.references(other.id, settings).find((target) => isSame(target, deleted))
   if (reference === undefined) return {}
-  return problem(reference, `is still referenced by ${titleOf(other)}`, `Change or delete ${titleOf(other)} too`)
+  return problem(
+    reference,
+    `is still referenced by ${resourceTitle(other)}`,
+    `Change or delete ${resourceTitle(other)} too`,
+  )
 }
 
 function problem({isLoose}: Reference, message: string, hint: string, key?: string): Assessment {
@@ -49,7 +53,7 @@ function isSame(target: Reference, resource: ResourceId): boolean {
 async function willExist(target: Reference, {changes, reader}: PlanContext): Promise<Result<boolean, Failure>> {
   const planned = changes.find((change) => isSame(target, change))
   if (planned !== undefined) return ok(planned.action !== 'delete')
-  if (target.kind !== 'guest') return kindOf(target).read(reader, target.id).map(Boolean)
+  if (target.kind !== 'guest') return resourceKindOf(target).read(reader, target.id).map(Boolean)
   // A new guest without a VMID in its file can get any VMID.
   if (changes.some((change) => isGuest(change) && change.action === 'create' && !/^\d+$/.test(change.id))) {
     return ok(true)

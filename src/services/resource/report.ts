@@ -15,7 +15,7 @@ import {joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {asRecord} from '../../domain/unknown-value.js'
 import type {Comparison} from './compare.js'
 import type {Assessment, Refusal} from './kind.js'
-import {kindOf} from './stages.js'
+import {resourceKindOf} from './stages.js'
 
 /** A refusal with its position in the files. */
 export interface ResourceProblem extends Partial<Position> {
@@ -55,14 +55,14 @@ export interface ResourceReport {
 const unlessEmpty = <T>(items: readonly T[] | undefined): readonly T[] | undefined =>
   items?.length === 0 ? undefined : items
 
-export function titleOf({id, kind, title}: Pick<Resource, 'id' | 'kind' | 'title'>): string {
+export function resourceTitle({id, kind, title}: Pick<Resource, 'id' | 'kind' | 'title'>): string {
   return kind === id ? kind : `${kind} ${title ?? id}`
 }
 
 /** @param showsUnmanaged also list the settings that the document does not name */
 export function reportOf(comparison: Comparison, assessment: Assessment = {}, showsUnmanaged = false): ResourceReport {
   const {change, desired, present, unfinished} = comparison
-  const kind = kindOf(desired)
+  const kind = resourceKindOf(desired)
   const before = stateOf(present)
   const named = desired.patch(before)
   const unnamed =
@@ -77,7 +77,7 @@ export function reportOf(comparison: Comparison, assessment: Assessment = {}, sh
   return defined({
     kind: desired.kind,
     id: present?.id ?? desired.id,
-    title: titleOf(present ?? {...desired, title: kind.titleOf?.(desired.document) ?? desired.id}),
+    title: resourceTitle(present ?? {...desired, title: kind.titleOf?.(desired.document) ?? desired.id}),
     file: desired.locate?.([]).file,
     action: change?.action ?? ('none' as const),
     differences: unlessEmpty(change && [...sources, ...settingDifferences(kind, change.keys, before, change.settings)]),
@@ -97,7 +97,7 @@ export function reportOf(comparison: Comparison, assessment: Assessment = {}, sh
 /** The report for something that could not be read. */
 export function unknownReport(kind: string, id: string | undefined, cause: Failure, file?: string): ResourceReport {
   const problem = defined({code: cause.kind, message: cause.message, hint: cause.hint})
-  const title = id === undefined ? `${kind} list` : titleOf({kind, id})
+  const title = id === undefined ? `${kind} list` : resourceTitle({kind, id})
   return defined({kind, id, title, file, action: 'unknown' as const, problems: [problem]})
 }
 
@@ -105,7 +105,7 @@ export function unknownReport(kind: string, id: string | undefined, cause: Failu
 export function fileKeyOf(resource: Pick<Resource, 'kind' | 'settings'>, key: string): string {
   const value = resource.settings[key]
   const [[field, converted] = []] = Object.entries(
-    value === undefined ? {} : toDocument(kindOf(resource), {[key]: value}),
+    value === undefined ? {} : toDocument(resourceKindOf(resource), {[key]: value}),
   )
   if (field === undefined) return key
 
@@ -141,6 +141,6 @@ export function refusalFailure(reports: readonly ResourceReport[]): Failure | un
 }
 
 function problemOf({failure: {hint, kind, message}, key}: Refusal, desired: Desired): ResourceProblem {
-  const path = key === undefined ? [] : pathOf(kindOf(desired), desired.document, key)
+  const path = key === undefined ? [] : pathOf(resourceKindOf(desired), desired.document, key)
   return defined({code: kind, ...desired.locate?.(path), key: path.length === 0 ? key : path.join('.'), message, hint})
 }

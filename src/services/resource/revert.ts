@@ -10,7 +10,7 @@ import {Service} from '../service.js'
 import {ApplyService, differs} from './apply.js'
 import type {ApplySettings} from './kind.js'
 import {inParallel, Readers} from './read.js'
-import {kindOf} from './stages.js'
+import {resourceKindOf} from './stages.js'
 
 /** A resource that is about to change. */
 export interface ChangingResource extends ResourceId {
@@ -54,7 +54,7 @@ export class RevertService extends Service {
       .map((reader) =>
         inParallel(targets, (target) => {
           const named = target.keys && restoring({...target, identity: {}}, {}, target.keys)
-          return kindOf(target)
+          return resourceKindOf(target)
             .read(reader, target.id, named)
             .map((found) => ({...target, identity: found?.identity ?? {}, ...defined({settings: found?.settings})}))
         }),

@@ -1,7 +1,7 @@
 import type {ResourceId} from '../../domain/resource/resource.js'
 import {FIREWALL_STAGE} from './firewall/kind.js'
 import {CONTAINER_KIND, VM_KIND} from './guest/kind.js'
-import type {ResourceKind, Stage} from './kind.js'
+import type {ResourceKind, ResourceStage} from './kind.js'
 import {GROUP_KIND, REALM_KIND, REALM_SYNC_KIND, ROLE_KIND, TOKEN_KIND, USER_KIND} from './kinds/access.js'
 import {ACL_KIND} from './kinds/acl.js'
 import {CLUSTER_KIND, MAPPING_KINDS, METRIC_SERVER_KIND} from './kinds/cluster.js'
@@ -15,7 +15,7 @@ import {NODE_KIND} from './network/node.js'
 import {SDN_PLUGIN_KINDS, SDN_STAGE} from './network/sdn.js'
 
 /** Resources are created in this order and deleted in reverse, so that nothing refers to a resource that does not exist. */
-export const STAGES: readonly Stage[] = [
+export const STAGES: readonly ResourceStage[] = [
   // Access
   {kinds: [ROLE_KIND, REALM_KIND, GROUP_KIND, USER_KIND, TOKEN_KIND]},
 
@@ -51,7 +51,7 @@ export function kindNamed(name: string): ResourceKind | undefined {
 }
 
 /** The kind of a resource that was read or validated by this program. */
-export function kindOf({kind}: {readonly kind: string}): ResourceKind {
+export function resourceKindOf({kind}: {readonly kind: string}): ResourceKind {
   const found = kindNamed(kind)
   if (found === undefined) throw new Error(`unknown resource kind ${kind}`)
   return found

@@ -4,13 +4,13 @@ import {fail, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {keyOf, stateOf, type Change, type Desired, type Resource} from '../../domain/resource/resource.js'
 import {prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
-import {compare, type Comparison} from './compare.js'
+import {compareResource, type Comparison} from './compare.js'
 import type {ApplySettings, Assessment, PlanContext} from './kind.js'
 import {combined} from './kinds/checks.js'
 import {inParallel, readAll, Readers} from './read.js'
 import {assessReferences} from './references.js'
-import {fileKeyOf, titleOf, unknownReport, type ResourceReport} from './report.js'
-import {isNested, kindOf, KINDS} from './stages.js'
+import {fileKeyOf, resourceTitle, unknownReport, type ResourceReport} from './report.js'
+import {isNested, resourceKindOf, KINDS} from './stages.js'
 
 /** A comparison with the assessment of its change. */
 export interface Checked extends Comparison {
@@ -50,7 +50,7 @@ export function surveyCluster(
 
 /** Compares resources in parallel. Those that cannot be read are returned as reports. */
 export async function compareAll(all: readonly Desired[], context: PlanContext) {
-  const results = await inParallel(all, async (desired) => ({desired, result: await compare(desired, context)}))
+  const results = await inParallel(all, async (desired) => ({desired, result: await compareResource(desired, context)}))
   const comparisons: readonly Comparison[] = results.flatMap(({result}) => (result.isOk() ? [result.value] : []))
   const unknown: readonly ResourceReport[] = results.flatMap(({desired, result}) =>
     result.isErr() ? [unknownReport(desired.kind, desired.id, result.error, desired.locate?.([]).file)] : [],
@@ -68,7 +68,7 @@ function requireDistinct(comparisons: readonly Comparison[]): Result<void, Failu
     const earlier = seen.get(keyOf(present ?? desired))
     if (earlier !== undefined) {
       const places = [earlier, desired].map(({locate}) => locate?.([])).map((at) => `${at?.file}:${at?.line}`)
-      return fail('usage', `${titleOf(present ?? desired)} is described twice: in ${places.join(' and in ')}`, {
+      return fail('usage', `${resourceTitle(present ?? desired)} is described twice: in ${places.join(' and in ')}`, {
         hint: 'Remove one of them',
       })
     }
@@ -94,11 +94,11 @@ async function surveyRest(
   ])
   const rest = resources.filter((resource) => !described.has(keyOf(resource)))
   // Do not prune if a document could not be matched to its guest, because it may describe any of them.
-  const canPrune = !unknown.some((report) => prunable.includes(kindOf(report)))
+  const canPrune = !unknown.some((report) => prunable.includes(resourceKindOf(report)))
   const isPruned = (resource: Resource) =>
     canPrune &&
-    prunable.includes(kindOf(resource)) &&
-    kindOf(resource).belongsTo?.(resource, context.set ?? '') === true
+    prunable.includes(resourceKindOf(resource)) &&
+    resourceKindOf(resource).belongsTo?.(resource, context.set ?? '') === true
   const unmanaged = showsUnmanaged ? rest.filter((resource) => !isPruned(resource) && !isEmptyPart(resource)) : []
   const reports: ResourceReport[] = [
     ...unreadable
@@ -107,7 +107,7 @@ async function surveyRest(
     ...unmanaged.map((resource) => ({
       kind: resource.kind,
       id: resource.id,
-      title: titleOf(resource),
+      title: resourceTitle(resource),
       action: 'unmanaged' as const,
     })),
   ]
@@ -131,7 +131,7 @@ async function assess(comparison: Comparison, context: PlanContext): Promise<Che
   const {change} = comparison
   if (change === undefined) return comparison
 
-  const assessed = await kindOf(change).assess(change, context)
+  const assessed = await resourceKindOf(change).assess(change, context)
   const own = assessed.isOk() ? assessed.value : {refusals: [{failure: assessed.error}]}
   const assessment = combined([own, await assessReferences(change, context)])
   const {refusals = []} = assessment
@@ -174,14 +174,17 @@ async function withoutRefused(
   if (!isPartial) return nothing
 
   const possible = Object.fromEntries(refusals.map(({closest, key = ''}) => [key, closest ?? before[key] ?? null]))
-  const reduced = await compare({...desired, patch: (settings) => ({...desired.patch(settings), ...possible})}, context)
+  const reduced = await compareResource(
+    {...desired, patch: (settings) => ({...desired.patch(settings), ...possible})},
+    context,
+  )
   if (reduced.isErr()) return nothing
 
   const rest = reduced.value.change
   const assessment =
     rest === undefined
       ? {}
-      : await kindOf(rest)
+      : await resourceKindOf(rest)
           .assess(rest, context)
           .unwrapOr({refusals} as Assessment)
   if ((assessment.refusals?.length ?? 0) > 0) return nothing

@@ -3,7 +3,7 @@ import {parseBackupVolume} from '../../domain/backup/backup.js'
 import type {Failure} from '../../domain/failure.js'
 import {memoryOverrides, savedMemory} from '../../domain/restore-test/adapt.js'
 import {formatSize} from '../../domain/text/size.js'
-import type {RestoreRequest} from '../backup/restore-request.js'
+import type {GuestRestoreRequest} from '../backup/restore-request.js'
 import {BackupRestoreService, type GuestRestorePlan} from '../backup/restore.js'
 import {Service} from '../service.js'
 
@@ -22,7 +22,7 @@ export class FitService extends Service {
    * Plans a restore at full size if that fits. Otherwise a VM gets the free memory, and a thin storage needs space only
    * for the data. Fails like `BackupRestoreService.plan`.
    */
-  async plan(saved: Readonly<Record<string, string>>, request: RestoreRequest): Promise<Result<Fit, Failure>> {
+  async plan(saved: Readonly<Record<string, string>>, request: GuestRestoreRequest): Promise<Result<Fit, Failure>> {
     const whole = await this.restores.plan({...request, needsFullSize: true})
     if (whole.isOk()) return ok({plan: whole.value, lessMemory: undefined})
     if (!['no-capacity', 'refused'].includes(whole.error.kind)) return err(whole.error)
@@ -39,7 +39,7 @@ export class FitService extends Service {
   }
 
   /** The free memory of the requested node, or else the most that a node has. */
-  private async freeMemory({memoryCeiling = 1, node}: RestoreRequest): Promise<number> {
+  private async freeMemory({memoryCeiling = 1, node}: GuestRestoreRequest): Promise<number> {
     const {nodes} = await this.cluster.current({}).unwrapOr({nodes: []})
     const free = nodes
       .filter((candidate) => candidate.node === (node ?? candidate.node))

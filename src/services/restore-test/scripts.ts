@@ -41,7 +41,7 @@ export function requireSsh(access: TestAccess, node: string, purpose: string): R
  * console, or else SSH to its node. Fails with `task-failed` if the script fails, with `timeout`, or with
  * `not-supported` if a container can be reached in neither way.
  */
-export async function runScript(
+export async function runGuestScript(
   pve: Pve,
   access: TestAccess,
   guest: Guest,

@@ -24,7 +24,7 @@ import type {Pve} from '../../repositories/pve.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
 import {BackupInventoryService, type BackupPlaces} from '../backup/find.js'
 import {addInitOptions, type MissingInitOptions} from '../backup/init-options.js'
-import type {PreparedRestore, RestoreRequest} from '../backup/restore-request.js'
+import type {PreparedRestore, GuestRestoreRequest} from '../backup/restore-request.js'
 import {PowerService} from '../guest/power.js'
 import {hasStoppedAgain} from '../guest/program-watch.js'
 import {isRootLogin} from '../node/node-shell.js'
@@ -38,13 +38,13 @@ import {FitService, type Fit} from './fit.js'
 import {isolateGuest, type Isolation} from './isolate.js'
 import {applyPendingTags, pendingTags} from './pending-tags.js'
 import {TestGuestRemoval, type GuestAddress} from './removal.js'
-import {PROBE_MS, requireSsh, runScript, type TestAccess} from './scripts.js'
+import {PROBE_MS, requireSsh, runGuestScript, type TestAccess} from './scripts.js'
 
 const MAX_TASKS = 1000
 const RESTORES: ReadonlySet<string> = new Set(Object.values(RESTORE_TASKS))
 
 /** Where test guests are created. */
-export interface TestGuestSettings extends Pick<RestoreRequest, 'bandwidthKib' | 'memoryCeiling'> {
+export interface TestGuestSettings extends Pick<GuestRestoreRequest, 'bandwidthKib' | 'memoryCeiling'> {
   readonly vmids: VmidSpan
   /** Default: the original storages. */
   readonly storage?: string | undefined
@@ -53,7 +53,7 @@ export interface TestGuestSettings extends Pick<RestoreRequest, 'bandwidthKib' |
   readonly acceptedKeys?: readonly string[] | undefined
 }
 
-export interface TestGuestRequest extends Partial<Pick<RestoreRequest, 'node' | 'places' | 'vmid'>> {
+export interface TestGuestRequest extends Partial<Pick<GuestRestoreRequest, 'node' | 'places' | 'vmid'>> {
   /** The ID of the test run, which becomes a tag. */
   readonly run: string
   /** The name of the original. */
@@ -274,9 +274,9 @@ export class TestGuests extends Service {
     return this.pve.service(BootService).failedUnits(guest, {execute, limitMs, signal})
   }
 
-  /** Runs a shell script in the guest. Fails like `runScript`. */
+  /** Runs a shell script in the guest. Fails like `runGuestScript`. */
   execute(guest: Guest, script: string, timeoutMs?: number): Promise<Result<string, Failure>> {
-    return runScript(this.pve, this.access, {...guest, status: 'running'}, script, timeoutMs)
+    return runGuestScript(this.pve, this.access, {...guest, status: 'running'}, script, timeoutMs)
   }
 
   /** Returns the screen of a running VM as a PNG file. */

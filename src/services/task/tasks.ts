@@ -15,7 +15,7 @@ import {formatSize} from '../../domain/text/size.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {workLog} from '../../repositories/work-log.js'
 import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
-import {checkDeadline, reportAnswer, type Step, type WaitOptions} from '../operation/wait-options.js'
+import {checkDeadline, reportAnswer, type OperationStep, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 
 /** Temporary failures of a status request. They do not mean that the task has failed. */
@@ -45,7 +45,7 @@ const LOG_INTERVAL_MS = 1000
 /** Hooks that customize the wait for one kind of task. */
 interface TaskObserver {
   /** The progress in the log so far. */
-  readonly parseProgress?: (lines: readonly string[]) => Step | undefined
+  readonly parseProgress?: (lines: readonly string[]) => OperationStep | undefined
   /** Called after each poll; a failure ends the wait. @param silent the state could not be read */
   readonly onPoll?: (silent: boolean) => PromiseLike<Failure | undefined>
   /** Called before each pause, also the first. Returns the longest pause in ms that it allows. */
@@ -294,7 +294,7 @@ function logEnd({type, upid}: Upid, what: string, {outcome}: TaskReport): void {
 }
 
 /** The newest progress in a log: a percentage, or else a byte count. */
-function latestProgress(text: string, lines: readonly string[]): Step | undefined {
+function latestProgress(text: string, lines: readonly string[]): OperationStep | undefined {
   for (const line of lines.toReversed()) {
     const fraction = progressInLog(line)
     if (fraction !== undefined) return {text, fraction}

@@ -1,8 +1,8 @@
-import {hashOf, type Credentials, type Scope} from '../../../src/autopilot/server/dashboard/access/scopes.js'
+import {hashOf, type Credentials, type AccessScope} from '../../../src/autopilot/server/dashboard/access/scopes.js'
 
 /** Credentials without files. A test revokes a token by deleting it from `scopes`. */
 export class MemoryCredentials implements Credentials {
-  readonly scopes = new Map<string, Scope>()
+  readonly scopes = new Map<string, AccessScope>()
   readonly #ended: string[] = []
 
   /** @param token gets the scope `act` */

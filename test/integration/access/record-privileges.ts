@@ -1,5 +1,5 @@
-import {parseCommandLine, type CommandLine} from '../../../src/domain/access/command-line.js'
-import {grantsFor, UNKNOWN, type RecordedUse} from '../../../src/domain/access/command-privileges.js'
+import {parseCommandLine, type ParsedCommandLine} from '../../../src/domain/access/command-line.js'
+import {grantsFor, UNKNOWN_PRIVILEGES, type RecordedUse} from '../../../src/domain/access/command-privileges.js'
 import {splitCommand} from '../../../src/domain/text/split-command.js'
 import {allCommands} from '../../helpers/cli/run-command.js'
 import {playScene, type Perform, type Scene} from '../../helpers/cli/transcript.js'
@@ -15,7 +15,7 @@ const NOT_CARRIED_OUT = new Set(['--context', '--dry-run', '--no-wait', '--print
 const NOT_REPEATABLE = /^[!?] |^\$ homelab proxmox node (?:reboot|shutdown|wake) | >>> /
 
 /** Returns the command that a scene line runs on the cluster. The privileges of `api` depend on its path. */
-export function commandIn(line: string, commands: Commands): CommandLine | undefined {
+export function commandIn(line: string, commands: Commands): ParsedCommandLine | undefined {
   if (!line.startsWith('$ ')) return undefined
 
   const typed = parseCommandLine(splitCommand(line.slice(2)) ?? [], commands)
@@ -29,7 +29,7 @@ export async function recordPrivileges(
   isWanted: (command: string) => boolean,
 ): Promise<readonly RecordedUse[]> {
   const commands = await allCommands()
-  const wanted = (line: string): CommandLine | undefined => {
+  const wanted = (line: string): ParsedCommandLine | undefined => {
     const typed = commandIn(line, commands)
     return typed !== undefined && isWanted(typed.command) ? typed : undefined
   }
@@ -67,7 +67,7 @@ class Recorder {
     private readonly commands: Commands,
   ) {}
 
-  async perform({command, options}: CommandLine, run: Parameters<Perform>[1]): ReturnType<Perform> {
+  async perform({command, options}: ParsedCommandLine, run: Parameters<Perform>[1]): ReturnType<Perform> {
     const key = [command, ...options.toSorted()].join(' ')
     if (this.found.get(key)?.changes === true || options.some((option) => NOT_CARRIED_OUT.has(option))) return run()
 
@@ -93,7 +93,7 @@ class Recorder {
     // A run that had nothing to change understates the needed privileges.
     const isChange = 'dry-run' in (known?.flags ?? {}) || all.some(({changes}) => changes)
     const uses = all.filter(({changes}) => changes || !isChange)
-    return uses.length === 0 ? [{command, options: [], grants: [UNKNOWN]}] : withoutRepetition(uses)
+    return uses.length === 0 ? [{command, options: [], grants: [UNKNOWN_PRIVILEGES]}] : withoutRepetition(uses)
   }
 }
 

@@ -3,7 +3,7 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 import sinon from 'sinon'
-import {nameOf} from '../../../src/domain/backup/archive.js'
+import {volumeFileName} from '../../../src/domain/backup/archive.js'
 import {withUploadMark} from '../../../src/domain/backup/upload-mark.js'
 import {BackupInventoryService} from '../../../src/services/backup/find.js'
 import {volumeKey} from '../../../src/simulator/kernel/state.js'
@@ -19,7 +19,7 @@ describe('backup download and upload', () => {
 
   beforeEach(async () => {
     folder = fs.mkdtempSync(path.join(homelab.folder.path, 'transfer-'))
-    name = nameOf((await homelab.json("backup run dns --storage nas --notes 'é\nsecond'")).volume)
+    name = volumeFileName((await homelab.json("backup run dns --storage nas --notes 'é\nsecond'")).volume)
   })
   afterEach(async () => {
     sinon.restore()

@@ -1,7 +1,7 @@
 import {PassThrough} from 'node:stream'
 import {setTimeout as sleep} from 'node:timers/promises'
 import {expect} from 'chai'
-import {runWatchdog, type Job, type Reply} from '../../../src/cli/entry/watchdog.js'
+import {runWatchdog, type Job, type WatchdogReply} from '../../../src/cli/entry/watchdog.js'
 import {receiver} from '../../../src/cli/process/detached.js'
 import {processRuntime} from '../../../src/cli/process/runtime.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
@@ -23,7 +23,7 @@ describe('the watchdog of a firewall change', () => {
     const [orders, replies] = [new PassThrough(), new PassThrough()]
     void runWatchdog(orders, replies, {...processRuntime(), onSignal: () => () => {}})
     orders.write(`${JSON.stringify(job)}\n{"type":"made"}\n`)
-    return {orders, receive: receiver(replies)<Reply>}
+    return {orders, receive: receiver(replies)<WatchdogReply>}
   }
 
   it('undoes the change if the command is suspended, even if the log cannot be written', async () => {

@@ -54,7 +54,7 @@ export interface Omission {
 }
 
 /** A service with its parts and its backups. */
-export interface Placement {
+export interface ServicePlacement {
   readonly service: string
   readonly parts: readonly Part[]
   readonly replicas: readonly LocatedReplica[]
@@ -75,7 +75,7 @@ export interface LostPart {
 }
 
 /** What would become of a service in a disaster. */
-export interface Survivor extends Pick<Placement, 'isUnlisted' | 'service'> {
+export interface Survivor extends Pick<ServicePlacement, 'isUnlisted' | 'service'> {
   /** `ok` if every part would come back or is waived. `unknown` if that cannot be confirmed. */
   readonly state: 'ok' | 'problem' | 'unknown'
   /** Whether the live service would survive. False if a part of it would not. Absent if that is unknown. */
@@ -117,7 +117,7 @@ export function lossOf(lost: readonly string[]): Disaster {
  * Predicts what comes back of a service after a disaster.
  * @param now ms since 1970
  */
-export function survivorOf(placement: Placement, survives: Disaster, now: number): Survivor {
+export function survivorOf(placement: ServicePlacement, survives: Disaster, now: number): Survivor {
   const {isUnlisted, parts, replicas, service, uncertainty} = placement
   const lostParts = compact(parts.map((part) => lossOfPart(part, survives)))
   const obstacles = replicas.map((replica) => obstacleOf(replica, survives))
@@ -143,7 +143,7 @@ export function survivorOf(placement: Placement, survives: Disaster, now: number
 }
 
 /** Returns a machine or storage that has a part of a service together with all backups of that part. */
-export function singlePointOfLoss({parts}: Placement): string | undefined {
+export function singlePointOfLoss({parts}: ServicePlacement): string | undefined {
   for (const {isWaived, location, replicas} of parts) {
     if (isWaived || replicas.length === 0) continue
 
@@ -208,7 +208,7 @@ function stateOf(lostParts: readonly LostPart[], uncertainty: string | undefined
 }
 
 /** A service runs on without a waived part, unless it has no other. */
-function isThere({parts, uncertainty}: Placement, survives: Disaster): boolean | undefined {
+function isThere({parts, uncertainty}: ServicePlacement, survives: Disaster): boolean | undefined {
   const needed = parts.filter(({isWaived}) => !isWaived)
   const answers = (needed.length > 0 ? needed : parts).map(({location}) => location !== undefined && survives(location))
   if (answers.includes(false)) return false

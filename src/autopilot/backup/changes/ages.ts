@@ -1,5 +1,5 @@
 import type {FileEntry} from '../../core/state/catalog-records.js'
-import {isGone} from './compare.js'
+import {isLossOfFile} from './compare.js'
 import {MIN_AGE_MS} from './housekeeping.js'
 import type {Loss} from './loss.js'
 import {hashOf} from './paths.js'
@@ -40,7 +40,7 @@ export class FileAges {
   isLost(loss: Loss): boolean {
     const {modifiedAt = 0} = loss.file
     const {first = modifiedAt * 1000} = this.rewriteOf(loss.file) ?? {}
-    if (isGone(loss)) return this.now - Math.min(first, modifiedAt * 1000) >= MIN_AGE_MS
+    if (isLossOfFile(loss)) return this.now - Math.min(first, modifiedAt * 1000) >= MIN_AGE_MS
     // If a host's clock is far behind, a file that changes every day looks old. But then its time has been seen to grow.
     return this.isOld(loss.file) && modifiedAt * 1000 <= first
   }

@@ -33,7 +33,7 @@ export function hasContents(file: FileEntry): boolean {
   return file.type === 'file' && file.sizeBytes !== 0
 }
 
-export function isGone({kind}: Loss): boolean {
+export function isLossOfFile({kind}: Loss): boolean {
   return kind === 'deleted' || kind === 'truncated'
 }
 
@@ -53,7 +53,7 @@ interface CompareOptions {
 }
 
 /** Compares two backups, and lists the files that were deleted or overwritten in between. Moved and tidied files do not count. */
-export function compare(earlier: IndexedBackup, current: IndexedBackup, options: CompareOptions): Comparison {
+export function compareBackups(earlier: IndexedBackup, current: IndexedBackup, options: CompareOptions): Comparison {
   const {isSkipped, modified, written} = options
   const isKept = (before: FileEntry | undefined, after: FileEntry | undefined): boolean => {
     if (before === undefined || after === undefined) return false

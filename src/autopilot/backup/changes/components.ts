@@ -5,7 +5,7 @@ import {DAY_MS} from '../../../domain/time/duration.js'
 import {isWithin, overlaps} from '../../core/programs/paths.js'
 import {HIDDEN_FILES, type Component} from '../../core/settings/component.js'
 import type {FileEntry, StoredFinding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
-import {type Comparison, hasContents, isGone} from './compare.js'
+import {type Comparison, hasContents, isLossOfFile} from './compare.js'
 import type {InspectionContext} from './context.js'
 import {departureOf, newDepartures} from './departures.js'
 import {countFiles, EXCLUDED_FILES, isIncludedAgain} from './exclusions.js'
@@ -13,7 +13,7 @@ import type {Loss} from './loss.js'
 import {isLeftBehind} from './moves.js'
 import {isWithinAny} from './paths.js'
 import {hasLostRows} from './rows.js'
-import {holdOf, pathOfSubject, quoted, quotedPath, restoreCommand, subjectSince} from './wording.js'
+import {holdOf, pathOfSubject, quoted, quotedPath, heldRestoreCommand, subjectSince} from './wording.js'
 
 interface ComponentContext extends InspectionContext {
   /** True if the user has removed this path from the service's `backup_paths` setting, or excluded it. */
@@ -263,7 +263,7 @@ function isReplaced(component: Component, reference: Receipt, context: Component
   const databases = context.components.filter(({database}) => database?.rows !== undefined).map((other) => other.name)
   const isRewritten = ({modifiedAt = 0, path}: FileEntry) =>
     databases.includes(path) || ((isRestored || context.hasPreHook) && reference.time - modifiedAt * 1000 < DAY_MS)
-  const isOther = (loss: Loss) => isGone(loss) || !isRewritten(loss.file)
+  const isOther = (loss: Loss) => isLossOfFile(loss) || !isRewritten(loss.file)
   // A newly created store must not pass for one that has tidied up.
   const ownPaths = [...context.refilled, ...context.restores.map(({path}) => path).filter((path) => path !== '/')]
   const isOwn = isRestored || ownPaths.some((path) => overlaps(name, path))
@@ -356,7 +356,7 @@ function removedNotice(name: string, before: Hold, context: ComponentContext): F
     subject: subjectSince(name, before),
     severity: 'notice',
     message: `${quotedPath(name)} ${reason}`,
-    advice: prose`To restore the missing data, run: ${restoreCommand(context, before, context.files !== undefined)}`,
+    advice: prose`To restore the missing data, run: ${heldRestoreCommand(context, before, context.files !== undefined)}`,
     holds: [holdOf(before)],
   }
 }
@@ -375,7 +375,7 @@ function hasLostMost(
   const files = earlier.files.filter(
     (file) => hasContents(file) && isWithinAny(file.path, paths) && !isSkipped(file.path),
   )
-  const gone = lost.filter((loss) => isGone(loss)).map(({file}) => file)
+  const gone = lost.filter((loss) => isLossOfFile(loss)).map(({file}) => file)
   return lost.length * 2 > files.length || bytesOf(gone) * 2 > bytesOf(files)
 }
 

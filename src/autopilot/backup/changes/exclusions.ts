@@ -7,7 +7,7 @@ import {patternTest} from '../../core/programs/exclude-patterns.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {FindingDraft, Hold} from '../../core/state/catalog-records.js'
 import type {InspectionContext} from './context.js'
-import {holdOf, restoreCommand, subjectSince} from './wording.js'
+import {holdOf, heldRestoreCommand, subjectSince} from './wording.js'
 
 /** Takes the place of the path in the subject of the notice. A folder there would hide the other losses in it. */
 export const EXCLUDED_FILES = 'excluded files'
@@ -45,7 +45,7 @@ export function exclusionNotice(
       subject,
       severity: 'notice',
       message: `the exclude setting now leaves out ${counted(count, 'file')} that earlier backups contain`,
-      advice: prose`To restore the missing data, run: ${restoreCommand(context, backup)}`,
+      advice: prose`To restore the missing data, run: ${heldRestoreCommand(context, backup)}`,
       holds: [holdOf(backup)],
     }
   }

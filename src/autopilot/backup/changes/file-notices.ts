@@ -13,7 +13,7 @@ import type {RowSelection} from './selection.js'
 import type {SmallLoss} from './small-losses.js'
 import {pathOf, type Tree} from './trees.js'
 import type {VitalLoss} from './vital.js'
-import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from './wording.js'
+import {holdOf, pathOfSubject, quotedPath, heldRestoreCommand, subjectSince} from './wording.js'
 
 /**
  * How many open notices about the same folder, or dated folders like it, may hold a backup for files that are not old. Without a limit, a service
@@ -83,7 +83,7 @@ export function corruptionNotice(losses: RowSelection<Loss>, before: Hold, conte
     subject: subjectSince(path, before),
     severity: 'notice',
     message: `The contents of ${files} changed, but the size and modification time did not. The disk may be failing`,
-    advice: prose`Check the disk. To restore the earlier contents, run: ${restoreCommand(context, before)}`,
+    advice: prose`Check the disk. To restore the earlier contents, run: ${heldRestoreCommand(context, before)}`,
     holds: [holdOf(before)],
     ...defined({ignore: ignoreRule(path, context)}),
   }
@@ -113,7 +113,7 @@ function lossNotice(
     subject: subjectSince(path, before),
     severity: 'notice',
     message,
-    advice: prose`To get the files back, run: ${restoreCommand(context, holds[0]!, !areAllDeleted)}`,
+    advice: prose`To get the files back, run: ${heldRestoreCommand(context, holds[0]!, !areAllDeleted)}`,
     holds: [...new Map(holds.map((hold) => [hold.run, holdOf(hold)])).values()],
     ...defined({ignore: ignoreRule(path, context)}),
   }

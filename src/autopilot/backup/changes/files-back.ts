@@ -1,7 +1,7 @@
 import {compact} from '../../../domain/compact.js'
 import {isWithin, overlaps} from '../../core/programs/paths.js'
 import type {FileEntry, StoredFinding} from '../../core/state/catalog-records.js'
-import {compare, type Comparison, contains, hasContents, isGone} from './compare.js'
+import {compareBackups, type Comparison, contains, hasContents, isLossOfFile} from './compare.js'
 import type {InspectionContext} from './context.js'
 import {MIN_AGE_MS} from './housekeeping.js'
 import type {IndexedBackup, Loss} from './loss.js'
@@ -81,7 +81,7 @@ function hasFilesOf(held: Comparison, {code, subject}: StoredFinding, context: I
   // The restore brought everything back, and the usual rules judge what has changed since. But they excuse repeated
   // corruption, and a folder that is emptied repeatedly.
   if (isRestored && previous?.run === held.earlier.run) {
-    return !losses.some(({kind}) => kind === 'corrupted') && isSmallShare(losses.filter(isGone).length)
+    return !losses.some(({kind}) => kind === 'corrupted') && isSmallShare(losses.filter(isLossOfFile).length)
   }
 
   if (hasOnlyRegrown(held, tree, context)) return false
@@ -102,7 +102,7 @@ function hasFilesOf(held: Comparison, {code, subject}: StoredFinding, context: I
   const latest = previousFiles(context)
   if (latest === undefined || code === 'files-corrupted') return false
 
-  const before = compare(held.earlier, latest, {isSkipped, written: context.written})
+  const before = compareBackups(held.earlier, latest, {isSkipped, written: context.written})
   return before.losses.some(({file}) => isWithin(file.path, tree) && !inUse.has(file.path))
 }
 

@@ -5,7 +5,7 @@ import type {Component} from '../../core/settings/component.js'
 import type {FindingDraft, StoredHistory} from '../../core/state/catalog-records.js'
 import type {InspectionContext} from './context.js'
 import {MAX_BASELINE_AGE_MS, MAX_PAUSE_MS} from './small-losses.js'
-import {holdOf, restoreCommand, subjectSince} from './wording.js'
+import {holdOf, heldRestoreCommand, subjectSince} from './wording.js'
 
 /**
  * A guest backup counts as shrunk if it is smaller than this fraction of an earlier one. Sizes normally vary by a few
@@ -34,7 +34,7 @@ export function inspectIdentity({components, previous, service}: InspectionConte
     subject: subjectSince(service, previous),
     severity: 'notice',
     message: `The guest has a different ${isOtherUid ? 'uid' : 'UUID or MAC address'} than in the previous backup, so it may be a new guest`,
-    advice: prose`If data is missing, run: ${restoreCommand({earlier: [previous], service}, previous, false)}`,
+    advice: prose`If data is missing, run: ${heldRestoreCommand({earlier: [previous], service}, previous, false)}`,
     holds: [holdOf(previous)],
   }
   return [draft]
@@ -74,7 +74,7 @@ export function inspectSize(
       subject: subjectSince(service, largest),
       severity: 'notice',
       message: `The backup shrank from ${formatSize(largest.sizeBytes)} to ${formatSize(sizeBytes)}`,
-      advice: prose`If data is missing, run: ${restoreCommand({earlier, service}, largest, false)}`,
+      advice: prose`If data is missing, run: ${heldRestoreCommand({earlier, service}, largest, false)}`,
       holds: [holdOf(largest)],
     }
     return {findings: [draft], history: {baselines: []}}

@@ -1,7 +1,7 @@
 import type {Component} from '../../core/settings/component.js'
 import {suggestedFolder} from '../../core/settings/host-folder.js'
 import type {StoredFinding, FindingDraft, Hold} from '../../core/state/catalog-records.js'
-import {compare, type Comparison} from './compare.js'
+import {compareBackups, type Comparison} from './compare.js'
 import {componentOf, inspectComponents, pathsOf, withCounts, withIntention} from './components.js'
 import type {InspectionContext} from './context.js'
 import {withoutDeparted} from './departures.js'
@@ -133,7 +133,7 @@ function contextOf(input: InspectionInput): InspectionContext {
 
     const before = {run, time, files: FileTable.from(list, files.store)}
     const options = {isSkipped, written, modified: current.modified?.get(run)}
-    comparisons.set(run, compare(before, {run: current.run, time: current.time, files}, options))
+    comparisons.set(run, compareBackups(before, {run: current.run, time: current.time, files}, options))
     return comparisons.get(run)
   }
 

@@ -2,7 +2,7 @@ import type {Component} from '../../core/settings/component.js'
 import type {DatabaseSummary} from '../../core/settings/database.js'
 import type {Hold, Receipt} from '../../core/state/catalog-records.js'
 import type {InspectionContext} from './context.js'
-import {nameOf, withoutNumbers} from './paths.js'
+import {baseNameOf, withoutNumbers} from './paths.js'
 
 /** A reloaded database needs this fraction of its rows. The rest allows for expired sessions and the like. */
 export const COMPLETE_SHARE = 0.95
@@ -61,7 +61,7 @@ export function mayReplace(candidate: Component, old: Component, {earlier}: Back
   // Applications keep many unrelated SQLite files, and dated copies of them.
   if (old.database.engine === 'sqlite' && old.mayBeEmpty) {
     const isSeries = withoutNumbers(candidate.name) === withoutNumbers(old.name)
-    if (isSeries || nameOf(candidate.name) !== nameOf(old.name)) return false
+    if (isSeries || baseNameOf(candidate.name) !== baseNameOf(old.name)) return false
   }
 
   return earlier.some((backup) => has(backup, old) && !has(backup, candidate))

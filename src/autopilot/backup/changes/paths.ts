@@ -7,7 +7,7 @@ export function parentOf(path: string): string {
   return path.slice(0, Math.max(1, path.lastIndexOf('/')))
 }
 
-export function nameOf(path: string): string {
+export function baseNameOf(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1)
 }
 
@@ -18,7 +18,7 @@ export function withoutSuffix(path: string): string {
 
 /** Returns the extension of a file, without the number of a rotated log. */
 export function typeOf(path: string): string {
-  const extensions = nameOf(path).toLowerCase().split('.').slice(1)
+  const extensions = baseNameOf(path).toLowerCase().split('.').slice(1)
   return extensions.findLast((extension) => !/^\d+$/.test(extension)) ?? ''
 }
 
@@ -79,7 +79,7 @@ export function skipTest(
     let isBelowRoot = true
     for (let folder = directory; folder.length > 1; folder = parentOf(folder)) {
       isBelowRoot &&= !roots.includes(folder)
-      const name = nameOf(folder)
+      const name = baseNameOf(folder)
       if (isBelowRoot && SCRATCH_FOLDERS.has(name)) return isWithinAny(directory, roots)
       if (name === 'objects' && previous?.has(`${parentOf(folder)}/HEAD`)) return true
       if (folder.length <= MAX_PATH_LENGTH && previous?.has(`${folder}/CACHEDIR.TAG`)) return true

@@ -7,7 +7,7 @@ import type {StoredFinding, FindingDraft, Receipt} from '../../core/state/catalo
 import type {InspectionContext} from './context.js'
 import {COMPLETE_SHARE, isComplete} from './moves.js'
 import {isWithinAny} from './paths.js'
-import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from './wording.js'
+import {holdOf, pathOfSubject, quotedPath, heldRestoreCommand, subjectSince} from './wording.js'
 
 /** A database with at least this many rows is reported if it loses all of them. */
 export const MIN_EMPTIED_ROWS = 10
@@ -59,7 +59,7 @@ export function inspectRows(context: InspectionContext, reported: readonly strin
         subject: subjectSince(name, reference),
         severity: 'notice',
         message: `${quotedPath(name)} ${loss}`,
-        advice: prose`Restore the database in place, or load the lost rows and acknowledge this notice. To get the rows, run: ${restoreCommand(context, reference)}`,
+        advice: prose`Restore the database in place, or load the lost rows and acknowledge this notice. To get the rows, run: ${heldRestoreCommand(context, reference)}`,
         holds: [holdOf(reference)],
         ...(database?.engine === 'sqlite' && {ignore: {setting: 'volatile', subject: name}}),
       },

@@ -2,11 +2,11 @@ import {counted} from '../../../domain/text/lines.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {FileEntry, FindingDraft} from '../../core/state/catalog-records.js'
 import type {FileAges} from './ages.js'
-import {type Comparison, isGone} from './compare.js'
+import {type Comparison, isLossOfFile} from './compare.js'
 import {pathsOf} from './components.js'
 import type {InspectionContext} from './context.js'
 import type {Loss} from './loss.js'
-import {isWithinAny, nameOf, parentOf, typeOf, withoutNumbers} from './paths.js'
+import {isWithinAny, baseNameOf, parentOf, typeOf, withoutNumbers} from './paths.js'
 import {MIN_EMPTIED_ROWS} from './rows.js'
 import type {RowSelection} from './selection.js'
 
@@ -44,7 +44,7 @@ export function vitalLosses(
   {components, earlier, previous, roots}: InspectionContext,
 ): VitalLoss[] {
   const {losses} = changes
-  const isLost = (loss: Loss) => isGone(loss) || ages.isLost(loss)
+  const isLost = (loss: Loss) => isLossOfFile(loss) || ages.isLost(loss)
   if (!losses.some(isLost)) return []
 
   const known = (previous?.components ?? []).filter(({database}) => (database?.rows ?? 0) >= MIN_EMPTIED_ROWS)
@@ -59,7 +59,7 @@ export function vitalLosses(
   // A database that has only shrunk is judged by its rows, if they were counted.
   const hasRows = ({path}: FileEntry) =>
     components.some(({database, name}) => name === path && database?.rows !== undefined)
-  const candidates = losses.filter((loss) => isGone(loss) && isCandidate(loss.file) && !hasRows(loss.file))
+  const candidates = losses.filter((loss) => isLossOfFile(loss) && isCandidate(loss.file) && !hasRows(loss.file))
   const gone = withoutReplaced([...candidates], changes)
 
   let largestDatabase = 0
@@ -77,7 +77,9 @@ export function vitalLosses(
       components.some((component) => component.files === 0 && pathsOf(component).includes(root)),
     )
     const goneHere = gone.filter((loss) => isWithin(loss.file.path, root) && (!isInbox || ages.isLost(loss)))
-    const overwritten = losses.filter((loss) => !isGone(loss) && isLost(loss) && isWithin(loss.file.path, root)).length
+    const overwritten = losses.filter(
+      (loss) => !isLossOfFile(loss) && isLost(loss) && isWithin(loss.file.path, root),
+    ).length
     const lost = goneHere.length + (overwritten >= MIN_OVERWRITTEN_FILES ? overwritten : 0)
     const deleted = goneHere.filter(({kind}) => kind === 'deleted').length
     const bytes = [...all].reduce((sum, file) => sum + sizeOf(file), 0)
@@ -135,7 +137,7 @@ function withoutReplaced(gone: readonly Loss[], {arrivals, earlier}: Comparison)
 }
 
 function isDatabase(file: FileEntry): boolean {
-  const name = nameOf(file.path)
+  const name = baseNameOf(file.path)
   return sizeOf(file) >= MIN_DATABASE_BYTES && DATABASE.test(name) && name !== 'Thumbs.db'
 }
 

@@ -26,7 +26,7 @@ export function quotedPath(path: string): string {
  * Returns the command that restores a backup that was kept because of suspected data loss. The command overwrites nothing.
  * @param toFolder false to put back missing files, or to restore a guest as a new guest
  */
-export function restoreCommand(
+export function heldRestoreCommand(
   {earlier, folderFor, service}: Pick<InspectionContext, 'earlier' | 'folderFor' | 'service'>,
   hold: Hold,
   toFolder = true,

@@ -16,7 +16,7 @@ import {AfterMark, MARK} from './banner.js'
 import {abandon, DYING_MS, killProcessGroup, ProgramTimeout} from './ending.js'
 import {currentTransfer} from './progress.js'
 import {addressOf, sshOptions, UNATTENDED_SSH, type RemoteHost} from './remote-host.js'
-import {SSH_FAILED, withoutFallbackLines, type Session, type SshConnections} from './ssh-connections.js'
+import {SSH_FAILED, withoutFallbackLines, type SshSession, type SshConnections} from './ssh-connections.js'
 import {countOutput, pipedBytes, StallWatch, usageOf} from './stall.js'
 import startInView from './start-in-view.sh'
 import {rootAdvice, runOnHost, SUDO_NOISE, SUDO_PREFIX, sudoFailure} from './sudo.js'
@@ -498,7 +498,7 @@ function remoteLine({sudo}: RemoteHost, words: readonly string[], limitMs: numbe
 }
 
 /** Reports the start and the end of a command to its shared connection. */
-function watchSession(ssh: ChildProcessWithoutNullStreams, session: Session): void {
+function watchSession(ssh: ChildProcessWithoutNullStreams, session: SshSession): void {
   ssh.stdout.prependOnceListener('data', () => session.started())
   ssh.once('error', () => session.started()).once('close', () => session.end())
   ssh.once('exit', (code) => {

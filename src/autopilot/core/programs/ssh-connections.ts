@@ -39,7 +39,7 @@ interface SshEnd {
 }
 
 /** A command that runs over a shared connection. */
-export interface Session {
+export interface SshSession {
   /** The options that make ssh use the connection. */
   readonly options: readonly string[]
   /** Call it when the first output shows that the command has started. */
@@ -81,7 +81,7 @@ export class SshConnections {
    * @param onUnreachable called with the error of ssh if the command does not start, and a new login fails too. A dead
    * connection would otherwise hold the command for a minute, until its keepalives give up.
    */
-  session(login: Login, onUnreachable: (error: string) => void): Session | undefined {
+  session(login: Login, onUnreachable: (error: string) => void): SshSession | undefined {
     const connection = this.#connectionOf(login)
     if (connection.socket === undefined) return undefined
 

@@ -43,7 +43,7 @@ export const monitored = (kind: MonitoredKind, key = ''): Monitored => ({kind, k
 export const ALL_NODES = 'the nodes'
 
 /** The kinds of monitored items whose health comes from the Proxmox VE API. */
-export const CLUSTER: ReadonlySet<MonitoredKind> = new Set(['api', 'capacity', 'node', 'quorum', 'storage'])
+export const CLUSTER_KINDS: ReadonlySet<MonitoredKind> = new Set(['api', 'capacity', 'node', 'quorum', 'storage'])
 
 /** The kinds of monitored items that can run out of space. */
 export const SPACE: ReadonlySet<MonitoredKind> = new Set(['capacity', 'folder', 'memory', 'storage'])

@@ -107,7 +107,7 @@ export interface Notification {
   /** The command suggestion from the last line of the alert's `text`, if there is one. */
   readonly nextStep?: string
   /**
-   * A custom title for the alert, used instead of the default title for its event. Use `titleOf` to get the complete
+   * A custom title for the alert, used instead of the default title for its event. Use `notificationTitle` to get the complete
    * title.
    */
   readonly title?: string
@@ -182,8 +182,10 @@ export function messageOf(
   const [lead = []] = groups
   const isDigest = groups.length > 1
   const entry = (group: readonly Notification[]): string =>
-    `${timeText(group[0]?.createdAt ?? 0)} ${titleOf(group)}: ${textOf(group).replaceAll(/\n+/g, '\n')}`
-  const title = isDigest ? `${titleOf(lead)}, and ${counted(groups.length - 1, 'other alert')}` : titleOf(lead)
+    `${timeText(group[0]?.createdAt ?? 0)} ${notificationTitle(group)}: ${textOf(group).replaceAll(/\n+/g, '\n')}`
+  const title = isDigest
+    ? `${notificationTitle(lead)}, and ${counted(groups.length - 1, 'other alert')}`
+    : notificationTitle(lead)
   const text = isDigest ? [overviewOf(urgentFirst), ...groups.map(entry)].join(DIGEST_SEPARATOR) : textOf(lead)
   return {id, title: visible(title), text: visible(text), severity, problem, notifications}
 }
@@ -213,7 +215,7 @@ function stateOf({event, phase, title}: Notification): string {
 const visible = (text: string): string => text.replaceAll(/(?!\n)[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu, ' ')
 
 /** Returns the complete title of notifications with the same cause, such as `db and 2 others: backup failed`. */
-export function titleOf(group: readonly Notification[]): string {
+export function notificationTitle(group: readonly Notification[]): string {
   const [first] = group
   if (first === undefined) return ''
 

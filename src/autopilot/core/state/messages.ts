@@ -17,7 +17,7 @@ export const EVERYTHING = '*'
 
 export interface StoredNotification extends Notification {
   readonly channel: string
-  /** The key of the `Subject` that the notification is about. Absent for one-time announcements. */
+  /** The key of the `AlertSubject` that the notification is about. Absent for one-time announcements. */
   readonly subject?: string
   readonly notBefore: number
   /** The message ID from an earlier, unconfirmed attempt to send this notification. A retry uses the same ID. */
@@ -58,7 +58,7 @@ export interface SubjectChange {
  * Something that alerts are sent about, identified by problem category and name. Examples are `health web` and `backup
  * web`.
  */
-export interface Subject {
+export interface AlertSubject {
   readonly key: string
   /** The name of the affected service or other item, as shown in alerts. */
   readonly name: string
@@ -67,7 +67,7 @@ export interface Subject {
 }
 
 /** True if the problem behind an alert is over, for example because a service that was down has recovered. */
-export function isOver({turns}: Pick<Subject, 'turns'>): boolean {
+export function isOver({turns}: Pick<AlertSubject, 'turns'>): boolean {
   const last = turns.at(-1)
   return last === undefined || kindOfEvent(last.event).isEnd === true
 }
@@ -83,13 +83,13 @@ export class Messages {
     private readonly processId: number,
   ) {}
 
-  subject(key: string): Subject | undefined {
+  subject(key: string): AlertSubject | undefined {
     const row = this.database.get('select * from subjects where key = ?', key)
     return row && subjectOf(row)
   }
 
   /** Returns the problems that may still need a notification, such as a "resolved" message. */
-  unsettled(): Subject[] {
+  unsettled(): AlertSubject[] {
     const sql = 'select * from subjects where is_settled = 0 order by key'
     return this.database.all(sql).map((row) => subjectOf(row))
   }
@@ -106,7 +106,7 @@ export class Messages {
    * Returns the services, nodes and other items that have an unresolved problem under this alert topic, such as
    * `backup`.
    */
-  open(topic: Topic): Subject[] {
+  open(topic: Topic): AlertSubject[] {
     const sql = "select * from subjects where is_settled = 0 and key glob ? || ' *' order by key"
     const all = this.database.all(sql, topic).map((row) => subjectOf(row))
     return all.filter((subject) => !isOver(subject))
@@ -116,7 +116,7 @@ export class Messages {
    * Saves the alert history of one problem, such as an outage of the service `web`.
    * @param isSettled true if no notifications about it remain to be sent
    */
-  putSubject({key, name, turns}: Subject, isSettled = false): void {
+  putSubject({key, name, turns}: AlertSubject, isSettled = false): void {
     const kept = JSON.stringify(turns.slice(-MAX_TURNS).map(withStoredAdvice))
     this.database.put('subjects', {key, name, turns: kept, is_settled: Number(isSettled)})
   }
@@ -284,7 +284,7 @@ export class Messages {
   }
 }
 
-function subjectOf({key, name, turns}: Row): Subject {
+function subjectOf({key, name, turns}: Row): AlertSubject {
   return {key: String(key), name: String(name), turns: parseList<SubjectChange>(turns).map(withAdvice)}
 }
 

@@ -12,9 +12,9 @@ import type {DestinationKind} from '../kind.js'
 import {adoptFolder, openMarkedFolder} from '../marker.js'
 import type {SharedFolder} from '../shared-folder.js'
 import {signingKeyOf} from '../signing.js'
-import {addressOf, tryInFolder, withFolder, type ServiceFolder} from './folder.js'
+import {folderAddressOf, tryInFolder, withFolder, type ServiceFolder} from './folder.js'
 import {listedFrom, readManifest} from './manifest.js'
-import {listFiles, openReplica, verifyReplica} from './read.js'
+import {listArchiveFiles, openReplica, verifyReplica} from './read.js'
 import {beginUpload, removeBackup} from './upload.js'
 
 /**
@@ -37,11 +37,11 @@ function destinationFor(target: BackupTarget, autopilot: Autopilot): Destination
     accepts: ['archive', 'stream'],
     distance: shareOf(root) === undefined ? 0 : 1,
     folder: root,
-    describe: () => open().map((at) => addressOf(at)),
+    describe: () => open().map((at) => folderAddressOf(at)),
     list: () => open().andThen((at) => list(at)),
     begin: (label, options) => open(true).andThen((at) => beginUpload(at, label, options)),
     get: (receipt, onDamage) => openForReading().andThen((at) => openReplica(at, receipt, onDamage)),
-    files: (receipt, query) => openForReading().andThen((at) => listFiles(at, receipt, query)),
+    files: (receipt, query) => openForReading().andThen((at) => listArchiveFiles(at, receipt, query)),
     verify: (receipt) => open().andThen((at) => verifyReplica(at, receipt)),
     delete: (receipts) => open().andThen((at) => remove(at, receipts)),
     adopt: () => adoptFolder(root, autopilot),
@@ -53,7 +53,7 @@ function list(at: ServiceFolder): ResultAsync<Listing, Failure> {
     const {device, medium} = at.disk
     const replicas = yield* tryInFolder(at, 'read', () => withFolder(at, (folder) => folder && replicasIn(at, folder)))
     yield* at.disk.check()
-    return ok({address: addressOf(at), device, ...defined({medium}), replicas: replicas ?? []})
+    return ok({address: folderAddressOf(at), device, ...defined({medium}), replicas: replicas ?? []})
   })
 }
 

@@ -22,7 +22,7 @@ export class StreamFailure extends Error {
   }
 }
 
-export function addressOf({root, target}: Pick<ServiceFolder, 'root' | 'target'>): string {
+export function folderAddressOf({root, target}: Pick<ServiceFolder, 'root' | 'target'>): string {
   return path.join(root, storedName(target.service))
 }
 
@@ -67,7 +67,7 @@ export function isOutOfSpace(error: unknown): boolean {
 function failureOf(at: ServiceFolder, action: string, error: unknown): Failure {
   if (error instanceof StreamFailure) return error.failure
 
-  const address = addressOf(at)
+  const address = folderAddressOf(at)
   if (codeOf(error) === 'EFBIG') {
     return failure('no-capacity', `the disk of ${address} cannot store a file this large: FAT limits files to 4 GiB`, {
       hint: 'Format the disk with exFAT or ext4, or use the restic backend, which stores smaller files',

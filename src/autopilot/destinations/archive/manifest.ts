@@ -4,7 +4,7 @@ import {formatSizeMismatch} from '../../../domain/text/size.js'
 import type {Listed} from '../../core/drivers/destination.js'
 import type {Label, Receipt} from '../../core/state/catalog-records.js'
 import {codeOf, type SharedFolder} from '../shared-folder.js'
-import type {SigningKey, Trust} from '../signing.js'
+import type {SigningKey, SignatureState} from '../signing.js'
 import {parseSummary} from '../summary.js'
 
 /** Size limit for a manifest. It is enough for the block checksums of a 40 TiB archive. */
@@ -54,7 +54,7 @@ export type Manifest = z.infer<typeof manifestSchema>
 
 /** A manifest from the folder, with the result of checking its signature. */
 export interface StoredManifest extends Manifest {
-  readonly trust: Trust
+  readonly trust: SignatureState
 }
 
 /**

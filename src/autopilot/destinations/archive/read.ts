@@ -11,7 +11,7 @@ import {filesInTar} from '../../platforms/files/unpack.js'
 import {codeOf, SharedFolder, UnexpectedEntry} from '../shared-folder.js'
 import {signingKeyOf} from '../signing.js'
 import {readFileList} from './file-list.js'
-import {addressOf, tryInFolder, explain, isOutOfSpace, withFolder, type ServiceFolder} from './folder.js'
+import {folderAddressOf, tryInFolder, explain, isOutOfSpace, withFolder, type ServiceFolder} from './folder.js'
 import {fingerprintOf, formatOf, isOpaque, readManifest, visibleDamage, type StoredManifest} from './manifest.js'
 import {decompressed, testedByDecompressor} from './packing.js'
 import {Damaged, modifiedFileError, readSealed, sealerOf, type SealedReadOptions} from './sealed-file.js'
@@ -87,7 +87,7 @@ export function verifyReplica(at: ServiceFolder, receipt: Receipt): ResultAsync<
  * Lists the files in a backup from its signed file list, or else by reading the archive. Fails with `not-supported` for
  * disk images, and with `check-failed` if the backup is missing or damaged.
  */
-export function listFiles(
+export function listArchiveFiles(
   at: ServiceFolder,
   receipt: Receipt,
   query?: FileQuery,
@@ -128,7 +128,7 @@ function manifestFor(
   const found = withFolder(at, (folder) => {
     const manifest = folder && readManifest(folder, `${id}.json`, name, signingKeyOf(at.autopilot))
     if (folder === undefined || manifest === undefined) {
-      throw new Damaged(`backup ${id} of ${name} not found in ${addressOf(at)}`)
+      throw new Damaged(`backup ${id} of ${name} not found in ${folderAddressOf(at)}`)
     }
 
     const damage = visibleDamage(folder, manifest)

@@ -13,7 +13,7 @@ import {isAbandoned} from '../abandoned.js'
 import {SharedFolder, UNFINISHED} from '../shared-folder.js'
 import {signingKeyOf} from '../signing.js'
 import {createFileList, readFileList, type FileListWriter} from './file-list.js'
-import {addressOf, tryInFolder, StreamFailure, type ServiceFolder} from './folder.js'
+import {folderAddressOf, tryInFolder, StreamFailure, type ServiceFolder} from './folder.js'
 import {fingerprintOf, idFor, listedFrom, manifestText, type Manifest} from './manifest.js'
 import {availableCompression, decompressed, suffixOf, testedByDecompressor} from './packing.js'
 import {isDamage} from './read.js'
@@ -59,7 +59,7 @@ interface Pending extends Draft, Checksums {
 export function beginUpload(at: ServiceFolder, label: Label, options: UploadOptions): ResultAsync<Upload, Failure> {
   return safeTry(async function* () {
     if (at.disk.medium === undefined) {
-      return fail('refused', `cannot create ${addressOf(at)}: this command is read-only`)
+      return fail('refused', `cannot create ${folderAddressOf(at)}: this command is read-only`)
     }
 
     const compression = await availableCompression(at.target.destination.backup, at.autopilot.programs)
@@ -150,7 +150,7 @@ function uploadTo(context: UploadContext): Upload {
     if (stream !== undefined) return pack(stream)
     return failAsync(
       'not-supported',
-      `cannot store this backup in ${addressOf(at)}, because it cannot be converted to an archive`,
+      `cannot store this backup in ${folderAddressOf(at)}, because it cannot be converted to an archive`,
     )
   }
 
@@ -168,7 +168,7 @@ function uploadTo(context: UploadContext): Upload {
     commit: (summary) =>
       safeTry(async function* () {
         const written = pending
-        if (written === undefined) return fail('unexpected', `no archive was written to ${addressOf(at)}`)
+        if (written === undefined) return fail('unexpected', `no archive was written to ${folderAddressOf(at)}`)
 
         const fileList = yield* tryInFolder(at, 'write to', () => readBack(at, written, original))
         const manifest = manifestOf(context, {...written, fileList}, summary)

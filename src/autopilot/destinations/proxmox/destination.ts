@@ -8,7 +8,7 @@ import {owningJob} from '../../platforms/proxmox/owning-job.js'
 import {ClusterReads} from '../../platforms/proxmox/reads.js'
 import type {DestinationKind} from '../kind.js'
 import {listBackups, listOtherStorages} from './listing.js'
-import {checkCopyable, listFiles, openBackup, verifyBackup} from './reading.js'
+import {checkCopyable, listContainerFiles, openBackup, verifyBackup} from './reading.js'
 import {vzdumpUpload} from './upload.js'
 import {
   deleteVolume,
@@ -43,7 +43,7 @@ function destinationOf(opened: Omit<StorageContext, 'reads'>): Destination {
     begin: (label, options) => okAsync(vzdumpUpload(context(), label, options)),
     get: (receipt, onDamage) => openBackup(context(), receipt, onDamage),
     checkCopyable: (accepted, receipt, batch) => checkCopyable(context(batch), accepted, receipt),
-    files: (receipt, query) => listFiles(context(), receipt, query),
+    files: (receipt, query) => listContainerFiles(context(), receipt, query),
     verify: (receipt, depth) => verifyBackup(context(), receipt, depth),
     delete: (receipts) =>
       safeTry(async function* () {

@@ -1,5 +1,5 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-import {nameOf} from '../../../domain/backup/archive.js'
+import {volumeFileName} from '../../../domain/backup/archive.js'
 import {parseBackupVolume, type Backup} from '../../../domain/backup/backup.js'
 import {damageInZstdOutput} from '../../../domain/backup/damage.js'
 import {defined} from '../../../domain/defined.js'
@@ -107,7 +107,10 @@ export function openBackup(
         // If the backup's full notes cannot be read, copy the backup anyway. Use the first line of the notes, which the
         // storage listing provides.
         .orElse(() => okAsync(volume))
-        .map(({notes}) => ({volume: nameOf(receipt.id), ...defined({notes: notes?.slice(0, MAX_NOTES_LENGTH)})})),
+        .map(({notes}) => ({
+          volume: volumeFileName(receipt.id),
+          ...defined({notes: notes?.slice(0, MAX_NOTES_LENGTH)}),
+        })),
   }))
 }
 
@@ -139,7 +142,7 @@ export function checkCopyable(
  * Lists the files in the archive of a container, which means reading all of it. Fails with `not-supported` for disk
  * images and for backups on Proxmox Backup Server, or with the failure of the read.
  */
-export function listFiles(
+export function listContainerFiles(
   context: StorageContext,
   receipt: Receipt,
   query?: FileQuery,

@@ -1,5 +1,5 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-import {nameOf} from '../../../domain/backup/archive.js'
+import {volumeFileName} from '../../../domain/backup/archive.js'
 import {runIn} from '../../../domain/backup/autopilot-mark.js'
 import {parseBackupVolume, type Backup} from '../../../domain/backup/backup.js'
 import {keepsAll, parseRetention} from '../../../domain/backup/retention.js'
@@ -197,11 +197,13 @@ export async function listedOf(context: StorageContext, volume: GuestVolume): Pr
 async function objectIdOf({reads}: StorageContext, {notes, storage, volume}: Backup): Promise<string> {
   // Identify a backup by its file name and notes, so that it counts only once if two storages point to the same network
   // share. A real second copy has different notes.
-  if (!isOnBackupServer(volume)) return `${nameOf(volume)} ${notes}`
+  if (!isOnBackupServer(volume)) return `${volumeFileName(volume)} ${notes}`
 
   // A Proxmox Backup Server sync job copies a backup with the same name and notes. Only the datastore distinguishes the
   // copy from the original.
   const options = (await reads.definition(storage))?.options
   if (options === undefined) return volume
-  return [options['server'], options['port'], options['datastore'], options['namespace'], nameOf(volume)].join(' ')
+  return [options['server'], options['port'], options['datastore'], options['namespace'], volumeFileName(volume)].join(
+    ' ',
+  )
 }

@@ -5,13 +5,13 @@ import type {Payload} from '../../core/drivers/payload.js'
 import {isLoginFor} from '../../core/programs/environment.js'
 import {GONE} from '../../core/programs/stall.js'
 import {drain} from '../../core/programs/streams.js'
-import type {Login} from './login.js'
+import type {ResticLogin} from './login.js'
 import {shortId, UNREADABLE} from './messages.js'
 import type {ResticSnapshot} from './read.js'
 import {READ_CONFIG} from './repository.js'
 import type {Restic} from './restic.js'
 import {isSftp, SFTP_ARGS_SINCE} from './sftp.js'
-import {identityOf, type SnapshotRecord} from './snapshots.js'
+import {snapshotIdentity, type SnapshotRecord} from './snapshots.js'
 import type {WriteContext} from './write.js'
 
 interface Copy {
@@ -62,7 +62,7 @@ export function copySnapshot(
       return err(copied.error)
     }
 
-    const copy = (yield* repository.snapshots()).find((other) => identityOf(other) === identityOf(original))
+    const copy = (yield* repository.snapshots()).find((other) => snapshotIdentity(other) === snapshotIdentity(original))
     if (copy === undefined) return fail('task-failed', `${repository.name} has no copy of ${original.id}`)
 
     uncommitted.add(copy.id)
@@ -98,13 +98,13 @@ function isSimilar({tags = [], time, tree}: SnapshotRecord, original: SnapshotRe
  * Returns the environment variables for the source repository of `restic copy`. Source and destination share one
  * environment. Returns undefined if their variables conflict, or if credentials would leak to the wrong server.
  */
-export function sourceVariables(source: Login, destination: Login): Login | undefined {
+export function sourceVariables(source: ResticLogin, destination: ResticLogin): ResticLogin | undefined {
   const {RESTIC_PASSWORD: password = '', RESTIC_REPOSITORY: address = '', ...others} = source
   const hasConflict = Object.entries(others).some(([name, value]) => name in destination && destination[name] !== value)
   if (hasConflict || wouldReceive(source, destination) || wouldReceive(destination, source)) return undefined
   return {...others, RESTIC_FROM_PASSWORD: password, RESTIC_FROM_REPOSITORY: address}
 }
 
-function wouldReceive(own: Login, other: Login): boolean {
+function wouldReceive(own: ResticLogin, other: ResticLogin): boolean {
   return Object.keys(other).some((name) => !(name in own) && isLoginFor(own['RESTIC_REPOSITORY'] ?? '', name))
 }

@@ -13,22 +13,22 @@ import type {BackupTarget} from '../../core/settings/target.js'
 import type {Damage, FileEntry, ReadResult, Receipt} from '../../core/state/catalog-records.js'
 import type {DestinationKind} from '../kind.js'
 import {signingKeyOf} from '../signing.js'
-import {Connection} from './download.js'
+import {DownloadConnection} from './download.js'
 import {FileListCache, modifiedFiles} from './file-list.js'
 import {deletedSnapshotDamage} from './integrity.js'
 import {repositoryLogin} from './login.js'
 import {readMirroredIndex} from './mirror/location.js'
-import {adoptRepository, ensureRepository, findRepository, locate, type OpenRepository} from './open.js'
-import {listFiles, payloadOf, type SnapshotRead} from './read.js'
+import {adoptRepository, ensureRepository, findRepository, locateRepository, type OpenRepository} from './open.js'
+import {listSnapshotFiles, payloadOf, type SnapshotRead} from './read.js'
 import {watchRepacking} from './repacking.js'
 import {
   COMPLETE,
   contentsOf,
   FILES,
   hasTags,
-  identityOf,
+  snapshotIdentity,
   INDEXED,
-  isBackupOf,
+  isSnapshotOf,
   isContested,
   isTampered,
   receiptOf,
@@ -60,7 +60,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
   const {destination} = target
   const service = storedName(target.service)
   const find = (): ResultAsync<OpenRepository | undefined, Failure> =>
-    locate(autopilot, destination, address, false).andThen((site) => findRepository(autopilot, site))
+    locateRepository(autopilot, destination, address, false).andThen((site) => findRepository(autopilot, site))
 
   function describe(): ResultAsync<string, Failure> {
     return find()
@@ -70,7 +70,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
 
   function list({batch, known}: ListOptions): ResultAsync<Listing, Failure> {
     return safeTry(async function* () {
-      const site = yield* locate(autopilot, destination, address, false)
+      const site = yield* locateRepository(autopilot, destination, address, false)
       const opened = yield* findRepository(autopilot, site)
       const marker = site.local?.marker
       const where = {
@@ -81,7 +81,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
 
       yield* opened.integrity.scanForListing()
       const all = yield* opened.repository.snapshots(batch)
-      const snapshots = all.filter((snapshot) => isBackupOf(snapshot, service))
+      const snapshots = all.filter((snapshot) => isSnapshotOf(snapshot, service))
       const key = signingKeyOf(autopilot)
       const damageOf = opened.integrity.damageOf()
       const replicas = withoutDuplicates(snapshots, known).map((snapshot): Listed => {
@@ -111,7 +111,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
 
       const {repository} = opened
       const snapshots = yield* listing === 'fresh' ? repository.snapshots() : repository.recentSnapshots([id])
-      const record = snapshots.find((snapshot) => snapshot.id === id && isBackupOf(snapshot, service))
+      const record = snapshots.find((snapshot) => snapshot.id === id && isSnapshotOf(snapshot, service))
       if (record === undefined) return ok({damage: deletedSnapshotDamage(id)})
       return ok(isTampered(record, signingKeyOf(autopilot), receipt) ? {damage: tampered(id)} : {opened, record})
     })
@@ -127,7 +127,9 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
         const {installation, signal, timing: clock} = autopilot
         const {folder, name} = found.opened.repository
         const connection =
-          folder === undefined ? new Connection({name, clock, signal, onWarning: installation.onWarning}) : undefined
+          folder === undefined
+            ? new DownloadConnection({name, clock, signal, onWarning: installation.onWarning})
+            : undefined
         const {record} = found
         const readLocalIndex = (sink: Sink): Promise<boolean> =>
           readMirroredIndex(autopilot, service, record.tree, sink)
@@ -149,7 +151,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
       }
 
       const cached = await new FileListCache(autopilot.installation.cacheFolder, service).read(receipt.id, query)
-      return cached === undefined ? listFiles(reading, query) : ok(cached)
+      return cached === undefined ? listSnapshotFiles(reading, query) : ok(cached)
     })
   }
 
@@ -229,7 +231,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
     describe,
     list,
     begin: (label, options) =>
-      locate(autopilot, destination, address, true)
+      locateRepository(autopilot, destination, address, true)
         .andThen((site) => ensureRepository(autopilot, site))
         .andThen((opened) => beginUpload(opened, target, autopilot, label, options)),
     get: (receipt, onDamage, options) =>
@@ -258,7 +260,7 @@ function withoutDuplicates(snapshots: readonly SnapshotRecord[], known: readonly
   const knownIds = new Set(known.map(({id}) => id))
   const unique = new Map<string, SnapshotRecord>()
   for (const snapshot of snapshots) {
-    const identity = identityOf(snapshot)
+    const identity = snapshotIdentity(snapshot)
     if (!unique.has(identity) || knownIds.has(snapshot.id)) unique.set(identity, snapshot)
   }
 

@@ -61,7 +61,7 @@ interface ConnectionContext {
 }
 
 /** The connection over which one backup is read. Once data has arrived, it is worth waiting for. */
-export class Connection {
+export class DownloadConnection {
   private hasDelivered = false
 
   constructor(private readonly context: ConnectionContext) {}

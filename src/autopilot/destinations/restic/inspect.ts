@@ -7,7 +7,7 @@ import {packBytes} from './login.js'
 import type {CheckHistory} from './memory.js'
 import {FOUND_DAMAGE, parseJson, UNREADABLE, UNREADABLE_INDEX} from './messages.js'
 import type {CheckCache} from './read-back/cache.js'
-import type {Selection} from './read-back/slices.js'
+import type {DataPortion} from './read-back/slices.js'
 import type {Repository} from './repository.js'
 import {COMPLETE, hasTags} from './snapshots.js'
 
@@ -46,7 +46,7 @@ type Completeness = 'complete' | 'deleted' | 'incomplete'
 /** Runs `restic check`. Fails only if restic could not check the repository. */
 export function runCheck(
   checked: CheckedRepository,
-  data: Selection,
+  data: DataPortion,
   options: readonly string[],
   isUrgent = false,
 ): ResultAsync<Report, Failure> {

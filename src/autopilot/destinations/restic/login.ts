@@ -31,7 +31,7 @@ export const S3_CONNECTION_LIMIT = ['-o', 's3.connections=2']
  * The environment variables with which restic opens a repository. The address is passed this way too, because it may
  * contain credentials, and any local user can read command-line arguments.
  */
-export type Login = Readonly<Record<string, string>>
+export type ResticLogin = Readonly<Record<string, string>>
 
 /**
  * Returns the address and credentials of a destination's restic repository. For a local repository without a configured
@@ -40,7 +40,10 @@ export type Login = Readonly<Record<string, string>>
  *
  * Fails with `config-invalid` if the destination has no repository or the password is missing.
  */
-export function repositoryLogin(autopilot: Autopilot, destination: DestinationSettings): ResultAsync<Login, Failure> {
+export function repositoryLogin(
+  autopilot: Autopilot,
+  destination: DestinationSettings,
+): ResultAsync<ResticLogin, Failure> {
   return safeTry(async function* () {
     const {backup} = destination
     const address = repositoryAddress(backup)
@@ -51,7 +54,7 @@ export function repositoryLogin(autopilot: Autopilot, destination: DestinationSe
       backup.variables === undefined
         ? await variablesFromShell(address, installation.storageVariables ?? {}, programs)
         : withoutOtherStorages(address, yield* backup.variables())
-    const login = (password: string): Login => ({
+    const login = (password: string): ResticLogin => ({
       ...variables,
       RESTIC_PASSWORD: password,
       RESTIC_REPOSITORY: address,
@@ -75,7 +78,11 @@ export function repositoryLogin(autopilot: Autopilot, destination: DestinationSe
  * credentials.
  * @param programs used to ask rclone where its config file is, unless a variable names it
  */
-export async function variablesFromShell(repository: string, shell: Login, programs: Programs): Promise<Login> {
+export async function variablesFromShell(
+  repository: string,
+  shell: ResticLogin,
+  programs: Programs,
+): Promise<ResticLogin> {
   const variables = withoutOtherStorages(repository, shell)
   if (!repository.startsWith('rclone:') || !Object.keys(variables).some(isStorageLogin)) return variables
 
@@ -87,7 +94,7 @@ export async function variablesFromShell(repository: string, shell: Login, progr
  * Returns the typical size in bytes of the pack files that a restic command reads. For `restic copy`, these are the
  * source repository's pack files.
  */
-export function packBytes({RESTIC_FROM_REPOSITORY: source, RESTIC_PACK_SIZE: size}: Login): number {
+export function packBytes({RESTIC_FROM_REPOSITORY: source, RESTIC_PACK_SIZE: size}: ResticLogin): number {
   const isFromLocal = source !== undefined && path.isAbsolute(source)
   return ((isFromLocal ? undefined : Number(size)) || DEFAULT_PACK_MIB) * 2 ** 20
 }
@@ -158,6 +165,6 @@ function isMountPoint(folder: string): boolean {
 }
 
 /** Adds the default pack size to the environment variables for a remote repository, unless the user has set one. */
-export function withDefaults(login: Login, address: string): Login {
+export function withDefaults(login: ResticLogin, address: string): ResticLogin {
   return path.isAbsolute(address) ? login : {RESTIC_PACK_SIZE: String(REMOTE_PACK_MIB), ...login}
 }

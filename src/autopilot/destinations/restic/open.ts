@@ -52,7 +52,7 @@ class Repositories {
  * Returns the location of a restic repository. For a local repository, checks that the expected disk is mounted. A
  * missing disk causes a failure that `isUnreachableFailure` recognizes.
  */
-export function locate(
+export function locateRepository(
   autopilot: Autopilot,
   destination: DestinationSettings,
   address: string,

@@ -7,7 +7,7 @@ import {isWithin} from '../../core/programs/paths.js'
 import {measure} from '../../core/programs/streams.js'
 import type {Damage, FileEntry} from '../../core/state/catalog-records.js'
 import {filesInTar} from '../../platforms/files/unpack.js'
-import type {Connection} from './download.js'
+import type {DownloadConnection} from './download.js'
 import {AT_ONCE, narrowPlan, type ExtractionPlan} from './extraction-plan.js'
 import {entryOf, listNodes, type Node} from './file-list.js'
 import {extractFiles, readFiles} from './files.js'
@@ -30,7 +30,7 @@ export interface SnapshotRead extends OpenRepository {
   readonly record: SnapshotRecord
   readonly service: string
   /** Undefined for a local repository. */
-  readonly connection: Connection | undefined
+  readonly connection: DownloadConnection | undefined
   readonly onDamage: (damage: Damage) => void
   readonly readLocalIndex: SnapshotReader['readLocalIndex']
   /** Set if the snapshot is read without a lock. */
@@ -60,7 +60,10 @@ export function payloadOf(reading: SnapshotRead): Payload {
  * Lists the files of a snapshot. For a tar stream, this reads all of its data. Fails with `check-failed` if the
  * snapshot is damaged. Also returns the failures of `Restic.run`.
  */
-export function listFiles(reading: SnapshotRead, query?: FileQuery): ResultAsync<readonly FileEntry[], Failure> {
+export function listSnapshotFiles(
+  reading: SnapshotRead,
+  query?: FileQuery,
+): ResultAsync<readonly FileEntry[], Failure> {
   const {record, repository} = reading
   if (contentsOf(record).format === INDEXED) return indexedFiles(readerOf(reading), query)
   if (contentsOf(record).format !== FILES) return filesInTar((sink) => dump(reading, sink), query)

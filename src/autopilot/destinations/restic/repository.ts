@@ -9,7 +9,7 @@ import {withoutLogin} from '../../core/settings/location.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
 import {adoptCommand, type MarkedFolder} from '../marker.js'
 import type {RepositoryFolder} from './folder.js'
-import {S3_CONNECTION_LIMIT, passwordFile, type Login} from './login.js'
+import {S3_CONNECTION_LIMIT, passwordFile, type ResticLogin} from './login.js'
 import {
   isUploadRefused,
   lostConnectionIn,
@@ -21,7 +21,7 @@ import {
 } from './messages.js'
 import {Queue} from './queue.js'
 import {Restic} from './restic.js'
-import {identityOf, idSchema, snapshotSchema, type SnapshotRecord} from './snapshots.js'
+import {snapshotIdentity, idSchema, snapshotSchema, type SnapshotRecord} from './snapshots.js'
 
 /** Time limit for the first request to a repository. It is short, because a user may be waiting. */
 const FIRST_REQUEST_TIMEOUT_MS = 30_000
@@ -61,7 +61,7 @@ export class Repository {
 
   constructor(
     private readonly site: RepositoryLocation,
-    login: Login,
+    login: ResticLogin,
     {installation, programs, timing}: Autopilot,
   ) {
     this.name = withoutLogin(site.address)
@@ -178,7 +178,7 @@ export class Repository {
         }
 
         const added = (yield* this.snapshots()).filter((snapshot) => !before.has(snapshot.id))
-        return ok(added.find((snapshot) => identityOf(snapshot) === identityOf(expected)))
+        return ok(added.find((snapshot) => snapshotIdentity(snapshot) === snapshotIdentity(expected)))
       }.bind(this),
     )
   }

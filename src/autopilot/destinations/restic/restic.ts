@@ -11,7 +11,7 @@ import {metered} from '../../core/programs/progress.js'
 import {codeOf} from '../shared-folder.js'
 import {guardInput, type GuardedProgram} from './immutable/input-guard.js'
 import {brokenLock, FIRST_PAUSE_MS, lockRetries, lockText} from './lock-wait.js'
-import {packBytes, type Login} from './login.js'
+import {packBytes, type ResticLogin} from './login.js'
 import {BROKEN_LOCK, DAMAGE_CAUSE, LOCKED, NO_SPACE, UNREADABLE, withoutStackTrace} from './messages.js'
 import {Queue} from './queue.js'
 import {isSftp, SFTP_ARGS_SINCE, sftpOptions} from './sftp.js'
@@ -71,7 +71,7 @@ const DELETING_COMMANDS: ReadonlySet<string | undefined> = new Set([
 const TAKES_TERMINAL = /^(?:rclone|sftp):/
 
 export interface RunOptions {
-  readonly variables?: Login
+  readonly variables?: ResticLogin
   readonly cwd?: string
   readonly stallMs?: number
   readonly view?: View
@@ -101,7 +101,7 @@ export interface ResticExit {
 interface ResticContext {
   /** The repository's address without credentials. */
   readonly name: string
-  readonly login: Login
+  readonly login: ResticLogin
   readonly programs: Programs
   readonly clock: Clock
   /** True if nothing may be deleted from the repository. restic commands that delete files then fail with `refused`. */
@@ -126,7 +126,7 @@ export class Restic {
 
   constructor(private readonly context: ResticContext) {}
 
-  get login(): Login {
+  get login(): ResticLogin {
     return this.context.login
   }
 
@@ -217,7 +217,7 @@ export class Restic {
   private async program(args: readonly string[], options: RunOptions): Promise<Program> {
     const {cwd, stallMs = STALL_MS, variables} = options
     const skipsLock = READ_ONLY_COMMANDS.has(args[0]) && (this.hasBrokenLock || !(await this.context.canLock()))
-    const env: Login = {...ENVIRONMENT, ...this.login, ...statusVariables(args[0]), ...variables}
+    const env: ResticLogin = {...ENVIRONMENT, ...this.login, ...statusVariables(args[0]), ...variables}
     const addresses = compact([env['RESTIC_REPOSITORY'], env['RESTIC_FROM_REPOSITORY']])
     const overSsh = args[0] === 'version' ? [] : addresses.filter((address) => isSftp(address))
     const sshOptions = overSsh.length === 0 ? [] : sftpOptions(overSsh, await this.isAtLeast(SFTP_ARGS_SINCE))

@@ -3,7 +3,7 @@ import {deflateRawSync, inflateRawSync} from 'node:zlib'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import type {Label, Receipt, Summary} from '../../core/state/catalog-records.js'
-import type {SigningKey, Trust} from '../signing.js'
+import type {SigningKey, SignatureState} from '../signing.js'
 import {parseSummary} from '../summary.js'
 
 /** Validates a snapshot ID. IDs become arguments of restic, so they must not look like options. */
@@ -82,7 +82,7 @@ export function hasTags({tags = []}: SnapshotRecord, ...wanted: readonly string[
   return wanted.every((tag) => tags.includes(tag))
 }
 
-export function isBackupOf(snapshot: SnapshotRecord, service: string): boolean {
+export function isSnapshotOf(snapshot: SnapshotRecord, service: string): boolean {
   return hasTags(snapshot, COMPLETE, `service=${service}`)
 }
 
@@ -171,7 +171,7 @@ export function isContested(snapshot: SnapshotRecord, all: readonly SnapshotReco
   )
 }
 
-export function trustOf(snapshot: SnapshotRecord, key: SigningKey | undefined): Trust {
+export function trustOf(snapshot: SnapshotRecord, key: SigningKey | undefined): SignatureState {
   if (tagValue(snapshot, PRESIGNED) !== undefined) {
     // This signature does not cover the tree, so `restic rewrite` could remove data without breaking it.
     if (snapshot.original !== undefined) return 'unsigned'
@@ -195,7 +195,7 @@ export function isTampered(snapshot: SnapshotRecord, key: SigningKey | undefined
  * Returns a comparison key for a snapshot. Two snapshots have the same key only if their contents, signed fields and
  * signature match.
  */
-export function identityOf(snapshot: SnapshotRecord): string {
+export function snapshotIdentity(snapshot: SnapshotRecord): string {
   return `${snapshot.tree} ${signedText(snapshot)}`
 }
 

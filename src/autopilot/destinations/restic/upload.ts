@@ -26,7 +26,7 @@ import {
   FILES,
   hasTags,
   INDEXED,
-  isBackupOf,
+  isSnapshotOf,
   isCheckpointOf,
   receiptOf,
   tagValue,
@@ -227,7 +227,7 @@ function upload(
    */
   async function tidyUp(record: SnapshotRecord): Promise<void> {
     const snapshots = await repository.recentSnapshots().unwrapOr([])
-    const others = snapshots.filter((snapshot) => snapshot.id !== record.id && isBackupOf(snapshot, service))
+    const others = snapshots.filter((snapshot) => snapshot.id !== record.id && isSnapshotOf(snapshot, service))
     const replaced = others.filter(({id}) => id === replaces?.id)
     const checkpoints = snapshots.filter((snapshot) => isCheckpointOf(snapshot, service, label))
     const forgotten = await repository.forget([...replaced, ...checkpoints].map(({id}) => id))

@@ -8,7 +8,7 @@ interface PluginCheck extends HealthCheck {
   readonly service: string
 }
 
-export const plugin: CheckKind = {
+export const pluginCheck: CheckKind = {
   type: 'plugin',
   description: 'The health check passes if your own plugin reports success.',
   settings: {plugin: ownPlugin, options: pluginKeys.options},

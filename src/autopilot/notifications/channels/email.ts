@@ -8,14 +8,14 @@ import {port, text, words} from '../../core/settings/fields.js'
 import {textWithLink} from './formatting.js'
 import {channelKind, secret} from './kind.js'
 import {deliveryFailure, SEND_TIMEOUT_MS} from './post.js'
-import {certificateError, tlsOptions, trustSettings, type Trust} from './trust.js'
+import {certificateError, tlsOptions, trustSettings, type ChannelTrust} from './trust.js'
 
 const SUBMISSION_PORT = 587
 const TLS_PORT = 465
 /** Nodemailer turns a priority into the `X-Priority` and `Importance` mail headers. */
 const PRIORITIES = {critical: 'high', warning: 'normal', info: 'low'} as const
 
-interface MailServer extends Trust {
+interface MailServer extends ChannelTrust {
   readonly smtp_host: string
   readonly smtp_port?: number | undefined
   readonly smtp_user?: string | undefined

@@ -5,7 +5,7 @@ import {email} from './email.js'
 import {gotify} from './gotify.js'
 import {isSecret, type ChannelKind} from './kind.js'
 import {ntfy} from './ntfy.js'
-import {plugin} from './plugin.js'
+import {pluginChannel} from './plugin.js'
 import {pushover} from './pushover.js'
 import {slack} from './slack.js'
 import {telegram} from './telegram.js'
@@ -23,7 +23,7 @@ export const CHANNELS: readonly ChannelKind[] = [
   webhook,
   command,
   apprise,
-  plugin,
+  pluginChannel,
 ]
 
 /** The names of all channel settings that contain secrets. */

@@ -4,7 +4,7 @@ import {runPlugin} from '../../core/programs/plugin.js'
 import {duration, pluginKeys, pluginName} from '../../core/settings/fields.js'
 import {channelKind} from './kind.js'
 
-export const plugin = channelKind({
+export const pluginChannel = channelKind({
   type: 'plugin',
   description: 'Sends notifications through your own plugin.',
   settings: {

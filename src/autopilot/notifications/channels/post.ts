@@ -4,7 +4,7 @@ import {failure, type Failure} from '../../../domain/failure.js'
 import {redact} from '../../../domain/text/redact.js'
 import {withTimeLimit} from '../../../domain/time/time-limit.js'
 import {jsonOf} from '../../../domain/unknown-value.js'
-import {connectVerified, UntrustedCertificate, type Trust} from './trust.js'
+import {connectVerified, UntrustedCertificate, type ChannelTrust} from './trust.js'
 
 /** Time limit for sending one notification. */
 export const SEND_TIMEOUT_MS = 20_000
@@ -24,7 +24,7 @@ export function post(
   url: string,
   body: object,
   headers: Readonly<Record<string, string>> = {},
-  trust: Trust = {},
+  trust: ChannelTrust = {},
 ): Promise<Result<void, Failure>> {
   const inBody = Object.entries(body).filter(([field]) => SECRET_FIELDS.has(field))
   const secrets = [...inBody.map(([, value]) => String(value)), headers['Authorization']?.replace(/^\w+ /, '') ?? '']
@@ -35,7 +35,7 @@ interface WebRequest {
   readonly method: 'GET' | 'POST'
   readonly text?: string
   readonly headers?: Readonly<Record<string, string>>
-  readonly trust?: Trust
+  readonly trust?: ChannelTrust
   /** Secrets outside the URL, which the server may quote in an error. */
   readonly secrets?: readonly string[]
 }
@@ -143,7 +143,7 @@ function keysIn({password, pathname, search, searchParams, username}: URL): stri
 /**
  * Connects to the server of a URL and verifies its certificate, without sending a request. Fails with `unreachable`.
  */
-export async function testConnection(url: string, trust: Trust): Promise<Result<void, Failure>> {
+export async function testConnection(url: string, trust: ChannelTrust): Promise<Result<void, Failure>> {
   try {
     const socket = await withTimeLimit(SEND_TIMEOUT_MS, (signal) => connectVerified(new URL(url), trust, signal))
     socket.destroy()

@@ -15,7 +15,7 @@ export const trustSettings = {
   ca_file: optional(path, 'PEM file with the certificate authority that signed the TLS certificate of the server.'),
 }
 
-export interface Trust {
+export interface ChannelTrust {
   readonly fingerprint?: string | undefined
   readonly ca_file?: string | undefined
   /** True to accept any TLS certificate. Set only if the request contains no credentials. */
@@ -26,14 +26,14 @@ export interface Trust {
  * Returns TLS options that skip Node's own certificate check. The caller must verify the certificate itself, by calling
  * `certificateError` before it sends data.
  */
-export function tlsOptions({ca_file: file}: Trust): ConnectionOptions {
+export function tlsOptions({ca_file: file}: ChannelTrust): ConnectionOptions {
   return {rejectUnauthorized: false, ...(file !== undefined && {ca: fs.readFileSync(file)})}
 }
 
 /** Returns the reason why a server's TLS certificate is not trusted, or undefined if the certificate is trusted. */
 export function certificateError(
   socket: Socket | TLSSocket | undefined,
-  {fingerprint, isOpen = false}: Trust,
+  {fingerprint, isOpen = false}: ChannelTrust,
 ): string | undefined {
   if (isOpen && fingerprint === undefined) return undefined
   if (socket === undefined || !('getPeerCertificate' in socket)) return 'the server does not support TLS encryption'
@@ -60,7 +60,7 @@ export class UntrustedCertificate extends Error {}
  */
 export async function connectVerified(
   {hostname, port, protocol}: URL,
-  trust: Trust,
+  trust: ChannelTrust,
   signal: AbortSignal,
 ): Promise<Socket> {
   const [net, tls] = await Promise.all([import('node:net'), import('node:tls')])

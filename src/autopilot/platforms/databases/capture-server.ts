@@ -5,10 +5,10 @@ import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
-import type {Session} from './connect.js'
+import type {DatabaseSession} from './connect.js'
 import type {Database} from './engine.js'
 import {DUMPS} from './manifest.js'
-import type {DatabaseCapture, Stage} from './outcome.js'
+import type {DatabaseCapture, StagingArea} from './outcome.js'
 
 /** Returns the folder inside a backup that holds a database's dump. The path is the same in every backup. */
 export function dumpFolder({engine, name}: Database): string {
@@ -20,8 +20,8 @@ export function dumpFolder({engine, name}: Database): string {
 /** Writes the dump of a database server to the staging folder. If that fails, the partial dump is removed. */
 export function captureDump(
   database: Database,
-  session: Session,
-  {folder, host}: Stage,
+  session: DatabaseSession,
+  {folder, host}: StagingArea,
 ): ResultAsync<DatabaseCapture, Failure> {
   const {declared, engine, name, path} = database
   const {connection, container, user} = session

@@ -12,7 +12,7 @@ import {containerShell, readImage, withScratchContainer, writableMounts, writers
 import type {Database} from './engine.js'
 import {canLockSqlite, copySqlite, copySqliteInContainer} from './engines/sqlite-copy.js'
 import {checkSqlite, JOURNALS, NO_PYTHON, OPEN_TIMEOUT_SECONDS, type SqliteCheck} from './engines/sqlite.js'
-import type {DatabaseCapture, Stage} from './outcome.js'
+import type {DatabaseCapture, StagingArea} from './outcome.js'
 import moveToStage from './scripts/move-to-stage.sh'
 import type {Shell} from './shell.js'
 
@@ -63,7 +63,11 @@ export function reportHiddenWals(
  * Makes a verified copy of an SQLite database, which is backed up instead of the live file. Fails if no consistent copy
  * could be made.
  */
-export function captureSqlite(database: Database, path: string, stage: Stage): ResultAsync<DatabaseCapture, Failure> {
+export function captureSqlite(
+  database: Database,
+  path: string,
+  stage: StagingArea,
+): ResultAsync<DatabaseCapture, Failure> {
   const {folder, host} = stage
   const {realPath = path} = database
   const work = `${folder}/.sqlite`
@@ -85,7 +89,11 @@ export function captureSqlite(database: Database, path: string, stage: Stage): R
  * Checks the integrity of an SQLite database that has not been written to for days. A host with Python checks it in
  * place, without making a copy. Returns the failures of `Shell.run`.
  */
-export function checkIdleSqlite(database: Database, path: string, stage: Stage): ResultAsync<DatabaseCapture, Failure> {
+export function checkIdleSqlite(
+  database: Database,
+  path: string,
+  stage: StagingArea,
+): ResultAsync<DatabaseCapture, Failure> {
   return safeTry(async function* () {
     const check = yield* checkSqlite(database.realPath ?? path, {isQuick: true, mergesWal: false}, stage.host)
     const writers = check.unchecked === NO_PYTHON ? yield* writersOf(path, stage.host) : []
@@ -160,7 +168,11 @@ function inImageOf<T>(
   })
 }
 
-function outcomeOf(database: Database, {damage, tables, unchecked}: SqliteCheck, {service}: Stage): DatabaseCapture {
+function outcomeOf(
+  database: Database,
+  {damage, tables, unchecked}: SqliteCheck,
+  {service}: StagingArea,
+): DatabaseCapture {
   if (tables !== undefined) return {database, method: 'files', tables}
   if (damage === undefined) return {database, method: 'files', ...defined({uncounted: unchecked})}
 

@@ -15,7 +15,7 @@ import {writersOf, type Writer} from './containers.js'
 import type {Database} from './engine.js'
 import {interruptionOf, whileInterrupted, type InterruptionOptions} from './interruption.js'
 import {engineOf} from './list.js'
-import {remedyFor, type DatabaseCapture, type Stage} from './outcome.js'
+import {remedyFor, type DatabaseCapture, type StagingArea} from './outcome.js'
 import copyToStage from './scripts/copy-to-stage.sh'
 
 /**
@@ -38,7 +38,7 @@ interface CaptureOptions extends InterruptionOptions {
  */
 export function captureDatabases(
   databases: readonly Database[],
-  stage: Stage,
+  stage: StagingArea,
   options: CaptureOptions,
 ): ResultAsync<DatabaseCapture[], Failure> {
   return safeTry(async function* () {
@@ -66,7 +66,7 @@ export function captureDatabases(
  */
 export function watchFiles(
   outcomes: readonly DatabaseCapture[],
-  {host, service}: Stage,
+  {host, service}: StagingArea,
 ): ResultAsync<() => ResultAsync<DatabaseCapture[], Failure>, Failure> {
   const watched = outcomes.filter(({method, problem}) => method === 'files' && problem === undefined)
   const databases = watched.map(({database}) => database)
@@ -102,7 +102,7 @@ export function watchFiles(
 function captureWithEngineTools(
   database: Database,
   activity: Activity,
-  stage: Stage,
+  stage: StagingArea,
   {previous}: CaptureOptions,
 ): ResultAsync<DatabaseCapture, Failure> {
   const {engine, path} = database
@@ -156,7 +156,7 @@ function needsInterruption({database: {engine, path}, method, obstacle}: Databas
 function captureDuringInterruption(
   outcomes: readonly DatabaseCapture[],
   others: readonly DatabaseCapture[],
-  stage: Stage,
+  stage: StagingArea,
   options: CaptureOptions,
 ): ResultAsync<DatabaseCapture[], Failure> {
   const {folder, host, service} = stage

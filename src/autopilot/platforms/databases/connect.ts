@@ -5,7 +5,7 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import {shellScript} from '../../../domain/shell/script.js'
 import {asUser} from '../../core/programs/as-user.js'
 import {containerShell, readImage, withScratchContainer, writersOf, type Writer} from './containers.js'
-import type {Connection, Database, Dumper} from './engine.js'
+import type {DatabaseConnection, Database, Dumper} from './engine.js'
 import type {StoredDump} from './manifest.js'
 import requireHostServer from './scripts/require-host-server.sh'
 import {Shell} from './shell.js'
@@ -17,8 +17,8 @@ const OWNER = 'stat -L -c %u:%g -- "$1" && id -u'
 const REQUIRE_HOST_SERVER = shellScript([requireHostServer])
 
 /** A connection to a database server, together with the server details that a restore needs, such as its container. */
-export interface Session extends Pick<StoredDump, 'container' | 'user'> {
-  readonly connection: Connection
+export interface DatabaseSession extends Pick<StoredDump, 'container' | 'user'> {
+  readonly connection: DatabaseConnection
   /** Name of the server's container. */
   readonly containerName?: string
 }
@@ -31,7 +31,7 @@ export function withSession<T>(
   database: Database,
   dumper: Dumper,
   {host, writers}: {readonly host: Shell; readonly writers: readonly Writer[]},
-  use: (session: Session) => ResultAsync<T, Failure>,
+  use: (session: DatabaseSession) => ResultAsync<T, Failure>,
 ): ResultAsync<T, Failure> {
   const {declared, name, path} = database
   const image = declared?.image
@@ -49,7 +49,7 @@ export function withSession<T>(
       .andThen((connection) => use({connection, container: {image}})),
   )
 
-  function inContainer(writer: Writer, inside: string): ResultAsync<Session, Failure> {
+  function inContainer(writer: Writer, inside: string): ResultAsync<DatabaseSession, Failure> {
     const {id, name: containerName} = writer
     return safeTry(async function* () {
       const configured = yield* configuredUser(writer, host)
@@ -64,7 +64,7 @@ export function withSession<T>(
     })
   }
 
-  function onHost(directory: string): ResultAsync<Session, Failure> {
+  function onHost(directory: string): ResultAsync<DatabaseSession, Failure> {
     return safeTry(async function* () {
       // A container can imitate a server. It must get neither the logins of the host, nor a dump that the host loads.
       const containers = yield* writersOf(directory, host, true)
@@ -83,7 +83,7 @@ export function withSession<T>(
   }
 
   /** Prefers a login that can dump everything. For example, only root may be able to read a password file. */
-  function connectWith([shell, ...others]: readonly Shell[]): ResultAsync<Connection, Failure> {
+  function connectWith([shell, ...others]: readonly Shell[]): ResultAsync<DatabaseConnection, Failure> {
     const first = dumper.connect(database, shell!)
     if (others.length === 0) return first
 

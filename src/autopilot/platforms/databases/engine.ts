@@ -53,7 +53,7 @@ export interface Dumper {
    * environment. Fails if a tool is missing, the login is refused, or the server does not use `shell.dataPath`. The
    * hint says how to fix that.
    */
-  connect(database: Database, shell: Shell): ResultAsync<Connection, Failure>
+  connect(database: Database, shell: Shell): ResultAsync<DatabaseConnection, Failure>
   /**
    * Loads a dump into a new data directory, using a temporary database server without network access. Then checks the
    * data's integrity, counts the rows, and stops the server. Fails with `check-failed` if the dump is faulty, and with
@@ -64,7 +64,7 @@ export interface Dumper {
   load(folder: string, contents: DumpContents, shell: Shell): ResultAsync<LoadedDump, Failure>
 }
 
-export interface Connection {
+export interface DatabaseConnection {
   /** True if no administrator could log in, so that a dump may be incomplete. */
   readonly isLimited?: boolean
   /**

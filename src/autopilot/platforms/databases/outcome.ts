@@ -9,7 +9,7 @@ import type {StoredDump} from './manifest.js'
 import type {Shell} from './shell.js'
 
 /** The staging area of one backup: a temporary folder on the service's host that collects database dumps and copies. */
-export interface Stage {
+export interface StagingArea {
   readonly service: ServiceSettings
   readonly host: Shell
   /** The private staging folder on the host. The staged file `folder + path` appears in the backup as `path`. */

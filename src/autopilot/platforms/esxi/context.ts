@@ -3,7 +3,7 @@ import type {Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {Esxi} from './api/client.js'
-import {Session} from './api/session.js'
+import {EsxiSession} from './api/session.js'
 import type {EsxiHost, EsxiVmSettings} from './settings.js'
 
 /** The context that the ESXi driver needs to work on the VM of one service. */
@@ -16,12 +16,12 @@ export interface Context {
 
 /** Keeps one API session per ESXi host, which all services on that host share. */
 class Sessions {
-  readonly #sessions = new Map<string, Session>()
+  readonly #sessions = new Map<string, EsxiSession>()
 
   constructor(private readonly autopilot: Autopilot) {}
 
-  of(host: EsxiHost): Session {
-    const session = this.#sessions.get(host.name) ?? new Session(host, this.autopilot.timing)
+  of(host: EsxiHost): EsxiSession {
+    const session = this.#sessions.get(host.name) ?? new EsxiSession(host, this.autopilot.timing)
     this.#sessions.set(host.name, session)
     return session
   }

@@ -2,8 +2,8 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Clock} from '../../../domain/time/clock.js'
 import {Esxi} from './api/client.js'
-import {Session} from './api/session.js'
-import {listVms, type Inventory} from './api/vms.js'
+import {EsxiSession} from './api/session.js'
+import {listVms, type EsxiInventory} from './api/vms.js'
 import {testRunOf} from './restore/sandbox.js'
 import type {EsxiHost} from './settings.js'
 
@@ -11,8 +11,8 @@ import type {EsxiHost} from './settings.js'
  * Lists the VMs that can become services: all except for templates and the VMs of restore tests. Fails if a request to
  * the ESXi host fails.
  */
-export function discoverVms(host: EsxiHost, clock: Clock, signal: AbortSignal): ResultAsync<Inventory, Failure> {
-  const session = new Session(host, clock)
+export function discoverVms(host: EsxiHost, clock: Clock, signal: AbortSignal): ResultAsync<EsxiInventory, Failure> {
+  const session = new EsxiSession(host, clock)
   return session.hold(() =>
     safeTry(async function* () {
       const {invalid, vms} = yield* listVms(new Esxi(session, signal))

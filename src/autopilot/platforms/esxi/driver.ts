@@ -13,7 +13,7 @@ import {capture, checkVm} from './backup/capture.js'
 import {PendingStart} from './backup/pending-start.js'
 import {contextOf, inSession} from './context.js'
 import {findLimitations} from './limitations.js'
-import {planRestore} from './restore/plan.js'
+import {planEsxiRestore} from './restore/plan.js'
 import {restore} from './restore/restore.js'
 import {esxiSandbox} from './restore/sandbox.js'
 import {rollbackPoints} from './rollback-points.js'
@@ -34,7 +34,7 @@ export function esxiDriver(service: ServiceSettings, autopilot: Autopilot) {
         .orElse((failed) => (failed.kind === 'not-found' ? okAsync(false) : errAsync(failed))),
     capture: <T>(backup: CaptureContext, use: (payload: Payload) => ResultAsync<T, Failure>) =>
       transfer(() => capture(context, backup.run, use)),
-    planRestore: (request: RestoreRequest) => run(() => planRestore(context, request)),
+    planRestore: (request: RestoreRequest) => run(() => planEsxiRestore(context, request)),
     restore: (request: RestoreRequest, attempt: RestoreContext) => transfer(() => restore(context, request, attempt)),
     power: (change: PowerChange) =>
       run(() => findVm(esxi, settings).andThen((vm) => (change === 'start' ? powerOn : shutDown)(esxi, vm))).andThen(

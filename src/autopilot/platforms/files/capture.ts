@@ -19,7 +19,7 @@ import {leftOutComponents} from './left-out.js'
 import {allowsDirectRead, payloadOf, type Overlay} from './packing.js'
 import {checkPaths} from './paths.js'
 import {rootComponents, type Roots} from './roots.js'
-import {selectFiles, type Selection} from './selection.js'
+import {selectFiles, type FileSelection} from './selection.js'
 import {captureStaged} from './staging.js'
 import {SuspendedPrograms} from './suspended-programs.js'
 import {removeLeftovers} from './temporary.js'
@@ -87,7 +87,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
   }
 
   function componentsOf(
-    selection: Selection,
+    selection: FileSelection,
     {components, realPaths}: Roots,
     previous: readonly Component[],
   ): ResultAsync<Component[], Failure> {
@@ -110,7 +110,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
    */
   function offer<T>(
     {onPaused, run}: CaptureContext,
-    selection: Selection,
+    selection: FileSelection,
     overlay: Overlay,
     use: Use<T>,
     unreadable: Map<string, string>,

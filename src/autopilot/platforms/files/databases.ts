@@ -18,13 +18,13 @@ import {findDatabases} from '../databases/detect.js'
 import type {Database} from '../databases/engine.js'
 import {interruptionOf, whileInterrupted, type InterruptionOptions} from '../databases/interruption.js'
 import {MANIFEST} from '../databases/manifest.js'
-import type {DatabaseCapture, Stage} from '../databases/outcome.js'
+import type {DatabaseCapture, StagingArea} from '../databases/outcome.js'
 import {planDatabases} from '../databases/plan.js'
 import {Shell} from '../databases/shell.js'
 import {captureWarnings} from '../databases/warnings.js'
 import type {ServiceFiles} from './kind.js'
 import type {Overlay} from './packing.js'
-import type {Selection} from './selection.js'
+import type {FileSelection} from './selection.js'
 import {temporaryFolder} from './temporary.js'
 
 /**
@@ -38,7 +38,7 @@ const WRITE = 'umask 077 && mkdir -p -- "${1%/*}" && cat >"$1"'
 interface Sources {
   readonly service: ServiceSettings
   readonly files: ServiceFiles
-  readonly selection: Selection
+  readonly selection: FileSelection
   readonly programs: Programs
 }
 
@@ -177,7 +177,7 @@ function isNamed(file: string, {files, service}: Sources): boolean {
 function overlayOf(
   outcomes: readonly DatabaseCapture[],
   description: ReadonlyMap<string, string>,
-  {folder, host}: Stage,
+  {folder, host}: StagingArea,
 ): ResultAsync<Overlay, Failure> {
   const manifest = manifestOf(outcomes)
   const texts = new Map(description)

@@ -5,7 +5,7 @@ import {prose, runOn} from '../../../domain/text/advice.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {fromFiles, type ServiceKind} from '../service-kind.js'
-import {listedPaths, locate, restorablePaths} from './paths.js'
+import {listedPaths, locatePaths, restorablePaths} from './paths.js'
 import type {OnRedirected} from './redirection.js'
 import {fileSettings} from './settings.js'
 
@@ -60,7 +60,7 @@ async function defaultPaths(
   service: Pick<ServiceSettings, 'host'>,
   programs: Programs,
 ): Promise<Result<readonly string[], Failure>> {
-  return (await locate(['/etc/pve', ...OPTIONAL_PATHS], service.host, programs)).map(({missing}) =>
+  return (await locatePaths(['/etc/pve', ...OPTIONAL_PATHS], service.host, programs)).map(({missing}) =>
     missing.includes('/etc/pve')
       ? OTHER_PATHS
       : [...NODE_PATHS, DATABASE, ...OPTIONAL_PATHS.filter((file) => !missing.includes(file))],

@@ -10,7 +10,7 @@ import {isSystemPath} from '../docker/compose/types.js'
 import {filesBesideBackups} from './backup-folders.js'
 import {redirectedComponents} from './redirected-roots.js'
 import {isInContainerStorage} from './redirection.js'
-import type {Selection} from './selection.js'
+import type {FileSelection} from './selection.js'
 
 /** The next backup looks for this text in the stored components, to keep reporting the path. */
 const NO_LONGER_USED = 'this path was in an earlier backup, but the service no longer uses it'
@@ -35,7 +35,7 @@ interface Known {
  */
 export function leftOutComponents(
   service: ServiceSettings,
-  selection: Selection,
+  selection: FileSelection,
   {previous, realPaths}: Known,
   {programs, settings}: Autopilot,
 ): ResultAsync<Component[], Failure> {

@@ -7,7 +7,7 @@ import {packingProgram} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {fileSet, type FileSetSelection} from './file-set/file-set.js'
 import type {ServiceFiles} from './kind.js'
-import type {Selection} from './selection.js'
+import type {FileSelection} from './selection.js'
 import {tarStream} from './tar-stream.js'
 
 /**
@@ -44,7 +44,7 @@ export function allowsDirectRead({host, paths}: ServiceSettings, files: ServiceF
 export function payloadOf(
   service: ServiceSettings,
   files: ServiceFiles,
-  selection: Selection,
+  selection: FileSelection,
   overlay: Overlay,
   programs: Programs,
   onUnreadable: OnUnreadable,

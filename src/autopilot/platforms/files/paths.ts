@@ -15,7 +15,7 @@ done`
  * Checks paths on a host. Returns the missing paths and the targets of any symbolic links. Passes on the failures of
  * `Programs.run`.
  */
-export function locate(
+export function locatePaths(
   paths: readonly string[],
   host: RemoteHost | undefined,
   programs: Programs,
@@ -36,7 +36,7 @@ export function checkPaths(
   programs: Programs,
 ): ResultAsync<readonly string[], Failure> {
   return safeTry(async function* () {
-    const {missing, targets} = yield* locate(paths, host, programs)
+    const {missing, targets} = yield* locatePaths(paths, host, programs)
     if (missing.length === 0) return ok([...new Set([...paths, ...targets])])
     return fail('not-found', `cannot back up ${name}: ${missing.join(', ')} not found`, {
       hint: 'Check whether its disk is mounted, or remove it from backup_paths',
@@ -89,7 +89,7 @@ export async function withLinkTargets(
   host: RemoteHost | undefined,
   programs: Programs,
 ): Promise<readonly string[]> {
-  const targets = await locate(paths, host, programs)
+  const targets = await locatePaths(paths, host, programs)
     .map((located) => located.targets)
     .unwrapOr([])
   return [...paths, ...targets]

@@ -13,7 +13,7 @@ import type {Context} from './in-place/steps.js'
 import {innermost} from './in-place/tree.js'
 import {tryWriting} from './in-place/write-trial.js'
 import {disksOf} from './mounts.js'
-import {backupFilter, selectFiles, type Selection} from './selection.js'
+import {backupFilter, selectFiles, type FileSelection} from './selection.js'
 import stagingBase from './staging-base.sh'
 
 const BASE_OF = shellScript([stagingBase])
@@ -68,7 +68,7 @@ export function findRestoreObstacles(
 function otherOwners(
   site: Host,
   paths: readonly ByteString[],
-  selection: Selection,
+  selection: FileSelection,
 ): ResultAsync<Map<ByteString, Set<string>>, Failure> {
   const owners = new Map(paths.map((path) => [path, new Set<string>()]))
   const isBackedUp = backupFilter(selection)

@@ -10,7 +10,7 @@ import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isVolumePath} from '../../core/settings/volumes.js'
 import {disksOf} from './mounts.js'
-import type {Selection} from './selection.js'
+import type {FileSelection} from './selection.js'
 import {locateMounts} from './usual-disk.js'
 
 /**
@@ -55,7 +55,7 @@ export interface Roots {
  */
 export function rootComponents(
   service: ServiceSettings,
-  {exclude, excludedPaths, paths}: Selection,
+  {exclude, excludedPaths, paths}: FileSelection,
   previous: readonly Component[],
   programs: Programs,
 ): ResultAsync<Roots, Failure> {

@@ -36,7 +36,7 @@ const LOCAL_KEYS = '*/homelab/secrets/backup-key'
 const REMOTE_KEYS = '*/secrets/backup-key'
 
 /** The files of a service that go into a backup. */
-export interface Selection extends FileTree {
+export interface FileSelection extends FileTree {
   /** The backup destinations inside the paths to back up, which are excluded as a whole. */
   readonly backupFolders: readonly string[]
   /** Those of `backupFolders` that were recognized by their marker, and not by the config file. */
@@ -63,7 +63,7 @@ export function selectFiles(
   service: ServiceSettings,
   files: ServiceFiles,
   autopilot: Autopilot,
-): ResultAsync<Selection, Failure> {
+): ResultAsync<FileSelection, Failure> {
   return safeTry(async function* () {
     const {installation, programs, settings} = autopilot
     const {host} = service

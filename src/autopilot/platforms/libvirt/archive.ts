@@ -7,7 +7,7 @@ import {ARCHIVE_END, extentsOf, readEntries, type Take, type TarEntry} from '../
 import {toText} from '../../core/programs/tar-format.js'
 import {absoluteName} from '../../core/programs/tar.js'
 import {encodeEntry} from '../files/in-place/contents.js'
-import {CONFIG_FOLDER, type Disk, type Image} from './definition.js'
+import {CONFIG_FOLDER, type DomainDisk, type Image} from './definition.js'
 import {MAX_HEADER_BYTES, readQcow2Header, type Qcow2Header} from './qcow2.js'
 import {parseDomain} from './xml.js'
 
@@ -84,7 +84,7 @@ export class DomainArchive {
    * Returns a VM disk's image followed by its backing images. Fails with `refused` or `not-supported` if any of their
    * data is outside the backup archive.
    */
-  chainOf({images, isOpenEnded}: Pick<Disk, 'images' | 'isOpenEnded'>): Result<ArchivedImage[], Failure> {
+  chainOf({images, isOpenEnded}: Pick<DomainDisk, 'images' | 'isOpenEnded'>): Result<ArchivedImage[], Failure> {
     const chain: ArchivedImage[] = []
     const pending = [...images]
     // This loop appends each disk's backing image to `pending` while iterating, so that backing images are checked too.

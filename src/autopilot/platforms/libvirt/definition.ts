@@ -24,7 +24,7 @@ export interface Image {
   readonly format: string
 }
 
-export interface Disk {
+export interface DomainDisk {
   readonly element: Element
   /** The device name in the guest, such as `vda`. */
   readonly target: string
@@ -52,7 +52,7 @@ export function definitionFile(domain: string): string {
 }
 
 /** Returns all disks except CD-ROM and floppy drives. */
-export function disksOf(domain: Element): Disk[] {
+export function disksOf(domain: Element): DomainDisk[] {
   return findAll(domain, 'devices/disk')
     .filter((element) => !isRemovable(element))
     .map((element) => readDisk(element))
@@ -69,7 +69,7 @@ export function isRemovable(disk: Element): boolean {
   return ['cdrom', 'floppy'].includes(attribute(disk, 'device') ?? 'disk')
 }
 
-function readDisk(element: Element): Disk {
+function readDisk(element: Element): DomainDisk {
   const images: Image[] = []
   let layer: Element | undefined = element
   let format = attribute(find(element, 'driver'), 'type')
@@ -146,7 +146,7 @@ export function hasAgentChannel(domain: Element): boolean {
   return findAll(domain, 'devices/channel/target').some((target) => attribute(target, 'name') === AGENT_CHANNEL)
 }
 
-export function isEncrypted({element}: Disk): boolean {
+export function isEncrypted({element}: DomainDisk): boolean {
   return element.getElementsByTagName('encryption').length > 0
 }
 
@@ -180,7 +180,7 @@ export function leftOutOf(domain: Element): LeftOut[] {
   return [...disks, ...tpms, ...nvram, ...memory, ...shares, ...devices, ...boot]
 }
 
-function leftOutOfDisk(disk: Disk): LeftOut[] {
+function leftOutOfDisk(disk: DomainDisk): LeftOut[] {
   const {element, images, target} = disk
   if (images.length > 0) return isEncrypted(disk) ? [missingKey(`disk ${target}`)] : []
 

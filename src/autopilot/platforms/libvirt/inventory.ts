@@ -3,7 +3,7 @@ import type {Element} from '@xmldom/xmldom'
 import {ok, okAsync, Result, safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {failure, type Failure} from '../../../domain/failure.js'
-import {nvramOf, tpmCandidates, type Disk, type Image} from './definition.js'
+import {nvramOf, tpmCandidates, type DomainDisk, type Image} from './definition.js'
 import type {LibvirtHost} from './virsh.js'
 
 // Finds the files of an existing libvirt VM on its host.
@@ -29,7 +29,7 @@ interface FirmwareState {
 }
 
 /** Returns a disk's image followed by its backing images. Fails with `task-failed` if one of them is missing. */
-export function chainOf(host: LibvirtHost, {images, isOpenEnded}: Disk): ResultAsync<HostImage[], Failure> {
+export function chainOf(host: LibvirtHost, {images, isOpenEnded}: DomainDisk): ResultAsync<HostImage[], Failure> {
   return safeTry(async function* () {
     const chain: HostImage[] = []
     for (const image of images) {

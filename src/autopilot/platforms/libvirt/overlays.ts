@@ -2,7 +2,7 @@ import type {Element} from '@xmldom/xmldom'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import type {Failure} from '../../../domain/failure.js'
-import {CONFIG_FOLDER, disksOf, setImages, type Disk, type Image} from './definition.js'
+import {CONFIG_FOLDER, disksOf, setImages, type DomainDisk, type Image} from './definition.js'
 import {chainOf} from './inventory.js'
 import {SHUT_OFF, type Domain} from './virsh.js'
 import {textAt} from './xml.js'
@@ -103,7 +103,7 @@ export function addOverlays(domain: Domain, run?: string): ResultAsync<unknown, 
  * Returns a disk's qcow2 backing chain, and the overlays that the autopilot has added on top. Leaves out overlays that
  * a user's snapshot is based on, because they must not change. Passes on the failures of `chainOf`.
  */
-export function ownLayers(domain: Domain, disk: Disk): ResultAsync<{overlays: Image[]; chain: Image[]}, Failure> {
+export function ownLayers(domain: Domain, disk: DomainDisk): ResultAsync<{overlays: Image[]; chain: Image[]}, Failure> {
   const hasOverlay = isOverlay(disk.images[0]?.path ?? '')
   return chainOf(domain.host, hasOverlay ? disk : {...disk, images: []}).map((chain) => {
     const count = chain.findIndex(({path}) => !isOverlay(path))

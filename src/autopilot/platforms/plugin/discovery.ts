@@ -6,7 +6,7 @@ import type {FoundService, HostKind} from '../host-kind.js'
  * A host that only a plugin can access. The plugin lists what can be backed up there: services with files, or a
  * hypervisor's guests.
  */
-export const plugin: HostKind = {
+export const pluginHostKind: HostKind = {
   prefix: 'plugin:',
   async find(pluginName, programs, pluginOf) {
     const answer = await runPlugin(pluginOf(pluginName), {action: 'services'}, programs)

@@ -4,9 +4,9 @@ import {hostName, text} from '../../core/settings/fields.js'
 import type {GuestCheck} from '../../monitoring/checks/guest.js'
 import {fromHypervisor, missingUpdateHost, type ServiceKind} from '../service-kind.js'
 import {findGuestProblem, pluginHypervisor, pluginLimitations} from './hypervisor.js'
-import {plugin} from './service.js'
+import {pluginServiceKind} from './service.js'
 
-const {exclude: _exclude, volatile: _volatile, ...pluginSettings} = plugin.settings
+const {exclude: _exclude, volatile: _volatile, ...pluginSettings} = pluginServiceKind.settings
 
 /** A guest of a hypervisor that a plugin controls. */
 export const pluginGuest: ServiceKind = {

@@ -10,7 +10,7 @@ import {hostUpdater} from '../../updates/hosts.js'
 import {fileRestorer} from '../files/restore-files.js'
 import {pluginCapturer} from './capture.js'
 import {FEATURES, PluginHost, type Action} from './host.js'
-import {planRestore, restoreGuest} from './restorer.js'
+import {planPluginRestore, restoreGuest} from './restorer.js'
 import {pluginSandbox} from './sandbox.js'
 import {pluginSnapshots} from './snapshots.js'
 
@@ -39,7 +39,7 @@ export function pluginHypervisor(service: ServiceSettings, autopilot: Autopilot)
     capabilities: {toFolder: true, asNewGuest: true, hasFiles: false},
     guestExists: () => host.guests().map((guests) => guests.includes(guest)),
     planRestore: (request) =>
-      request.target === undefined ? planRestore(subject, request) : files.planRestore(request),
+      request.target === undefined ? planPluginRestore(subject, request) : files.planRestore(request),
     restore: (request, context) =>
       request.target === undefined ? restoreGuest(subject, request, context) : files.restore(request, context),
     sandbox: pluginSandbox(host, name),

@@ -37,7 +37,7 @@ interface PluginGuest {
  * Validates the restore of a plugin's guest, and returns the plan. Fails with `already-exists`, `not-supported`,
  * `refused` or `usage`.
  */
-export function planRestore(subject: PluginGuest, request: RestoreRequest): ResultAsync<RestorePlan, Failure> {
+export function planPluginRestore(subject: PluginGuest, request: RestoreRequest): ResultAsync<RestorePlan, Failure> {
   const {guest, host, service} = subject
   const {as, backup, inPlace, isNamed, isResumed} = request
   return safeTry(async function* () {

@@ -16,7 +16,7 @@ interface PluginService extends ServiceSettings {
 const {exclude, post, pre, volatile} = fileSettings
 
 /** The service type for data that a user's plugin backs up and restores. */
-export const plugin: ServiceKind = {
+export const pluginServiceKind: ServiceKind = {
   type: 'plugin',
   description: 'A service that your own plugin backs up and restores.',
   settings: {

@@ -14,7 +14,7 @@ import {DeleteService} from '../../../services/guest/delete.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {unreadable} from '../../core/drivers/payload.js'
 import type {Recovery, RestoreFailure} from '../../core/drivers/restorer.js'
-import {applyRecorded, followRestore, type Attempt} from './restore-guest.js'
+import {applyRecorded, followRestore, type GuestRestoreAttempt} from './restore-guest.js'
 
 /** The hint for a guest that a recovery skips, because its data does not fit. */
 export const RECOVERY_SPACE_HINT = `Free up space, or choose another storage with --map storage:OLD=NEW. ${RESTORE_ANYWAY}, add --overcommit`
@@ -35,7 +35,7 @@ export function checkVmidFree(pve: Pve, vmid: number): ResultAsync<void, Failure
  * restore task, waits for that task and continues from there. Fails with a `RestoreFailure`. After a damaged
  * backup, the VMID is free again for another one.
  */
-export function recoverGuest(attempt: Attempt, recovery: Recovery): ResultAsync<RestoredGuest, Failure> {
+export function recoverGuest(attempt: GuestRestoreAttempt, recovery: Recovery): ResultAsync<RestoredGuest, Failure> {
   const {context, pve, service, ssh, testRecord, volume} = attempt
   const {node, vmid} = recovery
   const type: GuestType = service.type === 'lxc' ? 'lxc' : 'qemu'
@@ -106,7 +106,7 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): ResultAsync<
 }
 
 /** Deletes the empty VM that a failed restore leaves behind. As a safeguard, a VM that has disks is never deleted. */
-function deleteRemains({options, pve}: Attempt, guest: Guest): ResultAsync<unknown, Failure> {
+function deleteRemains({options, pve}: GuestRestoreAttempt, guest: Guest): ResultAsync<unknown, Failure> {
   return safeTry(async function* () {
     const config = await pve.repository(GuestRepository).config(guest)
     if (config.isErr()) return config.error.kind === 'not-found' ? ok() : err(config.error)

@@ -10,7 +10,7 @@ import {GuestRepository} from '../../../repositories/guest/guests.js'
 import {TaskRepository} from '../../../repositories/node/tasks.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {OTHER_STORAGE} from '../../../services/backup/plan-restore.js'
-import type {RestoreRequest as GuestRequest} from '../../../services/backup/restore-request.js'
+import type {GuestRestoreRequest as GuestRequest} from '../../../services/backup/restore-request.js'
 import {BackupRestoreService, type GuestRestorePlan, type RestoredGuest} from '../../../services/backup/restore.js'
 import {PowerService} from '../../../services/guest/power.js'
 import {GuestService} from '../../../services/lookup/guests.js'
@@ -35,7 +35,7 @@ interface GuestChoice
 }
 
 /** One attempt to restore a guest from a volume on a Proxmox storage. */
-export interface Attempt extends Pick<GuestRequest, 'testRecord'> {
+export interface GuestRestoreAttempt extends Pick<GuestRequest, 'testRecord'> {
   readonly ssh: NodeShell
   readonly pve: Pve
   readonly service: ServiceSettings
@@ -121,7 +121,7 @@ export function guestToOverwrite(
 }
 
 /** Restores a guest, or completes an interrupted restore. Fails with a `RestoreFailure`. */
-export function restoreGuest(attempt: Attempt): ResultAsync<RestoredGuest, Failure> {
+export function restoreGuest(attempt: GuestRestoreAttempt): ResultAsync<RestoredGuest, Failure> {
   const {context, pool, pve, request, service, ssh, testRecord, volume} = attempt
   const {before, task} = context.progress
   const {as, inPlace, overcommit} = request
@@ -155,14 +155,14 @@ export function restoreGuest(attempt: Attempt): ResultAsync<RestoredGuest, Failu
 
 /** Applies a plan, and first records the fates of the volumes for an attempt that resumes this one. */
 export function applyRecorded(
-  {context, options}: Attempt,
+  {context, options}: GuestRestoreAttempt,
   plan: GuestRestorePlan,
 ): ResultAsync<RestoredGuest, Failure> {
   context.onProgress({volumes: plan.prepared.volumes})
   return plan.apply(options)
 }
 
-function overwrite(attempt: Attempt, guest: Guest): ResultAsync<RestoredGuest, Failure> {
+function overwrite(attempt: GuestRestoreAttempt, guest: Guest): ResultAsync<RestoredGuest, Failure> {
   const {context, pve, request, service, ssh, testRecord, volume} = attempt
   const recorded = context.progress.before
   return safeTry(async function* () {
@@ -207,7 +207,7 @@ function overwrite(attempt: Attempt, guest: Guest): ResultAsync<RestoredGuest, F
 }
 
 /** Cancels an interrupted restore that had not yet overwritten the guest. */
-async function undo(attempt: Attempt, guest: Guest, before: OriginalState): Promise<RestoreFailure> {
+async function undo(attempt: GuestRestoreAttempt, guest: Guest, before: OriginalState): Promise<RestoreFailure> {
   const state = await startAgain(attempt, guest, before).match(
     () => `${guestLabel(guest)} is unchanged`,
     ({message}) => `${guestLabel(guest)} could not be started again: ${message}`,
@@ -215,7 +215,11 @@ async function undo(attempt: Attempt, guest: Guest, before: OriginalState): Prom
   return {...failure('refused', `the restore was interrupted before it wrote any data; ${state}`), isPartial: false}
 }
 
-function startAgain({options, pve}: Attempt, guest: Guest, {wasRunning}: OriginalState): ResultAsync<void, Failure> {
+function startAgain(
+  {options, pve}: GuestRestoreAttempt,
+  guest: Guest,
+  {wasRunning}: OriginalState,
+): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     const status = yield* pve.repository(GuestRepository).status(guest)
     if (wasRunning && status !== 'running') yield* pve.service(PowerService).power('start', guest, {}, options)
@@ -224,7 +228,7 @@ function startAgain({options, pve}: Attempt, guest: Guest, {wasRunning}: Origina
 }
 
 /** Waits for the guest's running Proxmox tasks, which an interrupted restore may have left behind. */
-function waitForTasks(attempt: Attempt, guest: Guest, before: OriginalState): ResultAsync<void, Failure> {
+function waitForTasks(attempt: GuestRestoreAttempt, guest: Guest, before: OriginalState): ResultAsync<void, Failure> {
   const {options, pve} = attempt
   return safeTry(async function* () {
     const tasks = yield* pve.repository(TaskRepository).list(guest.node, {vmid: guest.vmid})
@@ -245,7 +249,7 @@ function waitForTasks(attempt: Attempt, guest: Guest, before: OriginalState): Re
 }
 
 /** Waits for the restore task of an interrupted attempt. Fails like `PoolGuard.waitOk`. */
-export function followRestore({options, pve}: Attempt, upid: string): ResultAsync<TaskReport, Failure> {
+export function followRestore({options, pve}: GuestRestoreAttempt, upid: string): ResultAsync<TaskReport, Failure> {
   return readUpid(upid).asyncAndThen(({id, node, type}) => {
     const guard = new PoolGuard(pve, {node, type: type === 'qmrestore' ? 'qemu' : 'lxc', volumes: 'unknown'}, options)
     return guard.waitOk(upid, `the interrupted restore of VMID ${id}`)
@@ -258,7 +262,12 @@ function restoreTasks(pve: Pve, {node, type, vmid}: Guest): ResultAsync<TaskSumm
 }
 
 /** Completes an interrupted restore whose Proxmox task was already started. */
-function complete(attempt: Attempt, guest: Guest, upid: string, start: boolean): ResultAsync<RestoredGuest, Failure> {
+function complete(
+  attempt: GuestRestoreAttempt,
+  guest: Guest,
+  upid: string,
+  start: boolean,
+): ResultAsync<RestoredGuest, Failure> {
   const {options, pve, request, ssh, volume} = attempt
   const {inPlace} = request
   return safeTry(async function* () {

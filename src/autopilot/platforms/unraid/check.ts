@@ -4,7 +4,7 @@ import type {RemoteHost} from '../../core/programs/remote-host.js'
 import {sshHost} from '../../core/settings/fields.js'
 import {CANNOT_CHECK, type HealthCheck} from '../../core/settings/health-check.js'
 import {problemOf} from '../../monitoring/checks/command.js'
-import {readServerState, type Disk, type ParityCheck, type ServerState} from './state.js'
+import {readServerState, type UnraidDisk, type ParityCheck, type ServerState} from './state.js'
 
 const settings = {host: sshHost}
 
@@ -51,7 +51,7 @@ export function componentsOf({array, disks, parityCheck}: ServerState): Componen
   return [...results, parityResult(parityCheck)]
 }
 
-function diskProblem({errors, fsStatus = '', id, slot, status}: Disk): CheckProblem {
+function diskProblem({errors, fsStatus = '', id, slot, status}: UnraidDisk): CheckProblem {
   const disk = id === '' ? slot : `${slot} (${id})`
   const fault = FAULTS.get(status)
   if (fault !== undefined) return `${disk} ${fault}`

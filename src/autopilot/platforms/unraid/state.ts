@@ -16,7 +16,7 @@ grep -sE '^(mdState|fsState|startMode|mdResyncPos|sbSync[A-Za-z0-9]*)=' var.ini;
 grep -sE '^(\\[|(id|idSb|type|status|numErrors|fsStatus)=)' disks.ini; printf '\\0'`
 
 /** A disk slot in an Unraid array or pool that has a disk assigned. */
-export interface Disk {
+export interface UnraidDisk {
   /** Name of the disk's slot in Unraid, such as `parity`, `disk1` or `cache2`. */
   readonly slot: string
   /** The disk's model and serial number. */
@@ -38,7 +38,7 @@ export interface ParityCheck {
 export interface ServerState {
   /** The state of the Unraid disk array. Shares, containers and VMs are available only while it is `started`. */
   readonly array: 'in maintenance mode' | 'started' | 'stopped'
-  readonly disks: readonly Disk[]
+  readonly disks: readonly UnraidDisk[]
   readonly parityCheck: ParityCheck
 }
 
@@ -73,7 +73,7 @@ export function parseServerState(variablesText: string, disksText: string): Resu
   })
 }
 
-function diskOf(slot: string, values: IniSection): Disk {
+function diskOf(slot: string, values: IniSection): UnraidDisk {
   return {
     slot,
     // Prefer Unraid's `idSb` field, because it identifies the slot's assigned disk even while that disk is missing.
@@ -89,7 +89,7 @@ function diskOf(slot: string, values: IniSection): Disk {
  * True for an Unraid array slot with no disk assigned. Unraid reports an unused parity slot as "disabled". A disabled
  * data slot is not empty: its disk has failed or is missing.
  */
-function isEmptySlot({id, status, type}: Disk): boolean {
+function isEmptySlot({id, status, type}: UnraidDisk): boolean {
   return status === 'DISK_NP' || (status === 'DISK_NP_DSBL' && type === 'Parity' && id === '')
 }
 

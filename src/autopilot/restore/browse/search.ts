@@ -9,7 +9,7 @@ import {formatTime} from '../../../domain/time/format.js'
 import {isTrusted, shortBackupId} from '../../backup/catalog/selection.js'
 import {pathsOf} from '../../backup/changes/components.js'
 import {differs, isBackupMetadata} from '../../backup/changes/diff.js'
-import {isWithinAny, nameOf} from '../../backup/changes/paths.js'
+import {isWithinAny, baseNameOf} from '../../backup/changes/paths.js'
 import {formerAddressHint, knownBackups, listBackups} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {FileQuery} from '../../core/drivers/destination.js'
@@ -66,7 +66,7 @@ export function nameTest(pattern: string): (path: string) => boolean {
   const wanted = fold(pattern).replace(/^\.\/|(?<=.)\/+$/g, '')
   const glob = /[*?[]/.test(wanted) ? expressionOf(wanted) : undefined
   return (path) => {
-    const subject = fold(wanted.includes('/') ? path : `/${nameOf(path)}`)
+    const subject = fold(wanted.includes('/') ? path : `/${baseNameOf(path)}`)
     return subject.includes(wanted) || glob?.test(subject) === true
   }
 }

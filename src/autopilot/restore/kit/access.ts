@@ -8,7 +8,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {rcloneConfig, RcloneRemotes} from '../../core/programs/rclone.js'
 import {repositoryAddress} from '../../core/settings/location.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
-import {repositoryLogin, type Login} from '../../destinations/restic/login.js'
+import {repositoryLogin, type ResticLogin} from '../../destinations/restic/login.js'
 
 const MAX_BYTES = 16_384
 
@@ -53,7 +53,7 @@ export function accessTo(autopilot: Autopilot, destination: DestinationSettings)
  * Exports a repository's environment variables for use on another machine. If a variable points to a small file, the
  * file is exported too. Unused remotes are removed from rclone's config file.
  */
-export function portableVariables(repository: string, login: Login): Variables {
+export function portableVariables(repository: string, login: ResticLogin): Variables {
   const portable = withFiles(login)
   const config = portable.files?.['RCLONE_CONFIG']
   if (config === undefined) return portable
@@ -66,7 +66,7 @@ export function portableVariables(repository: string, login: Login): Variables {
  * Splits environment variables into plain values and files. If a variable holds the path of a small file, the file's
  * contents are returned instead of the path.
  */
-function withFiles(login: Login): Variables {
+function withFiles(login: ResticLogin): Variables {
   const entries = Object.entries(login).toSorted(([a], [b]) => a.localeCompare(b, 'en'))
   const files = entries.flatMap(([name, value]) => {
     const text = smallText(value)

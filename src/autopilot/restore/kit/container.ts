@@ -58,7 +58,7 @@ export async function containerInKit(
 }
 
 /** Says where the backups are, e.g. `the disk tank:subvol-104-disk-0 of the autopilot's container autopilot (104)`. */
-export function diskText({name, storage, vmid, volume}: KitContainer): string {
+export function kitDiskText({name, storage, vmid, volume}: KitContainer): string {
   const container = `the autopilot's container ${name}${vmid === undefined ? '' : ` (VMID ${vmid})`}`
   if (volume !== undefined) return `the disk ${volume} of ${container}`
   return storage === undefined ? `a disk of ${container}` : `the disk of ${container} on the storage ${storage}`

@@ -8,7 +8,7 @@ import type {DestinationSettings} from '../../core/settings/settings.js'
 import {bundleTargets, destinationsOf, isEncrypted} from '../../core/settings/target.js'
 import {NO_CLUSTER} from '../survival/cluster-map.js'
 import {Locations} from '../survival/locations.js'
-import {locate} from '../survival/placements.js'
+import {locateHosts} from '../survival/placements.js'
 import {accessTo} from './access.js'
 import type {OtherDestination} from './file.js'
 import {otherSection} from './printed.js'
@@ -37,7 +37,7 @@ export function kitDestination(
  * no disaster destroys both an off-site destination and this machine.
  */
 export async function safeguardsSecrets(autopilot: Autopilot, destination: DestinationSettings): Promise<boolean> {
-  return isEncrypted(destination.backup) && isOffSite(await locate(autopilot, NO_CLUSTER), destination)
+  return isEncrypted(destination.backup) && isOffSite(await locateHosts(autopilot, NO_CLUSTER), destination)
 }
 
 /**

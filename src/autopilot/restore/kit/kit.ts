@@ -18,7 +18,7 @@ import {backupStorages, withStorageSecrets} from '../bundle/storages.js'
 import {tryWriting} from '../recover/working-config.js'
 import {Survival} from '../survival/survival.js'
 import {accessTo} from './access.js'
-import {containerInKit, containerSteps, diskText, readStorages, withoutContainer} from './container.js'
+import {containerInKit, containerSteps, kitDiskText, readStorages, withoutContainer} from './container.js'
 import {kitDestination, otherDestinations, safeguardsSecrets} from './destinations.js'
 import {kitRisks, kitYaml, type KitContent} from './file.js'
 import {hostsInKit} from './hosts.js'
@@ -109,7 +109,10 @@ export function recoveryKit(
       files: [{name: 'kit.yaml', text: kitYaml({...content, ...defined({generated_password: generated})})}],
       steps,
       ...(container && {
-        container: {disk: diskText(container), fallback: withoutContainer(container, content, copy?.destination.name)},
+        container: {
+          disk: kitDiskText(container),
+          fallback: withoutContainer(container, content, copy?.destination.name),
+        },
       }),
       keys,
       risks: kitRisks(content, destination !== undefined && isEncrypted(destination.backup)),

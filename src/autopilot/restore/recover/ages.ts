@@ -18,9 +18,9 @@ import {
 import {excludedBy} from '../../platforms/files/in-place/exclusions.js'
 import {databaseOf, innermost} from '../../platforms/files/in-place/tree.js'
 import {kindOf} from '../../platforms/service-kinds.js'
-import {restoreCommand} from './backups.js'
+import {inPlaceRestoreCommand} from './backups.js'
 import {movedPath} from './moves.js'
-import {isSurviving, type Subject} from './split.js'
+import {isSurviving, type SplitSubject} from './split.js'
 import type {Loss, Split} from './types.js'
 
 export interface HostFile extends FileEntry {
@@ -28,7 +28,7 @@ export interface HostFile extends FileEntry {
   readonly changedAt: number
 }
 
-export interface Inventory {
+export interface DataInventory {
   readonly databases: readonly StoredDatabase[]
   /** The files of the backup. */
   readonly stored: readonly FileEntry[]
@@ -41,9 +41,9 @@ export interface Inventory {
  * or its restored files are older than a surviving database. Fails like `changedDatabases`.
  */
 export function findAgeConflict(
-  subject: Subject,
+  subject: SplitSubject,
   split: Split,
-  inventory: Inventory,
+  inventory: DataInventory,
 ): ResultAsync<Loss | undefined, Failure> {
   return safeTry(async function* () {
     const conflict =
@@ -61,7 +61,7 @@ export function findAgeConflict(
  * would take other survivors along.
  * @param files paths in the backup that lie in these survivors
  */
-export function moveAwayAdvice({service}: Subject, split: Split, files: readonly string[]): Prose | undefined {
+export function moveAwayAdvice({service}: SplitSubject, split: Split, files: readonly string[]): Prose | undefined {
   const {moves, survivors, unsaved} = split
   const paths = [...new Set(compact(files.map((file) => innermost(file, new Set(survivors)))))]
   const others = [...survivors, ...unsaved].filter((path) => !paths.includes(path))
@@ -74,11 +74,11 @@ export function moveAwayAdvice({service}: Subject, split: Split, files: readonly
     : `stop the application, ${move}`
 }
 
-function restoredDatabase(split: Split, {databases}: Inventory): StoredDatabase | undefined {
+function restoredDatabase(split: Split, {databases}: DataInventory): StoredDatabase | undefined {
   return databases.find(({path}) => !isSurviving(path, split) && !isWithinAny(path, split.detached ?? []))
 }
 
-function olderDatabase(subject: Subject, split: Split, inventory: Inventory): Loss | undefined {
+function olderDatabase(subject: SplitSubject, split: Split, inventory: DataInventory): Loss | undefined {
   const {moves, survivors, unsaved} = split
   const database = restoredDatabase(split, inventory)
   const newer = database === undefined ? [] : findNewerFiles(subject, split, inventory)
@@ -93,7 +93,7 @@ function olderDatabase(subject: Subject, split: Split, inventory: Inventory): Lo
   }
 }
 
-function unknownAge(subject: Subject, split: Split, inventory: Inventory): Loss | undefined {
+function unknownAge(subject: SplitSubject, split: Split, inventory: DataInventory): Loss | undefined {
   const volumes = (split.detached ?? []).filter((path) => isWritten(path, subject))
   if (volumes.length === 0 || split.restored.length === 0) return undefined
 
@@ -114,7 +114,11 @@ function unknownAge(subject: Subject, split: Split, inventory: Inventory): Loss 
   }
 }
 
-function newerDatabase(subject: Subject, split: Split, inventory: Inventory): ResultAsync<Loss | undefined, Failure> {
+function newerDatabase(
+  subject: SplitSubject,
+  split: Split,
+  inventory: DataInventory,
+): ResultAsync<Loss | undefined, Failure> {
   const {backup, service} = subject
   const {moves} = split
   return safeTry(async function* () {
@@ -129,7 +133,7 @@ function newerDatabase(subject: Subject, split: Split, inventory: Inventory): Re
     const paths = changed.map(({path}) => path)
     const isOther = ({path}: FileEntry) => isSurviving(path, split) && !isWithinAny(databaseOf(path) ?? path, paths)
     const moveAway = findNewerFiles(subject, split, inventory).some(isOther) && moveAwayAdvice(subject, split, paths)
-    const restore = moveAway || prose`run ${restoreCommand(service.name, backup.id)}`
+    const restore = moveAway || prose`run ${inPlaceRestoreCommand(service.name, backup.id)}`
     const isNew = paths.some((path) => isWithinAny(path, split.replaced ?? []))
     const origin = isNew ? '. That database is in a new directory, so it may be newly created' : ''
     return ok({
@@ -140,7 +144,7 @@ function newerDatabase(subject: Subject, split: Split, inventory: Inventory): Re
 }
 
 /** Returns a folder that gets files from a backup, and that the application writes to. */
-function restoredDataFolder(subject: Subject, split: Split, stored: readonly FileEntry[]): string | undefined {
+function restoredDataFolder(subject: SplitSubject, split: Split, stored: readonly FileEntry[]): string | undefined {
   const {restored, shared, survivors} = split
   const written = [...restored, ...shared.map(({path}) => path)].filter((path) => isWritten(path, subject))
   const separate = new Set([...restored, ...shared.map(({path}) => path), ...survivors])
@@ -154,9 +158,9 @@ function restoredDataFolder(subject: Subject, split: Split, stored: readonly Fil
 
 /** Returns the files that were added or changed after the backup. For an excluded file, only its change time can tell. */
 function findNewerFiles(
-  {backup, service}: Subject,
+  {backup, service}: SplitSubject,
   {survivors, unsaved}: Split,
-  {live, stored}: Inventory,
+  {live, stored}: DataInventory,
 ): HostFile[] {
   const saved = new Map(stored.map((file) => [file.path, file]))
   const roots = survivors.map((path) => ({name: toBytes(path), path: toBytes(path)}))
@@ -172,7 +176,7 @@ function findNewerFiles(
   })
 }
 
-function startAdvice({service}: Subject): Prose {
+function startAdvice({service}: SplitSubject): Prose {
   if (kindOf(service).power) return prose`start it: ${homelab`autopilot start ${service.name}`}`
   return prose`start the application, and confirm that with a backup: ${homelab`autopilot backup run ${service.name}`}`
 }

@@ -111,7 +111,7 @@ export function findBackups(
 
     const chosen = optionsOf(choice).at(-1)!.backup
     if (unsigned.has(chosen)) {
-      const hint = prose`To restore it anyway: ${restoreCommand(service.name, chosen.id)}`
+      const hint = prose`To restore it anyway: ${inPlaceRestoreCommand(service.name, chosen.id)}`
       return err(failure('refused', `${shortBackupId(chosen.id)} ${UNSIGNED}`, {hint}))
     }
 
@@ -152,7 +152,7 @@ export function otherBackupNotes(service: ServiceSettings, verdict: Choice | Que
     const id = shortBackupId(backup.id)
     if (isNewer(chosen, backup)) {
       const message = `the chosen backup may lack data that the older backup ${id} has`
-      return {subject, message, hint: prose`To restore that backup: ${restoreCommand(subject, backup.id)}`}
+      return {subject, message, hint: prose`To restore that backup: ${inPlaceRestoreCommand(subject, backup.id)}`}
     }
 
     const target = isInCluster(service) ? ['--as', 'NAME'] : ['--to', 'DIR']
@@ -206,7 +206,7 @@ async function isUnfit(autopilot: Autopilot, backup: Backup, guest: BundledGuest
  * Returns the command that restores a backup in place, overwriting the service's data. The default is the newest
  * backup.
  */
-export function restoreCommand(service: string, backup?: string): Advice {
+export function inPlaceRestoreCommand(service: string, backup?: string): Advice {
   const choice = backup === undefined ? [] : ['--backup', shortBackupId(backup)]
   return homelab`autopilot restore ${service} --in-place ${choice}`
 }

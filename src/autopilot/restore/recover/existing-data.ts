@@ -10,7 +10,7 @@ import {outermost} from '../../core/programs/paths.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 import {Journal} from '../../platforms/files/in-place/journal.js'
 import {locateMounts} from '../../platforms/files/usual-disk.js'
-import {restoreCommand} from './backups.js'
+import {inPlaceRestoreCommand} from './backups.js'
 import type {Note} from './cluster/types.js'
 import {hasIntactGuest, sharePaths, surveyHost, type HostSurvey} from './hosts.js'
 import {hasFolders, judgeSurvivors, keepFiles} from './kept.js'
@@ -45,7 +45,7 @@ interface Decision {
  */
 export function checkHost(work: ServiceWork, backup: Backup, begun?: string): ResultAsync<Decision, Failure> {
   const {autopilot, planned, service} = work
-  const command = restoreCommand(service.name, backup.id)
+  const command = inPlaceRestoreCommand(service.name, backup.id)
   return safeTry(async function* () {
     const {conflict, hostname} = yield* awaitHost(work, backup).mapErr((failed) => ({
       ...failed,
@@ -125,7 +125,7 @@ function decideInGuest(work: ServiceWork, backup: Backup, guest: string): Result
     if (outside.length > 0) return decide(work, backup)
 
     const message = `the service's files were restored as part of the guest ${guest}, whose backup is newer than the service's`
-    const hint = prose`To restore it anyway: ${restoreCommand(service.name, backup.id)}`
+    const hint = prose`To restore it anyway: ${inPlaceRestoreCommand(service.name, backup.id)}`
     const note = {subject: service.name, message, hint, kind: 'warning'} as const
     return ok<Decision>({result: {message, backupTime: ofGuest.time, manual: [note]}})
   })

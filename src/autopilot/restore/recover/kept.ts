@@ -27,12 +27,12 @@ import {databasePath, storedDatabases} from '../../platforms/files/in-place/ages
 import {listHost} from '../../platforms/files/in-place/survey.js'
 import {identitiesOf} from '../../platforms/files/roots.js'
 import {kindOf} from '../../platforms/service-kinds.js'
-import {findAgeConflict, moveAwayAdvice, type HostFile, type Inventory} from './ages.js'
-import {restoreCommand} from './backups.js'
+import {findAgeConflict, moveAwayAdvice, type HostFile, type DataInventory} from './ages.js'
+import {inPlaceRestoreCommand} from './backups.js'
 import type {Note} from './cluster/types.js'
 import {movedPath, type Moves} from './moves.js'
 import {earlierRestore, splitOf} from './records.js'
-import {isSurviving, needsRestore, type Subject} from './split.js'
+import {isSurviving, needsRestore, type SplitSubject} from './split.js'
 import type {Loss, Split, StepResult} from './types.js'
 
 /** How long a database server that was just started may take to answer. It may have to recover from a crash. */
@@ -68,7 +68,7 @@ export function hasFolders({drivers}: Autopilot, service: ServiceSettings): bool
  * Compares the surviving files with a backup, by their sizes and modification times, and sets `loss`, `ageConflict`,
  * `replaced` and `rewound`. A comparison that fails counts as a loss.
  */
-export function judgeSurvivors(subject: Subject, split: Split): Promise<Split> {
+export function judgeSurvivors(subject: SplitSubject, split: Split): Promise<Split> {
   const {autopilot, backup, service} = subject
   const {detached = [], moves, survivors, unsaved} = split
   const judged = safeTry(async function* () {
@@ -93,7 +93,7 @@ export function judgeSurvivors(subject: Subject, split: Split): Promise<Split> {
 }
 
 /** Warns if the survivors are older than the backup. The rules for lost data miss that if little has changed since. */
-function findRewound(subject: Subject, split: Split, {databases, live, stored}: Inventory): Note | undefined {
+function findRewound(subject: SplitSubject, split: Split, {databases, live, stored}: DataInventory): Note | undefined {
   const {service} = subject
   const isVolatile = skipTest(service.volatile ?? [], split.survivors, undefined)
   const saved = stored.filter(({path, type}) => type === 'file' && isSurviving(path, split) && !isVolatile(path))
@@ -135,7 +135,7 @@ function missingNewest(saved: readonly FileEntry[], live: readonly FileEntry[]):
 }
 
 /** Returns the survivors that are other directories than the backup has read, unless a recovery has created them. */
-function findReplaced({autopilot, backup, service}: Subject, split: Split): ResultAsync<string[], Failure> {
+function findReplaced({autopilot, backup, service}: SplitSubject, split: Split): ResultAsync<string[], Failure> {
   const {programs, state} = autopilot
   const own = splitOf(state, service.name, earlierRestore(state, service.name))?.restored ?? []
   const known = (backup.components ?? []).filter(
@@ -152,7 +152,7 @@ function findReplaced({autopilot, backup, service}: Subject, split: Split): Resu
  * failure of that start.
  * @param run the ID of the recovery
  */
-export function keepFiles(subject: Subject, split: Split, run: string): ResultAsync<StepResult, Failure> {
+export function keepFiles(subject: SplitSubject, split: Split, run: string): ResultAsync<StepResult, Failure> {
   const {autopilot, service} = subject
   const starts = split.containers === 'compose' && split.loss === undefined
   return safeTry(async function* () {
@@ -168,7 +168,7 @@ export function keepFiles(subject: Subject, split: Split, run: string): ResultAs
  * the service's hooks and needs its servers. If the recovery has started the service on damaged data, it is stopped.
  */
 export async function checkSurvivors(
-  subject: Subject,
+  subject: SplitSubject,
   split: Split,
   {run, wasStarted}: {readonly run: string; readonly wasStarted: boolean},
 ): Promise<Pick<StepResult, 'held' | 'hint' | 'manual' | 'problem'>> {
@@ -195,14 +195,14 @@ export async function checkSurvivors(
   return {problem: loss.problem, hint: joinProse(compact([loss.hint, ages, start]), '\n'), held}
 }
 
-async function keepStopped({autopilot, service}: Subject): Promise<void> {
+async function keepStopped({autopilot, service}: SplitSubject): Promise<void> {
   if (service.type !== 'docker') return
 
   const suspended = await suspendRestarts(service, autopilot.programs)
   warnOnFailure(suspended, `keep the next reboot from starting ${service.name}`, autopilot.installation)
 }
 
-function detachedNotes({backup, service}: Subject, {detached = []}: Split): Note[] {
+function detachedNotes({backup, service}: SplitSubject, {detached = []}: Split): Note[] {
   const restore = (...flags: string[]): Prose =>
     homelab`autopilot restore ${service.name} --backup ${shortBackupId(backup.id)} ${flags}`
   return detached.map((path) => {
@@ -223,7 +223,7 @@ function detachedNotes({backup, service}: Subject, {detached = []}: Split): Note
 }
 
 function findLoss(
-  subject: Subject,
+  subject: SplitSubject,
   split: Split,
   stored: readonly FileEntry[],
   live: readonly FileEntry[],
@@ -251,7 +251,7 @@ function findLoss(
 }
 
 async function findLostRows(
-  subject: Subject,
+  subject: SplitSubject,
   split: Split,
   run: string,
   waitMs: number,
@@ -281,7 +281,11 @@ async function findLostRows(
 }
 
 /** Finds a database that the application has created again, because it was started before the recovery. */
-function newDatabase({backup, service}: Subject, split: Split, components: readonly Component[]): Damage | undefined {
+function newDatabase(
+  {backup, service}: SplitSubject,
+  split: Split,
+  components: readonly Component[],
+): Damage | undefined {
   const isVolatile = skipTest(service.volatile ?? [], split.survivors, undefined)
   const [found] = compact(
     (split.replaced ?? []).map((path) => incompleteDatabase([path], backup.components, {components, isVolatile})),
@@ -293,7 +297,7 @@ function newDatabase({backup, service}: Subject, split: Split, components: reado
   return {problem: `${quotedPath(name)} is in a new directory, and may be newly created. ${counts}`, name}
 }
 
-function damage(subject: Subject, split: Split, {name, problem}: Damage): Loss {
+function damage(subject: SplitSubject, split: Split, {name, problem}: Damage): Loss {
   const component = databasesOf(subject.backup).find((candidate) => candidate.name === name)
   const moveAway = moveAwayAdvice(subject, split, compact([component ? databasePath(component) : name]))
   const keep = 'If this change was intended, keep the data, and acknowledge the notice of the next backup'
@@ -301,19 +305,23 @@ function damage(subject: Subject, split: Split, {name, problem}: Damage): Loss {
   return {problem, hint: joinProse(compact(steps), '\n')}
 }
 
-function notCompared(subject: Subject, {message}: Failure): Loss {
+function notCompared(subject: SplitSubject, {message}: Failure): Loss {
   return {
     problem: `cannot compare the existing data with the backup: ${message}`,
     hint: prose`If ${subject.service.name} is stopped, start it and run this recovery again. ${restoreHint(subject)}`,
   }
 }
 
-function restoreHint({backup, service}: Subject): Prose {
-  return prose`To restore the backup, which moves newer files aside: ${restoreCommand(service.name, backup.id)}`
+function restoreHint({backup, service}: SplitSubject): Prose {
+  return prose`To restore the backup, which moves newer files aside: ${inPlaceRestoreCommand(service.name, backup.id)}`
 }
 
 /** Returns the first loss that a new backup would report. Of two files with the same path, the later one counts. */
-function lossBetween({autopilot, backup, service}: Subject, before: Contents, after: Contents): Damage | undefined {
+function lossBetween(
+  {autopilot, backup, service}: SplitSubject,
+  before: Contents,
+  after: Contents,
+): Damage | undefined {
   const receipt = {...backup, components: before.components}
   const files = [...new Map(after.files.map((file) => [file.path, file])).values()]
   const {findings} = inspect({
@@ -342,7 +350,7 @@ function unrelated(expected: readonly FileEntry[], files: readonly FileEntry[]):
  * rows of a server cannot be counted, because a newly installed server would pass for the old one.
  */
 function countRows(
-  {autopilot, backup, service}: Subject,
+  {autopilot, backup, service}: SplitSubject,
   databases: readonly Component[],
   moves: Moves,
   run: string,
@@ -391,7 +399,7 @@ function comparable({modifiedAt, path, sizeBytes, type}: FileEntry): FileEntry {
 
 /** Lists the files in some folders on the host, by the paths that they have in the backup. */
 function listFiles(
-  {autopilot, service}: Subject,
+  {autopilot, service}: SplitSubject,
   folders: readonly string[],
   stored: readonly FileEntry[],
   moves: Moves,

@@ -17,7 +17,7 @@ import {readConfig} from '../bundle/collect.js'
 import type {ConfigFile} from '../bundle/portable-config.js'
 import {addCommand} from '../bundle/storages.js'
 import {smallText} from '../kit/access.js'
-import {containerSteps, diskText, withoutContainer} from '../kit/container.js'
+import {containerSteps, kitDiskText, withoutContainer} from '../kit/container.js'
 import {readKit, type KitContent} from '../kit/file.js'
 import {accessesIn, isLoginOf, printedLogins, readFirstBundle} from './kit-access.js'
 import {withMoves, withSudo, type Moves} from './moves.js'
@@ -231,7 +231,7 @@ function withAdvice(failed: Failure, kit: KitContent, advice: string | undefined
     const steps = containerSteps(container, {hasExports: true, storages: []}).map(
       ({command, why}, index) => prose`${index + 1}. ${why}: ${command}`,
     )
-    const where = `That folder is on ${diskText(container)}. If the container still runs, you need only the last step.`
+    const where = `That folder is on ${kitDiskText(container)}. If the container still runs, you need only the last step.`
     return {...failed, hint: joinProse([where, ...steps, withoutContainer(container, kit)], '\n')}
   }
 

@@ -10,7 +10,7 @@ import {confined} from '../../platforms/files/confinement/confinement.js'
 import {findShareAdvice} from '../../platforms/files/share-advice.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import type {Bundle} from '../bundle/bundle.js'
-import {restoreCommand} from './backups.js'
+import {inPlaceRestoreCommand} from './backups.js'
 import type {ClusterPlan, Note} from './cluster/types.js'
 import {hostProblem} from './deployed.js'
 import {hasIntactGuest, pathsWithData, runsIn, surveyHost} from './hosts.js'
@@ -150,7 +150,7 @@ async function planFiles(
   const isOutdated = isInLostGuest || (host !== undefined && !wasKept(state, name))
   if (!isOutdated && hasFolders(autopilot, service)) return byPath()
 
-  const overwrite = prose`To restore it anyway: ${restoreCommand(name, backup.id)}`
+  const overwrite = prose`To restore it anyway: ${inPlaceRestoreCommand(name, backup.id)}`
   const hint = canMove ? prose`${MOVE_HINT}. ${overwrite}` : overwrite
   return blocked(service, {message: `${conflict}, and a recovery never overwrites data`, hint})
 }

@@ -2,7 +2,7 @@ import {defined} from '../../../domain/defined.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {outermost} from '../../core/programs/paths.js'
-import {restoreCommand} from './backups.js'
+import {inPlaceRestoreCommand} from './backups.js'
 import type {LostPart, NameMapping, Note} from './cluster/types.js'
 import {movedPath} from './moves.js'
 import {currentPlan, resultOf} from './records.js'
@@ -167,7 +167,7 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
   // A discovered guest may be in no config file, so the autopilot's restore command would not know it.
   const command =
     discovery === undefined || backup === undefined
-      ? restoreCommand(name, backup?.id)
+      ? inPlaceRestoreCommand(name, backup?.id)
       : homelab`proxmox backup restore ${backup.id} --in-place`
   const restoreHint = prose`To replace it with its backup: ${command}`
   return {service: name, status, kept: true, ...back, ...defined({message: text}), hint: restoreHint}

@@ -30,7 +30,7 @@ import {isLiteralPath, writtenPaths} from './paths.js'
 import {resultOf, splitOf} from './records.js'
 import {selectionOf} from './split.js'
 import {lackingVolumes} from './survivors.js'
-import {restoreStep, type Attempt, type Split, type StepResult} from './types.js'
+import {restoreStep, type BackupToRecover, type Split, type StepResult} from './types.js'
 import {lostComponents} from './unsaved.js'
 
 /**
@@ -54,7 +54,7 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
     const recorded = resultOf(autopilot.state, run, restoreStep(name))
     const asPlanned = planned.backup && {backup: planned.backup, bypassed: planned.bypassed, problem: planned.problem}
     const notes: Note[] = []
-    let attempt: Attempt =
+    let attempt: BackupToRecover =
       recorded.substitute ?? asPlanned ?? attemptOf(service, yield* findBackups(autopilot, service, {guest, notes}))
     const {backup} = attempt
     const begun = recorded.restoreRun ?? planned.restoreRun
@@ -138,10 +138,17 @@ function isDamage(failed: Failure): boolean {
 }
 
 /** Returns the copy or older backup to try after an attempt whose backup could not be read. */
-function nextAttempt(service: ServiceSettings, attempt: Attempt, cause: Failure, verdict: Choice | Question): Attempt {
+function nextAttempt(
+  service: ServiceSettings,
+  attempt: BackupToRecover,
+  cause: Failure,
+  verdict: Choice | Question,
+): BackupToRecover {
   const {backup: selected} = optionsOf(verdict).at(-1)!
   // The doubts about a copy were settled with its original.
-  const substitute: Attempt = isNewer(attempt.backup, selected) ? attemptOf(service, verdict) : {backup: selected}
+  const substitute: BackupToRecover = isNewer(attempt.backup, selected)
+    ? attemptOf(service, verdict)
+    : {backup: selected}
   const note = unreadableNote(service.name, attempt.backup, cause, substitute.backup)
   return {
     backup: substitute.backup,
@@ -151,7 +158,7 @@ function nextAttempt(service: ServiceSettings, attempt: Attempt, cause: Failure,
   }
 }
 
-function attemptOf(service: ServiceSettings, verdict: Choice | Question): Attempt {
+function attemptOf(service: ServiceSettings, verdict: Choice | Question): BackupToRecover {
   const {backup, problem} = unattendedChoice(verdict)
   if (!('offers' in verdict)) return {backup, problem}
 
@@ -187,7 +194,7 @@ function fillSharedPaths(
  */
 async function restoreFrom(
   work: ServiceWork,
-  current: Attempt,
+  current: BackupToRecover,
   split: Split | undefined,
   begun: string | undefined,
 ): Promise<Result<StepResult, Failure>> {

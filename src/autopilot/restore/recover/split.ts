@@ -20,7 +20,7 @@ import {mountedVolumes, storedPaths, unsavedPaths, type ServiceBackup} from './p
 import {isOnSameHost} from './shared.js'
 import type {PlannedService, SharedPath, Split} from './types.js'
 
-export interface Subject extends ServiceBackup {
+export interface SplitSubject extends ServiceBackup {
   readonly autopilot: Autopilot
 }
 
@@ -37,7 +37,7 @@ interface SplitOptions {
  * Looks at the host, and sorts the paths of a service. Changes nothing. Fails with `refused` if a volume has survived
  * where Docker no longer looks for it. Also passes on the failures of `Programs.run`.
  */
-export function splitPaths(subject: Subject, options: SplitOptions): ResultAsync<Split, Failure> {
+export function splitPaths(subject: SplitSubject, options: SplitOptions): ResultAsync<Split, Failure> {
   const {autopilot, backup, service} = subject
   const {earlier, isPlan = false, outdated = []} = options
   const unsaved = unsavedPaths(subject)
@@ -100,7 +100,7 @@ export function selectionOf(split: Split, {startsLater}: PlannedService): PathSe
 
 /** Returns where the filesystem of each restored path is mounted now. Passes on the failures of `Programs.run`. */
 export function mountPointsOf(
-  {autopilot, service}: Subject,
+  {autopilot, service}: SplitSubject,
   {moves, restored}: Pick<Split, 'moves' | 'restored'>,
 ): ResultAsync<string[], Failure> {
   const paths = restored.map((path) => movedPath(path, moves))
@@ -109,7 +109,7 @@ export function mountPointsOf(
 }
 
 /** Returns the paths of a service, and those of other services inside them. Each gets its own decision. */
-function separatePaths(subject: Subject, earlier: SplitOptions['earlier']): string[] {
+function separatePaths(subject: SplitSubject, earlier: SplitOptions['earlier']): string[] {
   const {autopilot, service} = subject
   const own = storedPaths(subject)
   const neighbors = autopilot.settings.services.filter(
@@ -146,7 +146,7 @@ function reachable(lost: readonly string[], kept: readonly string[]): string[] {
 
 /** A path that is empty in the backup too is no reason for a restore, but gets its owner back if there is one. */
 async function chooseRestored(
-  subject: Subject,
+  subject: SplitSubject,
   {candidates, paths, survivors}: Record<'candidates' | 'paths' | 'survivors', readonly string[]>,
 ): Promise<Pick<Split, 'containers' | 'restored'>> {
   const {autopilot, backup, service} = subject
@@ -176,7 +176,7 @@ async function chooseRestored(
     : {containers, restored}
 }
 
-async function findContainers({autopilot, service}: Subject): Promise<Split['containers']> {
+async function findContainers({autopilot, service}: SplitSubject): Promise<Split['containers']> {
   if (service.type !== 'docker') return 'none'
 
   const application = await readApplication(service, autopilot.programs)
@@ -184,13 +184,13 @@ async function findContainers({autopilot, service}: Subject): Promise<Split['con
 }
 
 /** True if Compose would find all surviving data. It would replace an anonymous volume or a lost link with an empty one. */
-async function canCompose({autopilot, service}: Subject, survivors: readonly string[]): Promise<boolean> {
+async function canCompose({autopilot, service}: SplitSubject, survivors: readonly string[]): Promise<boolean> {
   if (service.compose === undefined || survivors.some((path) => isAnonymousVolumePath(path))) return false
   return (await autopilot.drivers.source(service).check()).isOk()
 }
 
 /** Returns the new paths of the volumes, if Docker's root folder has moved since the backup. */
-function movedVolumes(subject: Subject): ResultAsync<Moves, Failure> {
+function movedVolumes(subject: SplitSubject): ResultAsync<Moves, Failure> {
   const {autopilot, service} = subject
   const volumes = outermost(storedPaths(subject)).filter((path) => isVolumePath(path))
   if (service.type !== 'docker' || volumes.length === 0) return okAsync({})

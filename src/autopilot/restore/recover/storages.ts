@@ -8,7 +8,7 @@ import type {Pve} from '../../../repositories/pve.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
 import type {BackupStorage, Bundle} from '../bundle/bundle.js'
 import {distinct} from './cluster/mapping.js'
-import {readSaved, settingsOf} from './cluster/saved.js'
+import {readSaved, savedSettingsOf} from './cluster/saved.js'
 import type {NameMapping, Note} from './cluster/types.js'
 
 /**
@@ -56,7 +56,7 @@ export function addStorages(pve: Pve, bundle: Bundle, mapping: readonly NameMapp
       if (missing.keyFingerprint !== undefined && missing.encryptionKey === undefined) continue
 
       const {encryptionKey, options, password, storage, type} = missing
-      const settings = settingsOf(saved, 'storage', storage)
+      const settings = savedSettingsOf(saved, 'storage', storage)
       const nodes = newNodes(settings, mapping)
       const add = (exported: Record<string, string>) =>
         pve.repository(StorageRepository).add(storage, type, {

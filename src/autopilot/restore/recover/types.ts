@@ -140,7 +140,7 @@ export interface RecoveryPlan {
 }
 
 /** A backup that a recovery tries to restore. */
-export interface Attempt {
+export interface BackupToRecover {
   readonly backup: Backup
   /** What is wrong with the backup. */
   readonly problem?: string | undefined
@@ -164,7 +164,7 @@ export interface StepResult {
   /** The ID of the run that restores the service. It is saved before the restore changes anything. */
   readonly restoreRun?: string
   /** The backup that is restored because the planned one could not be read. Saved together with `restoreRun`. */
-  readonly substitute?: Attempt
+  readonly substitute?: BackupToRecover
   /** What is restored and what is kept. Saved together with `restoreRun`. */
   readonly split?: Split | undefined
   /** Set if the guest or the files already existed, so that the recovery does not restore or start the service. */

@@ -10,7 +10,7 @@ import {lostWithAny, type Location} from '../../core/settings/location.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import type {Locations} from './locations.js'
-import type {Candidate} from './replicas.js'
+import type {BackupCandidate} from './replicas.js'
 
 /** Returns the paths that a backup would read now. Without an answer from Docker, only the configured ones are known. */
 export async function currentPaths({programs}: Autopilot, service: ServiceSettings): Promise<readonly string[]> {
@@ -27,7 +27,7 @@ export async function currentPaths({programs}: Autopilot, service: ServiceSettin
 export function fileParts(
   service: ServiceSettings,
   paths: readonly string[],
-  candidates: readonly Candidate[],
+  candidates: readonly BackupCandidate[],
   locations: Locations,
 ): Part[] {
   const recorded = candidates.find(({backup}) => backup.components !== undefined)?.backup.components ?? []
@@ -54,7 +54,7 @@ export function fileParts(
 }
 
 /** True if a backup has a path or database. One that does not list its contents is taken to have everything. */
-export function holdsPath({backup: {components}, gaps}: Candidate, name: string): boolean {
+export function holdsPath({backup: {components}, gaps}: BackupCandidate, name: string): boolean {
   if (components === undefined) return true
 
   const around = components.filter((component) => covers(component, name))
@@ -82,7 +82,7 @@ function locationOf(component: Component, service: ServiceSettings, locations: L
   return lostWithAny(paths.map((path) => locations.ofPath(service, path)))
 }
 
-function omissionOf({leftOut, name, remedy}: Component, {gaps}: Candidate, service: ServiceSettings): Omission {
+function omissionOf({leftOut, name, remedy}: Component, {gaps}: BackupCandidate, service: ServiceSettings): Omission {
   if (leftOut !== undefined) {
     const waiver = `If it needs no backup, add ${name} to not_backed_up of ${service.name} in the config file`
     return {reason: leftOut, hint: sentences(remedy && prose`To include it: ${remedy}`, waiver)}

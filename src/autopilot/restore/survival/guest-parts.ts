@@ -12,7 +12,7 @@ import {shellWord} from '../../../domain/text/shell-words.js'
 import type {LocatedReplica, Part} from '../../backup/catalog/survival.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Locations} from './locations.js'
-import type {Candidate} from './replicas.js'
+import type {BackupCandidate} from './replicas.js'
 
 export interface GuestContext {
   readonly locations: Locations
@@ -25,7 +25,7 @@ export interface GuestContext {
 export function guestParts(
   service: ServiceSettings,
   subject: GuestFacts,
-  candidates: readonly Candidate[],
+  candidates: readonly BackupCandidate[],
   context: GuestContext,
 ): Part[] {
   const {ignore, locations} = context
@@ -56,14 +56,18 @@ export function guestParts(
   return [settings, ...parts]
 }
 
-function holdersOf(part: GuestPart, subject: GuestFacts, candidates: readonly Candidate[]): Candidate[] {
+function holdersOf(part: GuestPart, subject: GuestFacts, candidates: readonly BackupCandidate[]): BackupCandidate[] {
   const holders = candidates.filter((candidate) => holds(candidate, part, subject))
   // A restore takes the newest backup, so an older one does not bring back a disk that has dropped out.
   const hasDroppedOut = part.disk !== undefined && part.omission !== undefined && holders[0] !== candidates[0]
   return hasDroppedOut ? [] : holders
 }
 
-function holds({backup, gaps, madeOn, saved}: Candidate, part: GuestPart, {config = {}, guest}: GuestFacts): boolean {
+function holds(
+  {backup, gaps, madeOn, saved}: BackupCandidate,
+  part: GuestPart,
+  {config = {}, guest}: GuestFacts,
+): boolean {
   const {disk, name, omission, savedOn} = part
   if (disk === undefined) return madeOn !== undefined && savedOn?.includes(madeOn) === true
   if (gaps.has(name)) return false

@@ -6,7 +6,7 @@ import {storagesInUse} from '../../../domain/audit/survival.js'
 import {compact} from '../../../domain/compact.js'
 import {guestNameOrId, type Guest} from '../../../domain/guest.js'
 import {isGuest} from '../../backup/audit/scope.js'
-import type {LocatedReplica, Placement} from '../../backup/catalog/survival.js'
+import type {LocatedReplica, ServicePlacement} from '../../backup/catalog/survival.js'
 import {pathsOf} from '../../backup/changes/components.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {toBytes} from '../../core/programs/tar-format.js'
@@ -21,7 +21,7 @@ import {currentPaths, fileParts, holdsPath} from './file-parts.js'
 import {guestParts} from './guest-parts.js'
 import {readHostMounts, serversBelow, type HostMounts} from './host-mounts.js'
 import {Locations, serverOfFiles} from './locations.js'
-import {Candidates, type Candidate} from './replicas.js'
+import {Candidates, type BackupCandidate} from './replicas.js'
 
 const UNKNOWN_DISKS = "cannot tell where the guest's disks are stored; check that its node is online"
 const NEVER_SAVED = {
@@ -30,7 +30,7 @@ const NEVER_SAVED = {
 }
 
 /** Looks up the names of all hosts and servers. With `mounts`, that includes the servers of the hosts' shares. */
-export async function locate(
+export async function locateHosts(
   autopilot: Autopilot,
   facts: AuditFacts,
   mounts: HostMounts = new Map(),
@@ -73,11 +73,11 @@ export async function readPlacements(
   services: readonly ServiceSettings[],
   facts: AuditFacts,
   {withPlanned = false}: Options = {},
-): Promise<{readonly locations: Locations; readonly placements: Placement[]}> {
+): Promise<{readonly locations: Locations; readonly placements: ServicePlacement[]}> {
   const {installation, settings} = autopilot
   const outside = services.filter((service) => !isInCluster(service))
   const mounts = await readHostMounts(autopilot, compact(outside.map(({host}) => host)))
-  const locations = await locate(autopilot, facts, mounts)
+  const locations = await locateHosts(autopilot, facts, mounts)
   const ignore = (await installation.auditIgnore?.()) ?? []
 
   // Any service on a node or in a guest may back up a mount of that guest.
@@ -86,7 +86,7 @@ export async function readPlacements(
     (other) => locations.nodeOf(other) !== undefined || locations.hostGuestsOf(other).length > 0,
   )
   const finder = new Candidates(autopilot, locations, await printedPasswords(autopilot))
-  const found = new Map<string, Candidate[]>()
+  const found = new Map<string, BackupCandidate[]>()
   for (const service of new Set([...services, ...inCluster])) {
     const candidates = await finder.of(service)
     const planned = withPlanned ? plannedCandidates(autopilot, service, candidates, locations) : []
@@ -109,7 +109,7 @@ export async function readPlacements(
     })
   }
 
-  async function placementOf(service: ServiceSettings): Promise<Placement> {
+  async function placementOf(service: ServiceSettings): Promise<ServicePlacement> {
     const candidates = found.get(keyOf(service))!
     const known = {
       service: service.name,
@@ -136,7 +136,7 @@ export async function readPlacements(
     }
   }
 
-  const placements: Placement[] = []
+  const placements: ServicePlacement[] = []
   for (const service of services) placements.push(await placementOf(service))
 
   return {locations, placements}
@@ -147,7 +147,7 @@ function keyOf({name, vmid}: ServiceSettings): string {
   return `${name} ${vmid}`
 }
 
-function holdsFolder({exclude, paths}: ServiceSettings, candidate: Candidate, folder: string): boolean {
+function holdsFolder({exclude, paths}: ServiceSettings, candidate: BackupCandidate, folder: string): boolean {
   const roots = candidate.backup.components?.flatMap(pathsOf) ?? paths
   const isSelected = backupFilter({paths: roots, exclude, excludedPaths: []})
   return isSelected(toBytes(folder.replace(/\/*$/, '/'))) && holdsPath(candidate, folder)
@@ -157,9 +157,9 @@ function holdsFolder({exclude, paths}: ServiceSettings, candidate: Candidate, fo
 function plannedCandidates(
   {settings, timing}: Autopilot,
   service: ServiceSettings,
-  existing: readonly Candidate[],
+  existing: readonly BackupCandidate[],
   locations: Locations,
-): Candidate[] {
+): BackupCandidate[] {
   const {destination} = primaryTarget(settings, service)
   const subject = locations.guestOf(service)
   const node = subject?.guest.node

@@ -36,7 +36,7 @@ import {doubtsAbout, recordedProblems, type Evidence} from '../problems.js'
 import type {Locations, StoragePlace} from './locations.js'
 
 /** A backup with what is known about its contents. */
-export interface Candidate {
+export interface BackupCandidate {
   readonly replica: LocatedReplica
   readonly backup: Backup
   /** Why a component cannot be restored from it, by name. */
@@ -67,14 +67,14 @@ export class Candidates {
   ) {}
 
   /** Returns the newest backup at each place, and the older ones that a restore would offer because that is in doubt. */
-  async of(service: ServiceSettings): Promise<Candidate[]> {
+  async of(service: ServiceSettings): Promise<BackupCandidate[]> {
     const shelves = await this.shelvesOf(service)
     const all = shelves.flatMap(({backups}) => backups)
     if (all[0] === undefined) return []
 
     const others = shelves.flatMap(({backups, target}) => (target === undefined ? backups : []))
     const evidence = evidenceFor(this.autopilot, service, others, all[0])
-    const candidates: Candidate[] = []
+    const candidates: BackupCandidate[] = []
     for (const shelf of shelves) {
       const oldest = this.autopilot.timing.now() - 1000 * this.maxAgeSeconds(service, shelf)
       for (const [index, backup] of shelf.backups.entries()) {
@@ -141,7 +141,7 @@ export class Candidates {
     {name, target}: Shelf,
     backup: Backup,
     {evidence, isOld}: {readonly evidence: Evidence; readonly isOld: boolean},
-  ): Promise<Candidate> {
+  ): Promise<BackupCandidate> {
     const {locations} = this
     const subject = locations.guestOf(service)
     const stored = isInCluster(service) ? this.placeOf(backup, subject) : undefined
@@ -194,7 +194,7 @@ export class Candidates {
   private async originalOf(
     backup: Backup,
     subject: GuestFacts | undefined,
-  ): Promise<Pick<Candidate, 'madeOn' | 'saved'>> {
+  ): Promise<Pick<BackupCandidate, 'madeOn' | 'saved'>> {
     const isCopied = (volume: string): boolean => backup.volume !== undefined && volume.endsWith(`/${backup.volume}`)
     const listed = subject?.backups ?? []
     const next = backup.components === undefined ? listed.findLast((other) => timeOf(other) > backup.time) : undefined

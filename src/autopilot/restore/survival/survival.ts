@@ -4,14 +4,20 @@ import {storagesBeside} from '../../../domain/audit/whereabouts.js'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
-import {lossOf, singlePointOfLoss, survivorOf, type Placement, type Survivor} from '../../backup/catalog/survival.js'
+import {
+  lossOf,
+  singlePointOfLoss,
+  survivorOf,
+  type ServicePlacement,
+  type Survivor,
+} from '../../backup/catalog/survival.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {THIS_MACHINE, HOME, hostLocation} from '../../core/settings/location.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, targetsOf} from '../../core/settings/target.js'
 import {NO_CLUSTER, readCluster} from './cluster-map.js'
 import type {Locations} from './locations.js'
-import {locate, readPlacements, unlistedServices} from './placements.js'
+import {locateHosts, readPlacements, unlistedServices} from './placements.js'
 
 /** The predicted outcome for each service after one disaster. */
 export interface Scenario {
@@ -21,7 +27,7 @@ export interface Scenario {
 
 interface Home {
   readonly locations: Locations
-  readonly placements: readonly Placement[]
+  readonly placements: readonly ServicePlacement[]
 }
 
 /** Predicts what comes back after the loss of a machine, a storage, a destination or everything at home. */
@@ -122,7 +128,7 @@ export class Survival {
    * a disk in this machine that has no configured location, because nothing about it is guessed.
    */
   async assumptions(): Promise<string[]> {
-    const locations = await locate(this.autopilot, (await this.facts()).unwrapOr(NO_CLUSTER))
+    const locations = await locateHosts(this.autopilot, (await this.facts()).unwrapOr(NO_CLUSTER))
     const destinations = this.autopilot.settings.copies.filter(({location}) => location !== HOME)
     const assumptions = destinations.map((destination) => {
       const {name} = destination
@@ -160,7 +166,7 @@ export class Survival {
 }
 
 /** Returns the names of the machines, storages and sites that something depends on. */
-function namesIn(placements: readonly Placement[]): string[] {
+function namesIn(placements: readonly ServicePlacement[]): string[] {
   const replicas = placements.flatMap((placement) => placement.replicas)
   const locations = [
     ...compact(placements.flatMap(({parts}) => parts.map(({location}) => location))),

@@ -1,9 +1,9 @@
 import type {Autopilot} from '../../core/autopilot.js'
 import {isPublic, isRedirected} from '../../core/settings/health-check.js'
 import {monitored, serviceInName} from '../../core/settings/monitored.js'
-import type {Subject} from '../../core/state/messages.js'
+import type {AlertSubject} from '../../core/state/messages.js'
 import {hasDeclaredStop} from '../../monitoring/stops.js'
-import {nameOf} from '../../notifications/channel-failures.js'
+import {channelAlertName} from '../../notifications/channel-failures.js'
 import {sendRequest} from '../../notifications/channels/post.js'
 
 /**
@@ -48,7 +48,7 @@ export class Heartbeat {
     const {settings, state} = this.autopilot
     const {messages} = state
     // The external monitor is then the only way to reach the owner.
-    const isSilenced = settings.channels.every((channel) => messages.isOpen('channel', nameOf(channel)))
+    const isSilenced = settings.channels.every((channel) => messages.isOpen('channel', channelAlertName(channel)))
     if (settings.channels.length > 0 && isSilenced) return false
 
     const outages = messages.open('health').filter((subject) => isOutage(subject))
@@ -59,7 +59,7 @@ export class Heartbeat {
 }
 
 /** A certificate or a login portal would keep the external monitor red for weeks, and so hide real outages. */
-function isOutage({name, turns}: Subject): boolean {
+function isOutage({name, turns}: AlertSubject): boolean {
   const last = turns.at(-1)
   return name !== monitored('heartbeat').name && last?.event !== 'certificate_expiring' && !isRedirected(last?.text)
 }

@@ -19,7 +19,7 @@ import {
   unusedSecretFile,
   withInsertions,
   writeSecret,
-  type FileChange,
+  type ConfigFileChange,
 } from '../../config/save.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {KnownGuest} from '../../core/settings/known-guest.js'
@@ -63,7 +63,7 @@ export interface Addition {
 
 /** The config file as it would be after `autopilot add` has inserted its entry. */
 interface Candidate {
-  readonly change: FileChange
+  readonly change: ConfigFileChange
   readonly insertions: readonly Insertion[]
   readonly settings: AutopilotSettings
 }

@@ -21,11 +21,11 @@ import type {
 import {destinationsOf, isEncrypted, isInCluster, targetsOf, type BackupTarget} from '../../core/settings/target.js'
 import {StorageEstimates} from '../../destinations/estimate/storage.js'
 import {adoptCommand, openMarkedFolder} from '../../destinations/marker.js'
-import {ensureRepository, findRepository, locate} from '../../destinations/restic/open.js'
+import {ensureRepository, findRepository, locateRepository} from '../../destinations/restic/open.js'
 import {realPath} from '../../platforms/files/backup-folders.js'
 import {AutopilotInventory} from '../../platforms/proxmox/discovery.js'
 import {kindOf} from '../../platforms/service-kinds.js'
-import {checkWritable, isSameDisk} from './folders.js'
+import {checkFolderWritable, isSameDisk} from './folders.js'
 import {checkGuestCopies} from './guest-copies.js'
 
 interface DestinationUse {
@@ -68,7 +68,7 @@ export function checkDestination(
       for (const source of sources) for (const other of folders) yield* checkSeparate(source, other)
       if (!isPrimary) yield* checkConnected(folder)
 
-      yield* checkWritable(folder)
+      yield* checkFolderWritable(folder)
       warnings.push(...(yield* await checkSpace(autopilot, targets, folder, medium !== undefined)))
       warnings.push(...(await sameDiskWarnings(autopilot, destination, folder, sources)))
       warnings.push(...secretWarnings(autopilot, isPrimary ? destinationsOf(settings) : [destination], sources))
@@ -87,7 +87,7 @@ export function prepareDestination(autopilot: Autopilot, destination: Destinatio
     if (folder !== undefined) yield* openMarkedFolder(folder, destination, autopilot, {create: true})
     if (repository === undefined) return ok()
 
-    yield* ensureRepository(autopilot, yield* locate(autopilot, destination, repository, true))
+    yield* ensureRepository(autopilot, yield* locateRepository(autopilot, destination, repository, true))
     return ok()
   })
 }
@@ -100,7 +100,7 @@ export async function readOnlyFolders(settings: AutopilotSettings): Promise<Fail
   const folders = await responsiveFolders(destinationsOf(settings).filter(({isPaused}) => !isPaused))
   const failures: Failure[] = []
   for (const folder of folders) {
-    const writable = checkWritable(folder)
+    const writable = checkFolderWritable(folder)
     if (writable.isOk()) continue
 
     if (fs.existsSync(folder)) {
@@ -271,7 +271,7 @@ function checkRepository(autopilot: Autopilot, destination: DestinationSettings)
     if (address === undefined || (isPrimary && !isEncrypted(backup))) return ok()
 
     yield* await autopilot.programs.run({command: 'restic', args: ['version']})
-    const opened = yield* findRepository(autopilot, yield* locate(autopilot, destination, address, false))
+    const opened = yield* findRepository(autopilot, yield* locateRepository(autopilot, destination, address, false))
     if (opened !== undefined) yield* opened.repository.identify()
     return ok()
   }).mapErr((failed) => {

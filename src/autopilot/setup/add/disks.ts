@@ -10,7 +10,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {DISK_FOLDER, isFolderResponsive, mountedDisks, mountTable} from '../../core/backup-folder.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {destinationsOf, isInCluster} from '../../core/settings/target.js'
-import {checkWritable, isSameDisk} from './folders.js'
+import {checkFolderWritable, isSameDisk} from './folders.js'
 
 const SYSTEM_MOUNT = /^\/(?:boot|dev|efi|etc|proc|run(?!\/media\/)|snap|sys|usr|var)(?:\/|$)/
 
@@ -47,7 +47,7 @@ export async function diskChoices(used: readonly string[], mounts = mountTable()
   const usedDisks = used.map((address) => deepestFirst.find((point) => isWithin(address, point)))
   return disks.map(({free, point}) => {
     const folder = path.join(point, DISK_FOLDER)
-    const unwritable = checkWritable(folder).isOk() ? undefined : 'not writable'
+    const unwritable = checkFolderWritable(folder).isOk() ? undefined : 'not writable'
     const obstacle = usedDisks.includes(point) ? 'mount point already used for backups' : unwritable
     return {value: folder, text: `${point}  ${formatSize(free)} free`, details: `in ${folder}`, obstacle}
   })

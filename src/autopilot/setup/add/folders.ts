@@ -55,7 +55,7 @@ function closestExisting(folder: string): string {
 }
 
 /** Fails with `permission` if backups cannot be stored in a folder on this machine. The folder need not exist yet. */
-export function checkWritable(folder: string): Result<void, Failure> {
+export function checkFolderWritable(folder: string): Result<void, Failure> {
   try {
     // The trailing slash makes the access check fail if the path is a regular file instead of a folder.
     fs.accessSync(`${closestExisting(folder)}/`, fs.constants.W_OK | fs.constants.X_OK)

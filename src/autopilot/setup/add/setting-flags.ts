@@ -43,7 +43,7 @@ const NONE = 'none'
  * Returns the settings of a channel or check type that can be given as flags. Omits aliases, and key-value maps, which
  * a flag cannot express.
  */
-export function settingsOf({settings = {}, type}: Kind): Setting[] {
+export function flagSettingsOf({settings = {}, type}: Kind): Setting[] {
   const found: Setting[] = []
   for (const [key, setting] of Object.entries(settings)) {
     const flag = key.replaceAll('_', '-')
@@ -70,7 +70,7 @@ export function settingsOf({settings = {}, type}: Kind): Setting[] {
  * applies to.
  */
 export function settingFlags(kinds: readonly Kind[]): Interfaces.FlagInput {
-  const all = kinds.flatMap((kind) => settingsOf(kind).map((setting) => ({...setting, type: kind.type})))
+  const all = kinds.flatMap((kind) => flagSettingsOf(kind).map((setting) => ({...setting, type: kind.type})))
   const flags: Interfaces.FlagInput = {}
   for (const {flag, key, schema} of all) {
     const uses = all.filter((other) => other.flag === flag)
@@ -122,7 +122,7 @@ export function kindQuestions(
   }))
   const questions: Question[] = [{key: 'type', ask, choices: () => choices}]
   for (const kind of kinds.filter(({type}) => given === undefined || type === given)) {
-    for (const setting of settingsOf(kind)) {
+    for (const setting of flagSettingsOf(kind)) {
       const {defaultValue = NONE, flag, isRequired, label, schema} = setting
       if (schema === undefined || !(isRequired || (given === undefined && asksOptional(kind, setting)))) continue
 
@@ -145,7 +145,7 @@ export function kindQuestions(
  * is missing, if a value is invalid, or if a flag belongs to another type.
  */
 export function readSettings(kind: Kind, kinds: readonly Kind[], flags: Fields, cwd: string): Result<Fields, Failure> {
-  const own = settingsOf(kind)
+  const own = flagSettingsOf(kind)
   const foreign = Object.keys(settingFlags(kinds)).find(
     (flag) => flags[flag] !== undefined && !own.some((setting) => setting.flag === flag),
   )

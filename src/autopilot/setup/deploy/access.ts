@@ -11,7 +11,7 @@ import {EntryService} from '../../../services/entry/entries.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {Service} from '../../../services/service.js'
 import {DEPLOYED_USER, isDeployedLogin, RESTORE_POOL, TEST_POOL, tokenOf} from '../../platforms/proxmox/deployed.js'
-import {changeEntry, CLUSTER, ensureEntry, removeEntry} from './entries.js'
+import {changeEntry, CLUSTER_WIDE, ensureEntry, removeEntry} from './entries.js'
 import {lostPrivileges, mergeAcls, sorted, type Acl} from './grants.js'
 import {forgetContainer, groupOf} from './identity.js'
 
@@ -155,7 +155,9 @@ export class DeployedAccess extends Service {
       }
 
       const tokens = new Map<string, Acl>()
-      for (const {id = ''} of yield* service.list(TOKEN, CLUSTER)) if (isDeployedLogin(id)) tokens.set(id, aclOf(id))
+      for (const {id = ''} of yield* service.list(TOKEN, CLUSTER_WIDE)) {
+        if (isDeployedLogin(id)) tokens.set(id, aclOf(id))
+      }
       return ok({entries, roles, tokens})
     })
   }

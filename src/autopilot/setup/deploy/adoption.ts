@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {AUTOPILOT_FILE, filesOf} from '../../../config/autopilot-files.js'
-import {identityOf, recordDeployment} from '../../../config/deployments.js'
+import {deploymentIdentity, recordDeployment} from '../../../config/deployments.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {ENVIRONMENT_CONTEXT} from '../../../config/resolve-context.js'
 import {fail, type Failure} from '../../../domain/failure.js'
@@ -146,7 +146,10 @@ export class Adoption {
       const inside = yield* await openContainer(parts, container)
       yield* shareSigningKey(inside, environment, options.onWarning, {keepsOwnPrivate: true})
       // The record comes first. Without it, commands would run the copy on this machine if the deployment fails.
-      yield* recordDeployment(environment, {...identityOf({file}, context.name, container.name ?? ''), digest: ''})
+      yield* recordDeployment(environment, {
+        ...deploymentIdentity({file}, context.name, container.name ?? ''),
+        digest: '',
+      })
       return writeFiles(path.dirname(file), files, 'replace', environment)
     }).map(() => (this.#hasStarted = false))
   }

@@ -9,7 +9,12 @@ import {pullFromContainer, pushToContainer} from '../../../cli/shell/container-f
 import {NO_AGENT, Ssh} from '../../../cli/shell/ssh.js'
 import {digestOf} from '../../../config/autopilot-files.js'
 import type {ContextSettings} from '../../../config/configuration.js'
-import {forgetDeployment, identityOf, recordDeployment, type DeploymentRecord} from '../../../config/deployments.js'
+import {
+  forgetDeployment,
+  deploymentIdentity,
+  recordDeployment,
+  type DeploymentRecord,
+} from '../../../config/deployments.js'
 import {stateFolder, type AppEnvironment} from '../../../config/locations.js'
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
@@ -230,7 +235,7 @@ export class Deployment {
   }
 
   private get identity(): Omit<DeploymentRecord, 'digest'> {
-    return identityOf(this.settings, this.parts.context.name, this.container.name ?? '')
+    return deploymentIdentity(this.settings, this.parts.context.name, this.container.name ?? '')
   }
 
   private waitStep(inside: DeployedContainer): Step {

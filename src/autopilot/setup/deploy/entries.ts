@@ -6,7 +6,7 @@ import {EntryService} from '../../../services/entry/entries.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 
 /** Users, groups, roles, tokens and pools are cluster-wide, so their API paths need no node or guest. */
-export const CLUSTER = {base: '', values: {}}
+export const CLUSTER_WIDE = {base: '', values: {}}
 
 /** Creates a user, group, role, token or pool unless it exists. Returns the secret if an API token was created. */
 export function ensureEntry(
@@ -17,7 +17,7 @@ export function ensureEntry(
   options: WaitOptions,
 ): ResultAsync<string | undefined, Failure> {
   return safeTry(async function* () {
-    const plan = await pve.service(EntryService).planCreate(kind, CLUSTER, id, {parameters})
+    const plan = await pve.service(EntryService).planCreate(kind, CLUSTER_WIDE, id, {parameters})
     if (plan.isErr() && plan.error.kind === 'already-exists') return ok(undefined)
     return (yield* plan).apply(options).map(({secret}) => secret)
   })
@@ -30,7 +30,7 @@ export function changeEntry(
   parameters: Readonly<Record<string, string>>,
   options: WaitOptions,
 ): ResultAsync<unknown, Failure> {
-  const planned = new ResultAsync(pve.service(EntryService).planSet(kind, CLUSTER, id, {parameters}))
+  const planned = new ResultAsync(pve.service(EntryService).planSet(kind, CLUSTER_WIDE, id, {parameters}))
   return planned.andThen((plan) => plan.apply(options))
 }
 
@@ -38,9 +38,9 @@ export function changeEntry(
 export function removeEntry(pve: Pve, kind: EntryKind, id: string, options: WaitOptions): ResultAsync<void, Failure> {
   const entries = pve.service(EntryService)
   return safeTry(async function* () {
-    if (!(yield* entries.list(kind, CLUSTER)).some((entry) => entry.id === id)) return ok()
+    if (!(yield* entries.list(kind, CLUSTER_WIDE)).some((entry) => entry.id === id)) return ok()
 
-    yield* (yield* entries.planDelete(kind, CLUSTER, id)).apply(options)
+    yield* (yield* entries.planDelete(kind, CLUSTER_WIDE, id)).apply(options)
     return ok()
   })
 }

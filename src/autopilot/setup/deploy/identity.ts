@@ -15,7 +15,7 @@ import {EntryService} from '../../../services/entry/entries.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {DEPLOYED_USER, isDeployedLogin} from '../../platforms/proxmox/deployed.js'
-import {changeEntry, CLUSTER, ensureEntry, removeEntry} from './entries.js'
+import {changeEntry, CLUSTER_WIDE, ensureEntry, removeEntry} from './entries.js'
 import {shortList} from './grant-text.js'
 
 /**
@@ -126,7 +126,7 @@ export function markContainer(
 }
 
 /** True if `deploy` once created an autopilot container with this name, and that container has since been deleted. */
-export function isGone(pve: Pve, name: string): ResultAsync<boolean, Failure> {
+export function isContainerDeleted(pve: Pve, name: string): ResultAsync<boolean, Failure> {
   return safeTry(async function* () {
     const groups = yield* pve.repository(GrantRepository).subjects('group')
     return ok(groups.includes(groupOf(name)) && (yield* marksOf(pve, name)).length === 0)
@@ -138,7 +138,7 @@ export function forgetContainer(pve: Pve, name: string, options: WaitOptions): R
 }
 
 function pendingNote(pve: Pve, name: string): ResultAsync<string | undefined, Failure> {
-  const groups = pve.service(EntryService).list(GROUP, CLUSTER)
+  const groups = pve.service(EntryService).list(GROUP, CLUSTER_WIDE)
   return groups.map((all) => PENDING.exec(String(all.find(({id}) => id === groupOf(name))?.['comment']))?.[0])
 }
 

@@ -4,7 +4,7 @@ import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import type {Runtime} from '../../../cli/process/runtime.js'
 import {NO_AGENT, Ssh} from '../../../cli/shell/ssh.js'
 import type {ContextSettings} from '../../../config/configuration.js'
-import {identityOf} from '../../../config/deployments.js'
+import {deploymentIdentity} from '../../../config/deployments.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
@@ -35,7 +35,7 @@ import {
   type Acceptance,
   type GrantedHost,
   type KeyNames,
-  type Login,
+  type HostLogin,
   type ReachedHost,
 } from './ssh.js'
 
@@ -107,7 +107,7 @@ export class DeployedKey {
     private readonly name: string,
   ) {
     this.ssh = new Ssh(parts.runtime, parts.pve, NO_AGENT)
-    this.hosts = new KeyHosts(parts.environment, identityOf(settings, parts.context.name, name))
+    this.hosts = new KeyHosts(parts.environment, deploymentIdentity(settings, parts.context.name, name))
     this.names = {comment: `homelab-autopilot@${name}`, folder: `homelab-gate/${name}`}
   }
 
@@ -263,7 +263,7 @@ export class DeployedKey {
     return {known, manual, touched, failures}
   }
 
-  private async trustedHostKeys({endpoint, settings}: Login): Promise<string[]> {
+  private async trustedHostKeys({endpoint, settings}: HostLogin): Promise<string[]> {
     const {options, runtime} = this.parts
     const found = await trustedHostKeys(endpoint, settings, new Programs(runtime.env))
     if (found.isErr()) options.onWarning?.(found.error.message)

@@ -11,7 +11,7 @@ import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {adoptCommand} from '../../platforms/proxmox/deployed.js'
 import {DeployedAccess} from './access.js'
 import {Deployment, type DeployParts} from './deployment.js'
-import {isGone} from './identity.js'
+import {isContainerDeleted} from './identity.js'
 import {DeployedKey} from './key.js'
 
 interface Removal {
@@ -49,7 +49,8 @@ export async function removeDeployment(
   const access = parts.pve.service(DeployedAccess)
   const isForeign = found.isErr() && NOT_OURS.has(found.error.kind)
   // An earlier removal may have kept the container, and failed to reach a host that accepts its key.
-  const isReplaced = isForeign && (key.listedHosts.length > 0 || (await command.unwrap(isGone(parts.pve, name))))
+  const isReplaced =
+    isForeign && (key.listedHosts.length > 0 || (await command.unwrap(isContainerDeleted(parts.pve, name))))
   if (isReplaced) await command.warning(`${found.error.message}; that container will not be deleted`)
 
   const container = isReplaced ? undefined : command.unwrap(found)

@@ -216,7 +216,7 @@ export function distinctHosts(hosts: readonly ReachedHost[]): ReachedHost[] {
 }
 
 /** How this machine's ssh logs in to a host. */
-export interface Login {
+export interface HostLogin {
   readonly endpoint: SshEndpoint
   /** The output of `ssh -G`. */
   readonly settings: string
@@ -225,7 +225,7 @@ export interface Login {
 }
 
 /** Reads this machine's SSH settings for a host, without connecting. Fails with `unreachable` if ssh fails. */
-function loginOf({target}: ReachedHost, ssh: Ssh): ResultAsync<Login, Failure> {
+function loginOf({target}: ReachedHost, ssh: Ssh): ResultAsync<HostLogin, Failure> {
   return ssh
     .settingsOf(target.host)
     .andThen(outputOf)
@@ -244,7 +244,7 @@ function loginOf({target}: ReachedHost, ssh: Ssh): ResultAsync<Login, Failure> {
 }
 
 interface Authorized {
-  readonly login: Login
+  readonly login: HostLogin
   /** False if the account allows only SFTP. The key was not installed then, and `hostKeys` is empty. */
   readonly hasShell: boolean
   /** The lines for the container's `known_hosts` file. */

@@ -3,7 +3,7 @@ import {ok, type Result} from 'neverthrow'
 import type {AppEnvironment} from '../../../config/locations.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Secret} from '../../../domain/text/secret.js'
-import {valuesOf} from '../../config/insert.js'
+import {yamlValues} from '../../config/insert.js'
 import {unusedSecretFile, writeSecret} from '../../config/save.js'
 import {isSameAddress} from '../../core/backup-folder.js'
 import type {Fields} from '../../platforms/service-kind.js'
@@ -73,7 +73,7 @@ interface Passwords {
  * Returns the `backup.copies` config entry for the `--copy-to` flag, if it was given. Fails with `usage` if the URL
  * contains a password.
  */
-export function copiesOf(flags: AnswerFlags, passwords: Passwords): Result<Fields[], Failure> {
+export function copyEntriesOf(flags: AnswerFlags, passwords: Passwords): Result<Fields[], Failure> {
   if (flags['copy-to'] === undefined) return ok([])
 
   const options = flags.removable ? {max_age: REMOVABLE_MAX_AGE} : {}
@@ -116,7 +116,7 @@ type Entry = Readonly<Record<string, unknown>>
  * the file's settings are invalid.
  */
 function repositoryEntry(address: string, text: string): Entry | undefined {
-  const sections = valuesOf(text).map((config) => (config as {backup?: Entry} | null)?.backup)
+  const sections = yamlValues(text).map((config) => (config as {backup?: Entry} | null)?.backup)
   const entries = sections.flatMap((backup) => [backup, backup?.['copies']].flat()) as (Entry | undefined)[]
   return entries.find((entry) => {
     const own = entry?.['repository'] ?? entry?.['root']

@@ -5,7 +5,7 @@ import type {AutopilotOptions} from '../../config/load.js'
 import type {Autopilot, FolderUse} from '../../core/autopilot.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
-import type {ClusterFacts} from './space.js'
+import type {SetupFacts} from './space.js'
 
 /** What the steps of `autopilot init` share. The functions are those of `AutopilotCommand`. */
 export interface InitContext {
@@ -15,7 +15,7 @@ export interface InitContext {
   /** True if the setup wizard ran. The wizard shows a summary before it writes the config file. */
   readonly isAsked: boolean
   /** Set if the setup wizard has read a cluster. */
-  readonly clusterFacts: ClusterFacts | undefined
+  readonly clusterFacts: SetupFacts | undefined
   checkThisMachine(): Promise<Result<void, Failure>>
   handOver(id: string, argv: string[]): Promise<void>
   isDeployed(): boolean

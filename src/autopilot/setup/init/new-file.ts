@@ -15,7 +15,7 @@ import {prepareDestination} from '../add/destination-check.js'
 import {confirmExistingCopies} from '../add/existing-copies.js'
 import {mailPassword, testChannels} from './alerts.js'
 import {chooseBackend} from './backend.js'
-import {copiesOf, createTopic, mailChannels, rootPassword} from './choices.js'
+import {copyEntriesOf, createTopic, mailChannels, rootPassword} from './choices.js'
 import {warnOfSimulator} from './cluster.js'
 import {checkDiskSize, CONTAINER_ROOT, diskBytes} from './container-disk.js'
 import type {InitContext} from './context.js'
@@ -139,7 +139,7 @@ function passwordChoices(
   {isSaved}: {isSaved: boolean},
 ): Pick<DraftChoices, 'copies' | 'password'> {
   const passwords = {replaced: existingText(file), isSaved, environment: command.environment}
-  return {password: rootPassword(root, flags, passwords), copies: command.unwrap(copiesOf(flags, passwords))}
+  return {password: rootPassword(root, flags, passwords), copies: command.unwrap(copyEntriesOf(flags, passwords))}
 }
 
 /** Marks the disks of the copy destinations, and creates their repositories. A failure only causes a warning. */

@@ -18,7 +18,7 @@ import {
   unanswered,
 } from '../add/questions.js'
 import {DISK_RISK} from './container-disk.js'
-import {spaceFor, type ClusterFacts} from './space.js'
+import {spaceFor, type SetupFacts} from './space.js'
 
 /**
  * Returns the questions for a new config file.
@@ -27,7 +27,7 @@ import {spaceFor, type ClusterFacts} from './space.js'
  * @param refusal returns why the destinations among the answers cannot be used
  */
 export function initQuestions(
-  cluster: ClusterFacts | undefined,
+  cluster: SetupFacts | undefined,
   typed: Typed,
   fileQuestions: readonly Question[],
   refusal: (answers: Answers) => Promise<string | undefined>,
@@ -59,7 +59,7 @@ export function initQuestions(
 
 const copiesToFolder = (answers: Answers): boolean => /^[./~]/.test(answers['--copy-to']?.[0] ?? '')
 
-async function copyChoices(cluster: ClusterFacts | undefined, answers: Answers): Promise<Choice[]> {
+async function copyChoices(cluster: SetupFacts | undefined, answers: Answers): Promise<Choice[]> {
   const storages = storageChoices(cluster?.storages ?? [], storageIn(answers) ?? cluster?.best)
   // The autopilot's container cannot see the disks of this machine.
   if (answers['--mount'] !== undefined) return [{value: '', text: 'Not now', details: DISK_RISK}, ...storages]
@@ -128,7 +128,7 @@ function storageIn(answers: Answers): string | undefined {
   return (answers['--storage'] ?? answers['--fallback-storage'])?.[0]
 }
 
-function clusterQuestions(cluster: ClusterFacts, except: readonly string[]): readonly Question[] {
+function clusterQuestions(cluster: SetupFacts, except: readonly string[]): readonly Question[] {
   const {best, coverage, storages} = cluster
   const isExcluded = exceptMatcher([...except])
   const missed = draftOf(cluster, best, []).services.filter((service) => needsOwnBackup(service))
@@ -186,7 +186,7 @@ function clusterQuestions(cluster: ClusterFacts, except: readonly string[]): rea
 }
 
 /** Describes a storage in the setup wizard, including whether it has enough space for all backups. */
-function storageChoice(name: string, cluster: ClusterFacts, except: readonly string[]): Choice {
+function storageChoice(name: string, cluster: SetupFacts, except: readonly string[]): Choice {
   const own = cluster.storages.filter(({storage}) => storage === name)
   const [first] = own
   const {rooms, unknown} = spaceFor(cluster, name, except)

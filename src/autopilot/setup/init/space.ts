@@ -7,7 +7,7 @@ import {draftOf, needsOwnBackup} from '../../platforms/proxmox/discovery.js'
 import type {JobCoverage} from '../../platforms/proxmox/job-coverage.js'
 
 /** The facts about the cluster that the setup wizard needs. */
-export interface ClusterFacts {
+export interface SetupFacts {
   readonly guests: readonly Guest[]
   readonly storages: readonly NodeStorage[]
   readonly coverage?: JobCoverage | undefined
@@ -30,7 +30,7 @@ interface Space {
  * @param storage the chosen storage; by default the one that the wizard suggests
  * @param except names, VMIDs or selectors of excluded guests
  */
-export function spaceFor(cluster: ClusterFacts, storage: string | undefined, except: readonly string[]): Space {
+export function spaceFor(cluster: SetupFacts, storage: string | undefined, except: readonly string[]): Space {
   const draft = draftOf(cluster, storage, [])
   const isExcluded = exceptMatcher([...except])
   const services = draft.services

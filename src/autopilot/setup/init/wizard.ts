@@ -10,7 +10,7 @@ import {localPath} from '../../core/programs/paths.js'
 import {StorageEstimates} from '../../destinations/estimate/storage.js'
 import {AutopilotInventory, draftOf, needsOwnBackup} from '../../platforms/proxmox/discovery.js'
 import {refusalOf} from '../add/questions.js'
-import {copiesOf} from './choices.js'
+import {copyEntriesOf} from './choices.js'
 import {guestDiskStorages, type DiskFacts} from './container-disk.js'
 import type {InitContext} from './context.js'
 import {checkDestinations, draftSettings} from './draft.js'
@@ -20,7 +20,7 @@ import {jobLines} from './jobs.js'
 import {largeMounts, totalBytes, withoutMounts, type MeasuredService} from './large-mounts.js'
 import {initQuestions} from './questions.js'
 import {findOnHosts, folderService} from './services.js'
-import type {ClusterFacts} from './space.js'
+import type {SetupFacts} from './space.js'
 
 const WITHOUT_CLUSTER = prose`no Proxmox VE cluster is connected.\nTo include its VMs and containers, first run: ${homelab`auth login`}`
 const NO_APPLICATIONS = 'Check that "docker ps" lists your containers for this user, or press Escape to go back'
@@ -28,7 +28,7 @@ const NO_APPLICATIONS = 'Check that "docker ps" lists your containers for this u
 /** The questions of the setup wizard, and what it has read from the cluster to ask them. */
 export interface Wizard {
   readonly questions: readonly Question[]
-  readonly clusterFacts: ClusterFacts | undefined
+  readonly clusterFacts: SetupFacts | undefined
   /** Returns the services that the wizard has found on the hosts of `--host`. */
   servicesOn(hosts: readonly string[] | undefined): readonly MeasuredService[]
 }
@@ -88,7 +88,7 @@ async function readDiskFacts({command}: InitContext, neededBytes: DiskFacts['nee
  * Reads the cluster's guests and storages, and estimates how much space the backups would need with the setup
  * wizard's default settings.
  */
-async function readClusterFacts(init: InitContext): Promise<ClusterFacts> {
+async function readClusterFacts(init: InitContext): Promise<SetupFacts> {
   const {command} = init
   const draft = await command.unwrap((await command.use(AutopilotInventory)).draft())
   const {guests, storages} = await command.unwrap((await command.pve()).repository(Inventory).resources())
@@ -114,7 +114,7 @@ async function readClusterFacts(init: InitContext): Promise<ClusterFacts> {
 /** Checks the destinations that the user has named so far. Returns why one of them cannot be used. */
 async function refusal(
   init: InitContext,
-  clusterFacts: ClusterFacts | undefined,
+  clusterFacts: SetupFacts | undefined,
   answers: Answers,
   onHosts: readonly MeasuredService[],
 ): Promise<string | undefined> {
@@ -123,7 +123,7 @@ async function refusal(
   const [typedRoot] = answers['--root'] ?? []
   const root = typedRoot && localPath(typedRoot, environment)
   const passwords = {replaced: existingText(file), isSaved: false, environment}
-  const copies = copiesOf({'copy-to': answers['--copy-to']?.[0]}, passwords)
+  const copies = copyEntriesOf({'copy-to': answers['--copy-to']?.[0]}, passwords)
 
   const machine = await init.checkThisMachine()
   const copiesToFolder = /^[./~]/.test(answers['--copy-to']?.[0] ?? '')

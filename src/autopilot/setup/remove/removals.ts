@@ -7,7 +7,7 @@ import {guestLabel, guestNameOrId} from '../../../domain/guest.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {subjectOf} from '../../backup/finding-alerts.js'
 import {removeService, type TextEdit} from '../../config/entries.js'
-import {removeAt, sectionPath, servicePath, valueAt, valuesOf, type Path} from '../../config/insert.js'
+import {removeAt, sectionPath, servicePath, valueAt, yamlValues, type Path} from '../../config/insert.js'
 import {existingText} from '../../config/load.js'
 import {fileWithService, unusedSecretFile, writeSecret} from '../../config/save.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -182,7 +182,7 @@ export function checkRemoval(
   const {settings} = autopilot
   const {name} = service
   const before = existingText(fileWithService(settings.file, name) ?? settings.file) ?? ''
-  const values = valuesOf(before)
+  const values = yamlValues(before)
   const at = servicePath(values, name)
   const entry = (at === undefined ? {} : valueAt(values, at)) as Fields
   const checks = ((entry['health_checks'] ?? []) as readonly Fields[]).map((check, index) => {
@@ -214,7 +214,7 @@ export function checkRemoval(
 /** Returns an item of a top-level list in the config file, and the edit that removes it. */
 function listItem(file: string, keys: readonly string[], index: number): {entry: Fields; edit: TextEdit} {
   const before = existingText(file) ?? ''
-  const values = valuesOf(before)
+  const values = yamlValues(before)
   const at: Path = [...sectionPath(values, keys[0]!), ...keys, index]
   return {
     entry: (valueAt(values, at) ?? {}) as Fields,

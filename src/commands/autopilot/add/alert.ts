@@ -11,7 +11,7 @@ import {
   kindQuestions,
   readSettings,
   settingFlags,
-  settingsOf,
+  flagSettingsOf,
   type Kind,
 } from '../../../autopilot/setup/add/setting-flags.js'
 import {phoneAccessText} from '../../../autopilot/setup/install/install.js'
@@ -76,7 +76,9 @@ export default class AutopilotAddAlert extends AddCommand {
     this.unwrap(checkName('notification channel', name, (await this.fileSettings()).channels))
     const newTopic = createsTopic ? this.unwrap(newTopicUrl(flags.server)) : undefined
     const mayAsk = this.prompt.possible && !flags.yes
-    const wanted = settingsOf(kind).filter(({key, schema}) => schema === undefined && !(createsTopic && key === 'url'))
+    const wanted = flagSettingsOf(kind).filter(
+      ({key, schema}) => schema === undefined && !(createsTopic && key === 'url'),
+    )
     // A new topic on the public server has no login.
     const asksOptional = mayAsk && (!createsTopic || flags.server !== undefined)
     const secrets = await this.unwrap(readSecrets(this, wanted, given, asksOptional))
@@ -108,5 +110,5 @@ export default class AutopilotAddAlert extends AddCommand {
 
 /** The user name and port that go with an optional password are optional too, but most users need them. */
 function hasOptionalLogin(kind: Kind): boolean {
-  return settingsOf(kind).some(({isRequired, schema}) => schema === undefined && !isRequired)
+  return flagSettingsOf(kind).some(({isRequired, schema}) => schema === undefined && !isRequired)
 }

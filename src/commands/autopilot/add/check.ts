@@ -7,7 +7,7 @@ import {hasPasswordInUrl} from '../../../autopilot/core/settings/location.js'
 import {typeLabel, type AutopilotSettings} from '../../../autopilot/core/settings/settings.js'
 import {probe} from '../../../autopilot/monitoring/checks/probe.js'
 import {push} from '../../../autopilot/monitoring/checks/push.js'
-import {CHECKS, kindOf} from '../../../autopilot/platforms/check-kinds.js'
+import {CHECKS, checkKindOf} from '../../../autopilot/platforms/check-kinds.js'
 import {AddCommand, addFlags, checkName, type Addition} from '../../../autopilot/setup/add/command.js'
 import {unanswered} from '../../../autopilot/setup/add/questions.js'
 import {kindQuestions, readSettings, settingFlags} from '../../../autopilot/setup/add/setting-flags.js'
@@ -90,7 +90,7 @@ export default class AutopilotAddCheck extends AddCommand {
         if (kind === push) return ok(`the dashboard page of ${name} will show the URL for your script`)
 
         const added = checksOf(settings, name).at(-1)!
-        const problem = await probe(kindOf(added), added, programs)
+        const problem = await probe(checkKindOf(added), added, programs)
         if (problem === undefined) return ok(`the ${kind.type} check passes`)
         if (isRedirected(problem)) {
           return fail('check-failed', problem, {hint: 'That host answers even if the application is down'})

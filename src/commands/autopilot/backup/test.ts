@@ -10,7 +10,7 @@ import {copyTargets} from '../../../autopilot/core/settings/target.js'
 import {testReport} from '../../../autopilot/restore/restore-tests/report.js'
 import {RestoreTests, type RestoreTestResult} from '../../../autopilot/restore/restore-tests/runs.js'
 import {backupTestFlags} from '../../../cli/backup-test/flags.js'
-import {checkWritable, saveReport} from '../../../cli/backup-test/report-file.js'
+import {checkReportWritable, saveReport} from '../../../cli/backup-test/report-file.js'
 import {durationFlag, textFlag} from '../../../cli/flags.js'
 import type {FlagValues} from '../../../cli/list-command.js'
 import {ceilingOf} from '../../../cli/placement-flags.js'
@@ -61,7 +61,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotBackupTest)
     limitHeapGrowth()
-    if (flags.report !== undefined) await checkWritable(this, flags.report)
+    if (flags.report !== undefined) await checkReportWritable(this, flags.report)
 
     const autopilot = await this.open()
     const tests = autopilot.part(RestoreTests)

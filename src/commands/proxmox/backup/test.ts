@@ -3,7 +3,7 @@ import {ClaimFiles} from '../../../cli/backup-test/claim-files.js'
 import {backupTestFlags} from '../../../cli/backup-test/flags.js'
 import {TestFiles} from '../../../cli/backup-test/history.js'
 import {exitCodeOfTests, previewText, testErrors, testsDocument, testsText} from '../../../cli/backup-test/output.js'
-import {checkWritable, writeReport} from '../../../cli/backup-test/report-file.js'
+import {checkReportWritable, writeReport} from '../../../cli/backup-test/report-file.js'
 import {BACKUP_TIMEOUT_MS} from '../../../cli/backup/run-flags.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {confirm} from '../../../cli/change.js'
@@ -54,7 +54,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(BackupTestCommand)
-    if (flags.report !== undefined) await checkWritable(this, flags.report)
+    if (flags.report !== undefined) await checkReportWritable(this, flags.report)
 
     const service = await this.service(flags)
     // Leftovers go first, because the plan needs their space and memory.

@@ -20,7 +20,7 @@ import {
 } from './items.js'
 
 /** The ID of the cluster's firewall. The others are `node/NAME` and `guest/VMID`. */
-export const CLUSTER = 'cluster'
+export const CLUSTER_FIREWALL = 'cluster'
 
 const formatOf = (fields: Format['fields']): Format => ({
   kind: 'firewall',
@@ -182,7 +182,7 @@ function check(document: Document): Mistake[] {
 
 const name: Field = {
   schema: textWhere(
-    (text) => text === CLUSTER,
+    (text) => text === CLUSTER_FIREWALL,
     'write cluster; the firewall of a guest or a node belongs under the key firewall in its own document',
   ),
   description: 'Always `cluster`.',

@@ -3,7 +3,7 @@ import {canLockOut} from '../../entry/lockout.js'
 import {ALIAS, FIREWALL_OPTIONS, IP_SET, IP_SET_MEMBER, RULE, SECURITY_GROUP} from '../../entry/network.js'
 import type {Change} from '../resource.js'
 import type {Settings} from '../settings.js'
-import {CLUSTER} from './format.js'
+import {CLUSTER_FIREWALL} from './format.js'
 import {decodeItem, memberAddress, rowFrom, splitKey, type Item, type Row} from './items.js'
 import {ruleEdits} from './rule-edits.js'
 
@@ -30,7 +30,7 @@ const PHASES = [
 const CLUSTER_FIRST: ReadonlySet<string> = new Set(['switch off', 'remove rules'])
 
 /** One write request. */
-export interface Step {
+export interface FirewallStep {
   readonly phase: (typeof PHASES)[number]
   /** The ID of the firewall, and the setting that the request belongs to. */
   readonly owner: string
@@ -48,7 +48,7 @@ export interface Step {
   readonly effect?: {readonly action: 'change' | 'create' | 'delete'; readonly parameters: Parameters}
 }
 
-type ItemStep = Omit<Step, 'key' | 'owner'>
+type ItemStep = Omit<FirewallStep, 'key' | 'owner'>
 
 /** True if the firewall of the cluster is on. A value above 1 is the time at which it was switched on for a minute. */
 export const isSwitchedOn = (settings: Settings): boolean => Number(settings['enable'] ?? 0) > 0
@@ -57,7 +57,7 @@ export const isSwitchedOn = (settings: Settings): boolean => Number(settings['en
  * Returns the requests that apply a change to one firewall.
  * @param place API path of the owner's firewall
  */
-export function stepsOf({id: owner, keys, present, settings}: Change, place: Place): Step[] {
+export function stepsOf({id: owner, keys, present, settings}: Change, place: Place): FirewallStep[] {
   const itemOf = (all: Settings | undefined, key: string) =>
     all?.[key] === undefined ? undefined : decodeItem(all[key])
   const stepsFor = (key: string): ItemStep[] => {
@@ -83,9 +83,9 @@ export function stepsOf({id: owner, keys, present, settings}: Change, place: Pla
   return keys.flatMap((key) => stepsFor(key).map((step) => ({...step, key, owner})))
 }
 
-export function inPhases(steps: readonly Step[]): Step[] {
-  const rank = ({owner, phase}: Step) =>
-    PHASES.indexOf(phase) * 2 + ((owner === CLUSTER) === CLUSTER_FIRST.has(phase) ? 0 : 1)
+export function inPhases(steps: readonly FirewallStep[]): FirewallStep[] {
+  const rank = ({owner, phase}: FirewallStep) =>
+    PHASES.indexOf(phase) * 2 + ((owner === CLUSTER_FIREWALL) === CLUSTER_FIRST.has(phase) ? 0 : 1)
   return steps.toSorted((a, b) => rank(a) - rank(b))
 }
 
@@ -93,7 +93,7 @@ export function inPhases(steps: readonly Step[]): Step[] {
  * True if a request can block access to the nodes.
  * @param isOn whether the cluster's firewall is on at the time of the request
  */
-export function stepCanLockOut({effect, entry, place}: Step, isOn: boolean): boolean {
+export function stepCanLockOut({effect, entry, place}: FirewallStep, isOn: boolean): boolean {
   return effect !== undefined && canLockOut(entry, place, effect.action, effect.parameters, isOn)
 }
 
@@ -134,7 +134,7 @@ function listSteps(entry: EntryKind, place: Place, id: string, before?: Item, af
 function memberSteps(place: Place, before: Item | undefined, after: Item | undefined): ItemStep[] {
   const present = new Map(before?.rows.map((member) => [memberAddress(member), member]))
   const wanted = new Map(after?.rows.map((member) => [memberAddress(member), member]))
-  const stepOf = (method: Step['method'], id = '', parameters: Row = {}): ItemStep => {
+  const stepOf = (method: FirewallStep['method'], id = '', parameters: Row = {}): ItemStep => {
     const phase = method === 'delete' ? 'remove members' : 'add sets'
     return {phase, entry: IP_SET_MEMBER, place, method, id, parameters, effect: {action: 'change', parameters}}
   }
@@ -153,7 +153,12 @@ function memberSteps(place: Place, before: Item | undefined, after: Item | undef
   return [...additions, ...removed.reverse().map(([, {cidr}]) => stepOf('delete', cidr))]
 }
 
-function ruleSteps(place: Place, phases: [Step['phase'], Step['phase']], before?: Item, after?: Item): ItemStep[] {
+function ruleSteps(
+  place: Place,
+  phases: [FirewallStep['phase'], FirewallStep['phase']],
+  before?: Item,
+  after?: Item,
+): ItemStep[] {
   return ruleEdits(before?.rows ?? [], after?.rows ?? []).map(({effect, isRemoval, position, ...request}) => ({
     ...request,
     phase: isRemoval ? phases[1] : phases[0],

@@ -5,7 +5,7 @@ import {formatPropertyString, parsePropertyString} from '../../text/property-str
 import {isOn} from '../fields.js'
 import {splitList, type Value} from '../settings.js'
 import {canonicalSshKeys} from './cloud-init.js'
-import {diskText, hasFixedSize, isSlot, parseDisk} from './disks.js'
+import {formatDiskValue, hasFixedSize, isSlot, parseDisk} from './disks.js'
 import {isNetKey, parseNet} from './nets.js'
 import {textOf} from './values.js'
 
@@ -40,7 +40,7 @@ export function normalized(
   if (source === 'volume' && !hasFixedSize(key) && sizeBytes !== undefined) rest.set('size', String(sizeBytes))
   else rest.delete('size')
   if (source === 'cloudinit') rest.delete('media')
-  return diskText(source === 'cloudinit' ? `${storage}:cloudinit` : volume, rest)
+  return formatDiskValue(source === 'cloudinit' ? `${storage}:cloudinit` : volume, rest)
 }
 
 function withoutDefaults(parts: ReadonlyMap<string, string>): Map<string, string> {

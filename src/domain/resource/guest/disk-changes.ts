@@ -3,7 +3,7 @@ import {failure, type Failure} from '../../failure.js'
 import {commandTopic, type Guest} from '../../guest.js'
 import {homelab, prose} from '../../text/advice.js'
 import type {Settings, Value} from '../settings.js'
-import {diskIn, hasFixedSize, parseDisk, withVolumeOf, type Disk} from './disks.js'
+import {diskIn, hasFixedSize, parseDisk, withVolumeOf, type DiskValue} from './disks.js'
 import {exactSize} from './values.js'
 
 /** The configuration of a guest at one moment. */
@@ -22,8 +22,8 @@ export interface GuestState {
 /** The present and the wanted content of a slot. */
 export interface DiskChange {
   readonly key: string
-  readonly present: Disk | undefined
-  readonly wanted: Disk | undefined
+  readonly present: DiskValue | undefined
+  readonly wanted: DiskValue | undefined
   /** True if the slot keeps its data, possibly on another storage. */
   readonly keepsData: boolean
   readonly isMove: boolean
@@ -100,8 +100,8 @@ function refuseForKept(
 
 function refuseForNew(
   key: string,
-  wanted: Disk,
-  present: Disk | undefined,
+  wanted: DiskValue,
+  present: DiskValue | undefined,
   {config, guest, running}: GuestState,
   isUndo: boolean,
 ): Failure | undefined {

@@ -22,7 +22,7 @@ const GUEST_VOLUME = /[:/](?:vm|base|subvol|basevol)-\d+-[^/]*$/
 const REQUEST = /^([^:/]*):(\d+(?:\.\d+)?)?$/
 
 /** The value of a disk, drive or mount point. */
-export interface Disk {
+export interface DiskValue {
   /**
    * `volume`: a volume with the guest's data. `request`: storage and size without a volume, which asks for a new volume in an empty
    * slot, and for a move in a slot that has one. `external`: an ISO image, a path on the node, or an empty drive.
@@ -45,7 +45,7 @@ export function isSlot(type: GuestType, key: string): boolean {
 /** The firmware decides the size of these disks, and each storage reports another one. */
 export const hasFixedSize = (key: string): boolean => key === 'efidisk0' || key === 'tpmstate0'
 
-export function parseDisk(value: Value): Disk {
+export function parseDisk(value: Value): DiskValue {
   const parts = parsePropertyString(textOf(value), {defaultKey: 'volume'})
   const volume = parts.get('volume') ?? parts.get('file') ?? ''
   parts.delete('volume')
@@ -66,7 +66,7 @@ export function parseDisk(value: Value): Disk {
   })
 }
 
-function volumeSource(volume: string): Disk['source'] {
+function volumeSource(volume: string): DiskValue['source'] {
   if (isCloudInitVolume(volume)) return 'cloudinit'
 
   const isOwn = parseStorageId(volume) !== undefined && GUEST_VOLUME.test(volume) && !/:(?:iso|import)\//.test(volume)
@@ -74,20 +74,20 @@ function volumeSource(volume: string): Disk['source'] {
 }
 
 /** The disk in a slot; undefined if the slot is empty. */
-export function diskIn(settings: Settings, key: string): Disk | undefined {
+export function diskIn(settings: Settings, key: string): DiskValue | undefined {
   const value = settings[key]
   return value === undefined ? undefined : parseDisk(value)
 }
 
-export function diskText(volume: string, parts: ReadonlyMap<string, string>): string {
+export function formatDiskValue(volume: string, parts: ReadonlyMap<string, string>): string {
   return formatPropertyString([['', volume], ...[...parts].sort(([a], [b]) => (a < b ? -1 : 1))])
 }
 
 /** The options of `wanted` with the volume, size and format of `present`. */
-export function withVolumeOf(present: Disk, wanted: Disk): string {
+export function withVolumeOf(present: DiskValue, wanted: DiskValue): string {
   const parts = new Map(wanted.parts)
   mergeParts(parts, {size: present.parts.get('size') ?? null, format: present.parts.get('format') ?? null})
-  return diskText(present.volume, parts)
+  return formatDiskValue(present.volume, parts)
 }
 
 /** Describes a disk without the name of its volume, which differs in every cluster. */
@@ -115,7 +115,9 @@ export function diskToApi(type: GuestType, key: string, named: Document, value: 
   const parts: Parts = new Map(kept?.parts)
   mergeParts(parts, options)
   const place = String(storage ?? kept?.storage ?? '')
-  if (source === 'cloudinit') return diskText(place === kept?.storage ? kept.volume : `${place}:cloudinit`, parts)
+  if (source === 'cloudinit') {
+    return formatDiskValue(place === kept?.storage ? kept.volume : `${place}:cloudinit`, parts)
+  }
   if (volume !== undefined || source === 'external') {
     const wanted = String(volume ?? kept?.volume)
     if (wanted !== kept?.volume) {
@@ -124,18 +126,18 @@ export function diskToApi(type: GuestType, key: string, named: Document, value: 
     }
 
     if (format !== undefined) mergeParts(parts, {format})
-    return diskText(wanted, parts)
+    return formatDiskValue(wanted, parts)
   }
 
   const bytes = hasFixedSize(key) ? undefined : grownSize(kept?.sizeBytes, bytesOf(size, 'GiB'))
   const isConverted = typeof format === 'string' && format !== readDisk(type, key, textOf(value)).format
   if (kept?.source === 'volume' && place === kept.storage && !isConverted) {
     if (bytes !== undefined && bytes !== kept.sizeBytes) parts.set('size', proxmoxSize(bytes))
-    return diskText(kept.volume, parts)
+    return formatDiskValue(kept.volume, parts)
   }
 
   mergeParts(parts, {size: null, format: format ?? null})
-  return diskText(`${place}:${hasFixedSize(key) ? 1 : gibibytes(bytes)}`, parts)
+  return formatDiskValue(`${place}:${hasFixedSize(key) ? 1 : gibibytes(bytes)}`, parts)
 }
 
 /** `disks` of a VM, or `mounts` of a container. */
@@ -175,7 +177,7 @@ export function diskSizeField(type: GuestType, description: string): Field {
   }
 }
 
-function sourceOf({cloudInit, size, storage, volume}: Document, present: Disk | undefined): Disk['source'] {
+function sourceOf({cloudInit, size, storage, volume}: Document, present: DiskValue | undefined): DiskValue['source'] {
   if (isOn(cloudInit)) return 'cloudinit'
   if (volume !== undefined) return parseDisk(String(volume)).source
   if (present?.source === 'cloudinit' && size === undefined && cloudInit === undefined) return 'cloudinit'

@@ -20,7 +20,7 @@ import {
 import {isDocument, type FileValue} from '../resource.js'
 import {splitList, type Value} from '../settings.js'
 import {CLOUD_INIT} from './cloud-init.js'
-import {disksField, diskSizeField, diskText, diskToApi, diskToFile} from './disks.js'
+import {disksField, diskSizeField, formatDiskValue, diskToApi, diskToFile} from './disks.js'
 import {firstNetField, netsField} from './nets.js'
 import {MEMORY, SLOT, SLOTS, textOf} from './values.js'
 
@@ -63,7 +63,7 @@ const AGENT: Field = {
   },
 }
 
-const sortedText = (parts: ReadonlyMap<string, string>): string => diskText('', parts).slice(1)
+const sortedText = (parts: ReadonlyMap<string, string>): string => formatDiskValue('', parts).slice(1)
 
 /** The features of a container; undefined if `features` and `nesting` would write them back in another way. */
 function exactFeatures(key: string, value: Value): Map<string, string> | undefined {

@@ -2,7 +2,7 @@ import type {Change} from '../resource.js'
 import {splitList, type Patch, type Settings, type Value} from '../settings.js'
 
 /** One write of a staged change. */
-export interface Step {
+export interface InterfaceStep {
   readonly change: Change
   /** An intermediate state. Absent for the change itself. */
   readonly patch?: Patch
@@ -33,7 +33,7 @@ export function impliedByName(name: string): Settings {
  * interfaces first release the ports and gateways that others take over. They are then written from the bottom up, and deleted from
  * the top down.
  */
-export function interfaceSteps(changes: readonly Change[]): Step[] {
+export function interfaceSteps(changes: readonly Change[]): InterfaceStep[] {
   const upwards = (settingsOf: (change: Change) => Settings) => {
     const all = new Map(changes.map((change) => [interfaceName(change.id), settingsOf(change)]))
     return changes.toSorted((a, b) => levelOf(interfaceName(a.id), all) - levelOf(interfaceName(b.id), all))
@@ -88,7 +88,7 @@ function releaseOf({action, keys, present, settings}: Change, deleted: readonly 
 }
 
 /** An Open vSwitch bridge cannot name a port that does not exist yet. The server adds the port when it is created. */
-function withoutNewPorts(change: Change, created: readonly string[]): Step {
+function withoutNewPorts(change: Change, created: readonly string[]): InterfaceStep {
   const ports = splitList(change.settings['ovs_ports'])
   const existing = ports.filter((port) => !created.includes(port))
   if (existing.length === ports.length) return {change}

@@ -2,9 +2,9 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {RULE} from '../../../domain/entry/network.js'
 import {failure, type Failure} from '../../../domain/failure.js'
-import {CLUSTER} from '../../../domain/resource/firewall/format.js'
+import {CLUSTER_FIREWALL} from '../../../domain/resource/firewall/format.js'
 import {decodeItem, memberAddress, rowFrom, splitKey, type Row} from '../../../domain/resource/firewall/items.js'
-import {isSwitchedOn, stepCanLockOut, stepsOf, type Step} from '../../../domain/resource/firewall/steps.js'
+import {isSwitchedOn, stepCanLockOut, stepsOf, type FirewallStep} from '../../../domain/resource/firewall/steps.js'
 import type {Change} from '../../../domain/resource/resource.js'
 import {settingsFrom} from '../../../domain/resource/settings.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
@@ -52,11 +52,11 @@ export function assessFirewall(change: Change, context: PlanContext): ResultAsyn
     let isOn = false
     if (steps.some((step) => stepCanLockOut(step, true))) {
       const options = settingsFrom(yield* reader.object('/cluster/firewall/options'), () => true)
-      const switching = changes.find((other) => other.kind === change.kind && other.id === CLUSTER)
+      const switching = changes.find((other) => other.kind === change.kind && other.id === CLUSTER_FIREWALL)
       isOn = isSwitchedOn(options) && (switching?.keys.includes('enable') !== true || isSwitchedOn(switching.settings))
     }
 
-    const isSwitchedOnNow = id === CLUSTER && keys.includes('enable') && isSwitchedOn(settings)
+    const isSwitchedOnNow = id === CLUSTER_FIREWALL && keys.includes('enable') && isSwitchedOn(settings)
     const canLockOut = isSwitchedOnNow || steps.some((step) => stepCanLockOut(step, isOn))
     const writes = steps.filter(({method}) => method !== 'delete')
     const warnings = [
@@ -73,7 +73,7 @@ function invalid(key: string, message: string, hint?: Prose): Refusal {
 }
 
 /** Why the server would reject a request, or would not store it as sent. */
-function mistakesOf(step: Step, reader: ClusterReader, macros: ReadonlySet<string>): Refusal[] {
+function mistakesOf(step: FirewallStep, reader: ClusterReader, macros: ReadonlySet<string>): Refusal[] {
   const {entry, id, method, parameters, place} = step
   if (method === 'delete') return []
 

@@ -1,7 +1,7 @@
 import {ok, type ResultAsync} from 'neverthrow'
 import type {Place} from '../../../domain/entry/kind.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {CLUSTER} from '../../../domain/resource/firewall/format.js'
+import {CLUSTER_FIREWALL} from '../../../domain/resource/firewall/format.js'
 import type {Prose} from '../../../domain/text/advice.js'
 import {Service} from '../../service.js'
 import {Readers} from '../read.js'
@@ -16,7 +16,7 @@ export class FirewallDeletionService extends Service {
    * @returns warnings
    */
   check({values: {vmid}}: Place, key: string, force: boolean): ResultAsync<Prose[], Failure> {
-    const id = vmid === undefined ? CLUSTER : `guest/${String(vmid)}`
+    const id = vmid === undefined ? CLUSTER_FIREWALL : `guest/${String(vmid)}`
     const change = {kind: 'firewall', id, action: 'update', keys: [key], settings: {}} as const
     return this.steps(async function* () {
       const reader = yield* this.pve.service(Readers).open()

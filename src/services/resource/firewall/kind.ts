@@ -1,8 +1,8 @@
 import {ok, okAsync, safeTry} from 'neverthrow'
-import {CLUSTER, FIREWALL_FORMAT} from '../../../domain/resource/firewall/format.js'
+import {CLUSTER_FIREWALL, FIREWALL_FORMAT} from '../../../domain/resource/firewall/format.js'
 import {canonicalItem, splitKey} from '../../../domain/resource/firewall/items.js'
 import type {Change} from '../../../domain/resource/resource.js'
-import type {ResourceKind, Stage} from '../kind.js'
+import type {ResourceKind, ResourceStage} from '../kind.js'
 import {assessFirewall} from './assess.js'
 import {listFirewalls, readFirewall} from './read.js'
 import {writeFirewalls} from './write.js'
@@ -30,7 +30,7 @@ const FIREWALL_KIND: ResourceKind = {
   touchedBy({parameters: {group, rename}, path}) {
     // Renaming a security group also changes the rules that use it.
     if (path.startsWith('/cluster/firewall/')) {
-      return group === undefined || (rename ?? group) === group ? [CLUSTER] : 'all'
+      return group === undefined || (rename ?? group) === group ? [CLUSTER_FIREWALL] : 'all'
     }
 
     const [, node, vmid] = /^\/nodes\/([^/]+)(?:\/(?:qemu|lxc)\/(\d+))?\/firewall\//.exec(path) ?? []
@@ -40,7 +40,7 @@ const FIREWALL_KIND: ResourceKind = {
 }
 
 /** Runs last, so that a firewall that blocks this machine does not prevent the other changes. */
-export const FIREWALL_STAGE: Stage = {
+export const FIREWALL_STAGE: ResourceStage = {
   kinds: [FIREWALL_KIND],
   isLast: true,
   run: (planned, context, _write, recheck) =>

@@ -2,7 +2,7 @@ import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {dictionary} from '../../../domain/dictionary.js'
 import {fillPath, type Place, type Values} from '../../../domain/entry/kind.js'
 import type {Failure} from '../../../domain/failure.js'
-import {CLUSTER} from '../../../domain/resource/firewall/format.js'
+import {CLUSTER_FIREWALL} from '../../../domain/resource/firewall/format.js'
 import {
   encodeItem,
   itemKey,
@@ -17,7 +17,7 @@ import {settingsFrom, type Settings} from '../../../domain/resource/settings.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {findGuest} from '../guest/lookup.js'
 import {listGuests} from '../guest/read.js'
-import type {Listing} from '../kind.js'
+import type {ResourceListing} from '../kind.js'
 import {isMember, listNodes} from '../network/node.js'
 import {inParallel} from '../read.js'
 
@@ -53,7 +53,7 @@ const LISTS = {alias: ['aliases', 'name'], ipset: ['ipset', 'name'], group: ['gr
  */
 export function findOwner(reader: ClusterReader, id: string): ResultAsync<Owner | undefined, Failure> {
   const name = id.slice(id.indexOf('/') + 1)
-  if (id === CLUSTER) {
+  if (id === CLUSTER_FIREWALL) {
     return okAsync({id, title: id, place: {base: '/cluster/firewall', values: {}}, items: ['alias', 'ipset', 'group']})
   }
 
@@ -77,12 +77,12 @@ export function findOwner(reader: ClusterReader, id: string): ResultAsync<Owner 
  * Lists the owners whose firewall has settings or cannot be read. Fails only if the request for the nodes or guests
  * fails.
  */
-export function listFirewalls(reader: ClusterReader): ResultAsync<Listing, Failure> {
+export function listFirewalls(reader: ClusterReader): ResultAsync<ResourceListing, Failure> {
   return safeTry(async function* () {
     const nodes = yield* listNodes(reader)
     const [vms, containers] = [yield* listGuests(reader, 'qemu'), yield* listGuests(reader, 'lxc')]
     const guests = [...vms.ids, ...containers.ids].map((vmid) => `guest/${vmid}`)
-    const owners = [CLUSTER, ...nodes.ids.map((node) => `node/${node}`), ...guests]
+    const owners = [CLUSTER_FIREWALL, ...nodes.ids.map((node) => `node/${node}`), ...guests]
     const isEmpty = await inParallel(owners, (id) =>
       readFirewall(reader, id)
         .map((firewall) => Object.keys(firewall?.settings ?? {}).length === 0)

@@ -2,7 +2,7 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fillPath} from '../../../domain/entry/kind.js'
 import {VNET} from '../../../domain/entry/network.js'
 import {failure, type Failure} from '../../../domain/failure.js'
-import {CLUSTER} from '../../../domain/resource/firewall/format.js'
+import {CLUSTER_FIREWALL} from '../../../domain/resource/firewall/format.js'
 import {canonicalItem, referencesIn, splitKey, storedKey} from '../../../domain/resource/firewall/items.js'
 import type {Change} from '../../../domain/resource/resource.js'
 import {applyPatch, type Settings} from '../../../domain/resource/settings.js'
@@ -50,7 +50,7 @@ export function brokenReferences(change: Edit, context: Context): ResultAsync<As
 async function missingTargets({id, keys, settings}: Edit, context: Context): Promise<Assessment> {
   if (keys.every((key) => referencesIn(key, settings[key]).length === 0)) return {}
 
-  const [own, cluster] = await Promise.all([statesOf(id, context), statesOf(CLUSTER, context)])
+  const [own, cluster] = await Promise.all([statesOf(id, context), statesOf(CLUSTER_FIREWALL, context)])
   if (own === undefined || cluster === undefined) return {}
 
   const refusals: Refusal[] = []
@@ -72,15 +72,17 @@ function usesOfRemoved({id, keys, settings}: Edit, context: Context): ResultAsyn
   return safeTry(async function* () {
     if (removed.length === 0) return ok({})
 
-    const {gaps, ids} = id === CLUSTER ? yield* listFirewalls(context.reader) : {gaps: [], ids: [id]}
-    const firewalls = new Map<string, States | undefined>(id === CLUSTER ? await vnetFirewalls(context.reader) : [])
+    const {gaps, ids} = id === CLUSTER_FIREWALL ? yield* listFirewalls(context.reader) : {gaps: [], ids: [id]}
+    const firewalls = new Map<string, States | undefined>(
+      id === CLUSTER_FIREWALL ? await vnetFirewalls(context.reader) : [],
+    )
     for (const user of ids) firewalls.set(user, await statesOf(user, context))
 
-    const cluster = firewalls.get(CLUSTER) ?? (await statesOf(CLUSTER, context)) ?? EMPTY
+    const cluster = firewalls.get(CLUSTER_FIREWALL) ?? (await statesOf(CLUSTER_FIREWALL, context)) ?? EMPTY
 
     const refusals = removed.flatMap((key): Refusal[] => {
       const users = [...firewalls].flatMap(([user, own = EMPTY]) =>
-        usersOf(key, id === CLUSTER ? cluster : own, own, cluster).map((setting) => userName(user, setting)),
+        usersOf(key, id === CLUSTER_FIREWALL ? cluster : own, own, cluster).map((setting) => userName(user, setting)),
       )
       if (users.length === 0) return []
 

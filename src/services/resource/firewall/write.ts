@@ -2,14 +2,14 @@ import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fillPath, type Parameters} from '../../../domain/entry/kind.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {rowFrom, ruleText, splitKey} from '../../../domain/resource/firewall/items.js'
-import {inPhases, stepsOf, type Step} from '../../../domain/resource/firewall/steps.js'
+import {inPhases, stepsOf, type FirewallStep} from '../../../domain/resource/firewall/steps.js'
 import type {Change} from '../../../domain/resource/resource.js'
 import {EntryRepository, type EntryRequest} from '../../../repositories/entry.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import type {WriteContext} from '../kind.js'
 import {findOwner} from './read.js'
 
-export function requestOf({pve}: ClusterReader, step: Step, extra: Parameters = {}): EntryRequest {
+export function requestOf({pve}: ClusterReader, step: FirewallStep, extra: Parameters = {}): EntryRequest {
   const {entry, id, method, parameters, place} = step
   return pve.repository(EntryRepository).requestFor(entry, place, method, id, {...parameters, ...extra})
 }
@@ -21,7 +21,7 @@ export function requestOf({pve}: ClusterReader, step: Step, extra: Parameters = 
  */
 export function writeFirewalls(changes: readonly Change[], {reader, wait}: WriteContext): ResultAsync<void, Failure> {
   return safeTry(async function* () {
-    const steps: Step[] = []
+    const steps: FirewallStep[] = []
     for (const change of changes) {
       const owner = yield* findOwner(reader, change.id)
       if (owner === undefined) return fail('not-found', `cannot change firewall ${change.id}: its owner does not exist`)
@@ -47,7 +47,10 @@ export function writeFirewalls(changes: readonly Change[], {reader, wait}: Write
  * Each write changes the digest, so it is read again for every request.
  * @returns `digest-changed` if someone else has changed the rules, so that a position would now mean another rule
  */
-function digestFor({expected, key, method, owner, place}: Step, reader: ClusterReader): ResultAsync<unknown, Failure> {
+function digestFor(
+  {expected, key, method, owner, place}: FirewallStep,
+  reader: ClusterReader,
+): ResultAsync<unknown, Failure> {
   const base = fillPath(place.base, place.values)
   if (splitKey(key).type === 'option') return reader.object(`${base}/options`).map(({digest}) => digest)
   if (expected === undefined) return okAsync(undefined)

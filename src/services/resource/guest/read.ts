@@ -16,7 +16,7 @@ import {applyPatch, settingsFrom} from '../../../domain/resource/settings.js'
 import {maskVariableLines} from '../../../domain/text/mask.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {Visibility} from '../../access/visibility.js'
-import type {Comparer, HiddenSetting, Listing} from '../kind.js'
+import type {Comparer, HiddenSetting, ResourceListing} from '../kind.js'
 import {findGuest, guestIndex} from './lookup.js'
 
 export const guestPath = ({node, type, vmid}: Guest): string => `/nodes/${node}/${type}/${vmid}`
@@ -60,7 +60,7 @@ export function readState(reader: ClusterReader, guest: Guest): ResultAsync<Gues
  * Lists the VMIDs of one guest type. A missing VM.Audit privilege is reported as a gap. Fails only if `guestIndex`
  * fails.
  */
-export function listGuests(reader: ClusterReader, type: GuestType): ResultAsync<Listing, Failure> {
+export function listGuests(reader: ClusterReader, type: GuestType): ResultAsync<ResourceListing, Failure> {
   return reader.once(guestIndex).map(async ({guests}) => {
     const visible = await reader.requireAudit('/vms', ['VM.Audit'], true)
     const ids = guests.filter((guest) => guest.type === type).map(({vmid}) => String(vmid))

@@ -7,14 +7,14 @@ import type {NetSpec} from '../../../domain/device/net-spec.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {GuestType} from '../../../domain/guest.js'
 import {byName} from '../../../domain/resource/format.js'
-import {hasFixedSize, isSlot, parseDisk, type Disk} from '../../../domain/resource/guest/disks.js'
+import {hasFixedSize, isSlot, parseDisk, type DiskValue} from '../../../domain/resource/guest/disks.js'
 import {isNetKey, parseNet} from '../../../domain/resource/guest/nets.js'
 import {textOf} from '../../../domain/resource/guest/values.js'
 import {isDocument, type Desired} from '../../../domain/resource/resource.js'
 import {applyPatch, type Settings} from '../../../domain/resource/settings.js'
 import type {ContainerCreateRequest, GuestCreateRequest, VmCreateRequest} from '../../create/request.js'
 
-interface SlotDisk extends Disk {
+interface SlotDisk extends DiskValue {
   readonly slot: string
 }
 

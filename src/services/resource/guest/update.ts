@@ -6,7 +6,7 @@ import type {Failure} from '../../../domain/failure.js'
 import {readOrigin, withOrigin, withoutOrigin} from '../../../domain/guest-config/origin.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {diskChange, diskRefusal, type GuestState} from '../../../domain/resource/guest/disk-changes.js'
-import {diskIn, diskText, isSlot, withVolumeOf} from '../../../domain/resource/guest/disks.js'
+import {diskIn, formatDiskValue, isSlot, withVolumeOf} from '../../../domain/resource/guest/disks.js'
 import {textOf} from '../../../domain/resource/guest/values.js'
 import type {Change, Desired} from '../../../domain/resource/resource.js'
 import {applyPatch, type Patch, type Settings} from '../../../domain/resource/settings.js'
@@ -108,7 +108,7 @@ export function valueToSend(key: string, wanted: Settings, {config, guest, runni
   if (disk?.wanted?.source === 'cloudinit' && disk.wanted.volume !== disk.present?.volume) {
     // The server regenerates the cloud-init drive, so the name of an earlier volume is irrelevant.
     const parts = [...disk.wanted.parts].filter(([name]) => name !== 'size' && name !== 'media')
-    return diskText(`${disk.wanted.storage}:cloudinit`, new Map(parts))
+    return formatDiskValue(`${disk.wanted.storage}:cloudinit`, new Map(parts))
   }
 
   if (disk?.keepsData !== true || disk.present === undefined || disk.wanted === undefined) return textOf(wanted[key])

@@ -9,7 +9,7 @@ import type {Resource} from '../../../domain/resource/resource.js'
 import {splitList, type Value} from '../../../domain/resource/settings.js'
 import type {EntryRequest} from '../../../repositories/entry.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
-import type {Listing, ResourceKind} from '../kind.js'
+import type {ResourceListing, ResourceKind} from '../kind.js'
 import {refuseDeletion} from './checks.js'
 import {ConfigResource, listOnly} from './config-resource.js'
 
@@ -73,7 +73,7 @@ class ClusterResource extends ConfigResource {
     return 'options'
   }
 
-  override list(): ResultAsync<Listing, Failure> {
+  override list(): ResultAsync<ResourceListing, Failure> {
     return okAsync({ids: [ID], gaps: []})
   }
 

@@ -10,7 +10,7 @@ import {asFlag} from '../../../repositories/reply.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {compareReleases} from '../../access/release.js'
 import {HaStrandingService} from '../../placement/ha-stranding.js'
-import type {Assessment, PlanContext, ResourceKind, Stage} from '../kind.js'
+import type {Assessment, PlanContext, ResourceKind, ResourceStage} from '../kind.js'
 import {combined, GUEST_DELETION, guestRow, named, plannedFor, refuse, refuseIfUsed, stillUses} from './checks.js'
 import {ConfigResource, without} from './config-resource.js'
 
@@ -212,7 +212,7 @@ export const HA_KINDS: readonly ResourceKind[] = [HA_GROUP_KIND, HA_RESOURCE_KIN
  * The server refuses a rule that contradicts another one, so old rules are changed or deleted before new ones are
  * created.
  */
-export const HA_RULE_STAGE: Stage = {
+export const HA_RULE_STAGE: ResourceStage = {
   kinds: [HA_RULE_KIND],
   run: (changes, _context, write) =>
     safeTry(async function* () {

@@ -2,7 +2,7 @@ import {createHash} from 'node:crypto'
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Pending} from '../../../domain/entry/kind.js'
 import {failure, type Failure} from '../../../domain/failure.js'
-import type {Step} from '../../../domain/resource/network/interface-order.js'
+import type {InterfaceStep} from '../../../domain/resource/network/interface-order.js'
 import {ABSENT, explains, hasTrace, type Fingerprints} from '../../../domain/resource/network/staged-record.js'
 import {keyOf, type Change, type Desired, type Resource, type ResourceId} from '../../../domain/resource/resource.js'
 import type {Settings} from '../../../domain/resource/settings.js'
@@ -32,7 +32,7 @@ export interface Area {
   /** Other areas whose staged changes take effect when this one is applied. */
   alsoApplied(reader: ClusterReader): ResultAsync<readonly Area[], Failure>
   /** Orders the writes of the area's changes. */
-  steps(changes: readonly Change[]): Step[]
+  steps(changes: readonly Change[]): InterfaceStep[]
   /** Other resources that the server changes along with this one. */
   sideEffects?(change: Change): ResourceId[]
   /** The resources that any write to the area changes, as they are afterwards. */

@@ -20,7 +20,7 @@ import type {EntryRequest} from '../../../repositories/entry.js'
 import {PendingRepository} from '../../../repositories/pending.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {EntryResource, matchPath} from '../entry-resource.js'
-import type {Assessment, Comparer, PlanContext, ResourceKind, Stage} from '../kind.js'
+import type {Assessment, Comparer, PlanContext, ResourceKind, ResourceStage} from '../kind.js'
 import {assessReload, unfinishedIn, type Area, type StagedItem} from './area.js'
 import {isMember, listNodes, missingNode} from './node.js'
 import {stageOf} from './stage.js'
@@ -135,7 +135,7 @@ class InterfaceResource extends EntryResource {
 
 const INTERFACE_KIND: ResourceKind = new InterfaceResource()
 
-export const INTERFACE_STAGE: Stage = stageOf([INTERFACE_KIND], (id) => nodeArea(nodeOf(id)))
+export const INTERFACE_STAGE: ResourceStage = stageOf([INTERFACE_KIND], (id) => nodeArea(nodeOf(id)))
 
 /** The interfaces of one node. */
 export function nodeArea(node: string): Area {

@@ -10,7 +10,7 @@ import {isTimeZone} from '../../../domain/time/zone.js'
 import {EntryRepository, type EntryRequest} from '../../../repositories/entry.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {matchPath, removal} from '../entry-resource.js'
-import type {Assessment, Listing, Refusal, ResourceKind} from '../kind.js'
+import type {Assessment, ResourceListing, Refusal, ResourceKind} from '../kind.js'
 
 /** The API has one parameter for each DNS server, and closes gaps between them. They form the one setting `nameserver`. */
 const SERVERS = ['dns1', 'dns2', 'dns3']
@@ -60,7 +60,7 @@ export const NODE_KIND: ResourceKind = {
  * All members of the cluster, including those that are offline. Every login sees all of them. Fails only if the API
  * request fails.
  */
-export function listNodes(reader: ClusterReader): ResultAsync<Listing, Failure> {
+export function listNodes(reader: ClusterReader): ResultAsync<ResourceListing, Failure> {
   return reader.rows('/nodes').map((rows) => ({ids: rows.map(({node}) => String(node)), gaps: []}))
 }
 

@@ -7,7 +7,7 @@ import {keyOf, type Change, type Desired, type Resource} from '../../../domain/r
 import type {Settings} from '../../../domain/resource/settings.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {EntryResource, type EntryResourceOptions} from '../entry-resource.js'
-import type {Assessment, PlanContext, Reference, Refusal, ResourceKind, Stage} from '../kind.js'
+import type {Assessment, PlanContext, Reference, Refusal, ResourceKind, ResourceStage} from '../kind.js'
 import {readAll} from '../read.js'
 import {assessReload, unfinishedIn, type Area, type StagedItem} from './area.js'
 import {nodeArea} from './interface.js'
@@ -171,7 +171,7 @@ export const SDN_PLUGIN_KINDS: readonly ResourceKind[] = [
   new SdnEntry(DNS_PLUGIN, {kind: 'sdn-dns', folder: 'sdn-dns', audit: audit('dns')}),
 ]
 
-export const SDN_STAGE: Stage = stageOf(STAGED_KINDS, () => SDN)
+export const SDN_STAGE: ResourceStage = stageOf(STAGED_KINDS, () => SDN)
 
 function readSdn(reader: ClusterReader): ResultAsync<readonly Resource[], Failure> {
   return ResultAsync.fromSafePromise(readAll(reader, STAGED_KINDS)).andThen(({resources, unreadable: [gap]}) =>

@@ -1,7 +1,7 @@
 import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
-import type {Step} from '../../../domain/resource/network/interface-order.js'
+import type {InterfaceStep} from '../../../domain/resource/network/interface-order.js'
 import {
   ANY,
   emptyRecord,
@@ -14,7 +14,7 @@ import {applyPatch, type Patch, type Settings} from '../../../domain/resource/se
 import {PendingRepository} from '../../../repositories/pending.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {PendingService} from '../../entry/pending.js'
-import type {ResourceKind, Stage, WriteContext} from '../kind.js'
+import type {ResourceKind, ResourceStage, WriteContext} from '../kind.js'
 import {areaKey, claimOn, fingerprintOf, fingerprintsOf, stagedByOthers, type Area} from './area.js'
 
 type Write = (change: Change) => ResultAsync<void, Failure>
@@ -39,7 +39,7 @@ interface Staging {
  * A stage that first saves all changes, and then reloads each area once. If a step fails, it reverts the changes that
  * are staged but not applied.
  */
-export function stageOf(kinds: readonly ResourceKind[], areaOf: (id: string) => Area): Stage {
+export function stageOf(kinds: readonly ResourceKind[], areaOf: (id: string) => Area): ResourceStage {
   return {kinds, run: (changes, context, write) => new ResultAsync(run(changes, areaOf, context, write))}
 }
 
@@ -102,7 +102,7 @@ function begin(area: Area, changes: readonly Change[], context: WriteContext): R
 }
 
 /** Writes one step. The expected state is recorded first, because the process can die before it sees the response. */
-function writeStep(staging: Staging, {change, patch}: Step, context: WriteContext, write: Write) {
+function writeStep(staging: Staging, {change, patch}: InterfaceStep, context: WriteContext, write: Write) {
   const {area, written} = staging
   const remember = (key: string, fingerprint: string): void => {
     if (staging.record === undefined) return

@@ -6,7 +6,7 @@ import type {Channel, ServiceChecks} from '../../../../src/autopilot/core/settin
 import {HealthRecords} from '../../../../src/autopilot/core/state/health-records.js'
 import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
 import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
-import {ClusterWatch, type ClusterFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
+import {ClusterWatch, type ClusterHealthFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import {Monitor} from '../../../../src/autopilot/monitoring/monitor.js'
 import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
@@ -108,7 +108,7 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
     }
   })
 
-  const facts = (): Result<ClusterFacts, Failure> => {
+  const facts = (): Result<ClusterHealthFacts, Failure> => {
     if (broken.has('api')) return err(failure('unreachable', 'Cannot list the nodes: no answer'))
 
     const status = broken.has('node pve1') ? 'offline' : 'online'

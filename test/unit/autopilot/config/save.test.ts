@@ -3,7 +3,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
-import {saveConfig, type FileChange} from '../../../../src/autopilot/config/save.js'
+import {saveConfig, type ConfigFileChange} from '../../../../src/autopilot/config/save.js'
 import type {AppEnvironment} from '../../../../src/config/locations.js'
 import {expectErr, expectOk} from '../../../helpers/result.js'
 
@@ -21,7 +21,7 @@ describe('saving a config file', () => {
   })
   afterEach(() => fs.rmSync(folder, {recursive: true}))
 
-  function save(change: FileChange) {
+  function save(change: ConfigFileChange) {
     const environment = {env: {}, cwd: folder, home: folder, configDir: folder, dataDir: folder, unique: () => 'x'}
     const target = {environment: environment as unknown as AppEnvironment, file, signal: new AbortController().signal}
     return saveConfig(target, () => ok([change]), 0)

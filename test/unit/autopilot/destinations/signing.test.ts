@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {contentsOf, isBackupOf, receiptOf, trustOf} from '../../../../src/autopilot/destinations/restic/snapshots.js'
+import {contentsOf, isSnapshotOf, receiptOf, trustOf} from '../../../../src/autopilot/destinations/restic/snapshots.js'
 import {SigningKey} from '../../../../src/autopilot/destinations/signing.js'
 import {runIn, serviceIn} from '../../../../src/domain/backup/autopilot-mark.js'
 
@@ -23,7 +23,7 @@ describe('the stored formats of version 0.1.0', () => {
       'signature=iojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1w.o0FrVvQdHXSvuTTJCxt8AF2YwC9y2Nz-qnIyTKCXgNpfbnS2Leg6Ll853q1RM33NYu_TArs8S2TCfEuUgP4HBQ',
     ]
     const snapshot = {...SNAPSHOT, paths: ['/srv/photos'], tags}
-    expect(isBackupOf(snapshot, 'photos')).to.equal(true)
+    expect(isSnapshotOf(snapshot, 'photos')).to.equal(true)
     expect(trustOf(snapshot, KEY)).to.equal('signed')
     expect(contentsOf(snapshot)).to.deep.equal({format: 'files'})
     expect(receiptOf(snapshot)).to.deep.include({

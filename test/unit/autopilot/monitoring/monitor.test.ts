@@ -15,7 +15,7 @@ import type {
 import {HealthRecords} from '../../../../src/autopilot/core/state/health-records.js'
 import {AutopilotState, PAUSE_PHASE} from '../../../../src/autopilot/core/state/state.js'
 import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
-import {ClusterWatch, type ClusterFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
+import {ClusterWatch, type ClusterHealthFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import {Monitor} from '../../../../src/autopilot/monitoring/monitor.js'
 import {declareStop} from '../../../../src/autopilot/monitoring/stops.js'
 import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
@@ -48,7 +48,7 @@ class Lab {
   probed = 0
   /** How often the cluster was. */
   asked = 0
-  cluster: Result<ClusterFacts, Failure> = ok({
+  cluster: Result<ClusterHealthFacts, Failure> = ok({
     quorate: true,
     unavailable: [],
     nodes: [
@@ -102,7 +102,7 @@ class Lab {
       return this.broken.has(host) ? `${host} does not answer` : undefined
     }
 
-    const read = async (): Promise<Result<ClusterFacts, Failure>> => {
+    const read = async (): Promise<Result<ClusterHealthFacts, Failure>> => {
       this.asked++
       return this.cluster
     }
@@ -135,7 +135,7 @@ class Lab {
   }
 
   /** Changes a part of the cluster. */
-  set(change: (facts: ClusterFacts) => Partial<ClusterFacts>): void {
+  set(change: (facts: ClusterHealthFacts) => Partial<ClusterHealthFacts>): void {
     this.cluster = this.cluster.map((facts) => ({...facts, ...change(facts)}))
   }
 }

@@ -5,7 +5,7 @@ import {monitored, type Monitored} from '../../../../src/autopilot/core/settings
 import {isExternal} from '../../../../src/autopilot/monitoring/checks/probe.js'
 import {daysUntilFull} from '../../../../src/autopilot/monitoring/forecast.js'
 import {isOpen, isUndecided, evaluateHealth, type Observation} from '../../../../src/autopilot/monitoring/up-or-down.js'
-import {kindOf} from '../../../../src/autopilot/platforms/check-kinds.js'
+import {checkKindOf} from '../../../../src/autopilot/platforms/check-kinds.js'
 
 const SECOND = 1000
 const service = (name: string): Monitored => monitored('service', name)
@@ -141,8 +141,8 @@ describe('checks', () => {
       ...['nas', 'nas.lan', 'pi.home.arpa', '192.168.1.2', '100.64.0.1', 'fd00::1'].map((name) => host(name)),
       ...[url('https://[::1]:8443/'), url('http://cloud.local')],
     ]
-    expect(outside.filter((check) => !isExternal(kindOf(check), check))).to.deep.equal([])
-    expect(inside.filter((check) => isExternal(kindOf(check), check))).to.deep.equal([])
+    expect(outside.filter((check) => !isExternal(checkKindOf(check), check))).to.deep.equal([])
+    expect(inside.filter((check) => isExternal(checkKindOf(check), check))).to.deep.equal([])
   })
 
   it('circular and unknown dependencies are detected', () => {

@@ -12,7 +12,7 @@ import {EVERYTHING} from '../../../../src/autopilot/core/state/messages.js'
 import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
 import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
 import {PushReports} from '../../../../src/autopilot/monitoring/checks/reports.js'
-import {ClusterWatch, type ClusterFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
+import {ClusterWatch, type ClusterHealthFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import {Monitor} from '../../../../src/autopilot/monitoring/monitor.js'
 import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
 import {heartbeatUrl, Heartbeat} from '../../../../src/autopilot/server/daemon/heartbeat.js'
@@ -73,7 +73,7 @@ class Home {
     return this.messages.splice(0).map(({title}) => title)
   }
 
-  private read(): Result<ClusterFacts, Failure> {
+  private read(): Result<ClusterHealthFacts, Failure> {
     if (this.isAway) return err(failure('unreachable', 'Cannot list the cluster resources: pve1 timed out'))
 
     const storage = {node: 'pve1', storage: 'nas', shared: true, available: true, content: []}

@@ -4,7 +4,7 @@ import {Hono} from 'hono'
 import {ok, okAsync, type Result} from 'neverthrow'
 import {backupToRestore, type RestoreCommand} from '../../../../src/autopilot/cli/chosen-backup.js'
 import {isComplete} from '../../../../src/autopilot/cli/output/recovery.js'
-import {planRestore, type RestoreEngine} from '../../../../src/autopilot/cli/restore-action.js'
+import {planRestoreAction, type RestoreEngine} from '../../../../src/autopilot/cli/restore-action.js'
 import {datesToOffer} from '../../../../src/autopilot/cli/restore-questions.js'
 import type {RestoreRequest} from '../../../../src/autopilot/core/drivers/restorer.js'
 import {PRIMARY} from '../../../../src/autopilot/core/settings/target.js'
@@ -180,7 +180,7 @@ async function restore({autopilot}: Home, flags: object): Promise<Outcome> {
 
 async function dashboard(home: Home, form: Record<string, string>, inPlace: boolean): Promise<Outcome> {
   const engine: RestoreEngine = {home: '/nowhere', restore: (_, {from}) => ok(from.id)}
-  const plan = expectOk(await planRestore(home.autopilot, engine, SERVICE, form, inPlace))
+  const plan = expectOk(await planRestoreAction(home.autopilot, engine, SERVICE, form, inPlace))
   return {backup: (await plan.begin()).unwrapOr(undefined)}
 }
 
@@ -324,7 +324,7 @@ describe('restores without a choice by the user, after random losses, problems a
       await home.begin()
       await home.live([24, event])
       const engine: RestoreEngine = {home: '/nowhere', restore: () => ok('')}
-      const {alternatives} = expectOk(await planRestore(home.autopilot, engine, SERVICE, {}, false))
+      const {alternatives} = expectOk(await planRestoreAction(home.autopilot, engine, SERVICE, {}, false))
       expect(alternatives!.map(({query}) => query?.['to'])).to.eql([to, undefined])
     })
   }
@@ -339,7 +339,7 @@ describe('restores without a choice by the user, after random losses, problems a
     const listed = await datesToOffer(unattended(), home.autopilot, SERVICE, {what: 'to', file: undefined}, dates)
     expect(listed.slice(-2)).to.eql([dates[0], {value: ids[2], text: 'date  (in doubt)'}])
     const engine: RestoreEngine = {home: '/nowhere', restore: () => ok('')}
-    const {fields} = expectOk(await planRestore(home.autopilot, engine, SERVICE, {backup: ids[1]!}, true))
+    const {fields} = expectOk(await planRestoreAction(home.autopilot, engine, SERVICE, {backup: ids[1]!}, true))
     expect(fields![0]!.options!.map(([, text]) => text.includes('in doubt'))).to.eql([true, true, false, false])
   })
 })

@@ -17,7 +17,7 @@ import {HealthRecords} from '../../../../src/autopilot/core/state/health-records
 import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
 import {StorageEstimates} from '../../../../src/autopilot/destinations/estimate/storage.js'
 import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
-import {ClusterWatch, type ClusterFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
+import {ClusterWatch, type ClusterHealthFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import {newChannel} from '../../../../src/autopilot/notifications/channels/kind.js'
 import {ntfy} from '../../../../src/autopilot/notifications/channels/ntfy.js'
 import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
@@ -82,7 +82,7 @@ function settingsFor(names: readonly string[]): AutopilotSettings {
   }
 }
 
-const cluster: ClusterFacts = {
+const cluster: ClusterHealthFacts = {
   quorate: true,
   unavailable: [],
   guests: [],

@@ -11,7 +11,7 @@ import {applyPatch, type Settings} from '../../../../src/domain/resource/setting
 import type {Pve} from '../../../../src/repositories/pve.js'
 import {ReleaseSchema, ClusterReader} from '../../../../src/repositories/resource/reader.js'
 import {guestComparer, readState} from '../../../../src/services/resource/guest/read.js'
-import {kindOf} from '../../../../src/services/resource/stages.js'
+import {resourceKindOf} from '../../../../src/services/resource/stages.js'
 import {expectOk} from '../../../helpers/result.js'
 
 interface Recorded {
@@ -19,7 +19,7 @@ interface Recorded {
   readonly config: Record<string, unknown>
 }
 
-const kindFor = (type: GuestType) => kindOf({kind: type === 'qemu' ? 'vm' : 'lxc'})
+const kindFor = (type: GuestType) => resourceKindOf({kind: type === 'qemu' ? 'vm' : 'lxc'})
 
 function patchOf(type: GuestType, document: Document, present: Settings) {
   return desiredFrom(kindFor(type), {vmid: '100', ...document})[0]!.patch(present)

@@ -5,7 +5,7 @@ import {BackupRepository} from '../../../../src/repositories/storage/backups.js'
 import {NodeStorageRepository} from '../../../../src/repositories/storage/node-storages.js'
 import {BackupInventoryService} from '../../../../src/services/backup/find.js'
 import {RestorePreparation} from '../../../../src/services/backup/plan-restore.js'
-import type {RestoreRequest} from '../../../../src/services/backup/restore-request.js'
+import type {GuestRestoreRequest} from '../../../../src/services/backup/restore-request.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 import {expectErr, expectOk} from '../../../helpers/result.js'
@@ -14,7 +14,7 @@ const GIB = 2 ** 30
 const VOLUME = 'pbs:backup/vm/101/2026-01-02T03:04:05Z'
 
 describe('restoring a VM that has more memory than the node has free', () => {
-  function prepare(request: Partial<RestoreRequest>) {
+  function prepare(request: Partial<GuestRestoreRequest>) {
     const pve = new StubPve()
     const backup = {volume: VOLUME, storage: 'pbs', node: 'a', type: 'qemu', vmid: 101} as Backup
     const nodes = [{node: 'a', status: 'online', memoryBytes: 8 * GIB, memoryUsedBytes: 7 * GIB}]
@@ -47,10 +47,10 @@ describe('restoring a VM that has more memory than the node has free', () => {
 })
 
 describe('restoring in place', () => {
-  async function refusalFor(backup: Partial<Backup>, request: Partial<RestoreRequest> = {}): Promise<string> {
+  async function refusalFor(backup: Partial<Backup>, request: Partial<GuestRestoreRequest> = {}): Promise<string> {
     const pve = new StubPve()
     pve.stub(BackupInventoryService).find.returns(okAsync(backup as Backup))
-    const prepared = await pve.service(RestorePreparation).prepare({inPlace: true, ...request} as RestoreRequest)
+    const prepared = await pve.service(RestorePreparation).prepare({inPlace: true, ...request} as GuestRestoreRequest)
     return expectErr(prepared).message
   }
 

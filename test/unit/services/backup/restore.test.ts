@@ -7,7 +7,7 @@ import {EntryRepository} from '../../../../src/repositories/entry.js'
 import {GuestRepository, NewGuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {RestorePreparation} from '../../../../src/services/backup/plan-restore.js'
-import type {PreparedRestore, RestoreRequest} from '../../../../src/services/backup/restore-request.js'
+import type {PreparedRestore, GuestRestoreRequest} from '../../../../src/services/backup/restore-request.js'
 import {BackupRestoreService} from '../../../../src/services/backup/restore.js'
 import {SafetyCopies} from '../../../../src/services/backup/safety-copy.js'
 import {NewGuestService} from '../../../../src/services/create/submit.js'
@@ -26,7 +26,7 @@ const gone = failure('not-found', 'no such guest')
 interface Course {
   readonly type?: GuestType
   readonly plan?: Partial<PreparedRestore['plan']>
-  readonly request?: Partial<RestoreRequest>
+  readonly request?: Partial<GuestRestoreRequest>
   /** The guest that is overwritten runs. */
   readonly running?: boolean
   /** The configuration of the restored guest. */

@@ -4,13 +4,13 @@ import {ResultAsync} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import {failure, type Failure} from '../../../../domain/failure.js'
 import {withTimeLimit} from '../../../../domain/time/time-limit.js'
-import type {Login} from '../login.js'
+import type {ResticLogin} from '../login.js'
 
 const TIMEOUT_MS = 30_000
 const MAX_BODY_LENGTH = 2 ** 16
 const SYSTEM_AUTHORITIES = ['/etc/ssl/certs/ca-certificates.crt', '/etc/pki/tls/certs/ca-bundle.crt']
 
-export interface Reply {
+export interface ProbeReply {
   readonly status: number
   /** The beginning of the HTTP response body. */
   readonly body: string
@@ -27,14 +27,18 @@ export interface Request {
  * Sends one HTTP request to a repository's server, with the same TLS settings as restic. Does not follow redirects.
  * Fails with `unreachable`.
  */
-export function send(request: Request, login: Login): ResultAsync<Reply, Failure> {
+export function send(request: Request, login: ResticLogin): ResultAsync<ProbeReply, Failure> {
   const reply = withTimeLimit(TIMEOUT_MS, (signal) => exchange(request, login, signal))
   return ResultAsync.fromPromise(reply, (error) =>
     failure('unreachable', `cannot reach ${request.url.host}: ${(error as Error).message}`),
   )
 }
 
-async function exchange({body, headers, method, url}: Request, login: Login, signal: AbortSignal): Promise<Reply> {
+async function exchange(
+  {body, headers, method, url}: Request,
+  login: ResticLogin,
+  signal: AbortSignal,
+): Promise<ProbeReply> {
   const isSecure = url.protocol === 'https:'
   // eslint-disable-next-line boundaries/dependencies -- restic has no command for a single request
   const client = isSecure ? await import('node:https') : await import('node:http')
@@ -57,7 +61,11 @@ async function exchange({body, headers, method, url}: Request, login: Login, sig
   return {status: response.statusCode ?? 0, body: text}
 }
 
-function certificatesOf({RESTIC_CACERT: own, RESTIC_TLS_CLIENT_CERT: client, SSL_CERT_FILE: bundle}: Login): object {
+function certificatesOf({
+  RESTIC_CACERT: own,
+  RESTIC_TLS_CLIENT_CERT: client,
+  SSL_CERT_FILE: bundle,
+}: ResticLogin): object {
   const files = own?.split(',') ?? compact([bundle, ...SYSTEM_AUTHORITIES]).filter((file) => fs.existsSync(file))
   const identity = client === undefined ? undefined : fs.readFileSync(client)
   return {

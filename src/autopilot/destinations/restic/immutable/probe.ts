@@ -3,8 +3,8 @@ import {unescape} from 'node:querystring'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, failAsync, type Failure} from '../../../../domain/failure.js'
 import type {ProbeResult} from '../../../core/drivers/destination.js'
-import type {Login} from '../login.js'
-import {send, type Reply, type Request} from './http.js'
+import type {ResticLogin} from '../login.js'
+import {send, type ProbeReply, type Request} from './http.js'
 import {openBucket} from './s3.js'
 
 /**
@@ -19,14 +19,14 @@ const CONTENTS = 'homelab uses this file to test that backups cannot be deleted 
 const FOLDERS = ['data', 'index', 'keys', 'snapshots']
 const REFUSED: ProbeResult = {isRefused: true}
 
-type SendToObject = (method: Request['method'], body?: string) => ResultAsync<Reply, Failure>
+type SendToObject = (method: Request['method'], body?: string) => ResultAsync<ProbeReply, Failure>
 
 /**
  * Tests whether a remote repository is immutable by trying to overwrite and delete a test file with its credentials.
  * Fails with `not-supported` for protocols other than REST and S3, and with another kind if a response is neither a
  * success nor a refusal.
  */
-export function probeRepository(address: string, login: Login): ResultAsync<ProbeResult, Failure> {
+export function probeRepository(address: string, login: ResticLogin): ResultAsync<ProbeResult, Failure> {
   if (address.startsWith('rest:')) return probeRest(address.slice('rest:'.length), login)
   if (address.startsWith('s3:')) return probeS3(address.slice('s3:'.length), login)
   return failAsync('not-supported', 'only rest: and s3: repositories can be tested for immutability')
@@ -36,7 +36,7 @@ export function probeRepository(address: string, login: Login): ResultAsync<Prob
  * Tests whether a restic REST server is append-only, using a test file. The file is named after its checksum, as the
  * server requires. It is stored in `data`, the only folder where restic tolerates extra files.
  */
-function probeRest(address: string, login: Login): ResultAsync<ProbeResult, Failure> {
+function probeRest(address: string, login: ResticLogin): ResultAsync<ProbeResult, Failure> {
   return safeTry(async function* () {
     if (!URL.canParse(address)) return fail('not-supported', 'the repository address is not a URL')
 
@@ -70,7 +70,7 @@ function probeRest(address: string, login: Login): ResultAsync<ProbeResult, Fail
  * Tests whether an S3 bucket refuses deletions. S3 permissions can differ by folder, so a test file is written to each
  * folder of the repository. restic ignores these files.
  */
-function probeS3(address: string, login: Login): ResultAsync<ProbeResult, Failure> {
+function probeS3(address: string, login: ResticLogin): ResultAsync<ProbeResult, Failure> {
   return safeTry(async function* () {
     const bucket = yield* openBucket(address, login)
     for (const folder of FOLDERS) {
@@ -117,7 +117,7 @@ function probeObject(request: SendToObject): ResultAsync<ProbeResult, Failure> {
 /**
  * True if the server denied a request, and false if it succeeded. Fails if the reply shows neither, such as HTTP 500.
  */
-function isRefusal(reply: Reply): Result<boolean, Failure> {
+function isRefusal(reply: ProbeReply): Result<boolean, Failure> {
   const {body, status} = reply
   if (isSuccess(reply)) return ok(false)
 
@@ -125,7 +125,7 @@ function isRefusal(reply: Reply): Result<boolean, Failure> {
   return status === 403 || status === 405 || isLocked ? ok(true) : fail('task-failed', `the server returned ${status}`)
 }
 
-function isSuccess({status}: Reply): boolean {
+function isSuccess({status}: ProbeReply): boolean {
   return status >= 200 && status < 300
 }
 

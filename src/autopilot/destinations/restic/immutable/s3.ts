@@ -2,8 +2,8 @@ import {createHash} from 'node:crypto'
 import aws4 from 'aws4'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import type {Login} from '../login.js'
-import {send, type Reply, type Request} from './http.js'
+import type {ResticLogin} from '../login.js'
+import {send, type ProbeReply, type Request} from './http.js'
 
 const DEFAULT_REGION = 'us-east-1'
 
@@ -12,15 +12,15 @@ export interface Bucket {
    * Sends a signed S3 request for one object in the bucket.
    * @param key the object's path, relative to the repository
    */
-  object(method: Request['method'], key: string, body?: string): ResultAsync<Reply, Failure>
-  policy(): ResultAsync<Reply, Failure>
+  object(method: Request['method'], key: string, body?: string): ResultAsync<ProbeReply, Failure>
+  policy(): ResultAsync<ProbeReply, Failure>
 }
 
 /**
  * Connects to the S3 bucket of a restic repository. Fails with `not-supported` if the credentials have no access key.
  * @param address `https://host/bucket/prefix` or `host/bucket/prefix`
  */
-export function openBucket(address: string, login: Login): ResultAsync<Bucket, Failure> {
+export function openBucket(address: string, login: ResticLogin): ResultAsync<Bucket, Failure> {
   return safeTry(async function* () {
     const text = /^https?:/.test(address) ? address : `https://${address.replace(/^\/\//, '')}`
     if (!URL.canParse(text) || !login['AWS_ACCESS_KEY_ID'] || !login['AWS_SECRET_ACCESS_KEY']) {
@@ -33,7 +33,7 @@ export function openBucket(address: string, login: Login): ResultAsync<Bucket, F
     const {origin, pathname} = new URL(text)
     const [bucket, ...prefix] = pathname.split('/').filter(Boolean)
     let region = login['AWS_DEFAULT_REGION'] ?? DEFAULT_REGION
-    const request = (method: Request['method'], path: string, body = ''): ResultAsync<Reply, Failure> => {
+    const request = (method: Request['method'], path: string, body = ''): ResultAsync<ProbeReply, Failure> => {
       const url = new URL(`${origin}/${bucket}${path}`)
       return send({method, url, body, headers: signedHeaders({method, url, body}, login, region, new Date())}, login)
     }
@@ -57,7 +57,7 @@ export function signedHeaders(
     AWS_ACCESS_KEY_ID: accessKeyId = '',
     AWS_SECRET_ACCESS_KEY: secretAccessKey = '',
     AWS_SESSION_TOKEN: sessionToken = '',
-  }: Login,
+  }: ResticLogin,
   region: string,
   now: Date,
 ): Record<string, string> {

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {codeOf} from '../../shared-folder.js'
-import {isSelected, type Selection} from './slices.js'
+import {isSelected, type DataPortion} from './slices.js'
 
 /**
  * A separate restic cache for checking a remote repository. The normal cache keeps copies of uploaded files, so restic
@@ -28,7 +28,7 @@ export class CheckCache {
    * Removes the selected repository files from restic's cache, so that restic downloads them again. Disables the cache
    * if they cannot be removed.
    */
-  evict(selection: Selection): void {
+  evict(selection: DataPortion): void {
     if (this.folder === undefined || selection === 'none') return
 
     const cache = path.join(this.folder, 'cache')

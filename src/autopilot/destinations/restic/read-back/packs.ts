@@ -8,7 +8,7 @@ import {incompleteSnapshots, runCheck, type CheckedRepository} from '../inspect.
 import {packBytes} from '../login.js'
 import type {DamagedPack} from '../memory.js'
 import {BROKEN_FILE, BROKEN_INDEX, forgedPacks, shortId, shortIdsIn, UNREADABLE} from '../messages.js'
-import {isSelected, type Selection} from './slices.js'
+import {isSelected, type DataPortion} from './slices.js'
 
 /** Limits parallel downloads, because each restic process holds a complete pack in memory. */
 const PARALLEL_DOWNLOADS = 2
@@ -42,7 +42,7 @@ export function listPacks({repository}: CheckedRepository): ResultAsync<string[]
  * until a later check finds it repaired. Returns the failures of `runCheck`.
  * @param isUrgent fail instead of waiting for a locked repository
  */
-export function check(checked: CheckedRepository, wanted: Selection, isUrgent = false): ResultAsync<void, Failure> {
+export function check(checked: CheckedRepository, wanted: DataPortion, isUrgent = false): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     const {memory} = checked
     const selection = memory.damagedPacks === undefined ? 'all' : wanted
@@ -106,7 +106,7 @@ export function checkWritten(checked: CheckedRepository, {isLocked = false} = {}
 /** Runs `restic check`, downloads the packs that it reports to confirm that they are damaged, and records them. */
 function checkAndConfirmDamage(
   checked: CheckedRepository,
-  selection: Selection,
+  selection: DataPortion,
   isUrgent: boolean,
 ): ResultAsync<CheckReport, Failure> {
   return safeTry(async function* () {

@@ -25,7 +25,7 @@ interface Slice {
 }
 
 /** The portion of a repository's data that a check reads. */
-export type Selection = 'all' | 'none' | Slice
+export type DataPortion = 'all' | 'none' | Slice
 
 /** The progress of verifying a repository in daily subsets, until all of its data has been read once. */
 export interface Rotation {
@@ -40,7 +40,7 @@ export interface Rotation {
   readonly credit: number
 }
 
-export function isSelected(selection: Selection, id: string): boolean {
+export function isSelected(selection: DataPortion, id: string): boolean {
   if (typeof selection === 'string') return selection === 'all'
   return Number.parseInt(id.slice(0, 2), 16) % selection.count === selection.index
 }
@@ -66,7 +66,7 @@ export function creditBudget(rotation: Rotation | undefined, share: number, toda
  * Returns the next subset of the repository to verify, and the progress to store afterwards. Returns undefined if
  * today's limit on the amount of data to verify has been reached.
  */
-export function nextRead(rotation: Rotation): {readonly selection: Selection; readonly after: Rotation} | undefined {
+export function nextRead(rotation: Rotation): {readonly selection: DataPortion; readonly after: Rotation} | undefined {
   const {count, credit, index} = rotation
   if (credit + EPSILON >= 1) return {selection: 'all', after: {...rotation, credit: 0}}
   if (credit + EPSILON < 1 / count) return undefined

@@ -1,10 +1,10 @@
 import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure, type FailureKind} from '../../../../domain/failure.js'
 import {KIB, MIB} from '../../../../domain/units.js'
-import type {Connection, Database, DumpContents, Engine, LoadedDump, RowCounts} from '../engine.js'
+import type {DatabaseConnection, Database, DumpContents, Engine, LoadedDump, RowCounts} from '../engine.js'
 import {LOGIN_LIMIT_MS, type ScriptOptions, type Shell} from '../shell.js'
 import {CHECK_LOGIN, COUNT_DUMP, DUMP, INSPECT, SYSTEM_SCHEMAS, UNUSABLE_HASH, VARIABLES} from './mysql/dump-scripts.js'
-import {makeFloatsExact, type Login} from './mysql/floats.js'
+import {makeFloatsExact, type MysqlLogin} from './mysql/floats.js'
 import {CHECK, LOAD, REQUIRE_FILES, SERVER_VERSION} from './mysql/load-scripts.js'
 
 const DUMP_FILE = 'dump.sql'
@@ -36,7 +36,7 @@ export const mysql: Engine = {
   dumper: {account: 'mysql', logBytes: () => LOG_BYTES, connect, load},
 }
 
-function connect(database: Database, shell: Shell): ResultAsync<Connection, Failure> {
+function connect(database: Database, shell: Shell): ResultAsync<DatabaseConnection, Failure> {
   return safeTry(async function* () {
     const {password, port, server = '', user = ''} = database.declared ?? {}
     const secret = yield* password?.() ?? okAsync(undefined)
@@ -61,7 +61,12 @@ function connectHint({kind}: Failure): string {
   return 'Check that the server is running. If it has no socket, set its port under "databases" in the config file.'
 }
 
-function dump(folder: string, {declared}: Database, login: Login, shell: Shell): ResultAsync<DumpContents, Failure> {
+function dump(
+  folder: string,
+  {declared}: Database,
+  login: MysqlLogin,
+  shell: Shell,
+): ResultAsync<DumpContents, Failure> {
   return safeTry(async function* () {
     const facts = yield* run(shell, INSPECT, login).map(parseRecords)
     const valuesOf = (type: string): string[] =>

@@ -4,7 +4,7 @@ import * as z from 'zod/mini'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {GIB} from '../../../../domain/units.js'
 import {withCleanup} from '../../../core/drivers/payload.js'
-import type {Connection, Database, DumpContents, Engine, LoadedDump} from '../engine.js'
+import type {DatabaseConnection, Database, DumpContents, Engine, LoadedDump} from '../engine.js'
 import {LOGIN_LIMIT_MS, type Shell} from '../shell.js'
 import * as scripts from './postgresql-scripts.js'
 
@@ -55,7 +55,7 @@ export const postgresql: Engine = {
   dumper: {account: 'postgres', logBytes: (dataBytes) => Math.min(dataBytes, MAX_WAL_BYTES), connect, load},
 }
 
-function connect({declared}: Database, shell: Shell): ResultAsync<Connection, Failure> {
+function connect({declared}: Database, shell: Shell): ResultAsync<DatabaseConnection, Failure> {
   return safeTry(async function* () {
     const password = declared?.password === undefined ? '' : (yield* declared.password()).reveal()
     const login = [

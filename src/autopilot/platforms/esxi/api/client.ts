@@ -2,7 +2,7 @@ import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../../domain/failure.js'
 import {awakeTime} from '../../../../domain/time/clock.js'
 import {until} from '../../../../domain/time/until.js'
-import type {Session, SoapCall} from './session.js'
+import type {EsxiSession, SoapCall} from './session.js'
 import {isFault, localizedFailure, Ref, type XmlNode} from './soap.js'
 
 /** The IDs of built-in API objects, which are the same on every ESXi host. */
@@ -30,7 +30,7 @@ export interface ObjectProperties {
  */
 export class Esxi {
   constructor(
-    readonly session: Session,
+    readonly session: EsxiSession,
     readonly signal: AbortSignal | undefined,
   ) {}
 

@@ -5,7 +5,7 @@ import type {FailureDetails} from '../../../../domain/failure-details.js'
 import {failure, type Failure} from '../../../../domain/failure.js'
 import {startTimeout} from '../../../../domain/time/time-limit.js'
 import type {Chunks} from '../../../core/programs/streams.js'
-import {connectVerified, UntrustedCertificate, type Trust} from '../../../notifications/channels/trust.js'
+import {connectVerified, UntrustedCertificate, type ChannelTrust} from '../../../notifications/channels/trust.js'
 import {esxiUrl, type EsxiHost} from '../settings.js'
 import {ThrownFailure} from './thrown.js'
 
@@ -96,7 +96,11 @@ export function brokenConnection({address}: Server, error: unknown, signal: Abor
   return failure('unreachable', `the connection to ${address} broke: ${reasonOf(error)}`, {details})
 }
 
-function connect(server: Server, trust: Trust, signal: AbortSignal | undefined): ResultAsync<TLSSocket, Failure> {
+function connect(
+  server: Server,
+  trust: ChannelTrust,
+  signal: AbortSignal | undefined,
+): ResultAsync<TLSSocket, Failure> {
   const {address, fingerprint} = server
   const closing = new AbortController()
   const interrupt = (): void => closing.abort(new Error('interrupted'))

@@ -40,7 +40,7 @@ export interface SoapCall {
 }
 
 /** The API session with one ESXi host. Concurrent operations share it, and the last one to finish logs out. */
-export class Session {
+export class EsxiSession {
   /**
    * Allows at most two API calls and two transfers at a time on the ESXi host. Proxmox VE's ESXi importer has the same
    * total limit of four requests.
@@ -120,7 +120,7 @@ export class Session {
     const request = {method: 'POST', path: '/sdk', headers, body: encodeCall(method, target, parameters)} as const
     const exchange = () =>
       safeTry(
-        async function* (this: Session) {
+        async function* (this: EsxiSession) {
           const response = yield* this.request(request, signal)
           const body = yield* readBody(host, response, signal)
 
@@ -150,7 +150,7 @@ export class Session {
     const {address, name, password: readPassword, user} = this.host
     const action = `log in to ${name} as ${user}`
     return safeTry(
-      async function* (this: Session) {
+      async function* (this: EsxiSession) {
         const password = yield* readPassword()
         const rejected = this.#rejected
         if (rejected?.password.reveal() === password.reveal() && this.clock.now() < rejected.until) {

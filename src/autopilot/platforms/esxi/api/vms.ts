@@ -23,7 +23,7 @@ export interface Vm {
   readonly isTemplate: boolean
 }
 
-export interface Inventory {
+export interface EsxiInventory {
   readonly vms: readonly Vm[]
   /** The names of the VMs whose configuration the host cannot read. Often, such a name is only the path of the `.vmx` file. */
   readonly invalid: readonly string[]
@@ -40,7 +40,7 @@ const PROPERTIES = [
 ]
 
 /** Lists the VMs of a host. Fails like any `Esxi` request. */
-export function listVms(esxi: Esxi): ResultAsync<Inventory, Failure> {
+export function listVms(esxi: Esxi): ResultAsync<EsxiInventory, Failure> {
   return esxi.list('VirtualMachine', PROPERTIES).map((objects) => ({
     vms: compact(objects.map((object) => vmOf(object))),
     invalid: objects.filter((object) => vmOf(object) === undefined).map((object) => nameOf(object)),
@@ -83,7 +83,7 @@ function nameOf({values}: ObjectProperties): string {
  * Returns the VM of a service, or undefined. Fails with `ambiguous-name` if several VMs match, because ESXi allows
  * duplicate names and UUIDs.
  */
-export function selectVm({vms}: Inventory, {host, uuid, vm}: EsxiVmSettings): Result<Vm | undefined, Failure> {
+export function selectVm({vms}: EsxiInventory, {host, uuid, vm}: EsxiVmSettings): Result<Vm | undefined, Failure> {
   const candidates = vms.filter((other) => (uuid === undefined ? other.name === vm : other.uuid === uuid))
   const named = candidates.filter(({name}) => name === vm)
   if (candidates.length <= 1) return ok(candidates[0])
@@ -177,7 +177,7 @@ function awaitPower(esxi: Esxi, vm: Vm, wanted: string): ResultAsync<Vm, Failure
 }
 
 /** Returns the registered VM that has this `.vmx` file, or undefined. */
-export function vmAt({vms}: Inventory, vmx: DatastorePath): Vm | undefined {
+export function vmAt({vms}: EsxiInventory, vmx: DatastorePath): Vm | undefined {
   return vms.find((vm) => formatPath(vm.vmx) === formatPath(vmx))
 }
 

@@ -6,7 +6,7 @@ import type {RestorePlan, RestoreRequest} from '../../../core/drivers/restorer.j
 import {checkFolderSpace} from '../../files/folder-space.js'
 import {isEmptyOrNew} from '../../files/restore-files.js'
 import {folderOf, formatPath} from '../api/datastores.js'
-import {listVms, selectVm, type Inventory, type Vm} from '../api/vms.js'
+import {listVms, selectVm, type EsxiInventory, type Vm} from '../api/vms.js'
 import type {Context} from '../context.js'
 
 const MAX_NAME_LENGTH = 80
@@ -28,7 +28,7 @@ export interface Goal {
 export function goalOf(
   {esxi, settings}: Context,
   request: RestoreRequest,
-  inventory: Inventory,
+  inventory: EsxiInventory,
 ): Result<Goal, Failure> {
   const {as, backup, inPlace, isNamed} = request
   return safeTry(function* () {
@@ -69,7 +69,7 @@ export function checkFolder({isResumed}: RestoreRequest, folder: string): Result
 }
 
 /** Checks and describes a restore without changing anything. Fails like `checkFolder`, `goalOf` and `listVms`. */
-export function planRestore(context: Context, request: RestoreRequest): ResultAsync<RestorePlan, Failure> {
+export function planEsxiRestore(context: Context, request: RestoreRequest): ResultAsync<RestorePlan, Failure> {
   const {esxi, service, settings} = context
   const {backup, isResumed, target} = request
   const id = shortBackupId(backup.id)

@@ -3,7 +3,7 @@ import type {ByteString} from '../../../core/programs/tar-format.js'
 import {stateOf} from '../file-set/file-set.js'
 
 /** The files of a service by path, with each directory before its contents. */
-export type Listing = ReadonlyMap<ByteString, ListedFile>
+export type LiveFiles = ReadonlyMap<ByteString, ListedFile>
 
 /** Limits for the files that are copied as a precaution, in addition to those that were seen to change. */
 export const RECENT_BYTES = 32 * 2 ** 20
@@ -16,8 +16,12 @@ const LOG = /(?:[./_-]log(?:\.[\d-]+)?|log\.(?:txt|jsonl?)|\/syslog|\/logs?\/[^/
  * Returns the paths that were created, deleted or modified between two listings. Ignores logs that only grew, and the
  * times of directories. Returns nothing if files were only added or only deleted, because that tears no other file.
  */
-export function changedPaths(before: Listing, after: Listing, isWatched: (path: ByteString) => boolean): ByteString[] {
-  const select = (listing: Listing, test: (file: ListedFile) => boolean): ListedFile[] =>
+export function changedPaths(
+  before: LiveFiles,
+  after: LiveFiles,
+  isWatched: (path: ByteString) => boolean,
+): ByteString[] {
+  const select = (listing: LiveFiles, test: (file: ListedFile) => boolean): ListedFile[] =>
     [...listing.values()].filter((file) => test(file) && file.fingerprint !== undefined && isWatched(file.path))
   const deleted = select(before, ({path}) => !after.has(path))
   const created = select(after, ({path}) => !before.has(path))
@@ -31,8 +35,12 @@ export function changedPaths(before: Listing, after: Listing, isWatched: (path: 
  * a folder if it has already passed the new place. A folder is recognized by its modification time, which a move keeps.
  * Its inode number would not do, because a new folder often gets that of a deleted one.
  */
-export function movedFolders(before: Listing, after: Listing, isWatched: (path: ByteString) => boolean): ByteString[] {
-  const foldersOnlyIn = (listing: Listing, other: Listing): ListedFile[] =>
+export function movedFolders(
+  before: LiveFiles,
+  after: LiveFiles,
+  isWatched: (path: ByteString) => boolean,
+): ByteString[] {
+  const foldersOnlyIn = (listing: LiveFiles, other: LiveFiles): ListedFile[] =>
     [...listing.values()].filter((file) => !other.has(file.path) && stateOf(file).isDirectory)
   const created = foldersOnlyIn(after, before).filter(({path}) => isWatched(path))
   const times = new Set(created.map((folder) => stateOf(folder).modifiedAt))

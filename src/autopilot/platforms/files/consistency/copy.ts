@@ -6,17 +6,17 @@ import {drain} from '../../../core/programs/streams.js'
 import {readEntries} from '../../../core/programs/tar-entries.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
 import {packingProgram} from '../../../core/programs/tar.js'
-import {fileSet, runScript, type FileSetSelection} from '../file-set/file-set.js'
+import {fileSet, runTarScript, type FileSetSelection} from '../file-set/file-set.js'
 import {READ} from '../file-set/scripts.js'
 import {tarStream} from '../tar-stream.js'
-import type {Listing} from './changes.js'
+import type {LiveFiles} from './changes.js'
 
 /**
  * A service's files at one instant. Those that are likely to change are in a tar archive on the host, which keeps
  * their owners and attributes even without root. The others are still read from their original place.
  */
 export interface Instant {
-  readonly listing: Listing
+  readonly listing: LiveFiles
   readonly copied: ReadonlySet<ByteString>
   /** The private folder on the host that holds the archive. */
   readonly folder: string
@@ -41,7 +41,7 @@ export function copyFiles(
   const script = `${READ} >"$0"`
   const program = {command: 'sh', args: ['-c', script, archiveIn(instant.folder), ...options], host}
   const paths = [...instant.listing.keys()].filter((path) => instant.copied.has(path))
-  return runScript(program, programs, drain, {onUnreadable, isFromListing: true}, nameList(paths))
+  return runTarScript(program, programs, drain, {onUnreadable, isFromListing: true}, nameList(paths))
 }
 
 /** Returns a payload with exactly the files of an instant, so that files created later stay out of the backup. */
@@ -62,7 +62,7 @@ function streamAt({copied, folder, listing}: Instant, selection: FileSetSelectio
       // Files without a fingerprint, such as database dumps, are among the program's arguments.
       const live = [...listing.values()].filter(({fingerprint, path}) => fingerprint !== undefined && !copied.has(path))
       const names = nameList(live.map(({path}) => path))
-      return runScript(writeList, programs, drain, {}, names).andThen(() => stream.read(sink))
+      return runTarScript(writeList, programs, drain, {}, names).andThen(() => stream.read(sink))
     },
   }
 }
@@ -79,7 +79,7 @@ function fileSetAt({copied, folder, listing}: Instant, selection: FileSetSelecti
       safeTry(async function* () {
         const wanted = new Set(paths.filter((path) => copied.has(path)))
         if (wanted.size > 0) {
-          yield* runScript(printArchive, programs, async (bytes) => {
+          yield* runTarScript(printArchive, programs, async (bytes) => {
             for await (const {entry, take} of readEntries(bytes)) if (wanted.has(entry.path)) await onFile(entry, take)
           })
         }

@@ -16,7 +16,7 @@ import {interruptionOf, whileInterrupted, type Interruption, type StopRecord} fr
 import {Shell} from '../../databases/shell.js'
 import {NEW_STAGE} from '../databases.js'
 import {fileSet, stateOf, type FileSetSelection} from '../file-set/file-set.js'
-import {changedPaths, movedFolders, RECENT_BYTES, recentPaths, type Listing} from './changes.js'
+import {changedPaths, movedFolders, RECENT_BYTES, recentPaths, type LiveFiles} from './changes.js'
 import {copyFiles, payloadAt, type Instant} from './copy.js'
 
 const PAUSE_SECONDS = 30
@@ -175,7 +175,7 @@ class ConsistentReader {
   }
 
   /** Watches the files for a second, and returns their latest listing. */
-  private observe(before: Listing): ResultAsync<Listing, Failure> {
+  private observe(before: LiveFiles): ResultAsync<LiveFiles, Failure> {
     return this.host
       .run('sleep 1')
       .andThen(() => this.listWatched())
@@ -183,7 +183,7 @@ class ConsistentReader {
   }
 
   /** Lists the files without media, which is fast even for a large library. */
-  private listWatched(): ResultAsync<Listing, Failure> {
+  private listWatched(): ResultAsync<LiveFiles, Failure> {
     const {programs, selection} = this.files
     const paths = selection.paths.filter((path) => !isMedia(path))
     if (paths.length === 0) return okAsync(new Map())
@@ -193,7 +193,7 @@ class ConsistentReader {
     return this.list(programs, {...selection, paths, exclude, staged: undefined, onUnreadable() {}})
   }
 
-  private list(programs: Programs, selection = this.files.selection): ResultAsync<Listing, Failure> {
+  private list(programs: Programs, selection = this.files.selection): ResultAsync<LiveFiles, Failure> {
     const {folder} = this.files
     const listing = new Map<ByteString, ListedFile>()
     let bytes = 0
@@ -205,14 +205,14 @@ class ConsistentReader {
     return listed.map(() => listing)
   }
 
-  private recordChanges(before: Listing, after: Listing): ByteString[] {
+  private recordChanges(before: LiveFiles, after: LiveFiles): ByteString[] {
     const changed = changedPaths(before, after, this.isWatched)
     for (const path of changed) this.changing.add(path)
     return changed
   }
 
   /** Copies the changing files, during a pause if possible. */
-  private async *capture(before: Listing): Steps<CopiedInstant> {
+  private async *capture(before: LiveFiles): Steps<CopiedInstant> {
     const {folder, programs} = this.files
     const host = this.host
     this.hasFolder = true
@@ -249,7 +249,7 @@ class ConsistentReader {
     return await whileInterrupted(pause, host, {onNotResumed, onPaused, stops}, () => new ResultAsync(copy()))
   }
 
-  private copy(before: Listing, programs: Programs): ResultAsync<CopiedInstant, Failure> {
+  private copy(before: LiveFiles, programs: Programs): ResultAsync<CopiedInstant, Failure> {
     const {folder, selection} = this.files
     return safeTry(
       async function* (this: ConsistentReader) {

@@ -59,7 +59,7 @@ export interface FileSetSelection {
  * the host is unreachable.
  */
 export async function missingTools(host: RemoteHost | undefined, programs: Programs): Promise<string | undefined> {
-  const checked = await runScript({command: 'sh', args: ['-c', REQUIRE_TOOLS], host}, programs, drain)
+  const checked = await runTarScript({command: 'sh', args: ['-c', REQUIRE_TOOLS], host}, programs, drain)
   return checked.isErr() && checked.error.kind === 'not-supported' ? checked.error.message : undefined
 }
 
@@ -108,7 +108,7 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
     }
 
     const sink: Sink = (bytes) => pipeline(bytes, createGunzip(), (text) => parse(splitRecords(text, '\0')))
-    return runScript({command: 'sh', args, host}, programs, sink, {onUnreadable}).andThen(({warnings}) =>
+    return runTarScript({command: 'sh', args, host}, programs, sink, {onUnreadable}).andThen(({warnings}) =>
       isForeign ? fail('refused', 'the host listed a file outside of the paths to back up') : ok(warnings),
     )
   }
@@ -128,7 +128,7 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
 
     const program = {command: 'sh', args: ['-c', READ, 'sh', ...options, ...names], host}
     const reading = {onUnreadable, isFromListing: true}
-    return runScript(program, programs, sink, reading, input).andThen(({exitCode, warnings}) => {
+    return runTarScript(program, programs, sink, reading, input).andThen(({exitCode, warnings}) => {
       // A file may be missing only if tar has reported it. A missing database dump or copy is always an error.
       const isIncomplete = [...missing].some((path) => exitCode === 0 || isStaged(path))
       return isIncomplete ? fail('check-failed', 'the archive is incomplete: tar did not send all files') : ok(warnings)
@@ -186,7 +186,7 @@ interface ScriptResult {
 }
 
 /** Runs a script that calls tar, and streams its output to `sink`. Fails like `tarWarnings`, or with `not-supported`. */
-export function runScript(
+export function runTarScript(
   program: Program,
   programs: Programs,
   sink: Sink,

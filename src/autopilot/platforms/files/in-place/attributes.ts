@@ -41,7 +41,7 @@ export function setAttributes(
 
     const hasOwner = !(isSuperuser || site.needsOwners) || (wanted.uid === uid && wanted.gid === gid)
     const losesSetId = !hasOwner && (mode & SET_ID_BITS) !== 0
-    // Opening a FIFO or a device is not safe, so `compare` replaces one whose mode differs.
+    // Opening a FIFO or a device is not safe, so `compareWithHost` replaces one whose mode differs.
     const hasMode = !['directory', 'file'].includes(type) || (wanted.mode === mode && !losesSetId)
     const hasTime = wanted.mtime === mtime
     if (!hasOwner || !hasMode || !hasTime) fixes.push({path: copyString(path), hasOwner, hasMode, hasTime})

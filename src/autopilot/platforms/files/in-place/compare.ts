@@ -38,7 +38,7 @@ interface CompareOptions {
 }
 
 /** Finds the differences between the host and a backup. Fails with `refused` if a path cannot be replaced. */
-export function compare(
+export function compareWithHost(
   site: RestoreSite,
   tree: Tree,
   {onFile, readsContents}: CompareOptions,

@@ -3,11 +3,11 @@ import type {Failure} from '../../../../domain/failure.js'
 import {withCleanup} from '../../../core/drivers/payload.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
 import {hasAttributes, setAttributes, setExtendedAttributes} from './attributes.js'
-import {compare} from './compare.js'
+import {compareWithHost} from './compare.js'
 import type {BackupSource} from './contents.js'
-import {Listing, type Attempt} from './journal.js'
+import {PackedPaths, type JournalEntry} from './journal.js'
 import {checkWritableOrAdvise} from './owner.js'
-import type {Placement} from './roots.js'
+import type {FilePlacement} from './roots.js'
 import {checkSpace, discardStaged, stage} from './staging.js'
 import {type LiveFile, type RestoreSite} from './survey.js'
 import {swap} from './swap.js'
@@ -19,7 +19,7 @@ const CLOCK_MARGIN_MS = 3_600_000
 interface ExactRestore {
   readonly site: RestoreSite
   readonly source: BackupSource
-  readonly placement: Placement
+  readonly placement: FilePlacement
   readonly id: string
   /** When the backup was made, in ms since 1970. */
   readonly time: number
@@ -27,7 +27,7 @@ interface ExactRestore {
    * Called before the restore changes its first file. Not called if there is nothing to do: the files already match the
    * backup, and no database is loaded.
    */
-  onChange(planned: Pick<Attempt, 'displaced' | 'listing' | 'stores'>): Promise<void>
+  onChange(planned: Pick<JournalEntry, 'displaced' | 'listing' | 'stores'>): Promise<void>
   /** Called if some files could not get their owners, as with rootless Docker. */
   readonly onLostOwners: () => void
 }
@@ -38,7 +38,7 @@ export function checkRestore({
   site,
 }: Pick<ExactRestore, 'placement' | 'site'>): ResultAsync<void, Failure> {
   return safeTry(async function* () {
-    const changes = yield* compare(site, tree, {readsContents: false})
+    const changes = yield* compareWithHost(site, tree, {readsContents: false})
     yield* discardStaged(site, changes)
     yield* checkSpace(site, tree, changes)
     return checkWritableOrAdvise(site, tree, changes)
@@ -48,12 +48,12 @@ export function checkRestore({
 /**
  * Makes the restored paths match the backup exactly, and returns warnings. Changed files are extracted to a temporary
  * folder and then moved into place, so that a killed restore leaves no incomplete file. Passes on the failures of
- * `compare`, `stage` and `swap`.
+ * `compareWithHost`, `stage` and `swap`.
  */
 export function restoreExactly(restore: ExactRestore): ResultAsync<string[], Failure> {
   const {id, placement, site, source, time} = restore
   const {tree} = placement
-  const listing = new Listing()
+  const listing = new PackedPaths()
   const withExtended: ByteString[] = []
   let hasOtherAttributes = false
 
@@ -72,7 +72,7 @@ export function restoreExactly(restore: ExactRestore): ResultAsync<string[], Fai
   }
 
   return safeTry(async function* () {
-    const changes = yield* compare(site, tree, {readsContents: true, onFile})
+    const changes = yield* compareWithHost(site, tree, {readsContents: true, onFile})
     const {displaced, incoming} = changes
     const replace = (): ResultAsync<void, Failure> =>
       safeTry(async function* () {

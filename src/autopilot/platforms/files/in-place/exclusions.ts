@@ -11,7 +11,7 @@ import {findMarkedFolders} from '../marked-folders.js'
 import {workFolders} from '../temporary.js'
 import type {Host} from './host.js'
 import {journalFolder} from './journal.js'
-import type {Placement} from './roots.js'
+import type {FilePlacement} from './roots.js'
 import {rebase, type Root} from './tree.js'
 
 /**
@@ -37,7 +37,7 @@ export function excludedBy(
 /** Returns the host paths of the autopilot's own files and folders. A restore must not move or overwrite them. */
 export async function ownPaths(
   service: ServiceSettings,
-  {roots, tree}: Placement,
+  {roots, tree}: FilePlacement,
   autopilot: Autopilot,
 ): Promise<ByteString[]> {
   const {installation, settings} = autopilot

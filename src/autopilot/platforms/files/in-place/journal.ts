@@ -11,7 +11,7 @@ import type {ByteString} from '../../../core/programs/tar-format.js'
 import {storedName, type ServiceSettings} from '../../../core/settings/settings.js'
 import type {Backup} from '../../../core/state/catalog-records.js'
 import {tryFiles} from '../unpack.js'
-import type {Attributes, Scope, Tree} from './tree.js'
+import type {Attributes, RestoreScope, Tree} from './tree.js'
 
 const KEPT_RESTORES = 10
 const BATCH_SIZE = 1000
@@ -22,7 +22,7 @@ const BATCH_SIZE = 1000
 const FILE_NAME = /^(\d{6})\.(open|done)\.json$/
 
 /** A record of the changes that one attempt at an in-place restore is about to make, so that they can be undone. */
-export interface Attempt {
+export interface JournalEntry {
   /** The ID of this restore attempt. It also names the folders into which replaced files are moved. */
   readonly id: string
   readonly backup: Backup
@@ -31,12 +31,12 @@ export interface Attempt {
   readonly paths: readonly string[]
   /** The paths inside `paths` that the restore kept. Other containers may go on writing there during an undo. */
   readonly kept?: readonly string[] | undefined
-  readonly scope: Scope
+  readonly scope: RestoreScope
   /** The folders into which the restore moves the files that it replaces. */
   readonly stores: readonly ByteString[]
   /** Each path that the restore moves aside, and its new location. */
   readonly displaced: readonly (readonly [from: ByteString, to: ByteString])[]
-  /** The compressed list of paths that existed before this restore attempt. See `Listing`. */
+  /** The compressed list of paths that existed before this restore attempt. See `PackedPaths`. */
   readonly listing: readonly string[]
   /**
    * The service's metadata files from before the restore, such as its container definitions. Absent if the service did
@@ -48,7 +48,7 @@ export interface Attempt {
 type ListedPath = Partial<Attributes> & {readonly path: ByteString; readonly type: string}
 
 /** A list of file paths, kept compressed to save memory. */
-export class Listing {
+export class PackedPaths {
   readonly #blocks: string[] = []
   #batch: ListedPath[] = []
 
@@ -68,7 +68,7 @@ export class Listing {
 }
 
 /** Returns the list of the service's files and folders that was recorded before a restore attempt changed them. */
-export function treeBefore({listing}: Attempt): Tree {
+export function treeBefore({listing}: JournalEntry): Tree {
   const tree: Tree = new Map()
   for (const block of listing) {
     const entries = JSON.parse(inflateRawSync(Buffer.from(block, 'base64')).toString()) as ListedPath[]
@@ -101,12 +101,12 @@ export class Journal {
    * Returns the restore attempts that `--undo` has to revert, oldest first: the latest one, and any interrupted ones
    * directly before it.
    */
-  latest(): ResultAsync<Attempt[], Failure> {
+  latest(): ResultAsync<JournalEntry[], Failure> {
     return tryFiles('read the record of the last restore', () => this.#latestFiles().map((file) => readAttempt(file)))
   }
 
   /** Returns the interrupted restore attempts since the last complete restore, oldest first. */
-  interrupted(): ResultAsync<Attempt[], Failure> {
+  interrupted(): ResultAsync<JournalEntry[], Failure> {
     return tryFiles('read the record of the last restore', () => {
       const files = this.#latestFiles()
       return files.some((file) => isDone(file)) ? [] : files.map((file) => readAttempt(file))
@@ -114,7 +114,7 @@ export class Journal {
   }
 
   /** Records an attempt at a restore, before the attempt changes anything. */
-  add(attempt: Attempt): ResultAsync<void, Failure> {
+  add(attempt: JournalEntry): ResultAsync<void, Failure> {
     return tryFiles('record the restore', () => {
       if (this.#folder === undefined) throw new Error('the autopilot has no state folder')
 
@@ -161,6 +161,6 @@ function isDone(file: string): boolean {
   return file.endsWith('.done.json')
 }
 
-function readAttempt(file: string): Attempt {
-  return JSON.parse(fs.readFileSync(file, 'utf8')) as Attempt
+function readAttempt(file: string): JournalEntry {
+  return JSON.parse(fs.readFileSync(file, 'utf8')) as JournalEntry
 }

@@ -7,7 +7,7 @@ import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {LOADING_FOLDER} from '../../databases/load.js'
 import type {LoadingPlace, PreparedDatabases} from '../../databases/restore.js'
 import {quote, runScript} from './host.js'
-import type {Placement} from './roots.js'
+import type {FilePlacement} from './roots.js'
 import {displacementBase, survey, type RestoreSite} from './survey.js'
 import {rebase} from './tree.js'
 
@@ -32,7 +32,7 @@ const NO_LOADING: Loading = {folders: [], isOutOfReach: true, load: () => okAsyn
 export function planLoading(
   databases: PreparedDatabases | undefined,
   dataDirectories: readonly ByteString[],
-  {id, placement, site}: {readonly id: string; readonly placement: Placement; readonly site: RestoreSite},
+  {id, placement, site}: {readonly id: string; readonly placement: FilePlacement; readonly site: RestoreSite},
 ): ResultAsync<Loading, Failure> {
   if (databases === undefined || site.dataDirectories.length === 0) return okAsync(NO_LOADING)
 

@@ -23,7 +23,7 @@ import {queryScript, quote} from './host.js'
 import {hasSizeAndTime, isGarbled, nameLines, treeOfList} from './listed.js'
 import {MovedFiles, withMovedFolders} from './moved.js'
 import {chooseWriter} from './owner.js'
-import type {Placement} from './roots.js'
+import type {FilePlacement} from './roots.js'
 import {pathsOf, siteOf} from './scope.js'
 import {isIncluded, type Request} from './skipped.js'
 import {checkSpace, discardStaged, stage} from './staging.js'
@@ -43,7 +43,7 @@ const SYNC_MARKER = '/.stfolder'
 
 interface Gaps {
   readonly site: RestoreSite
-  readonly placement: Placement
+  readonly placement: FilePlacement
   readonly found: Survey
   /** The missing paths that come back. The missing parents of each path are included. */
   readonly wanted: ReadonlySet<ByteString>

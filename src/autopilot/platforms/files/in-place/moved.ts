@@ -1,6 +1,6 @@
 /** Recognizes missing files that were only moved. Putting them back would double them, as with a mail that was read. */
 
-import {nameOf, skipTest} from '../../../backup/changes/paths.js'
+import {baseNameOf, skipTest} from '../../../backup/changes/paths.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {excludedBy} from './exclusions.js'
@@ -91,5 +91,5 @@ export function withMovedFolders(moved: ReadonlySet<ByteString>, tree: Tree): Re
 }
 
 function versionOf(path: ByteString, {mtime, size}: Pick<DesiredFile, 'mtime' | 'size'>): string {
-  return `${size} ${Math.floor(Number(mtime))} ${nameOf(path).replace(MAILDIR_FLAGS, '')}`
+  return `${size} ${Math.floor(Number(mtime))} ${baseNameOf(path).replace(MAILDIR_FLAGS, '')}`
 }

@@ -26,7 +26,7 @@ interface Limits {
   foreign(path: string): Failure
 }
 
-export interface Placement {
+export interface FilePlacement {
   /** The paths to restore. None of them is inside another. */
   readonly roots: readonly Root[]
   /**
@@ -43,7 +43,7 @@ export interface Placement {
  * link. Links above the service's folders are allowed, such as /srv for /srv/photos.
  * @param contents the files by their paths in the backup. This map is emptied to save memory.
  */
-export function planPlacement(contents: Tree, limits: Limits, host: Host): ResultAsync<Placement, Failure> {
+export function planPlacement(contents: Tree, limits: Limits, host: Host): ResultAsync<FilePlacement, Failure> {
   return safeTry(async function* () {
     const above = directoriesAbove(contents, limits)
     const starts = yield* anchorPaths(contents, limits)

@@ -10,7 +10,7 @@ import type {Component} from '../../../core/settings/component.js'
 import type {RestoreSteps} from '../kind.js'
 import {foreignFile} from '../unpack.js'
 import {markedPaths, ownPaths} from './exclusions.js'
-import {planPlacement, type Placement} from './roots.js'
+import {planPlacement, type FilePlacement} from './roots.js'
 import {findSkipped, isIncluded, recordedPaths, type Request} from './skipped.js'
 import {rootsOf, type Context} from './steps.js'
 import type {RestoreSite} from './survey.js'
@@ -67,7 +67,7 @@ interface Read {
 }
 
 interface Scoped {
-  readonly placement: Placement
+  readonly placement: FilePlacement
   readonly site: RestoreSite
   /** The paths of `findSkipped`. */
   readonly outside: readonly string[]
@@ -173,7 +173,7 @@ export function pathsOf(components: readonly Component[]): ByteString[] {
  * Returns the host's data directories for all database servers in the backup, whether they were dumped or copied as
  * files.
  */
-export function serverDirectories({backup}: Request, {pathOf}: Placement, form: 'dump' | 'files'): ByteString[] {
+export function serverDirectories({backup}: Request, {pathOf}: FilePlacement, form: 'dump' | 'files'): ByteString[] {
   const servers = (backup.components ?? []).filter(
     ({database}) =>
       database !== undefined && database.engine !== 'sqlite' && (database.method === 'dump') === (form === 'dump'),

@@ -15,7 +15,7 @@ import type {Changes} from './compare.js'
 import type {BackupSource} from './contents.js'
 import {queryScript, quote, quoteName, runScript} from './host.js'
 import {MOVE, withMoveMounts, withPrivateMounts, type Move} from './private-mount.js'
-import type {Placement} from './roots.js'
+import type {FilePlacement} from './roots.js'
 import discard from './scripts/discard.sh'
 import space from './scripts/space.sh'
 import {snapshotAsTar} from './snapshot-tar.js'
@@ -127,7 +127,7 @@ export function checkSpace(site: RestoreSite, tree: Tree, changes: Survey): Resu
 export function stage(
   site: RestoreSite,
   source: BackupSource,
-  {pathOf, tree}: Placement,
+  {pathOf, tree}: FilePlacement,
   changes: Changes,
 ): ResultAsync<ReadonlyMap<ByteString, ByteString>, Failure> {
   if (changes.incoming.length === 0) return okAsync(new Map())

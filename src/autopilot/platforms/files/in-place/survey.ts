@@ -20,7 +20,7 @@ import {
   upwardsFrom,
   type Attributes,
   type Root,
-  type Scope,
+  type RestoreScope,
   type Tree,
   type DesiredFile,
 } from './tree.js'
@@ -34,7 +34,7 @@ const TYPES = dictionary<string>({f: 'file', d: 'directory', l: 'symlink', p: 'f
 const DESCRIBE_HOST = String.raw`find / -maxdepth 0 -printf '' 2>/dev/null || { echo 'GNU find is missing' >&2; exit 1; }
 printf '%s\0' "$(id -u)" "$(cat ${HOST_PROCESS}/mounts 2>/dev/null)"`
 
-export interface RestoreSite extends Host, Scope {
+export interface RestoreSite extends Host, RestoreScope {
   readonly service: string
   /** Returns the ID of the backup, unless a plain restore could not find the service, as on a new host. */
   readonly plainBackupId?: () => Promise<string | undefined>

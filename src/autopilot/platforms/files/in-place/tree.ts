@@ -66,7 +66,7 @@ export interface Root {
 }
 
 /** The paths on a host that a restore works on. */
-export interface Scope {
+export interface RestoreScope {
   readonly roots: readonly Root[]
   /** Paths that the restore must not read, move or write. */
   readonly protectedPaths: readonly ByteString[]

@@ -16,7 +16,7 @@ import {setAttributes} from './attributes.js'
 import {metadataProgram, privateFile, unpack, withHostFolder} from './contents.js'
 import {markedPaths} from './exclusions.js'
 import {queryScript, quote, quoteName, runScript} from './host.js'
-import {Journal, treeBefore, type Attempt} from './journal.js'
+import {Journal, treeBefore, type JournalEntry} from './journal.js'
 import {countDisplaced, type RestoreEffects} from './report.js'
 import {discardStaged} from './staging.js'
 import {checkDatabasesClosed, stepsOf, whileStopped, type Context, type Steps} from './steps.js'
@@ -121,7 +121,7 @@ export function undoRestore(context: Context, id: string): ResultAsync<RestoreEf
   })
 }
 
-function siteOf({autopilot: {programs}, service: {host, name}}: Context, {scope}: Attempt): RestoreSite {
+function siteOf({autopilot: {programs}, service: {host, name}}: Context, {scope}: JournalEntry): RestoreSite {
   return {...scope, host, programs, service: name}
 }
 
@@ -131,7 +131,7 @@ function siteOf({autopilot: {programs}, service: {host, name}}: Context, {scope}
  * @param attempt the restore to undo. Undefined if only single files or folders were restored: the service then keeps
  * running.
  */
-function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: string): ResultAsync<Steps, Failure> {
+function stepsToUndo(context: Context, attempt: JournalEntry | undefined, folder: string): ResultAsync<Steps, Failure> {
   if (attempt === undefined) {
     return okAsync({roots: new Map(), stopsService: false, stop: () => okAsync(), start: () => okAsync([])})
   }
@@ -159,7 +159,7 @@ function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: str
  */
 function revert(
   recorded: RestoreSite,
-  attempt: Attempt,
+  attempt: JournalEntry,
   id: string,
   stores: ByteString[],
 ): ResultAsync<string[], Failure> {

@@ -1,7 +1,7 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../../domain/defined.js'
 import {isOutcomeUnknown, type Failure} from '../../../../domain/failure.js'
-import {CLUSTER} from '../../../../domain/resource/firewall/format.js'
+import {CLUSTER_FIREWALL} from '../../../../domain/resource/firewall/format.js'
 import {isSwitchedOn} from '../../../../domain/resource/firewall/steps.js'
 import {keyOf, type Desired} from '../../../../domain/resource/resource.js'
 import {applyPatch, splitList, type Patch} from '../../../../domain/resource/settings.js'
@@ -11,8 +11,8 @@ import type {ApplyOptions} from '../../../../services/operation/plan.js'
 import {ApplyService, differs} from '../../../../services/resource/apply.js'
 import type {ApplySettings} from '../../../../services/resource/kind.js'
 import {isGuest} from '../../../../services/resource/kinds/checks.js'
-import {titleOf, type ResourceProblem, type ResourceReport} from '../../../../services/resource/report.js'
-import {kindOf, STAGES} from '../../../../services/resource/stages.js'
+import {resourceTitle, type ResourceProblem, type ResourceReport} from '../../../../services/resource/report.js'
+import {resourceKindOf, STAGES} from '../../../../services/resource/stages.js'
 import {firewallStaysOff} from './firewall.js'
 import {distinct} from './mapping.js'
 import type {Note, SettingsResult} from './types.js'
@@ -48,11 +48,13 @@ export function applyLeniently(
   options: ApplyOptions,
 ): ResultAsync<SettingsResult, Failure> {
   const run = new LenientRun(pve.service(ApplyService), settings, options)
-  const toSwitchOn = desired.find((resource) => isHostFirewall(resource) && resource.id === CLUSTER && isOn(resource))
+  const toSwitchOn = desired.find(
+    (resource) => isHostFirewall(resource) && resource.id === CLUSTER_FIREWALL && isOn(resource),
+  )
   const resources = desired.map((resource) => (resource === toSwitchOn ? omitting(resource, 'enable') : resource))
   return safeTry(async function* () {
     for (const {kinds} of STAGES) {
-      yield* await run.apply(resources.filter((resource) => kinds.includes(kindOf(resource))))
+      yield* await run.apply(resources.filter((resource) => kinds.includes(resourceKindOf(resource))))
     }
 
     if (toSwitchOn !== undefined) {
@@ -97,7 +99,7 @@ class LenientRun {
   /** Records that a resource is not completely restored. By default, that is a failure. */
   note(resource: Desired, note: Omit<Note, 'subject'>): void {
     this.incomplete.add(keyOf(resource))
-    this.manual.push({subject: titleOf(resource), kind: 'failure', ...note})
+    this.manual.push({subject: resourceTitle(resource), kind: 'failure', ...note})
   }
 
   /** Applies a group of cluster resources together. If that fails, applies them one by one. */
@@ -112,7 +114,7 @@ class LenientRun {
     if (result.isOk()) {
       for (const resource of accepted.value) {
         const rest = result.value.remaining.find((report) => differs(report) && isAbout(report, resource))
-        if (rest === undefined) this.applied.set(keyOf(resource), titleOf(resource))
+        if (rest === undefined) this.applied.set(keyOf(resource), resourceTitle(resource))
         else this.note(resource, {message: `still differs: ${rest.problems?.[0]?.message ?? keysOf(rest)}`})
       }
 
@@ -131,7 +133,7 @@ class LenientRun {
 
     if (isOutcomeUnknown(result.error)) return err(result.error)
 
-    const reason = message.replace(`${titleOf(first)}: `, '')
+    const reason = message.replace(`${resourceTitle(first)}: `, '')
     this.note(first, defined({message: `this resource is not restored: ${reason}`, hint}))
     return ok(undefined)
   }
@@ -208,7 +210,7 @@ class LenientRun {
     const {key = '', message} = problem
     const settings = applyPatch({}, resource.patch({}))
     if (!Object.hasOwn(settings, key) || INDIVISIBLE_KINDS.has(kind)) {
-      this.manual = this.manual.filter(({subject}) => subject !== titleOf(resource))
+      this.manual = this.manual.filter(({subject}) => subject !== resourceTitle(resource))
       const reason = `${key} ${message}`.trim()
       this.note(resource, {message: `this resource is not restored: ${reason}`})
       return undefined
@@ -217,8 +219,10 @@ class LenientRun {
     this.note(resource, {message: `the ${key} setting is only partly restored: ${message}`})
     // If the setting is a list, remove only the missing item. For example, if one of a user's groups does not exist,
     // keep the other groups.
-    const references = kindOf(resource).references?.(resource.id, settings) ?? []
-    const missing = references.find((target) => target.key === key && message === `${titleOf(target)} does not exist`)
+    const references = resourceKindOf(resource).references?.(resource.id, settings) ?? []
+    const missing = references.find(
+      (target) => target.key === key && message === `${resourceTitle(target)} does not exist`,
+    )
     const items = splitList(settings[key])
     const kept = items.filter((item) => item !== missing?.id)
     if (kind === 'acl' || kept.length === 0 || kept.length === items.length) return omitting(resource, key)

@@ -10,7 +10,7 @@ import {readDataSize} from '../../../../services/backup/data-size.js'
 import {isDeployedLogin} from '../../../platforms/proxmox/deployed.js'
 import {RECOVERY_SPACE_HINT} from '../../../platforms/proxmox/recover-guest.js'
 import {blockGuest, type PlannedGuest} from './guests.js'
-import {settingsOf} from './saved.js'
+import {savedSettingsOf} from './saved.js'
 import type {TargetCluster} from './target.js'
 import type {Note} from './types.js'
 
@@ -138,7 +138,7 @@ function diskBytesOn(guest: PlannedGuest, storage: string): number {
 
 /** True if a guest's disks take their full size on a storage. */
 function reservesDisks({guest}: PlannedGuest, {storage, type}: StorageState, {present}: TargetCluster): boolean {
-  const isSparse = settingsOf(present, 'storage', storage)?.['sparse'] === '1'
+  const isSparse = savedSettingsOf(present, 'storage', storage)?.['sparse'] === '1'
   return type === 'lvm' || (type === 'zfspool' && guest.type === 'qemu' && !isSparse)
 }
 

@@ -4,11 +4,11 @@ import type {Values} from '../../../../domain/entry/kind.js'
 import {isDiskKey} from '../../../../domain/guest-config/keys.js'
 import type {GuestType} from '../../../../domain/guest.js'
 import {parsePropertyString} from '../../../../domain/text/property-string.js'
-import {settingsOf, type SavedResource} from './saved.js'
+import {savedSettingsOf, type SavedResource} from './saved.js'
 import type {PathProbe, TargetNode} from './target.js'
 
 /** The devices and resource mappings that are available to a recovered guest on its new node. */
-export interface Host {
+export interface NodeDevices {
   readonly node: TargetNode
   /** The resource mappings of the new cluster, including those that the recovery creates. */
   readonly mappings: readonly SavedResource[]
@@ -39,7 +39,7 @@ export async function missingResourceOf(
   type: GuestType,
   key: string,
   value: string,
-  host: Host,
+  host: NodeDevices,
 ): Promise<MissingResource | undefined> {
   const parts = parsePropertyString(value)
   const first = parts.get('') ?? parts.get('host') ?? parts.get('path') ?? parts.get('dirid') ?? ''
@@ -75,14 +75,14 @@ export async function missingResourceOf(
 
 const isIsoVolume = (volume: string): boolean => /^[^:/]+:iso\//.test(volume)
 
-async function missingPath(path: string, {node, pathExists}: Host): Promise<MissingResource | undefined> {
+async function missingPath(path: string, {node, pathExists}: NodeDevices): Promise<MissingResource | undefined> {
   const exists = await pathExists(node.name, path)
   if (exists === true) return undefined
   if (exists === false) return {reason: `${path} does not exist`}
   return {reason: `${path} cannot be checked without SSH access to the node`, isUnchecked: true}
 }
 
-async function missingVolumes(volumes: readonly string[], host: Host): Promise<MissingResource | undefined> {
+async function missingVolumes(volumes: readonly string[], host: NodeDevices): Promise<MissingResource | undefined> {
   for (const volume of volumes) {
     if (parseStorageId(volume) !== undefined && !(await host.hasVolume(volume))) {
       return {reason: `${volume} does not exist`}
@@ -92,7 +92,7 @@ async function missingVolumes(volumes: readonly string[], host: Host): Promise<M
   return undefined
 }
 
-async function missingRawMount(lines: string, {node, pathExists}: Host): Promise<MissingResource | undefined> {
+async function missingRawMount(lines: string, {node, pathExists}: NodeDevices): Promise<MissingResource | undefined> {
   for (const line of lines.split('\n')) {
     const [source = ''] = line.split(/\s+/)
     if (source.startsWith('/') && (await pathExists(node.name, source)) === false) {
@@ -103,8 +103,8 @@ async function missingRawMount(lines: string, {node, pathExists}: Host): Promise
   return undefined
 }
 
-function entriesOf(kind: string, name: string, {mappings, node}: Host): Map<string, string>[] {
-  const entries = [settingsOf(mappings, kind, name)?.['map'] ?? []].flat()
+function entriesOf(kind: string, name: string, {mappings, node}: NodeDevices): Map<string, string>[] {
+  const entries = [savedSettingsOf(mappings, kind, name)?.['map'] ?? []].flat()
   return entries.map((entry) => parsePropertyString(entry)).filter((entry) => entry.get('node') === node.name)
 }
 
@@ -112,14 +112,18 @@ function entriesOf(kind: string, name: string, {mappings, node}: Host): Map<stri
  * Returns the PCI devices at an address. An address without a function, such as `01:00`, matches all functions of the
  * device.
  */
-function pciDevices(address: string, {node}: Host): Values[] {
+function pciDevices(address: string, {node}: NodeDevices): Values[] {
   const full = /^[\da-f]{4}:/i.test(address) ? address : `0000:${address}`
   return node.pci.filter(({id}) => id === full || String(id).startsWith(`${full}.`))
 }
 
 const idOf = (vendor: unknown, product: unknown): string => `${String(vendor)}:${String(product)}`.replaceAll('0x', '')
 
-function missingPciDevice(addresses: string, mapping: string | undefined, host: Host): MissingResource | undefined {
+function missingPciDevice(
+  addresses: string,
+  mapping: string | undefined,
+  host: NodeDevices,
+): MissingResource | undefined {
   if (mapping !== undefined) {
     const isPresent = entriesOf('pci-mapping', mapping, host).some((entry) => {
       const [address = ''] = entry.get('path')?.split(';') ?? []
@@ -145,7 +149,11 @@ function missingPciDevice(addresses: string, mapping: string | undefined, host: 
   return undefined
 }
 
-function missingUsbDevice(address: string, mapping: string | undefined, host: Host): MissingResource | undefined {
+function missingUsbDevice(
+  address: string,
+  mapping: string | undefined,
+  host: NodeDevices,
+): MissingResource | undefined {
   const isPlugged = (name: string | undefined) =>
     host.node.usb.some(({busnum, prodid, usbpath, vendid}) =>
       [idOf(vendid, prodid), `${String(busnum)}-${String(usbpath)}`].includes(name?.toLowerCase() ?? ''),

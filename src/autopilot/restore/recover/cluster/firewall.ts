@@ -1,4 +1,4 @@
-import {CLUSTER} from '../../../../domain/resource/firewall/format.js'
+import {CLUSTER_FIREWALL} from '../../../../domain/resource/firewall/format.js'
 import {
   decodeItem,
   encodeItem,
@@ -12,7 +12,7 @@ import {splitList, type Settings} from '../../../../domain/resource/settings.js'
 import {homelab, prose} from '../../../../domain/text/advice.js'
 import {isLoopback, parseIp} from '../../../../domain/text/ip-address.js'
 import {managementOf, networksOf, overlaps} from './network.js'
-import {ofKind, patched, settingsOf, textOf, type SavedResource} from './saved.js'
+import {ofKind, patched, savedSettingsOf, textOf, type SavedResource} from './saved.js'
 import type {Translation} from './settings.js'
 import type {TargetNode} from './target.js'
 import type {Note} from './types.js'
@@ -44,25 +44,28 @@ export function planHostFirewalls(
     .filter(({id}) => !id.startsWith('guest/'))
     .sort((a, b) => isKept(b) - isKept(a))
     .map((firewall): SavedResource => {
-      const id = firewall.id === CLUSTER ? CLUSTER : `node/${nodes.of(firewall.id.slice(5)).name}`
+      const id = firewall.id === CLUSTER_FIREWALL ? CLUSTER_FIREWALL : `node/${nodes.of(firewall.id.slice(5)).name}`
       const rows = decodeItem(firewall.settings[RULES]).rows.map((rule) =>
         rule['iface'] === undefined ? rule : {...rule, iface: network.renamed(rule['iface'])},
       )
       return patched({...firewall, id}, {[RULES]: rows.length > 0 ? encodeItem({rows}) : null})
     })
-  const cluster = settingsOf(firewalls, 'firewall', CLUSTER) ?? {}
+  const cluster = savedSettingsOf(firewalls, 'firewall', CLUSTER_FIREWALL) ?? {}
   const risk = lockOutRisk(cluster, firewalls, target.nodes, client)
   const subject = 'firewall cluster'
-  if (risk !== undefined && isSwitchedOn(settingsOf(target.present, 'firewall', CLUSTER) ?? {})) {
+  if (risk !== undefined && isSwitchedOn(savedSettingsOf(target.present, 'firewall', CLUSTER_FIREWALL) ?? {})) {
     const message = `the firewall is already on and keeps its current rules, because the saved rules could lock you out: ${risk}`
     return {items: [], rules: [], manual: [{subject, message, kind: 'failure'}]}
   }
 
   const named = Object.entries(cluster).filter(([key]) => !['option', 'rules'].includes(splitKey(key).type))
-  const items = named.length === 0 ? [] : [{kind: 'firewall', id: CLUSTER, settings: Object.fromEntries(named)}]
+  const items =
+    named.length === 0 ? [] : [{kind: 'firewall', id: CLUSTER_FIREWALL, settings: Object.fromEntries(named)}]
   if (risk === undefined || !isSwitchedOn(cluster)) return {items, rules: firewalls, manual: []}
 
-  const rules = firewalls.map((firewall) => (firewall.id === CLUSTER ? patched(firewall, {enable: null}) : firewall))
+  const rules = firewalls.map((firewall) =>
+    firewall.id === CLUSTER_FIREWALL ? patched(firewall, {enable: null}) : firewall,
+  )
   return {items, rules, manual: [firewallStaysOff(`the saved rules could lock you out: ${risk}`)]}
 }
 

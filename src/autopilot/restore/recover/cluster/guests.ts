@@ -27,10 +27,10 @@ import {Inventory} from '../../../../services/lookup/inventory.js'
 import type {NodeShell} from '../../../../services/node/node-shell.js'
 import {guestIndex} from '../../../../services/resource/guest/lookup.js'
 import {guestPath} from '../../../../services/resource/guest/read.js'
-import {missingResourceOf, type Host} from './devices.js'
+import {missingResourceOf, type NodeDevices} from './devices.js'
 import type {NodeMap} from './mapping.js'
 import type {NetworkPlan} from './network.js'
-import {settingsOf, type SavedResource} from './saved.js'
+import {savedSettingsOf, type SavedResource} from './saved.js'
 import type {StoragePlan} from './storages.js'
 import type {PathProbe, TargetNode} from './target.js'
 import type {GuestPlan, LostPart, NameMapping, Note, SavedGuest, UnsavedPart} from './types.js'
@@ -167,7 +167,11 @@ export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync
 }
 
 /** @param absent the keys of the settings whose data the guest does not get back */
-async function lostParts({unsaved = []}: SavedGuest, absent: readonly string[], host: Host): Promise<LostPart[]> {
+async function lostParts(
+  {unsaved = []}: SavedGuest,
+  absent: readonly string[],
+  host: NodeDevices,
+): Promise<LostPart[]> {
   async function isLost({key, path}: UnsavedPart): Promise<boolean> {
     if (key !== undefined) return absent.includes(key)
     return path === undefined || (await host.pathExists(host.node.name, path)) === false
@@ -210,7 +214,7 @@ function planSurvivors(guest: SavedGuest, node: TargetNode, context: GuestContex
   // A storage that this recovery adds cannot be listed yet. Its pool exists, so its volumes probably do too.
   const isAddedLater = ({lacksStorage, volume}: StoredVolume): boolean =>
     lacksStorage === true &&
-    settingsOf(context.storages.resources, 'storage', parseStorageId(volume) ?? '') !== undefined
+    savedSettingsOf(context.storages.resources, 'storage', parseStorageId(volume) ?? '') !== undefined
   return safeTry(async function* () {
     const resources = yield* pve.repository(Inventory).resources()
     const found = await search.on(node.name, wanted, await search.leftOut(wanted, resources, node.name))
@@ -266,13 +270,13 @@ function isPlaceholder({digest: _digest, meta: _meta, ...config}: Readonly<Recor
   return config['lock'] === 'create' || (Object.keys(config).length === 1 && Number(config['memory']) === 128)
 }
 
-function hostOf(node: TargetNode, {mappings, pathExists, reader, storages}: GuestContext): Host {
+function hostOf(node: TargetNode, {mappings, pathExists, reader, storages}: GuestContext): NodeDevices {
   async function hasVolume(volume: string): Promise<boolean> {
     const storage = parseStorageId(volume) ?? ''
     if (!node.storages.some((state) => state.storage === storage)) {
       // If the recovery has not created the storage yet, its volumes cannot be listed. Assume that the volume exists,
       // and check again after the storage is created.
-      const planned = settingsOf(storages.resources, 'storage', storage)
+      const planned = savedSettingsOf(storages.resources, 'storage', storage)
       return planned !== undefined && planned['disable'] !== '1'
     }
 
@@ -290,7 +294,12 @@ function hostOf(node: TargetNode, {mappings, pathExists, reader, storages}: Gues
  * folders may exist.
  * @param existing the configuration of the guest, if it has survived or was restored earlier
  */
-async function checkLines(guest: SavedGuest, subject: string, host: Host, existing: Readonly<Record<string, unknown>>) {
+async function checkLines(
+  guest: SavedGuest,
+  subject: string,
+  host: NodeDevices,
+  existing: Readonly<Record<string, unknown>>,
+) {
   const values = valuesOf(guest)
   const isInPlace = (key: string): boolean => String(existing[key]) === values[key]
   const onNode = runOn('node', host.node.name)

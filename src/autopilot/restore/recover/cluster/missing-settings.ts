@@ -18,7 +18,7 @@ import {DEPLOYED_USER} from '../../../platforms/proxmox/deployed.js'
 import {toDesired} from './desired.js'
 import {distinct, mapNodes} from './mapping.js'
 import {NetworkPlan} from './network.js'
-import {ofKind, readSaved, settingsOf, textOf, type SavedResource} from './saved.js'
+import {ofKind, readSaved, savedSettingsOf, textOf, type SavedResource} from './saved.js'
 import {settingsAfter} from './settings-after.js'
 import {settingsBefore} from './settings.js'
 import {planStorages} from './storages.js'
@@ -110,15 +110,15 @@ function selectMissing(
   present: readonly SavedResource[],
   guests: readonly PresentGuest[],
 ): {saved: SavedResource[]; notes: Note[]} {
-  const ownGroups = splitList(settingsOf(present, 'user', DEPLOYED_USER)?.['groups'])
+  const ownGroups = splitList(savedSettingsOf(present, 'user', DEPLOYED_USER)?.['groups'])
   const isOwn = (kind: string, id: string): boolean =>
     OWN_NAME.test(id) || SEPARATOR.test(id) || (kind === 'group' && ownGroups.includes(id))
-  const exists = ({id, kind}: SavedResource): boolean => settingsOf(present, kind, id) !== undefined
+  const exists = ({id, kind}: SavedResource): boolean => savedSettingsOf(present, kind, id) !== undefined
   const notes: Note[] = []
 
   function missingPart(resource: SavedResource): Settings | undefined {
     const {id, kind, settings} = resource
-    if (kind === 'acl') return missingGrants(settings, settingsOf(present, kind, id) ?? {}, isOwn)
+    if (kind === 'acl') return missingGrants(settings, savedSettingsOf(present, kind, id) ?? {}, isOwn)
     if (isGuest(resource)) return missingMembership(resource)
     if (isOwn(kind, id)) return undefined
     if (exists(resource)) {
@@ -157,7 +157,7 @@ function selectMissing(
   }
 
   function noteLostGroups({id, settings}: SavedResource): void {
-    const current = splitList(settingsOf(present, 'user', id)?.['groups'])
+    const current = splitList(savedSettingsOf(present, 'user', id)?.['groups'])
     const lost = splitList(settings['groups']).filter((group) => !current.includes(group) && !isOwn('group', group))
     if (lost.length === 0) return
 

@@ -4,7 +4,7 @@ import {numbersAsText} from '../../../../domain/resource/fields.js'
 import {desiredFrom, mistakesIn, schemaOf} from '../../../../domain/resource/format.js'
 import {keyOf, type Document, type ResourceId} from '../../../../domain/resource/resource.js'
 import {applyPatch, type Patch, type Settings} from '../../../../domain/resource/settings.js'
-import {titleOf} from '../../../../services/resource/report.js'
+import {resourceTitle} from '../../../../services/resource/report.js'
 import {kindNamed} from '../../../../services/resource/stages.js'
 import {parseExport} from '../../../../services/resource/stored-export.js'
 import type {Note} from './types.js'
@@ -20,7 +20,7 @@ export interface SavedResource extends ResourceId {
 export const ofKind = (resources: readonly SavedResource[], kind: string): SavedResource[] =>
   resources.filter((resource) => resource.kind === kind)
 
-export const settingsOf = (resources: readonly SavedResource[], kind: string, id: string): Settings | undefined =>
+export const savedSettingsOf = (resources: readonly SavedResource[], kind: string, id: string): Settings | undefined =>
   resources.find((resource) => resource.kind === kind && resource.id === id)?.settings
 
 /** Returns one setting of a cluster resource as text, or an empty string if it is not set. */
@@ -68,7 +68,7 @@ export function readSaved(
     const duplicates = duplicatesIn(saved)
     for (const duplicate of duplicates.values()) {
       manual.push({
-        subject: titleOf(duplicate),
+        subject: resourceTitle(duplicate),
         message: 'this resource is not restored: the export has it more than once',
         kind: 'failure',
       })

@@ -2,8 +2,8 @@ import {splitList, type Settings} from '../../../../domain/resource/settings.js'
 import {prose, runOn} from '../../../../domain/text/advice.js'
 import {parsePropertyString} from '../../../../domain/text/property-string.js'
 import {isGuest} from '../../../../services/resource/kinds/checks.js'
-import {patched, settingsOf, textOf, type SavedResource} from './saved.js'
-import {Selection, type Translation} from './settings.js'
+import {patched, savedSettingsOf, textOf, type SavedResource} from './saved.js'
+import {ResourceSelection, type Translation} from './settings.js'
 
 const UNCHANGED_KINDS: ReadonlySet<string> = new Set([
   'metric-server',
@@ -19,8 +19,8 @@ type Restored = ReadonlyMap<string, string>
  * Returns the cluster settings that a recovery applies after it has restored the guests. The cluster and node firewalls
  * are handled separately.
  */
-export function settingsAfter(translation: Translation, restored: Restored): Selection {
-  const selection = new Selection()
+export function settingsAfter(translation: Translation, restored: Restored): ResourceSelection {
+  const selection = new ResourceSelection()
   for (const resource of translation.saved) {
     const {id, kind, settings} = resource
     const only = (key: string) => {
@@ -40,7 +40,7 @@ export function settingsAfter(translation: Translation, restored: Restored): Sel
   return selection
 }
 
-function addAcl(acl: SavedResource, translation: Translation, restored: Restored, selection: Selection): void {
+function addAcl(acl: SavedResource, translation: Translation, restored: Restored, selection: ResourceSelection): void {
   const {login, present} = translation.target
   const path = mappedPath(acl.id, translation, restored)
   if (path === undefined) {
@@ -51,9 +51,9 @@ function addAcl(acl: SavedResource, translation: Translation, restored: Restored
   // Never change the permissions of the user or token that runs the recovery. Even adding a role can remove rights,
   // because the roles on a path replace the inherited ones.
   const [user = ''] = login.split('!')
-  const groups = splitList(settingsOf(present, 'user', user)?.['groups']).map((group) => `group ${group}`)
+  const groups = splitList(savedSettingsOf(present, 'user', user)?.['groups']).map((group) => `group ${group}`)
   const own = [`token ${login}`, ...(user === 'root@pam' ? [] : [`user ${user}`, ...groups])]
-  const granted = (key: string) => [settingsOf(present, 'acl', path)?.[key] ?? []].flat()
+  const granted = (key: string) => [savedSettingsOf(present, 'acl', path)?.[key] ?? []].flat()
   const changing = own.filter((key) => [acl.settings[key] ?? []].flat().some((role) => !granted(key).includes(role)))
   const rest = selection.without(
     {...acl, id: path},
@@ -74,7 +74,7 @@ function mappedPath(path: string, {network, nodes, storages}: Translation, resto
   return renamed === undefined ? undefined : `/${folder}/${renamed}${rest}`
 }
 
-function addJob(saved: SavedResource, translation: Translation, selection: Selection): void {
+function addJob(saved: SavedResource, translation: Translation, selection: ResourceSelection): void {
   const {isInUse = false, nodes, saved: all, storages, target} = translation
   const oldStorage = textOf(saved.settings, 'storage') || 'local'
   const storage = storages.rename(oldStorage)
@@ -92,7 +92,7 @@ function addJob(saved: SavedResource, translation: Translation, selection: Selec
   )
   // Turn off pruning in restored backup jobs. Otherwise, new backups of incompletely restored guests could push out the
   // good backups from before the disaster.
-  const definition = settingsOf([...target.present, ...all], 'storage', storage)
+  const definition = savedSettingsOf([...target.present, ...all], 'storage', storage)
   const mayHaveBackups = storage !== 'local' || isInUse
   const prunes =
     job.settings['remove'] !== '0' && mayHaveBackups && (retentionOf(job.settings) ?? retentionOf(definition))
@@ -120,7 +120,12 @@ function retentionOf(settings: Settings | undefined): boolean | undefined {
   return parsePropertyString(textOf(settings, 'prune-backups')).get('keep-all') !== '1'
 }
 
-function addReplication(job: SavedResource, {nodes}: Translation, restored: Restored, selection: Selection): void {
+function addReplication(
+  job: SavedResource,
+  {nodes}: Translation,
+  restored: Restored,
+  selection: ResourceSelection,
+): void {
   const source = restored.get(job.id.split('-')[0] ?? '')
   const target = nodes.of(textOf(job.settings, 'target')).name
   if (source === undefined) selection.skip(job, 'the replicated guest was not restored')
@@ -128,7 +133,12 @@ function addReplication(job: SavedResource, {nodes}: Translation, restored: Rest
   else selection.add(patched(job, {target}))
 }
 
-function addHa(resource: SavedResource, {nodes, target}: Translation, restored: Restored, selection: Selection): void {
+function addHa(
+  resource: SavedResource,
+  {nodes, target}: Translation,
+  restored: Restored,
+  selection: ResourceSelection,
+): void {
   const guests = resource.kind === 'ha-resource' ? [resource.id] : splitList(resource.settings['resources'])
   // Skip high availability on a single node. It would start guests out of order, and its watchdog can reset a node with
   // no other node to take over.

@@ -3,7 +3,7 @@ import {isMasked} from '../../../../domain/resource/masks.js'
 import {splitList} from '../../../../domain/resource/settings.js'
 import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
 import {formatPropertyString, parsePropertyString} from '../../../../domain/text/property-string.js'
-import {titleOf} from '../../../../services/resource/report.js'
+import {resourceTitle} from '../../../../services/resource/report.js'
 import {distinct, type NodeMap} from './mapping.js'
 import {networksOf, overlaps, type NetworkPlan} from './network.js'
 import {ofKind, patched, textOf, type SavedResource} from './saved.js'
@@ -26,7 +26,7 @@ export interface Translation {
 }
 
 /** Collects the cluster resources to restore, and notes on what the user must do manually. */
-export class Selection {
+export class ResourceSelection {
   readonly resources: SavedResource[] = []
   readonly manual: Note[] = []
 
@@ -52,11 +52,11 @@ export class Selection {
 
   /** Leaves a resource out. By default that is no failure, because the resource has no use in the new cluster. */
   skip(resource: SavedResource, reason: string, kind: 'failure' | 'warning' = 'warning'): void {
-    this.manual.push({subject: titleOf(resource), message: `this resource is not restored: ${reason}`, kind})
+    this.manual.push({subject: resourceTitle(resource), message: `this resource is not restored: ${reason}`, kind})
   }
 
   note(resource: SavedResource, message: string, hint?: Prose): void {
-    this.manual.push({subject: titleOf(resource), message, ...(hint !== undefined && {hint})})
+    this.manual.push({subject: resourceTitle(resource), message, ...(hint !== undefined && {hint})})
   }
 
   /**
@@ -67,7 +67,7 @@ export class Selection {
     const found = keys.filter((key) => key in resource.settings)
     const droppedSettings = found.map((key) => `${key} (${textOf(resource.settings, key)})`)
     const message = `this resource is restored without ${droppedSettings.join(', ')}: ${reason}`
-    if (found.length > 0) this.manual.push({subject: titleOf(resource), message, kind: 'failure'})
+    if (found.length > 0) this.manual.push({subject: resourceTitle(resource), message, kind: 'failure'})
     return patched(resource, Object.fromEntries(found.map((key) => [key, null])))
   }
 }
@@ -88,9 +88,9 @@ function hadSecret({kind, settings}: SavedResource): boolean {
  * Returns the cluster settings to restore before the guests. Network interfaces, storages and the firewall are planned
  * separately.
  */
-export function settingsBefore(translation: Translation): Selection {
+export function settingsBefore(translation: Translation): ResourceSelection {
   const {nodes, saved, storages} = translation
-  const selection = new Selection()
+  const selection = new ResourceSelection()
   const isKept = ({id}: SavedResource) => Number(nodes.of(id).name === id)
   for (const node of ofKind(saved, 'node').sort((a, b) => isKept(b) - isKept(a))) {
     // Do not restore a node's DNS and Wake-on-LAN settings: the new node has its own DNS settings and different network
@@ -122,7 +122,7 @@ export function settingsBefore(translation: Translation): Selection {
   return selection
 }
 
-function addAccess(resource: SavedResource, {target}: Translation, selection: Selection): void {
+function addAccess(resource: SavedResource, {target}: Translation, selection: ResourceSelection): void {
   const {id, kind} = resource
   const [user] = target.login.split('!')
   if (kind === 'realm' && (id === 'pam' || id === 'pve')) {
@@ -148,7 +148,7 @@ function addAccess(resource: SavedResource, {target}: Translation, selection: Se
   }
 }
 
-function addSdn(resource: SavedResource, {network, nodes, target}: Translation, selection: Selection): void {
+function addSdn(resource: SavedResource, {network, nodes, target}: Translation, selection: ResourceSelection): void {
   const {id, kind, settings} = resource
   const name = id.slice(id.indexOf('/') + 1)
   const networks = target.nodes.flatMap(({interfaces}) => [...interfaces.values()].flatMap(networksOf))

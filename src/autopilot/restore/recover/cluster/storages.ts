@@ -5,7 +5,7 @@ import {allowsContent} from '../../../../domain/storage/content.js'
 import {prose, runOn} from '../../../../domain/text/advice.js'
 import type {StorageState} from '../../../../repositories/storage/node-storages.js'
 import {CHOSEN, distinct, type NodeMap} from './mapping.js'
-import {ofKind, patched, settingsOf, textOf, type SavedResource} from './saved.js'
+import {ofKind, patched, savedSettingsOf, textOf, type SavedResource} from './saved.js'
 import type {PathProbe, TargetCluster, TargetNode} from './target.js'
 import type {NameMapping, Note} from './types.js'
 
@@ -52,7 +52,7 @@ export async function planStorages(
   const resources: SavedResource[] = []
   const manual: Note[] = []
   const warnings: Note[] = []
-  const exists = (id: string) => settingsOf(target.present, 'storage', id) !== undefined
+  const exists = (id: string) => savedSettingsOf(target.present, 'storage', id) !== undefined
   for (const old of ofKind(saved, 'storage')) {
     const subject = `storage ${old.id}`
     const limitedTo = distinct(splitList(old.settings['nodes']).map((name) => nodes.of(name).name))
@@ -84,7 +84,7 @@ export async function planStorages(
     const isFolder = type === 'dir' && old.id !== 'local'
     const hasFolder = isFolder ? await pathExists(hosts[0]?.name ?? '', path) : true
     const needsPassword = type === 'pbs' || (type === 'cifs' && 'username' in old.settings)
-    const isEnabled = exists(old.id) && settingsOf(target.present, 'storage', old.id)?.['disable'] !== '1'
+    const isEnabled = exists(old.id) && savedSettingsOf(target.present, 'storage', old.id)?.['disable'] !== '1'
     if (isEnabled || (hasFolder !== false && !needsPassword)) {
       resources.push(storage)
       if (hasFolder === undefined) {
@@ -115,7 +115,7 @@ export async function planStorages(
   function isUsable(id: string, node: TargetNode, content: string): boolean {
     if (exists(id)) return node.storages.some((state) => state.storage === id && accepts(state, content))
 
-    const planned = settingsOf(resources, 'storage', id)
+    const planned = savedSettingsOf(resources, 'storage', id)
     if (planned === undefined || planned['disable'] === '1') return false
 
     const isOnNode = splitList(planned['nodes'] ?? node.name).includes(node.name)
@@ -127,7 +127,7 @@ export async function planStorages(
   // choice, so the choice does not depend on values that change, such as free space.
   function substitute(node: TargetNode, content: string): string | undefined {
     const isOld = ({storage}: StorageState) =>
-      !storage.startsWith('local') && settingsOf(saved, 'storage', storage) !== undefined
+      !storage.startsWith('local') && savedSettingsOf(saved, 'storage', storage) !== undefined
     const rank = (state: StorageState) => Number(state.shared) * 4 + Number(isOld(state)) * 2 + Number(isRoot(state))
     return node.storages
       .filter((state) => accepts(state, content))
@@ -140,7 +140,7 @@ export async function planStorages(
     if (isUsable(wanted, node, content)) return {kind: 'storage', from, to: wanted, reason: CHOSEN}
 
     const to = chosen.has(from) ? undefined : substitute(node, content)
-    const isKnown = exists(from) || settingsOf(resources, 'storage', from) !== undefined
+    const isKnown = exists(from) || savedSettingsOf(resources, 'storage', from) !== undefined
     const reason = isKnown
       ? `the original storage cannot currently hold guest disks on ${node.name}`
       : `${node.name} has no such storage`
@@ -148,9 +148,9 @@ export async function planStorages(
   }
 
   function rename(old: string): string | undefined {
-    if (exists(old) || settingsOf(resources, 'storage', old) !== undefined) return old
+    if (exists(old) || savedSettingsOf(resources, 'storage', old) !== undefined) return old
 
-    const settings = settingsOf(saved, 'storage', old)
+    const settings = savedSettingsOf(saved, 'storage', old)
     const content = ['images', 'rootdir'].find((type) => allowsContent(splitList(settings?.['content']), type))
     const node = nodes.of(splitList(settings?.['nodes'])[0] ?? '')
     return chosen.get(old) ?? (content === undefined ? undefined : place(old, node, content)?.to)

@@ -6,7 +6,7 @@ import type {AppEnvironment} from '../../../../config/locations.js'
 import {replaceFile} from '../../../../config/replace-file.js'
 import {fail, failure, type Failure} from '../../../../domain/failure.js'
 import {homelab, prose} from '../../../../domain/text/advice.js'
-import {hashOf, SCOPES, type Credentials, type Scope, type Token} from './scopes.js'
+import {hashOf, SCOPES, type Credentials, type AccessScope, type Token} from './scopes.js'
 
 const SECRET = /^[\w-]{43}$/
 const NAME = /^[\da-z][\w-]{0,62}$/i
@@ -15,7 +15,7 @@ const METRICS = 'metrics-token'
 /**
  * Tokens that the daemon creates itself. They are stored unhashed, because the user has to read them from their files.
  */
-const BUILT_IN: ReadonlyMap<string, Scope> = new Map([
+const BUILT_IN: ReadonlyMap<string, AccessScope> = new Map([
   [DASHBOARD, 'act'],
   [METRICS, 'metrics'],
 ])
@@ -24,7 +24,7 @@ const ENDED_SESSIONS = 'access/ended-sessions'
 
 interface TokenRow {
   readonly name: string
-  readonly scope: Scope | 'push'
+  readonly scope: AccessScope | 'push'
   readonly createdAt?: string
   /** The file with the secret of a built-in token. */
   readonly file?: string
@@ -109,7 +109,7 @@ export class CredentialFiles implements Credentials {
    * Creates a token and returns its secret; only the hash is stored. Fails with `usage` if the name is invalid,
    * `conflict` if it is taken, and `unexpected` if the file cannot be written.
    */
-  create(name: string, scope: Scope): Result<string, Failure> {
+  create(name: string, scope: AccessScope): Result<string, Failure> {
     if (!NAME.test(name)) {
       return fail('usage', `invalid token name "${name}"`, {hint: 'Use up to 63 letters, digits, "-" and "_"'})
     }

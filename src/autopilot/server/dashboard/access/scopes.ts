@@ -3,11 +3,11 @@ import {dictionary} from '../../../../domain/dictionary.js'
 
 /** The access levels (scopes) of a dashboard token, from lowest to highest. Each scope includes the lower ones. */
 export const SCOPES = ['metrics', 'view', 'act'] as const
-export type Scope = (typeof SCOPES)[number]
+export type AccessScope = (typeof SCOPES)[number]
 
 /** A token that the daemon accepts. */
 export interface Token {
-  readonly scope: Scope
+  readonly scope: AccessScope
   /** Hash of the token's secret, from `hashOf`. */
   readonly hash: string
 }
@@ -34,7 +34,7 @@ export interface Credentials {
 }
 
 /** The scope that each route requires. A route that is missing here is refused, whatever the token. */
-export const ROUTE_SCOPES = dictionary<Scope>({
+export const ROUTE_SCOPES = dictionary<AccessScope>({
   'GET /metrics': 'metrics',
 
   'GET /': 'view',
@@ -76,7 +76,7 @@ export const ROUTE_SCOPES = dictionary<Scope>({
   'GET /log': 'act',
 })
 
-export function hasScope({scope}: Pick<Token, 'scope'>, required: Scope): boolean {
+export function hasScope({scope}: Pick<Token, 'scope'>, required: AccessScope): boolean {
   return SCOPES.indexOf(scope) >= SCOPES.indexOf(required)
 }
 

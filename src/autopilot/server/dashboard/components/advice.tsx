@@ -1,5 +1,5 @@
 import {createContext, useContext} from 'hono/jsx'
-import {partsOf, type Prose} from '../../../../domain/text/advice.js'
+import {proseParts, type Prose} from '../../../../domain/text/advice.js'
 import {commandText, type CommandLine} from '../../../../domain/text/command-line.js'
 import type {SuggestedAction} from '../data/suggested-actions.js'
 import {canAct} from './form.js'
@@ -12,7 +12,7 @@ export const Suggestions = createContext<{
 
 /** Shows text with its suggested commands. Each is the button of an action that the user may start, or can be copied. */
 export function Text({isCopyOnly, text}: {readonly text: Prose; readonly isCopyOnly?: boolean}) {
-  const parts = partsOf(useContext(Suggestions).adapt?.(text) ?? text)
+  const parts = proseParts(useContext(Suggestions).adapt?.(text) ?? text)
   const Line = isCopyOnly || !canAct() ? Command : ButtonOrCommand
   return <>{parts.map((part) => (typeof part === 'string' ? part : <Line line={part} />))}</>
 }

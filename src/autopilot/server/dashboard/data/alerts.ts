@@ -12,14 +12,14 @@ import {
   highestSeverity,
   kindOfEvent,
   messageOf,
-  titleOf,
+  notificationTitle,
   TOPICS,
   type Notification,
   type Severity,
 } from '../../../core/settings/notification.js'
 import {CLUSTER_EXPORT} from '../../../core/settings/target.js'
 import type {StoredFinding} from '../../../core/state/catalog-records.js'
-import type {StoredNotification, Subject} from '../../../core/state/messages.js'
+import type {StoredNotification, AlertSubject} from '../../../core/state/messages.js'
 import {isIntendedOutage} from '../../../monitoring/stops.js'
 import type {OpenFinding} from '../components/findings.js'
 
@@ -53,7 +53,7 @@ export interface Alerts {
   readonly announcements: readonly AlertCard[]
 }
 
-/** An open problem. `id` is the key of its `Subject`. */
+/** An open problem. `id` is the key of its `AlertSubject`. */
 interface OpenAlert extends Notification {
   /** The keys of the problems that would explain this one, if they are open. */
   readonly causedBy: readonly string[]
@@ -113,7 +113,7 @@ function isRemovedService({settings}: Autopilot, name: string): boolean {
   )
 }
 
-function problemAlert({key, name, turns}: Subject): OpenAlert {
+function problemAlert({key, name, turns}: AlertSubject): OpenAlert {
   const current = turns.slice(turns.findLastIndex(({event}) => kindOfEvent(event).isEnd) + 1)
   const [first, latest] = [current[0]!, current.at(-1)!]
   const {causes = [], event, nextStep: step, text, title} = latest
@@ -168,7 +168,7 @@ function openCards(autopilot: Autopilot, alerts: readonly OpenAlert[]): AlertCar
     return {
       ...cardOf(autopilot, group, deliveries, group[0]!.advice),
       severity: highestSeverity([...group, ...effects].map(({severity}) => severity)),
-      effects: effects.map((effect) => titleOf([effect])),
+      effects: effects.map((effect) => notificationTitle([effect])),
     }
   })
 }

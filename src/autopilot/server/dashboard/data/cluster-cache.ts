@@ -3,18 +3,18 @@ import type {Failure} from '../../../../domain/failure.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import type {AutopilotSettings} from '../../../core/settings/settings.js'
 import {isInCluster} from '../../../core/settings/target.js'
-import {ClusterWatch, type ClusterFacts} from '../../../monitoring/cluster-health.js'
+import {ClusterWatch, type ClusterHealthFacts} from '../../../monitoring/cluster-health.js'
 
 const MIN_INTERVAL_MS = 60_000
 /** While the cluster is being read again, pages show the cached state only if it is younger than this. */
 const MAX_AGE_MS = 3 * MIN_INTERVAL_MS
 /** A page waits at most this long for the cluster, and then shows a placeholder. */
 const MAX_WAIT_MS = 300
-const NO_CLUSTER: ClusterFacts = {quorate: true, nodes: [], guests: [], storages: [], unavailable: []}
+const NO_CLUSTER: ClusterHealthFacts = {quorate: true, nodes: [], guests: [], storages: [], unavailable: []}
 
 /** The cached state of the cluster. Both `facts` and `problem` are absent until the cluster has responded. */
 export interface ClusterSnapshot {
-  readonly facts?: ClusterFacts
+  readonly facts?: ClusterHealthFacts
   /** Why the cluster could not be read. */
   readonly problem?: string
   /** When the cluster was read, in ms since 1970. */
@@ -59,7 +59,7 @@ export class ClusterCache {
     return this.snapshot
   }
 
-  private store(result: Result<ClusterFacts, Failure>, readAt: number, settings: AutopilotSettings): void {
+  private store(result: Result<ClusterHealthFacts, Failure>, readAt: number, settings: AutopilotSettings): void {
     if (settings !== this.#settings) return
 
     const {guests, services} = settings

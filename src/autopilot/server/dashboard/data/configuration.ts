@@ -19,7 +19,7 @@ import type {
   ServiceSettings,
 } from '../../../core/settings/settings.js'
 import type {UpdateSchedule, UpdateSettings} from '../../../core/settings/update.js'
-import {kindOf} from '../../../platforms/check-kinds.js'
+import {checkKindOf} from '../../../platforms/check-kinds.js'
 import type {EsxiHost, EsxiVmSettings} from '../../../platforms/esxi/settings.js'
 
 const MINUTE_MS = 60_000
@@ -379,7 +379,7 @@ function updateOf(update: UpdateSettings): object {
   }
 }
 
-const targetOf = (check: HealthCheck): string | undefined => kindOf(check).targetOf(check)
+const targetOf = (check: HealthCheck): string | undefined => checkKindOf(check).targetOf(check)
 
 const checkOf = (check: HealthCheck): object => ({
   type: check.type,

@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import {RestoreRuns, type RestoreJob} from '../../../../../src/autopilot/backup/restore.js'
-import {planRestore} from '../../../../../src/autopilot/cli/restore-action.js'
+import {planRestoreAction} from '../../../../../src/autopilot/cli/restore-action.js'
 import {findVersions} from '../../../../../src/autopilot/platforms/files/versions.js'
 import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
 import {plain} from '../../../../helpers/cli/plain.js'
@@ -40,7 +40,9 @@ describe('versions of one file', () => {
       home: lab.home,
       restore: (_: unknown, order: RestoreJob) => ok(String(orders.push(order))),
     }
-    const plan = expectOk(await planRestore(autopilot, engine, lab.service, {backup: ids[1]!, path0: letter}, true))
+    const plan = expectOk(
+      await planRestoreAction(autopilot, engine, lab.service, {backup: ids[1]!, path0: letter}, true),
+    )
     await plan.begin()
     await autopilot.part(RestoreRuns).restore(lab.service, orders[0]!)
     const contents = [letter, lab.at('source', 'other')].map((file) => fs.readFileSync(file, 'utf8'))

@@ -22,7 +22,7 @@ const MERGE = shellScript([mergeFloats], {ENGINE_PATTERN, MERGE_ROWS: trackingTa
 const ONLY_ROWS = ['--single-transaction', '--no-create-info', '--skip-routines', '--skip-events', '--skip-triggers']
 
 /** The arguments and stdin for shell scripts that log in to MySQL. */
-export interface Login {
+export interface MysqlLogin {
   readonly args: readonly string[]
   readonly input: string
 }
@@ -42,7 +42,7 @@ interface FloatTable {
 export function makeFloatsExact(
   file: string,
   counts: RowCounts,
-  login: Login,
+  login: MysqlLogin,
   shell: Shell,
 ): ResultAsync<string[], Failure> {
   const marker = `x${randomBytes(4).toString('hex')}x`

@@ -6,7 +6,7 @@ import {sinkFailure, type Sink} from '../../../../../../src/autopilot/core/drive
 import {isWithin} from '../../../../../../src/autopilot/core/programs/paths.js'
 import {drain} from '../../../../../../src/autopilot/core/programs/streams.js'
 import {ARCHIVE_END, encodeHeader} from '../../../../../../src/autopilot/core/programs/tar-entries.js'
-import {Connection} from '../../../../../../src/autopilot/destinations/restic/download.js'
+import {DownloadConnection} from '../../../../../../src/autopilot/destinations/restic/download.js'
 import {INDEX_FILE, type IndexEntry} from '../../../../../../src/autopilot/destinations/restic/mirror/index-file.js'
 import {PiecePlanner} from '../../../../../../src/autopilot/destinations/restic/mirror/pieces.js'
 import {indexedStream} from '../../../../../../src/autopilot/destinations/restic/mirror/read.js'
@@ -32,7 +32,7 @@ function library(faults: Record<string, Fault[]> = {}, changes: Partial<IndexEnt
     ...changes,
   }))
   const seen = {downloads: [] as string[], warnings: [] as string[], waitedMs: 0}
-  const connection = new Connection({
+  const connection = new DownloadConnection({
     name: 'cloud',
     clock: {now: () => seen.waitedMs, sleep: (ms) => Promise.resolve(void (seen.waitedMs += ms))},
     signal: new AbortController().signal,

@@ -1,6 +1,6 @@
 import {failure, type Failure} from '../domain/failure.js'
 import {homelab, joinProse, prose, runOn, type Prose} from '../domain/text/advice.js'
-import {oneLine} from '../domain/text/lines.js'
+import {firstLineOf} from '../domain/text/lines.js'
 import {shellLine, shellWord} from '../domain/text/shell-words.js'
 import {closest} from '../domain/text/suggest.js'
 import {unquotedTimeHint} from '../domain/time/moment.js'
@@ -8,6 +8,7 @@ import {CommandError} from './command-error.js'
 import type {HelpQuery} from './help-search.js'
 import {READ_ONLY_COMMANDS} from './hooks/other-words.js'
 import {nativeOptionHint} from './native-option.js'
+import {brokenFlagRules, invalidArgumentOption, invalidFlagOption, parserErrorText} from './oclif-messages.js'
 
 export interface UsageContext {
   /** The words of the command's name, e.g. `proxmox`, `vm`, `create`. */
@@ -182,7 +183,6 @@ export function failureFromError(error: unknown, line: UsageContext): Failure {
 /** Converts errors of oclif's parser. Its own messages are not used, because they can contain secrets. */
 function failureFromParser(error: OclifError, line: UsageContext): Failure | undefined {
   const help = prose`see ${homelab`${line.command} --help`}`
-  const text = plainMessage(error.message)
   switch (error.constructor.name) {
     case 'NonExistentFlagsError': {
       const flags = (error.flags ?? []).map((flag) => flag.replace(/=.*$/s, ''))
@@ -199,29 +199,20 @@ function failureFromParser(error: OclifError, line: UsageContext): Failure | und
       return unexpectedArguments((error.args ?? []).map(String), line)
 
     case 'FlagInvalidOptionError':
-      return invalidFlagValue(text, line)
+      return invalidFlagValue(error, line)
 
     case 'ArgInvalidOptionError': {
-      const [, value = '', options = ''] = /^Expected ([\s\S]*) to be one of: (.*)$/.exec(text) ?? []
+      const {options, value} = invalidArgumentOption(error)
       return failure('usage', `invalid value "${value}"`, {hint: optionsHint(value, options)})
     }
 
     case 'FailedFlagValidationError':
-    case 'ViolatedFlagConstraintError': {
-      const reasons = text
-        .replace(/^The following errors? occurred:\s*/, '')
-        .replaceAll(/(--[\w-]+)=[\s\S]*?(?= cannot also be provided when using )/g, '$1')
-        .replaceAll(/(--[\w-]+)=\S*/g, '$1')
-      return failure(
-        'usage',
-        oneLine(reasons, '; ').replaceAll(/Missing required flag (?:--)?(\w[\w-]*)/g, 'missing --$1'),
-        {hint: help},
-      )
-    }
+    case 'ViolatedFlagConstraintError':
+      return failure('usage', brokenFlagRules(error), {hint: help})
 
     case 'CLIError':
     case 'CLIParseError':
-      return failure('usage', text.replace(/^Flag (--\S+)/, '$1'), {hint: help})
+      return failure('usage', parserErrorText(error), {hint: help})
     default:
       return undefined
   }
@@ -263,8 +254,8 @@ function unknownFlagHint(flags: readonly string[], line: UsageContext, help: Pro
   return joinProse([matches, native, help], matches === undefined ? '; ' : '\n')
 }
 
-function invalidFlagValue(text: string, line: UsageContext): Failure {
-  const [, flag = '', value = '', options = ''] = /^Expected --(\S+?)=([\s\S]*) to be one of: (.*)$/.exec(text) ?? []
+function invalidFlagValue(error: Error, line: UsageContext): Failure {
+  const {flag, options, value} = invalidFlagOption(error)
   const foreign = flag === 'output' ? foreignOutputHint(value, line) : undefined
   return failure('usage', `--${flag}: invalid value "${value}"`, {hint: foreign ?? optionsHint(value, options)})
 }
@@ -274,15 +265,8 @@ function optionsHint(value: string, options: string): string {
   return `${near ? `did you mean ${near}? ` : ''}use one of ${options}`
 }
 
-function plainMessage(message: string): string {
-  return message
-    .replaceAll(/\u001B\[[\d;]*m/g, '')
-    .replace(/\nSee more help with --help$/, '')
-    .trim()
-}
-
 function unexpected(message: string): Failure {
-  return failure('unexpected', `unexpected: ${message.split('\n')[0] || 'unknown error'}`, {
+  return failure('unexpected', `unexpected: ${firstLineOf(message) || 'unknown error'}`, {
     hint: 'run the command again with --debug for details',
   })
 }

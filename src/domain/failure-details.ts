@@ -41,6 +41,15 @@ interface TypedDetails {
   /** The failed connection attempts. */
   readonly endpoints: readonly {readonly endpoint: string; readonly reason: FailureReason}[]
 
+  // The program that failed.
+  readonly program: string
+  /** Absent if the program was not started, or was ended by a signal. */
+  readonly exitCode: number
+  /** The signal that killed the program, such as `SIGKILL`. */
+  readonly signal: string
+  /** The lines of the error output that explain the failure. Remove secrets from it with `withoutSecrets`. */
+  readonly stderr: string
+
   // How far the work got.
   /** False if the request was interrupted before it was sent. */
   readonly sent: boolean
@@ -71,6 +80,9 @@ interface TypedDetails {
   readonly isBusy: boolean
   /** True if an ESXi host may have received the request. */
   readonly isSent: boolean
+  /** The result of a restore test that says nothing against the backup, and what kept the test from proving more. */
+  readonly verdict: 'skipped' | 'unconfirmed'
+  readonly obstacle: string
   /** The type of a vSphere fault. */
   readonly fault: string
 }
@@ -123,7 +135,6 @@ type UntypedKey =
   | 'durationSeconds'
   | 'endpoint'
   | 'errors'
-  | 'exitCode'
   | 'expected'
   | 'feature'
   | 'fields'
@@ -183,7 +194,6 @@ type UntypedKey =
   | 'privilege'
   | 'problems'
   | 'processId'
-  | 'program'
   | 'readBytes'
   | 'rejected'
   | 'release'
@@ -249,6 +259,7 @@ export type FailureReason =
   | 'already-exists'
   | 'already-running'
   | 'answer-broken-off'
+  | 'archive-damaged'
   | 'archive-unreadable'
   | 'attached-elsewhere'
   | 'backup-job'
@@ -381,6 +392,7 @@ export type FailureReason =
   | 'proxy'
   | 'qemu-start-failed'
   | 'raw-mount'
+  | 'reference-missing'
   | 'refused'
   | 'release'
   | 'repacked'

@@ -84,6 +84,28 @@ export function withDetails(failed: Failure, details: FailureDetails): Failure {
   return {...failed, details: {...failed.details, ...details}}
 }
 
+/** Removes secrets from every text of a failure that can quote a program or a server. */
+export function withoutSecrets(failed: Failure, remove: (text: string) => string): Failure {
+  const cleaned = {...failed, message: remove(failed.message)}
+  const stderr = failed.details?.stderr
+  return stderr === undefined ? cleaned : withDetails(cleaned, {stderr: remove(stderr)})
+}
+
+/**
+ * Returns what a failed program has printed, to be matched in that program's `*-messages.ts`. The error of a library or a
+ * server has no `stderr`, and is quoted in the message.
+ */
+export function errorOutput({details, message}: Failure): string {
+  return details?.stderr ?? message
+}
+
+/** Returns the error output of a program that has exited by itself, or else the message, which says what happened. */
+export function programErrorText({details = {}, kind, message}: Failure): string {
+  const {exitCode, signal, stderr = ''} = details
+  const hasExited = kind === 'task-failed' && exitCode !== undefined && signal === undefined
+  return hasExited && stderr !== '' ? stderr : message
+}
+
 /** True if the failure has one of these reasons. */
 export function hasReason({details}: Failure, reasons: readonly FailureReason[]): boolean {
   return details?.reason !== undefined && reasons.includes(details.reason)

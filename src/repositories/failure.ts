@@ -1,4 +1,4 @@
-import type {Failure} from '../domain/failure.js'
+import {hasReason, type Failure} from '../domain/failure.js'
 
 /** The VMID is already in use, reported by the request or its task. */
 export function isVmidTaken(failed: Failure): boolean {
@@ -50,6 +50,11 @@ export function isGuestLockTimeout(failed: Failure): boolean {
   return isLockTimeout(failed) && /can't lock file '\/(?:var|run)\/lock\/(?:qemu-server|lxc)\//.test(failed.message)
 }
 
+/** True if the lock that timed out was that of this VM's configuration. */
+export function isLockTimeoutOf(failed: Failure, vmid: number): boolean {
+  return isLockTimeout(failed) && failed.message.includes(`/lock-${vmid}.conf'`)
+}
+
 /** True for the lock of a container that is being cloned, or whose disk is being changed. It is released when the task ends. */
 export function isDiskLock(failed: Failure): boolean {
   return failed.details?.reason === 'guest-locked' && failed.details.lock === 'disk'
@@ -77,4 +82,62 @@ export function isVmidForbidden(failed: Failure): boolean {
 
 export function violatesTokenPolicy(failed: Failure): boolean {
   return failed.details?.reason === 'token-policy'
+}
+
+/** True if a request for a guest's configuration has named a snapshot that does not exist. */
+export function isSnapshotMissing({kind, message}: Failure): boolean {
+  return kind === 'not-found' && message.includes('snapshot')
+}
+
+/** True if a storage has reached `max-protected-backups`. */
+export function isProtectionLimit({message}: Failure): boolean {
+  return message.includes('number of protected backups')
+}
+
+/** True if `qm` or `pct` has refused a change, because the configuration no longer has the digest that it was given. */
+export function isDigestStale({message}: Failure): boolean {
+  return /checksum miss?match|detected modified configuration/.test(message)
+}
+
+/** True if a restore task failed in its checks of permissions or of the uid, which come before it changes anything. */
+export function wasRestoreRefused({details, message}: Failure): boolean {
+  // The message may quote a line of the log, which can contain file names from the backup.
+  return /only root can set|Permission check failed|backup belongs to another guest/.test(
+    details?.exitStatus ?? message,
+  )
+}
+
+/** Says why a node cannot log in to an ESXi host, if the cause is known. */
+export function esxiLoginProblem({message}: Failure): 'certificate' | 'credentials' | undefined {
+  if (/incorrect user ?name or password/i.test(message)) return 'credentials'
+  return /verify certificate|certificate.verify.failed/i.test(message) ? 'certificate' : undefined
+}
+
+/**
+ * True if the guest agent responded but cannot run a shell: guest-exec is disabled on Rocky Linux, and Windows and
+ * Talos have no `sh`.
+ */
+export function isShellRefused(failed: Failure): boolean {
+  return (
+    hasReason(failed, ['agent-command-disabled', 'no-such-program', 'program-not-executable']) ||
+    /Failed to execute (?:child process|helper program)/.test(failed.message)
+  )
+}
+
+/** Returns the message of a failed request without the action that `failureFromRequest` puts first. */
+export function withoutAction(message: string): string {
+  return message.replace(/^Cannot [^:]*: /, '')
+}
+
+/**
+ * True if Proxmox Backup Server has refused a deletion for lack of privileges. The text `permission check failed` is not
+ * enough, because a wrong password causes it too.
+ */
+export function isDeletionForbidden(exitStatus: string): boolean {
+  return /proxmox-backup-client failed: .*missing Datastore\.Modify\|Datastore\.Prune/.test(exitStatus)
+}
+
+/** True if a task could not delete a backup because it does not exist. */
+export function isNothingToDelete(exitStatus: string): boolean {
+  return /does not exist|no such file|ENOENT/i.test(exitStatus)
 }

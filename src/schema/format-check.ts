@@ -31,8 +31,8 @@ export function either(checks: readonly FormatCheck[], message: string): FormatC
     checks.some((check) => check(value, context) === undefined) ? undefined : fill(message, value)
 }
 
-function fill(message: string, value: string): string {
-  return `${message.replaceAll('$VALUE', () => value)}\n`
+function fill(template: string, value: string): string {
+  return `${template.replaceAll('$VALUE', () => value)}\n`
 }
 
 /** Splits a list as Proxmox does: at commas, semicolons and white space, or only at NUL if the text contains one. */

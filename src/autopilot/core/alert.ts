@@ -1,6 +1,6 @@
 import {commandLinesIn, Advice, homelab, proseParts, type Prose} from '../../domain/text/advice.js'
 import type {Token} from '../../domain/text/command-line.js'
-import {splitProse} from './prose-lines.js'
+import {sentenceLines} from './prose-lines.js'
 import {CLUSTER_KINDS, serviceOf, type Monitored} from './settings/monitored.js'
 import type {GoodNewsEvent, NextStep, ProblemEvent, Severity, Topic} from './settings/notification.js'
 
@@ -105,7 +105,7 @@ interface AlertAdvice {
  * become that step. An alert has no formatting to tell it from a file name that imitates one, so such text is left out.
  */
 export function alertAdvice(advice: Prose): AlertAdvice {
-  const lines = splitProse(advice, /\n|(?<=\.) (?=[A-Z])/)
+  const lines = sentenceLines(advice)
   const texts = lines.map((line) => String(line).trim())
   const first = lines.find(namesProgram)
   const isSafe = first !== undefined && commandLinesIn(first).every(({commands}) => commands.every(overwritesNothing))

@@ -11,3 +11,8 @@ export function splitProse(text: Prose, separator: RegExp | string): Prose[] {
 
   return pieces.map((piece) => joinProse(piece, ''))
 }
+
+/** Lays out a text with one sentence on each line. A boundary that is missed only makes a line longer. */
+export function sentenceLines(text: Prose): Prose[] {
+  return splitProse(text, /\n|(?<=\.) (?=[A-Z])/)
+}

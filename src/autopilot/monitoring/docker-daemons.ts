@@ -1,7 +1,7 @@
 /** Monitors Docker itself, so that a stopped daemon sends one alert instead of one for each of its services. */
 
 import type {Autopilot} from '../core/autopilot.js'
-import {DOCKER_DOWN} from '../core/programs/program.js'
+import {isDockerDown} from '../core/programs/docker-messages.js'
 import {addressOf} from '../core/programs/remote-host.js'
 import {DOCKER_DOWN_TEXT, monitored, type Monitored} from '../core/settings/monitored.js'
 import type {ServiceChecks} from '../core/settings/settings.js'
@@ -55,7 +55,7 @@ export async function observeDocker(
 
   const at = timing.now()
   const problem = await autopilot.part(Checker).probe(check)
-  const isStopped = problem !== undefined && DOCKER_DOWN.test(problem)
+  const isStopped = problem !== undefined && isDockerDown(problem)
   if (!wasDown && !isStopped) return []
 
   // A dependency of all its services, such as their server, also explains an outage of Docker.

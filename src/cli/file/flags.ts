@@ -5,6 +5,7 @@ import {compact} from '../../domain/compact.js'
 import type {Failure} from '../../domain/failure.js'
 import {checksumIn} from '../../domain/file/checksum-file.js'
 import {parseChecksum, type Checksum} from '../../domain/file/image.js'
+import {withoutLabel} from '../../domain/text/lines.js'
 import {parsedBy, textFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 import {readTextFile} from '../process/read-file.js'
@@ -28,7 +29,7 @@ export const placeFlags = {
 const checksumFlag = Flags.custom<Checksum>({
   helpValue: 'sha256:DIGEST',
   parse: parsedBy((text) =>
-    parseChecksum(text).mapErr(({message, ...rest}) => ({...rest, message: message.replace(/^--checksum: /, '')})),
+    parseChecksum(text).mapErr((failed) => ({...failed, message: withoutLabel(failed.message, '--checksum')})),
   ),
 })
 

@@ -5,17 +5,16 @@ import {isPlainHost} from '../../domain/shell/proxy-command.js'
 import {isLoopbackHost} from '../../domain/shell/simulation.js'
 import {
   configuredHost,
-  isUnknownHostKey,
   nodeSshHint,
   nodeTarget,
   rootLine,
-  SSH_FAILED,
   sshLabel,
   type NodeTarget,
   type SshOptions,
   type SshSettings,
 } from '../../domain/shell/ssh-command.js'
-import {trimmedLines} from '../../domain/text/lines.js'
+import {isUnknownHostKey, SSH_FAILED} from '../../domain/shell/ssh-messages.js'
+import {lastErrorLines} from '../../domain/text/lines.js'
 import type {Pve} from '../../repositories/pve.js'
 import {ProbeService} from '../../services/guest/probe.js'
 import {Inventory} from '../../services/lookup/inventory.js'
@@ -173,7 +172,7 @@ export function pipeTo(ssh: Ssh, target: NodeTarget, config: SshOptions['config'
       const stderr = Buffer.from(output.stderr).toString()
       if (exitCode === 0) return ok({stdout: Buffer.from(output.stdout).toString(), stderr})
 
-      const said = trimmedLines(stderr).slice(-3).join('; ')
+      const said = lastErrorLines(stderr)
       const help = exitCode === SSH_FAILED ? {hint: nodeSshHint(node, target)} : {}
       return fail('task-failed', `${sshLabel(target)}: ${said || `exit code ${exitCode}`}`, help)
     })

@@ -28,6 +28,8 @@ export function runAsRoot(
       if (exitCode === 0) return okAsync(undefined)
 
       const said = Buffer.from(stderr).toString('utf8').trim() || `exit code ${exitCode}`
-      return failAsync(exitCode === 255 ? 'unreachable' : 'task-failed', said, {details: {exitCode}})
+      return failAsync(exitCode === 255 ? 'unreachable' : 'task-failed', said, {
+        details: {program: 'ssh', exitCode, stderr: said},
+      })
     })
 }

@@ -1,7 +1,7 @@
 /** Runs jq in a thread, because there is no other way to stop a program that does not end. */
 
 import {parentPort, workerData} from 'node:worker_threads'
-import {trimmedLines} from '../../domain/text/lines.js'
+import {jqErrorMessage} from './jq-messages.js'
 import type {JqAnswer, JqTask} from './jq.js'
 
 const {input, isCompact, program} = workerData as JqTask
@@ -26,12 +26,6 @@ async function answer(): Promise<JqAnswer> {
   const output = `${marked.output}\n`.slice('<\n'.length)
   // After `halt`, the last mark is missing.
   return {output: marked.output.endsWith('\n>') ? output.slice(0, -'>\n'.length) : output}
-}
-
-/** Returns jq's error on one line, without the markers that point into the line above them. */
-function jqErrorMessage(stderr: string): string {
-  const lines = trimmedLines(stderr.replace(/^jq: error( \(at [^)]*\))?:? /, ''))
-  return lines.filter((line) => !/^(jq: \d+ compile errors?|\^+)$/.test(line)).join(' ')
 }
 
 void answer()

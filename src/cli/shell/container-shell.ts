@@ -6,10 +6,10 @@ import {
   containerLine,
   containerLineWithEnvironment,
   nodeSshHint,
-  SSH_FAILED,
   sshLabel,
   type SshTarget,
 } from '../../domain/shell/ssh-command.js'
+import {SSH_FAILED} from '../../domain/shell/ssh-messages.js'
 import type {ProcessEnd, ProcessPlan} from '../process/run.js'
 import type {Ssh} from './ssh.js'
 

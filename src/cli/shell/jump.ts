@@ -3,7 +3,8 @@ import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {PortProbe} from '../../domain/guest/network-probe.js'
 import {nodeSshHint, sshLabel, type JumpHost, type SshSettings} from '../../domain/shell/ssh-command.js'
-import {trimmedLines} from '../../domain/text/lines.js'
+import {forwardingProblem} from '../../domain/shell/ssh-messages.js'
+import {lastErrorLines} from '../../domain/text/lines.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
 import type {Pve} from '../../repositories/pve.js'
 import {JumpHostService} from '../../services/shell/jump-host.js'
@@ -77,12 +78,10 @@ async function forward(ssh: Ssh, jump: JumpHost, address: string, signal: AbortS
   if (signal.aborted && !hasAnswered) return ok(silence)
   if (hasAnswered || end.value.exitCode === 0) return ok({ok: true, seen: `${address} accepts connections`})
 
-  const said = trimmedLines(Buffer.from(end.value.stderr).toString()).slice(-3).join('; ')
-  if (said.includes('connect failed: Connection refused')) {
-    return ok({ok: false, seen: `${address} refuses connections`})
-  }
-
-  if (said.includes('connect failed')) return ok(silence)
+  const said = lastErrorLines(Buffer.from(end.value.stderr).toString())
+  const problem = forwardingProblem(said)
+  if (problem === 'refused') return ok({ok: false, seen: `${address} refuses connections`})
+  if (problem === 'unreachable') return ok(silence)
   return fail('unreachable', `cannot connect through ${sshLabel(jump)} without a prompt: ${said}`, {
     hint: nodeSshHint('NODE', jump),
   })

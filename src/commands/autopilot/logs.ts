@@ -45,7 +45,7 @@ export default class AutopilotLogs extends AutopilotCommand {
     const [service] = args.service === undefined ? [] : await this.named(services, [args.service])
     const since = flags.since === undefined ? 0 : momentAt(flags.since, this.runtime.now()).getTime()
     const isSelected = (entry: LogEntry): boolean =>
-      Date.parse(entry.time) >= since && (service === undefined || mentions(entry, service.name))
+      Date.parse(entry.time) >= since && (service === undefined || mentions(entry.message, service.name))
 
     const reader = new LogReader(stateLogPath(await this.stateFolder()))
     const all = this.unwrap(reader.next())

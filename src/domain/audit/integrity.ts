@@ -1,6 +1,7 @@
 /** Question 4: is the backup this guest's, and is it intact? */
 
 import type {Backup} from '../backup/backup.js'
+import {hasReason} from '../failure.js'
 import {groupBy} from '../group-by.js'
 import {homelab, prose} from '../text/advice.js'
 import {formatSize} from '../text/size.js'
@@ -18,9 +19,6 @@ const FIRST_VERIFICATION_MS = 6 * DAY_MS
 const NEXT_VERIFICATION_MS = 32 * DAY_MS
 /** The usual size of a backup is the median of this many earlier ones. */
 const SIZE_SAMPLES = 5
-/** Errors of `extractconfig` that blame the archive instead of the storage or the connection. */
-const DAMAGE =
-  /contains no configuration|premature end|unexpected end|checksum|crc error|corrupt|wrong magic|unsupported format|short (?:read|vma)/i
 
 export function integrityFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   const byStorage = groupBy(subject.backups, ({storage}) => storage)
@@ -73,7 +71,7 @@ function damageFault(newest: InspectedBackup, older: readonly Backup[], facts: A
   }
 
   if (unreadable !== undefined && !hasOtherKey(newest, facts)) {
-    if (!DAMAGE.test(unreadable.message)) {
+    if (!hasReason(unreadable, ['archive-damaged'])) {
       return warning('not-checked', unreadable.message.replace(newest.volume, `on ${storage}`))
     }
 

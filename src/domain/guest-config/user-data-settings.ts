@@ -24,8 +24,8 @@ export function messageParts(file: string): Part[] {
   return MIME_HEADER.test(file) ? mimeParts(file.replaceAll('\r\n', '\n')) : [{headers: '', text: file}]
 }
 
-function mimeParts(message: string): Part[] {
-  const [, headers = '', body = ''] = /^(.*?)\n\n(.*)$/s.exec(message) ?? []
+function mimeParts(entity: string): Part[] {
+  const [, headers = '', body = ''] = /^(.*?)\n\n(.*)$/s.exec(entity) ?? []
   const boundary = /\bboundary="?([^";\n]+)/i.exec(headers)?.[1]
   if (boundary !== undefined) {
     const [, ...sections] = `\n${body}`.split(`\n--${boundary}`)

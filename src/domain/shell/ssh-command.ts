@@ -5,6 +5,7 @@ import {shellLine} from '../text/shell-words.js'
 import {CONTAINER_ENVIRONMENT} from './container-environment.js'
 import {proxyCommand} from './proxy-command.js'
 import {parseSshAddress} from './ssh-address.js'
+import {changedHostKey} from './ssh-messages.js'
 
 /** SSH settings. Absent values come from OpenSSH's configuration; the default user is root. */
 export interface SshSettings {
@@ -156,14 +157,6 @@ export function sshLabel({host, user}: SshTarget): string {
   return user === undefined ? host : `${user}@${host}`
 }
 
-/** Exit code of `ssh` if the connection fails. */
-export const SSH_FAILED = 255
-
-/** True if ssh has logged in, whatever became of its command. Some SFTP servers refuse every command outright. */
-export function hasLoggedIn(exitCode: number, stderr: string): boolean {
-  return exitCode !== SSH_FAILED || stderr.includes('exec request failed on channel')
-}
-
 /** The arguments that `ssh` and `ssh-copy-id` need to reach a target. */
 function loginWords(target: SshTarget): string[] {
   const port = target.port === undefined ? [] : ['-p', String(target.port)]
@@ -175,19 +168,6 @@ function loginWords(target: SshTarget): string[] {
 /** The command that asks about a target's host key and password once, and authorizes the user's key there. */
 export function copyKeyCommand(target: SshTarget): Advice {
   return runOn('this-computer')`ssh-copy-id ${loginWords(target)}`
-}
-
-/** The words of OpenSSH about a changed host key. They name the host as `known_hosts` does. */
-const CHANGED_KEY = /[Hh]ost key for ([\w[][\w.:[\]-]*) has changed/
-
-/** Returns the name under which `known_hosts` has an old key, if the error output of ssh reports a changed one. */
-export function changedHostKey(stderr: string): string | undefined {
-  return CHANGED_KEY.exec(stderr)?.[1]
-}
-
-/** True if ssh has refused a host only because it does not know its key. */
-export function isUnknownHostKey(stderr: string): boolean {
-  return stderr.includes('Host key verification failed') && !/changed|revoked|differs|offending/i.test(stderr)
 }
 
 /**

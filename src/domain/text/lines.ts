@@ -25,3 +25,18 @@ export function counted(count: number, noun: string): string {
 export function oneLine(text: string, separator = ' '): string {
   return trimmedLines(text).join(separator)
 }
+
+export function firstLineOf(text: string): string {
+  return text.split('\n', 1)[0]!
+}
+
+/** Removes `LABEL: ` from the start of a text, for a place that shows the label itself. */
+export function withoutLabel(text: string, label: string | undefined): string {
+  const prefix = `${label}: `
+  return label !== undefined && text.startsWith(prefix) ? text.slice(prefix.length) : text
+}
+
+/** Joins the last three lines of a program's error output, which usually say why it has failed. */
+export function lastErrorLines(stderr: string): string {
+  return trimmedLines(stderr).slice(-3).join('; ')
+}

@@ -4,6 +4,7 @@ import type {TerminalEnd} from '../../domain/shell/terminal.js'
 import type {DialRequest} from '../dialer.js'
 import type {ExchangeProblem, HttpReply} from '../http.js'
 import {DialError} from '../tls.js'
+import {isHandshakeTimeout} from './ws-messages.js'
 
 /** A two-way byte stream over a websocket. */
 export interface Channel {
@@ -140,7 +141,7 @@ class Opening {
 
     const code = error.code === undefined ? {} : {code: error.code}
     if (!this.sent) return {kind: 'not-connected', reason: 'closed', ...code}
-    if (/handshake has timed out/.test(error.message)) return {kind: 'lost', reason: 'timeout'}
+    if (isHandshakeTimeout(error)) return {kind: 'lost', reason: 'timeout'}
     return error.code === undefined
       ? {kind: 'protocol', status: 101, detail: 'cannot open a websocket'}
       : {kind: 'lost', reason: 'reset', ...code}

@@ -5,7 +5,7 @@ import type {RetentionMark} from '../../domain/backup/retention.js'
 import {hasUploadMark} from '../../domain/backup/upload-mark.js'
 import type {StorageAccess} from '../../domain/cluster/stalled.js'
 import {defined} from '../../domain/defined.js'
-import type {Failure} from '../../domain/failure.js'
+import {withDetails, type Failure} from '../../domain/failure.js'
 import type {GuestType} from '../../domain/guest.js'
 import {
   asFlag,
@@ -21,6 +21,10 @@ import {
   type Fields,
 } from '../reply.js'
 import {VolumeApi} from './volume-api.js'
+
+/** Errors of `extractconfig` that blame the archive instead of the storage or the connection. */
+const DAMAGE =
+  /contains no configuration|premature end|unexpected end|checksum|crc error|corrupt|wrong magic|unsupported format|short (?:read|vma)/i
 
 /** The settings of a node's `vzdump.conf`, and the retention of the storage. */
 interface BackupDefaults {
@@ -143,13 +147,13 @@ export class BackupRepository extends VolumeApi {
     )
   }
 
-  /** `GET …/vzdump/extractconfig`. */
+  /** `GET …/vzdump/extractconfig`. A failure has the reason `archive-damaged` if the archive is at fault. */
   config(node: string, volume: string): ResultAsync<string, Failure> {
     return requestAndParse(
       `read the configuration in backup ${volume}`,
       () => this.node(node).vzdump.extractconfig.$get({volume}),
       z.string(),
-    )
+    ).mapErr((failed) => (DAMAGE.test(failed.message) ? withDetails(failed, {reason: 'archive-damaged'}) : failed))
   }
 
   /** Shows which backups would be deleted, without deleting any; `GET …/prunebackups`. */

@@ -1,8 +1,9 @@
-import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {warnOnFailure} from '../../domain/minor-failure.js'
 import {nodeCommand, type NodeCommand} from '../../domain/shell/node-commands.js'
 import {shellObstacle, type NodePipe, type NodeShell, type NodeStreams} from '../node/node-shell.js'
+import {parseChecksum} from './sha256sum-messages.js'
 
 // These functions use SSH, because the Proxmox VE API cannot read or write backup files. The client and the autopilot
 // start ssh differently, so the caller supplies the function that streams.
@@ -21,16 +22,6 @@ export type Filter =
   | {readonly kind: 'from'; readonly start: number}
   | {readonly kind: 'prefix-checksum'; readonly bytes: number}
   | {readonly kind: 'decompress'; readonly program: 'gzip' | 'lzop' | 'zstd'}
-
-export const CHECKSUM_LINE = /^([\da-f]{64}) {2}-$/m
-
-/**
- * Returns the checksum in the output of `sha256sum` for its standard input. Fails with `task-failed` if there is none.
- */
-export function parseChecksum(output: string): Result<string, Failure> {
-  const checksum = CHECKSUM_LINE.exec(output)?.[1]
-  return checksum === undefined ? fail('task-failed', 'sha256sum printed no checksum') : ok(checksum)
-}
 
 /**
  * Checks that SSH reaches the right node, and returns the sizes of an archive and of its unfinished upload; 0 for a

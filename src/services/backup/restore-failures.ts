@@ -21,13 +21,6 @@ import {recreateHint} from './in-place.js'
 import type {PreparedRestore} from './restore-request.js'
 import type {BackupMade} from './verify.js'
 
-/** True if a restore task failed in its checks of permissions or of the uid, which come before it changes anything. */
-export function wasRefused({details, message}: Failure): boolean {
-  // The message may quote a line of the log, which can contain file names from the backup.
-  const said = String(details?.exitStatus ?? message)
-  return /only root can set|Permission check failed|backup belongs to another guest/.test(said)
-}
-
 /**
  * Adds to a failure what the restore left behind. It can leave an incomplete VM, or delete the container that it was
  * replacing.

@@ -12,6 +12,7 @@ import {uidOf} from '../../domain/guest/identity.js'
 import {hasFilledPool, isUnwatched} from '../../domain/storage/pool-watch.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
+import {wasRestoreRefused} from '../../repositories/failure.js'
 import {NewGuestRepository} from '../../repositories/guest/guests.js'
 import {NameClaim} from '../create/name-claim.js'
 import type {PlacementReport} from '../create/placement.js'
@@ -34,7 +35,6 @@ import {
   isLackingVolumes,
   lacksVolumes,
   recordDamage,
-  wasRefused,
   withKeptCopy,
   withLeftovers,
   withRemainingSteps,
@@ -274,7 +274,10 @@ export class BackupRestoreService extends Service {
       return afterFilledPool(await withLeftovers(this.pve, failed, prepared), prepared, copy)
     }
 
-    if (wasRefused(failed)) return this.restartAfterFailure(withKeptCopy(failed, copy), target, running, waitOptions)
+    if (wasRestoreRefused(failed)) {
+      return this.restartAfterFailure(withKeptCopy(failed, copy), target, running, waitOptions)
+    }
+
     // A rollback would fail on the lock, or lack the space that the incomplete volume takes.
     if (copy !== undefined && failed.cleanup !== undefined) {
       const message = `${failed.message}; ${guestLabel(target)} is incomplete, and cannot be rolled back yet`

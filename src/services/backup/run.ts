@@ -7,7 +7,7 @@ import {commandTopic, guestOnNode, guestLabel, type Guest, type GuestOnNode} fro
 import {canHoldLock} from '../../domain/task/locks.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
-import {isGuestLockTimeout} from '../../repositories/failure.js'
+import {isGuestLockTimeout, isProtectionLimit} from '../../repositories/failure.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
 import type {StorageState} from '../../repositories/storage/node-storages.js'
 import {ReleaseGate} from '../access/release.js'
@@ -270,7 +270,7 @@ function backupWarnings(guest: Guest, request: BackupRequest, result: BackupResu
 
 /** Explains the temporary protection if it caused a failure, or may outlast the command. */
 function withProtectionHint(failed: Failure, {vmid}: Guest, {storage}: StorageState): Failure {
-  if (failed.message.includes('number of protected backups')) {
+  if (isProtectionLimit(failed)) {
     const hint = prose`Without Datastore.Allocate on ${storage}, a backup beyond the retention limit must be protected while it is made. Delete or unprotect a protected backup, or raise max-protected-backups. To list the backups: ${homelab`proxmox backup list ${vmid}`}`
     return {...failed, hint}
   }

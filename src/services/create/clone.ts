@@ -13,6 +13,7 @@ import {unknownStorage} from '../../domain/storage/choose.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {PoolRepository} from '../../repositories/cluster/pools.js'
+import {isSnapshotMissing} from '../../repositories/failure.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import {Visibility} from '../access/visibility.js'
@@ -238,7 +239,7 @@ function checkFree(
 }
 
 function aboutSnapshot(failed: Failure, guest: Guest, snapshot: string): Failure {
-  if (failed.kind !== 'not-found' || !failed.message.includes('snapshot')) return failed
+  if (!isSnapshotMissing(failed)) return failed
   return failure('not-found', `${guestLabel(guest)} has no snapshot "${snapshot}"`, {
     hint: prose`See: ${homelab`proxmox snapshot list ${guest.vmid}`}`,
     details: {reason: 'snapshot-unknown', vmid: guest.vmid, snapshot},

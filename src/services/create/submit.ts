@@ -7,7 +7,14 @@ import type {GuestRequirements} from '../../domain/placement/new-guest.js'
 import {hasFilledPool} from '../../domain/storage/pool-watch.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {homelab, prose} from '../../domain/text/advice.js'
-import {isDiskLock, isLockTimeout, isNotStarted, isVmidRetired, isVmidTaken} from '../../repositories/failure.js'
+import {
+  isDiskLock,
+  isLockTimeout,
+  isLockTimeoutOf,
+  isNotStarted,
+  isVmidRetired,
+  isVmidTaken,
+} from '../../repositories/failure.js'
 import {GuestRepository, NewGuestRepository, type CloneOptions} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {ApplyOptions} from '../operation/plan.js'
@@ -293,7 +300,7 @@ function withGuestDetails(failed: Failure, {leavesRemains, name, node, writes}: 
 
 function isSourceLocked(creation: CreationTask, vmid: number, failed: Failure): boolean {
   const source = creation.task(vmid).vmid
-  return source !== vmid && isLockTimeout(failed) && failed.message.includes(`/lock-${source}.conf'`)
+  return source !== vmid && source !== undefined && isLockTimeoutOf(failed, source)
 }
 
 function canRetry({leavesRemains, vmid}: CreationTask, failed: Failure): boolean {

@@ -7,6 +7,7 @@ import type {GuestOnNode} from '../../domain/guest.js'
 import {nodeCommand} from '../../domain/shell/node-commands.js'
 import {homelab, prose, runOn, type Prose} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
+import {isDigestStale} from '../../repositories/failure.js'
 import type {Pve} from '../../repositories/pve.js'
 import {missingPath, setArgv, shellObstacle, withSshHint, type NodeShell} from '../node/node-shell.js'
 
@@ -124,10 +125,7 @@ export function setAsRoot(pve: Pve, ssh: NodeShell, change: RootChange, digest?:
     report?.(done.isOk() ? 'done' : 'unknown')
     if (done.isOk()) return ok()
 
-    const {message} = done.error
-    return /checksum miss?match|detected modified configuration/.test(message)
-      ? fail('digest-changed', message)
-      : err(done.error)
+    return isDigestStale(done.error) ? fail('digest-changed', done.error.message) : err(done.error)
   })
 }
 

@@ -86,11 +86,17 @@ const HINTS = {
   vmids: 'Pass another VMID or range to --vmid, or extend vmids in the configuration',
 } as const
 
-function noEligibleNode(guest: string, {rejected}: Placement<NodeCandidate>): Failure {
+/** Lists why each node was rejected: `pve1: offline; pve2: not enough memory`. */
+export function rejectionsText({rejected}: Placement<NodeCandidate>): string {
+  return rejected.map(({node, reason}) => `${node}: ${reason}`).join('; ')
+}
+
+function noEligibleNode(guest: string, placement: Placement<NodeCandidate>): Failure {
+  const {rejected} = placement
   const lacks = rejected.find((rejection) => rejection.lacks !== undefined)?.lacks
   return failure(
     lacks === undefined ? 'refused' : 'no-capacity',
-    `no node can take "${guest}": ${rejected.map(({node, reason}) => `${node}: ${reason}`).join('; ')}`,
+    `no node can take "${guest}": ${rejectionsText(placement)}`,
     {
       hint: lacks === undefined ? prose`See: ${homelab`proxmox node list`}` : HINTS[lacks],
       details: {rejected},

@@ -8,7 +8,7 @@ import type {PlacementPolicy} from '../../domain/placement/reach.js'
 import {readable, readableParts, type ScorePart} from '../../domain/placement/score.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {GuestService} from '../lookup/guests.js'
-import {chooseNode} from '../lookup/node.js'
+import {chooseNode, rejectionsText} from '../lookup/node.js'
 import {Service} from '../service.js'
 import {PlacementFactsService} from './facts.js'
 
@@ -102,7 +102,7 @@ export class PlacementService extends Service {
             const others = withoutNode(explainGuest(facts, guest, policyFor(guest)), guest.node)
             const place = chooseNode(others, undefined, guestLabel(guest), resources)
               .map(({candidate}): AlternativeNode => ({node: candidate.node, reason: placementReason(others)}))
-              .mapErr((failed) => noOtherNode(failed, guest, facts.nodes.length))
+              .mapErr((failed) => noOtherNode(failed, guest, facts.nodes.length, others))
             places.set(vmid, place)
             if (place.isOk()) facts = withArrival(facts, guest, place.value.node)
           }
@@ -133,11 +133,11 @@ function withArrival(facts: PlacementFacts, guest: PlacementGuest, to: string): 
   }
 }
 
-function noOtherNode(failed: Failure, guest: PlacementGuest, nodes: number): Failure {
+function noOtherNode(failed: Failure, guest: PlacementGuest, nodes: number, others: Placement<NodeCandidate>): Failure {
   const hint = prose`To see why: ${homelab`proxmox placement explain ${guest.vmid}`}`
   const message =
     nodes < 2
       ? `cannot move ${guestLabel(guest)}: ${guest.node} is the only node`
-      : failed.message.replace('no node can take', 'no other node can take')
+      : `no other node can take "${guestLabel(guest)}": ${rejectionsText(others)}`
   return {...failed, message, hint}
 }

@@ -21,7 +21,9 @@ export async function assessReferences(change: Change, context: PlanContext): Pr
     if ((await willExist(target, context)).unwrapOr(true)) continue
 
     const hint = `Correct the name, or define the ${target.kind} in a file`
-    assessments.push(problem(target, `${resourceTitle(target)} does not exist`, hint, target.key))
+    const details = {reason: 'reference-missing', id: target.id} as const
+    const missing = failure('refused', `${resourceTitle(target)} does not exist`, {hint, details})
+    assessments.push(problem(target, missing, target.key))
   }
 
   return combined(assessments)
@@ -34,16 +36,14 @@ function stillNamed(deleted: Change, other: Desired): Assessment {
   const settings = applyPatch({}, other.patch(dictionary({})))
   const reference = kind.references(other.id, settings).find((target) => isSame(target, deleted))
   if (reference === undefined) return {}
-  return problem(
-    reference,
-    `is still referenced by ${resourceTitle(other)}`,
-    `Change or delete ${resourceTitle(other)} too`,
-  )
+
+  const hint = `Change or delete ${resourceTitle(other)} too`
+  return problem(reference, failure('refused', `is still referenced by ${resourceTitle(other)}`, {hint}))
 }
 
-function problem({isLoose}: Reference, message: string, hint: string, key?: string): Assessment {
-  if (isLoose === true) return {warnings: [message]}
-  return {refusals: [{failure: failure('refused', message, {hint}), ...(key !== undefined && {key})}]}
+function problem({isLoose}: Reference, failed: Failure, key?: string): Assessment {
+  if (isLoose === true) return {warnings: [failed.message]}
+  return {refusals: [{failure: failed, ...(key !== undefined && {key})}]}
 }
 
 function isSame(target: Reference, resource: ResourceId): boolean {

@@ -24,6 +24,8 @@ export interface ResourceProblem extends Partial<Position> {
   readonly key?: string
   readonly message: string
   readonly hint?: Prose
+  /** Set if the setting refers to a resource that does not exist. `id` names it, except in a firewall. */
+  readonly details?: {readonly reason: 'reference-missing'; readonly id?: string}
 }
 
 /** What `diff` and `apply` say about one resource. Empty lists are absent. */
@@ -140,7 +142,16 @@ export function refusalFailure(reports: readonly ResourceReport[]): Failure | un
   return failure(code, [`${problems.length} problems`, ...lines].join('\n'), {hint: joinProse(hints, '\n'), details})
 }
 
-function problemOf({failure: {hint, kind, message}, key}: Refusal, desired: Desired): ResourceProblem {
+function problemOf({failure: failed, key}: Refusal, desired: Desired): ResourceProblem {
+  const {details: {id, reason} = {}, hint, kind, message} = failed
+  const details = reason === 'reference-missing' ? {reason, ...(typeof id === 'string' && {id})} : undefined
   const path = key === undefined ? [] : pathOf(resourceKindOf(desired), desired.document, key)
-  return defined({code: kind, ...desired.locate?.(path), key: path.length === 0 ? key : path.join('.'), message, hint})
+  return defined({
+    code: kind,
+    ...desired.locate?.(path),
+    key: path.length === 0 ? key : path.join('.'),
+    message,
+    hint,
+    details,
+  })
 }

@@ -2,7 +2,7 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {nodeCommand, type NodeCommand} from '../../domain/shell/node-commands.js'
-import {trimmedLines} from '../../domain/text/lines.js'
+import {lastErrorLines} from '../../domain/text/lines.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {NodeShell} from '../node/node-shell.js'
@@ -75,7 +75,7 @@ export async function runGuestScript(
 }
 
 function scriptFailure(guest: Guest, output: string): Result<never, Failure> {
-  const lastLines = trimmedLines(output).slice(-3).join('; ')
+  const lastLines = lastErrorLines(output)
   return fail('task-failed', `a command in ${guestLabel(guest)} failed${lastLines === '' ? '' : `: ${lastLines}`}`)
 }
 

@@ -3,6 +3,7 @@ import {errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {warnOnFailure} from '../../domain/minor-failure.js'
+import {isFileForbidden, isFileMissing, isOutOfSpace} from '../../domain/shell/system-messages.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {utf8Text} from '../../domain/text/bytes.js'
 import {isPlainWord} from '../../domain/text/shell-words.js'
@@ -125,18 +126,18 @@ export class GuestFileService extends Service {
 /** Converts an error message of a shell in a guest into a failure. */
 export function fileFailure(guest: Pick<Guest, 'name' | 'type' | 'vmid'>, path: string, said: string): Failure {
   const message = `${path} in ${guestLabel(guest)}: ${said === '' ? 'it cannot be read or written' : said}`
-  if (/No such file or directory|Directory nonexistent|nonexistent directory/.test(said)) {
+  if (isFileMissing(said)) {
     return failure('not-found', message, {
       hint: 'Check the path. To create missing folders, add --parents to file push',
       details: {reason: 'no-such-file', path},
     })
   }
 
-  if (/Permission denied|Read-only file system|Operation not permitted/.test(said)) {
+  if (isFileForbidden(said)) {
     return failure('permission', message, {details: {reason: 'file-not-permitted', path}})
   }
 
-  if (/No space left|quota exceeded/i.test(said)) {
+  if (isOutOfSpace(said)) {
     return failure('no-capacity', message, {
       hint: 'Free up disk space in the guest',
       details: {reason: 'guest-full', path},

@@ -19,6 +19,7 @@ import {releaseOf, storageTypeOf} from '../../domain/storage/types.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {didYouMean} from '../../domain/text/suggest.js'
+import {esxiLoginProblem} from '../../repositories/failure.js'
 import {objectionWarning, explainProblem, schemaObjections} from '../../repositories/parameter-errors.js'
 import {StorageRepository, type StorageParameters} from '../../repositories/storage/storages.js'
 import {ReleaseGate} from '../access/release.js'
@@ -269,11 +270,12 @@ export class StorageChangeService extends Service {
 
 /** Explains why a node cannot log in to an ESXi host. Proxmox VE cannot pin its certificate, so a self-signed one fails. */
 function explainEsxiLogin(failed: Failure): Failure {
-  if (/incorrect user ?name or password/i.test(failed.message)) {
+  const problem = esxiLoginProblem(failed)
+  if (problem === 'credentials') {
     return {...failed, kind: 'authentication', hint: 'Check --username and the password of the ESXi host'}
   }
 
-  if (!/verify certificate|certificate.verify.failed/i.test(failed.message)) return failed
+  if (problem === undefined) return failed
   return {
     ...failed,
     kind: 'certificate-untrusted',

@@ -63,7 +63,7 @@ export function apiFailure(
   const {status, message, errors} =
     error instanceof PveError ? error : new PveError(500, `simulator error: ${errorText(error)}`)
   // the server itself reports unknown methods; all other errors come from Perl's `die`, which adds a newline
-  const text = status === 501 ? message : `${message.replace(/\n$/, '')}\n`
+  const text = status === 501 || message.endsWith('\n') ? message : `${message}\n`
   const said = {...(release !== '7.4' && {message: text}), ...(errors && {errors})}
   if (format === 'extjs') {
     const envelope = {

@@ -26,6 +26,7 @@ type Case = Scenario & {readonly options?: AuditOptions}
 
 const audit = ({options, ...scenario}: Case) => plain(auditReport(auditFacts(scenario), options))
 const failure = (message: string) => expectErr(fail('refused', message))
+const damagedArchive = {...failure('premature end'), details: {reason: 'archive-damaged'}} as const
 const jobErrors = {state: 'failed', exitStatus: 'job errors'} as const
 const failedRun = (vmid: number) =>
   task(10, {...jobErrors, log: logOf(`ERROR: Backup of VM ${vmid} failed - I/O error`)})
@@ -218,7 +219,7 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   'vmid-shared': [['a newer backup', 'warning', {foreign: [backup(1)]}]],
   'backup-damaged': [
     ['failed verification', 'problem', {backups: [backup(10, {verified: false})]}],
-    ['truncated', 'problem', {backups: [backup(10, {unreadable: failure('premature end')})]}],
+    ['truncated', 'problem', {backups: [backup(10, {unreadable: damagedArchive})]}],
   ],
   'older-backup-damaged': [['failed verification', 'warning', {backups: [backup(), backup(34, {verified: false})]}]],
   'not-verified': [

@@ -135,8 +135,3 @@ export function adviceFor(finding: StoredFinding): Prose[] {
 export function namesGuests(code: FindingCode): boolean {
   return code === 'audit' || code === 'guest-disk-full'
 }
-
-/** Removes the name from the start of a message, as the audit writes it, so that the name is not shown twice. */
-export function withoutName(message: string, name: string | undefined): string {
-  return name !== undefined && message.startsWith(`${name}: `) ? message.slice(name.length + 2) : message
-}

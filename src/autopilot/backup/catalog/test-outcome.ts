@@ -7,6 +7,7 @@ import {currentTest, type TestRecord} from '../../../domain/restore-test/recorde
 import {NO_BACKUP, type BackupTest, type TestResult} from '../../../domain/restore-test/result.js'
 import {isUnreachableFailure} from '../../core/settings/run.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import {verdictInMessage} from '../../core/settings/stored-messages.js'
 import {isInCluster, primaryTarget} from '../../core/settings/target.js'
 import type {TransferStatus} from '../../core/settings/transfer.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
@@ -38,11 +39,6 @@ export function verdictOfFailure(failed: Failure): Exclude<TestResult, 'booted'>
 
   const hasStarted = ['boot', 'check'].includes(String(failed.details?.phase))
   return hasStarted && !isUnreachableFailure(failed) ? 'unconfirmed' : 'skipped'
-}
-
-/** Removes the verdict with which the message of a skipped or unconfirmed step begins. */
-export function withoutVerdict(message: string): string {
-  return message.replace(/^(?:skipped|unconfirmed): /, '')
 }
 
 /** The results of `backup test`, and `restored` for a folder or application that passed. */
@@ -155,13 +151,14 @@ function testSteps(state: AutopilotState, service: string): ServiceTest[] {
 export function testOfStep(step: TestStep): ServiceTest {
   const {endedAt, outcome, result: data = {}, run, startedAt, state} = step
   const {hint, kind, message = '', partial, seconds} = data
+  const {obstacle = message, verdict = 'skipped'} = data.details ?? verdictInMessage(message)
   const testedAt = new Date(endedAt ?? startedAt ?? 0).toISOString()
-  const test = {step, testedAt, reason: withoutVerdict(message), ...defined({hint, partial, seconds})}
+  const test = {step, testedAt, reason: obstacle, ...defined({hint, partial, seconds})}
   if (state !== 'done') return {...test, result: 'skipped', reason: `run ${run} has not finished`}
   if (outcome === 'ok') return {...test, result: data.result ?? 'restored'}
   if (outcome === 'failed' && data.reason !== NOT_TESTABLE && !ENVIRONMENT_FAILURES.has(kind)) {
     return {...test, result: 'failed'}
   }
 
-  return {...test, result: message.startsWith('unconfirmed: ') ? 'unconfirmed' : 'skipped'}
+  return {...test, result: verdict}
 }

@@ -3,7 +3,8 @@ import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {isWithin, overlaps} from '../../core/programs/paths.js'
-import {HIDDEN_FILES, type Component} from '../../core/settings/component.js'
+import type {Component} from '../../core/settings/component.js'
+import {isAboutHiddenFiles} from '../../core/settings/stored-messages.js'
 import type {FileEntry, StoredFinding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
 import {type Comparison, hasContents, isLossOfFile} from './compare.js'
 import type {InspectionContext} from './context.js'
@@ -150,7 +151,7 @@ function afterProblem(finding: StoredFinding, name: string, context: ComponentCo
   const {components} = context
   const component = components.find((candidate) => candidate.name === name)
   if (finding.severity === 'notice') return finding
-  if (finding.message.includes(HIDDEN_FILES) && component?.problem === undefined) return hiddenFilesNotice(finding)
+  if (isAboutHiddenFiles(finding) && component?.problem === undefined) return hiddenFilesNotice(finding)
 
   // A folder that was unreadable is a component of its own only while it has the problem.
   const [hold] = finding.holds ?? []

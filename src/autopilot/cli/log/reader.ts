@@ -63,10 +63,10 @@ export function recentEntries(stateFolder: string): Result<LogEntry[], Failure> 
     .map((all) => all.slice(-DEFAULT_ENTRIES).map(({message, time}) => ({time, message: printableLines(message)})))
 }
 
-/** True if a log entry contains the name of a service as a separate word, so `db` does not match `db-test`. */
-export function mentions({message}: LogEntry, service: string): boolean {
+/** True if the text of a log entry contains the name of a service as a separate word, so `db` does not match `db-test`. */
+export function mentions(text: string, service: string): boolean {
   const literal = service.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`)
-  return new RegExp(String.raw`(?<![\w.-])${literal}(?![\w-]|\.\w)`).test(message)
+  return new RegExp(String.raw`(?<![\w.-])${literal}(?![\w-]|\.\w)`).test(text)
 }
 
 /** Splits log text into entries. Indented lines continue the entry above them. */

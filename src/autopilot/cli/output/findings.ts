@@ -1,10 +1,11 @@
 import type {AppEnvironment} from '../../../config/locations.js'
 import {failure} from '../../../domain/failure.js'
 import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
+import {withoutLabel} from '../../../domain/text/lines.js'
 import {formatTime} from '../../../domain/time/format.js'
 import type {ServiceResult} from '../../backup/backup.js'
 import type {CopyStatus} from '../../backup/catalog/backup-facts.js'
-import {namesGuests, findingCounts, isDataLoss, withoutName} from '../../backup/catalog/findings.js'
+import {namesGuests, findingCounts, isDataLoss} from '../../backup/catalog/findings.js'
 import {
   BACKUP_PROBLEMS,
   backupVerdict,
@@ -228,7 +229,7 @@ export async function reportUnprotected(
 
 /** Returns the text that describes a service's problem. If the backup is `unverified`, the text also says why. */
 export function problemText({backupDoubt, name, problem = ''}: ServiceStatus): Prose {
-  const text = typeof problem === 'string' ? withoutName(problem, name) : problem
+  const text = typeof problem === 'string' ? withoutLabel(problem, name) : problem
   return backupDoubt === undefined ? text : prose`${text}; ${backupDoubt}`
 }
 

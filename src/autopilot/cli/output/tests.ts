@@ -3,7 +3,7 @@ import {EXIT_CODES, failureDocument} from '../../../domain/failure.js'
 import {joinProse, prose} from '../../../domain/text/advice.js'
 import {oneLine} from '../../../domain/text/lines.js'
 import type {TargetResult} from '../../../services/operation/fan-out.js'
-import {verdictOfFailure, withoutVerdict} from '../../backup/catalog/test-outcome.js'
+import {verdictOfFailure} from '../../backup/catalog/test-outcome.js'
 import type {RestoreTestResult} from '../../restore/restore-tests/runs.js'
 import type {RunReport} from '../command.js'
 import {RESTORE_TESTS} from './runs.js'
@@ -14,7 +14,7 @@ export function testsReport(tested: readonly TargetResult<RestoreTestResult>[]):
     if (test.ok) return {target: test.target, ok: true, ...test.value}
 
     const {error, target} = test
-    const reason = withoutVerdict(error.message)
+    const reason = error.details?.obstacle ?? error.message
     return {target, ok: false, result: verdictOfFailure(error), reason, ...failureDocument(error)}
   })
   const count = (wanted: string): number => results.filter(({result}) => result === wanted).length
@@ -27,8 +27,8 @@ export function testsReport(tested: readonly TargetResult<RestoreTestResult>[]):
   const lines = tested.map((test) => {
     if (test.ok) return RESTORE_TESTS.done(test.value)
 
-    const {hint, message} = test.error
-    const line = oneLine(`${test.target}: ${verdictOfFailure(test.error)}: ${withoutVerdict(message)}`)
+    const {details, hint, message} = test.error
+    const line = oneLine(`${test.target}: ${verdictOfFailure(test.error)}: ${details?.obstacle ?? message}`)
     return hint === undefined ? line : prose`${line}\n  ${singleLine(hint)}`
   })
   const otherwise = summary.ok < results.length ? EXIT_CODES.partial : 0

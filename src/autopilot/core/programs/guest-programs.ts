@@ -4,7 +4,7 @@ import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {containerNotRunning} from '../../../domain/shell/container-not-running.js'
 import {nodeCommand, type NodeCommand} from '../../../domain/shell/node-commands.js'
 import type {NodeTarget} from '../../../domain/shell/ssh-command.js'
-import {trimmedLines} from '../../../domain/text/lines.js'
+import {lastErrorLines} from '../../../domain/text/lines.js'
 import type {Pve} from '../../../repositories/pve.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {Service} from '../../../services/service.js'
@@ -54,10 +54,11 @@ export class GuestPrograms extends Service {
     return ended.andThen(({exitCode, stderr, stdout}) => {
       if (exitCode === 0) return ok(textOf(stdout))
 
-      const lastErrors = trimmedLines(textOf(stderr)).slice(-3).join('; ')
+      const lastErrors = lastErrorLines(textOf(stderr))
       return fail(
         'task-failed',
         `a command in ${guestLabel(guest)} failed${lastErrors === '' ? '' : `: ${lastErrors}`}`,
+        {details: {program: words[0], exitCode, stderr: lastErrors}},
       )
     })
   }

@@ -2,7 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {killedText} from '../../../domain/shell/signals.js'
-import {trimmedLines} from '../../../domain/text/lines.js'
+import {lastErrorLines} from '../../../domain/text/lines.js'
 import {redact} from '../../../domain/text/redact.js'
 import {formatDuration} from '../../../domain/time/duration.js'
 import {startTimeout} from '../../../domain/time/time-limit.js'
@@ -184,7 +184,7 @@ function answerOf<Keys extends z.core.$ZodShape>(
 ): Result<AnswerWith<Keys>, string> {
   if (notFound) return err('the program cannot be started: the interpreter in its #! line is not installed')
   if (code !== 0) {
-    const last = trimmedLines(stderr).slice(-3).join('; ')
+    const last = lastErrorLines(stderr)
     if (killedBy !== undefined) return err(`the program ${killedText(killedBy)}${last === '' ? '' : `: ${last}`}`)
     if (last !== '') return err(last)
     return err(code === undefined ? 'the program was stopped' : `the program failed with exit code ${code}`)

@@ -3,23 +3,30 @@ import {randomUUID} from 'node:crypto'
 import {once} from 'node:events'
 import {setTimeout as sleep} from 'node:timers/promises'
 import {err, ok, type Result} from 'neverthrow'
-import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {defined} from '../../../domain/defined.js'
+import {fail, failure, withDetails, type Failure} from '../../../domain/failure.js'
 import {shellScript} from '../../../domain/shell/script.js'
 import {killedText, signalOfExitCode} from '../../../domain/shell/signals.js'
 import {notSimulated, type SimulatedHosts} from '../../../domain/shell/simulation.js'
 import {parseSshAddress} from '../../../domain/shell/ssh-address.js'
+import {SSH_FAILED, withoutFallbackLines} from '../../../domain/shell/ssh-messages.js'
+import {isCommandMissing} from '../../../domain/shell/system-messages.js'
 import {homelab, prose, runOn} from '../../../domain/text/advice.js'
-import {trimmedLines} from '../../../domain/text/lines.js'
+import {lastErrorLines, trimmedLines} from '../../../domain/text/lines.js'
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import {isTimeLimitAbort, withTimeLimit} from '../../../domain/time/time-limit.js'
 import {AfterMark, MARK} from './banner.js'
+import {isDockerDenied, isDockerDown} from './docker-messages.js'
 import {abandon, DYING_MS, killProcessGroup, ProgramTimeout} from './ending.js'
+import {gateRefusal, isGateMissing} from './gate-messages.js'
 import {currentTransfer} from './progress.js'
 import {addressOf, sshOptions, UNATTENDED_SSH, type RemoteHost} from './remote-host.js'
-import {SSH_FAILED, withoutFallbackLines, type SshSession, type SshConnections} from './ssh-connections.js'
+import {lastRetryCause} from './restic-messages.js'
+import {type SshSession, type SshConnections} from './ssh-connections.js'
 import {countOutput, pipedBytes, StallWatch, usageOf} from './stall.js'
 import startInView from './start-in-view.sh'
-import {rootAdvice, runOnHost, SUDO_NOISE, SUDO_PREFIX, sudoFailure} from './sudo.js'
+import {withoutSudoNoise} from './sudo-messages.js'
+import {rootAdvice, runOnHost, SUDO_PREFIX, sudoFailure} from './sudo.js'
 import type {ViewFor} from './view.js'
 
 export type View = ViewFor<Programs>
@@ -27,6 +34,8 @@ export type View = ViewFor<Programs>
 export interface Program {
   readonly command: string
   readonly args: readonly string[]
+  /** The program that a failure names instead of `command`, such as `docker` for a script that runs it. */
+  readonly name?: string
   /** The host on which the program runs over SSH. Absent for this machine. */
   readonly host?: RemoteHost | undefined
   /** A command that prepares the process, and then replaces itself with the program, as `nice` does. */
@@ -85,17 +94,6 @@ const MAX_STDERR_LENGTH = 4096
 const MAX_LOGIN_MS = 60_000
 /** The time to read the last words of an ssh that has exited. */
 const LAST_OUTPUT_MS = 100
-/**
- * The exit code and message prefix that mean a node has refused a command. The autopilot's SSH key is restricted to a
- * forced command, which allows only certain requests.
- */
-export const GATE_REFUSAL = {exitCode: 126, prefix: 'homelab-gate: '} as const
-/**
- * Matches the error from a node that has the autopilot's SSH key, but lacks the script that restricts the key. This
- * happens if the node was offline during `deploy`: Proxmox VE copies `authorized_keys` to all nodes, but not the
- * script.
- */
-const GATE_MISSING = /Can't open perl script ".*\/homelab-gate\//
 
 /** A cache for the results of external programs. */
 interface ProgramMemory {
@@ -269,7 +267,7 @@ export class Programs {
     const running = this.spawn(withViewPrefix(program, prefix.value), hasFixedLimit)
     // The view's shell starts the program, so Node cannot report that it is missing.
     const isMissing = ({code, stderr}: Ended): boolean =>
-      program.host === undefined && code === 127 && stderr === `${program.command}: not found`
+      program.host === undefined && code === 127 && isCommandMissing(stderr, program.command)
     return {...running, ended: running.ended.then((end) => (isMissing(end) ? {...end, notFound: true} : end))}
   }
 
@@ -334,9 +332,7 @@ export class Programs {
     let cause: string | undefined
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       cause ??= pattern && trimmedLines(stderr + text).find((line) => pattern.test(line))
-      stderr = withoutFallbackLines(stderr + text)
-        .replace(SUDO_NOISE, '')
-        .slice(-MAX_STDERR_LENGTH)
+      stderr = withoutSudoNoise(withoutFallbackLines(stderr + text)).slice(-MAX_STDERR_LENGTH)
     })
     // Write errors are ignored, because a program that ends early closes its input. Its exit code tells whether it failed.
     child.stdin.on('error', () => {})
@@ -510,23 +506,33 @@ function watchSession(ssh: ChildProcessWithoutNullStreams, session: SshSession):
   })
 }
 
-const DOCKER_DENIED = /permission denied while trying to connect to the docker/i
-
-/** Matches the error of the docker command if its daemon is stopped. Newer versions use the second wording. */
-export const DOCKER_DOWN = /Cannot connect to the Docker daemon|failed to connect to the docker API/
-
 /**
- * Returns the failure of a program; undefined if it succeeded.
+ * Returns the failure of a program; undefined if it succeeded. Its details have `program`, `exitCode` and `stderr`.
  * @param accepted exit codes that count as success
  */
-export function failureOfProgram(
-  {command, host}: Program,
-  {cause: causeLine, code, hasTimedOut, hasStalled, killedBy, loginText, notFound, refusal, stderr}: Ended,
-  accepted: readonly number[] = [0],
-): Failure | undefined {
+export function failureOfProgram(program: Program, end: Ended, accepted: readonly number[] = [0]): Failure | undefined {
+  const {code, killedBy, refusal} = end
   if (refusal !== undefined) return refusal
   if (code !== undefined && accepted.includes(code)) return undefined
 
+  const stderr = explainingLines(end)
+  const details = defined({program: program.name ?? program.command, exitCode: code, signal: killedBy, stderr})
+  return withDetails(describeEnd(program, end, stderr), details)
+}
+
+/** Returns the part of a program's error output that says why it has failed. */
+function explainingLines({cause, hasStalled, killedBy, stderr}: Ended): string {
+  if (killedBy === undefined && cause !== undefined) return cause.slice(0, MAX_STDERR_LENGTH)
+  if (killedBy === undefined && hasStalled === true) return lastRetryCause(stderr) ?? ''
+  return lastErrorLines(stderr)
+}
+
+/** @param last the result of `explainingLines` */
+function describeEnd(
+  {command, host, name = command}: Program,
+  {cause, code, hasTimedOut, hasStalled, killedBy, loginText, notFound, stderr}: Ended,
+  last: string,
+): Failure {
   const refusedBySudo = host?.sudo && sudoFailure(host, stderr)
   if (refusedBySudo) return refusedBySudo
 
@@ -542,25 +548,15 @@ export function failureOfProgram(
     )
   }
 
-  const last = trimmedLines(stderr).slice(-3).join('; ')
   const lastWords = last === '' ? '' : `: ${last}`
   if (killedBy !== undefined) {
     // Without an exit code, the signal has hit the local ssh, and not the program on its host.
-    const victim = host !== undefined && code === undefined ? `ssh to ${host.destination}` : `${command}${where}`
+    const victim = host !== undefined && code === undefined ? `ssh to ${host.destination}` : `${name}${where}`
     return failure('task-failed', `${victim} ${killedText(killedBy)}${lastWords}`)
   }
 
-  if (causeLine !== undefined) {
-    return failure('task-failed', `${command}${where} failed: ${causeLine.slice(0, MAX_STDERR_LENGTH)}`)
-  }
-
-  if (hasStalled === true) {
-    const [, cause] = /^.* returned error, retrying after \S+: (.*)/s.exec(stderr) ?? []
-    return failure(
-      'unreachable',
-      `${command} made no progress${cause === undefined ? '' : `: ${trimmedLines(cause)[0]}`}`,
-    )
-  }
+  if (cause !== undefined) return failure('task-failed', `${name}${where} failed${lastWords}`)
+  if (hasStalled === true) return failure('unreachable', `${name} made no progress${lastWords}`)
 
   if (host !== undefined && code === SSH_FAILED) {
     return failure('unreachable', `cannot connect to ${host.destination}: ${last || 'the connection was lost'}`, {
@@ -568,11 +564,12 @@ export function failureOfProgram(
     })
   }
 
-  if (host !== undefined && code === GATE_REFUSAL.exitCode && last.includes(GATE_REFUSAL.prefix)) {
-    return failure('permission', `${host.destination}: ${last.slice(last.indexOf(GATE_REFUSAL.prefix))}`)
+  const refusedByGate = gateRefusal(code, last)
+  if (host !== undefined && refusedByGate !== undefined) {
+    return failure('permission', `${host.destination}: ${refusedByGate}`)
   }
 
-  if (host !== undefined && GATE_MISSING.test(last)) {
+  if (host !== undefined && isGateMissing(last)) {
     return failure(
       'permission',
       `the autopilot's SSH access to ${host.destination} was not set up by the last deployment`,
@@ -590,12 +587,12 @@ export function failureOfProgram(
     )
   }
 
-  if (DOCKER_DENIED.test(last)) {
+  if (isDockerDenied(last)) {
     return failure('permission', `Docker${where} refuses this user: permission denied`, {hint: rootAdvice(host)})
   }
 
-  if (DOCKER_DOWN.test(last)) {
-    return failure('unreachable', `${command}${where} failed: ${last}`, {
+  if (isDockerDown(last)) {
+    return failure('unreachable', `${name}${where} failed: ${last}`, {
       hint: prose`Start Docker${where}, e.g. ${onHost`systemctl start docker`}`,
       details: {dockerHost: addressOf(host)},
     })
@@ -603,5 +600,5 @@ export function failureOfProgram(
 
   const stopped = hasTimedOut === true ? 'timed out' : 'was stopped'
   const how = code === undefined ? stopped : `failed with exit code ${code}`
-  return failure('task-failed', `${command}${where} ${how}${lastWords}`)
+  return failure('task-failed', `${name}${where} ${how}${lastWords}`)
 }

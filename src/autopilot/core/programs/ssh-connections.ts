@@ -2,9 +2,7 @@ import {spawn} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
 import path from 'node:path'
-
-/** The exit code of ssh for a failure of its own. */
-export const SSH_FAILED = 255
+import {lacksControlSocket, SSH_FAILED} from '../../../domain/shell/ssh-messages.js'
 
 /** How long a connection stays open without a command. Its logins are then too rare for a rule such as `ufw limit`. */
 const IDLE_MS = 30_000
@@ -21,11 +19,6 @@ const TRUST_MS = 60_000
 const CLOSER = `read -r line || sleep 15
 [ ! -S "$0/socket" ] || ssh -S "$0/socket" -O exit localhost
 rm -rf "$0"`
-
-/** Matches the errors of ssh if it has logged in, but cannot create the socket. */
-const NO_SOCKET = /unix_listener|muxserver_listen|Control(?:Path|Socket)/
-/** Matches what ssh prints before it logs in by itself, for example because the server's MaxSessions is reached. */
-const FALLBACK_LINE = /^(?:mux_client_\w+|muxclient|Control socket connect\(.*\)): .*\r?\n/gm
 
 type Environment = Readonly<Record<string, string | undefined>>
 
@@ -46,11 +39,6 @@ export interface SshSession {
   started(): void
   /** Call it when the command has ended. */
   end(): void
-}
-
-/** Removes the lines in which ssh reports that it could not use a shared connection. They are no errors. */
-export function withoutFallbackLines(stderr: string): string {
-  return stderr.replace(FALLBACK_LINE, '')
 }
 
 /**
@@ -201,7 +189,7 @@ class Connection {
     const {code, stderr} = await this.#ssh([...options, ...login])
     if (code === 0) this.socket = socket
 
-    return code === SSH_FAILED && !NO_SOCKET.test(stderr) ? stderr.trimEnd() : undefined
+    return code === SSH_FAILED && !lacksControlSocket(stderr) ? stderr.trimEnd() : undefined
   }
 
   #startCloser(folder: string): void {

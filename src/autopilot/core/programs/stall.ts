@@ -1,6 +1,7 @@
 import type {ChildProcessWithoutNullStreams as ChildProcess} from 'node:child_process'
 import fs from 'node:fs'
 import type {Readable} from 'node:stream'
+import {retriesIn} from './restic-messages.js'
 
 /**
  * A program counts as stalled after this many checks without progress. Measuring elapsed time instead would cause false
@@ -13,10 +14,6 @@ export const CHECKS_PER_LIMIT = 8
  */
 export const MIN_BYTES_PER_SECOND = 32
 const MIN_TICKS_PER_SECOND = 0.8
-/** Matches the line that restic prints when it retries a failed request, which it does for up to 15 minutes. */
-const RETRY = /^(\w+\([^,)\n]+).* returned error, retrying after (.*)/gm
-/** Matches a server's error for a missing file, which a retry cannot fix. */
-export const GONE = /(?:does not|doesn't|not) exist|no such file|not found|NoSuchKey/i
 
 /** The resources that a process has used since its start. */
 interface Usage {
@@ -57,13 +54,13 @@ export class StallWatch {
 
   private recordRetries(text: string): void {
     const now = this.checks
-    for (const [, request = '', cause = ''] of text.matchAll(RETRY)) {
+    for (const {isGone, request} of retriesIn(text)) {
       const before = this.failing.get(request)
       // Measure how long this request has been failing. After a long gap between two failures, start over, because it
       // probably succeeded in between.
       const first = before === undefined || now - before.last > CHECKS_PER_LIMIT / 2 ? now : before.first
       this.failing.set(request, {first, last: now})
-      if (now - first >= CHECKS_PER_LIMIT || GONE.test(cause)) this.stop()
+      if (now - first >= CHECKS_PER_LIMIT || isGone) this.stop()
     }
   }
 

@@ -7,6 +7,7 @@ import type {Token} from '../../../domain/text/command-line.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
 import asRoot from './as-root.sh'
 import {addressOf, type RemoteHost} from './remote-host.js'
+import {isSudoMissing, sudoRefusal} from './sudo-messages.js'
 
 /** The variable in which as-root.sh keeps the SSH user's home folder. `HOME` is root's, so root's files stay out of it. */
 export const LOGIN_HOME = 'SSH_LOGIN_HOME'
@@ -14,24 +15,16 @@ export const LOGIN_HOME = 'SSH_LOGIN_HOME'
 /** The start of a remote command line that runs the rest of it as root. */
 export const SUDO_PREFIX = `${shellLine(['sudo', '-n', '-H', 'sh', '-c', shellScript([asRoot])])} "$HOME" `
 
-/** sudo prints this before every command if the host's name is missing from /etc/hosts, as on many cloud images. */
-export const SUDO_NOISE = /^sudo: unable to resolve host .*\n/m
-
-/** The refusals of sudo and sudo-rs. */
-const REFUSAL =
-  /^sudo(?:-rs)?: (?:a password is required|interactive authentication is required|I'm sorry)|is not in the sudoers file|^Sorry, user \S+ (?:is not allowed|may not)/m
-const NOT_INSTALLED = /\bsudo: (?:command )?not found|(?:command not found|Unknown command): sudo/
-
 /** Returns a `permission` failure if sudo did not run the program whose error output this is. */
 export function sudoFailure(host: RemoteHost, stderr: string): Failure | undefined {
   const {destination} = host
-  if (NOT_INSTALLED.test(stderr)) {
+  if (isSudoMissing(stderr)) {
     return failure('permission', `sudo is not installed on ${destination}`, {
       hint: prose`Install it as root, e.g. ${runOn('host', destination)`apt install sudo`}`,
     })
   }
 
-  const refusal = stderr.split('\n').find((line) => REFUSAL.test(line))
+  const refusal = sudoRefusal(stderr)
   if (refusal === undefined) return undefined
   return failure('permission', `cannot become root on ${destination}: ${refusal}`, {hint: passwordlessAdvice(host)})
 }

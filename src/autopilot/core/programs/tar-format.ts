@@ -100,7 +100,7 @@ export class TarSplitter {
    */
   error(): Error {
     const message = this.defect ?? 'the end of the archive is missing'
-    const isDamaged = this.#hasEntries && this.#emptyBlocks === 0 && message !== HEADER_TOO_LARGE
+    const isDamaged = this.#hasEntries && this.#emptyBlocks === 0 && this.defect !== HEADER_TOO_LARGE
     return isDamaged ? new DamagedArchiveError(message) : new Error(message)
   }
 

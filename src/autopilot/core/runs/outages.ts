@@ -1,8 +1,9 @@
 import {failure} from '../../../domain/failure.js'
+import {withoutAction} from '../../../repositories/failure.js'
 import {healthStep, type ProblemAlert} from '../alert.js'
 import type {Autopilot} from '../autopilot.js'
 import {lockId} from '../causes.js'
-import {monitored, clusterUnreachableText, DOCKER_DOWN_TEXT, type Monitored} from '../settings/monitored.js'
+import {monitored, DOCKER_DOWN_TEXT, type Monitored} from '../settings/monitored.js'
 import type {ProblemEvent} from '../settings/notification.js'
 import {isUnreachableFailure} from '../settings/run.js'
 import {isInCluster} from '../settings/target.js'
@@ -23,6 +24,11 @@ export function reportedOutage({result = {}}: Step): ProblemAlert | undefined {
   if (kind === 'no-quorum') return alert('quorum_lost', monitored('quorum'), 'the cluster has no quorum')
   if (kind !== 'node-offline' || node === undefined) return undefined
   return alert('node_down', monitored('node', node), `${node} is offline`)
+}
+
+/** Returns the alert text for an unreachable cluster. The name of the failed request would mean nothing to its reader. */
+export function clusterUnreachableText(message: string): string {
+  return `the cluster does not answer: ${withoutAction(message)}`
 }
 
 function alert(event: ProblemEvent, subject: Monitored, body: string): ProblemAlert {

@@ -417,6 +417,7 @@ function withFailure(
     place: text('place'),
     backupRun: text('backupRun'),
     lockedVmid,
+    details: details.verdict && {verdict: details.verdict, obstacle: details.obstacle},
   })
 }
 

@@ -1,4 +1,4 @@
-import type {FailureReason} from '../../../domain/failure-details.js'
+import {type FailureDetails, type FailureReason} from '../../../domain/failure-details.js'
 import type {FailureKind} from '../../../domain/failure.js'
 import type {Prose} from '../../../domain/text/advice.js'
 
@@ -30,6 +30,8 @@ export interface StepFailure {
   readonly place?: string
   /** The run that made that backup. Absent if the failure concerns only the data at the tested destination. */
   readonly backupRun?: string
+  /** The same details as in a failure: the result of a restore test that proved nothing, and why. */
+  readonly details?: Pick<FailureDetails, 'obstacle' | 'verdict'>
   /** The address of the host whose Docker daemon was stopped. */
   readonly dockerHost?: string
   /** The guest whose lock caused the failure, unless a running task is known to hold the lock. */

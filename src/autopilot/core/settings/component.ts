@@ -1,9 +1,6 @@
 import {prose, type Prose} from '../../../domain/text/advice.js'
 import type {DatabaseSummary} from './database.js'
 
-/** Part of a component's `problem` if a mount hides files that an application has written. They outlast the problem. */
-export const HIDDEN_FILES = 'writes to a hidden folder'
-
 /** A volume or bind mount of one service in a Compose file. */
 export interface ComposeMount {
   readonly service: string

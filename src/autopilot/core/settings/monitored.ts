@@ -48,14 +48,6 @@ export const CLUSTER_KINDS: ReadonlySet<MonitoredKind> = new Set(['api', 'capaci
 /** The kinds of monitored items that can run out of space. */
 export const SPACE: ReadonlySet<MonitoredKind> = new Set(['capacity', 'folder', 'memory', 'storage'])
 
-/**
- * Returns the alert text for an unreachable cluster. Removes the name of the failed API request, which means nothing to
- * the user.
- */
-export function clusterUnreachableText(message: string): string {
-  return `the cluster does not answer: ${message.replace(/^Cannot [^:]*: /, '')}`
-}
-
 /** The alert text for a stopped Docker, which a health check or a run may notice first. */
 export const DOCKER_DOWN_TEXT = 'the Docker daemon is not running. Start it, e.g. with systemctl start docker'
 

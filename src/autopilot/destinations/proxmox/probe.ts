@@ -1,6 +1,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {isDeletionForbidden, isNothingToDelete} from '../../../repositories/failure.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {TaskService} from '../../../services/task/tasks.js'
 import type {ProbeResult} from '../../core/drivers/destination.js'
@@ -13,12 +14,6 @@ import {findVolume, type StorageContext} from './volumes.js'
  * Server itself, so no real backup has it.
  */
 const PROBE_TIME = '2000-01-01T00:00:00Z'
-/**
- * Matches the error with which Proxmox Backup Server refuses a deletion for lack of privileges. The text `permission
- * check failed` is not enough, because a wrong password causes it too.
- */
-const NO_PRIVILEGE = /proxmox-backup-client failed: .*missing Datastore\.Modify\|Datastore\.Prune/
-const NO_SNAPSHOT = /does not exist|no such file|ENOENT/i
 
 /**
  * Tests whether a Proxmox Backup Server (PBS) refuses to delete backups. The test is safe, because it asks to delete a
@@ -51,8 +46,8 @@ export function probeStorage(context: StorageContext, stored: Receipt): ResultAs
       upid === undefined
         ? undefined
         : yield* pve.service(TaskService).wait(upid, `deletion test on ${volume.storage}`, taskOptions(autopilot))
-    if (task?.outcome === 'failed' && NO_PRIVILEGE.test(task.exitStatus)) return ok<ProbeResult>({isRefused: true})
-    if (task?.outcome === 'failed' && !NO_SNAPSHOT.test(task.exitStatus)) return fail('task-failed', task.exitStatus)
+    if (task?.outcome === 'failed' && isDeletionForbidden(task.exitStatus)) return ok<ProbeResult>({isRefused: true})
+    if (task?.outcome === 'failed' && !isNothingToDelete(task.exitStatus)) return fail('task-failed', task.exitStatus)
     return ok<ProbeResult>({
       isRefused: false,
       reason: `the credentials of storage ${volume.storage} allow deleting backups`,

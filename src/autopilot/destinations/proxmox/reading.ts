@@ -8,8 +8,9 @@ import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js
 import {nodeCommand} from '../../../domain/shell/node-commands.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {formatSizeMismatch} from '../../../domain/text/size.js'
-import {parseChecksum, type Filter} from '../../../services/backup/archives.js'
+import {type Filter} from '../../../services/backup/archives.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
+import {parseChecksum} from '../../../services/backup/sha256sum-messages.js'
 import {archiveDamage} from '../../backup/archive-damage.js'
 import type {FileQuery} from '../../core/drivers/destination.js'
 import {

@@ -3,10 +3,9 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {Payload} from '../../core/drivers/payload.js'
 import {isLoginFor} from '../../core/programs/environment.js'
-import {GONE} from '../../core/programs/stall.js'
+import {resticReports, shortId} from '../../core/programs/restic-messages.js'
 import {drain} from '../../core/programs/streams.js'
 import type {ResticLogin} from './login.js'
-import {shortId, UNREADABLE} from './messages.js'
 import type {ResticSnapshot} from './read.js'
 import {READ_CONFIG} from './repository.js'
 import type {Restic} from './restic.js'
@@ -57,8 +56,8 @@ export function copySnapshot(
 
       // `restic copy` does not say whether damaged data is in the source or the target repository. Find out by reading
       // the source backup, which also records any damage in it.
-      const {message} = copied.error
-      if (stream !== undefined && (UNREADABLE.test(message) || GONE.test(message))) yield* stream.read(drain)
+      const lacksData = resticReports(copied.error, 'unreadable') || resticReports(copied.error, 'file-gone')
+      if (stream !== undefined && lacksData) yield* stream.read(drain)
       return err(copied.error)
     }
 

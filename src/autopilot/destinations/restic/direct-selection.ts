@@ -4,11 +4,12 @@ import {err, ok, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {systemErrorText} from '../../../domain/shell/system-messages.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {FileTree} from '../../core/drivers/payload.js'
 import {literalPattern, patternsBelow} from '../../core/programs/exclude-patterns.js'
-import {parseJson} from './messages.js'
+import {isMissingItem, parseJson} from '../../core/programs/restic-messages.js'
 import type {Repository} from './repository.js'
 import type {ResticExit} from './restic.js'
 
@@ -68,9 +69,8 @@ export function skippedFiles(
 
   const skipped = errors.filter(({error, item}) => {
     // A temporary file may exist again by now. But a file from before the backup was never deleted: its disk was offline.
-    const wasMissing =
-      error.Err === os.constants.errno.ENOENT || error.message?.endsWith(`${item}: no such file or directory`)
-    return wasMissing === true ? existedBefore(item, startedAt) : !isGone(item)
+    const wasMissing = error.Err === os.constants.errno.ENOENT || isMissingItem(error.message ?? '', item)
+    return wasMissing ? existedBefore(item, startedAt) : !isGone(item)
   })
   return ok(new Map(skipped.map(({item}) => [item, whyUnreadable(item)])))
 }
@@ -91,8 +91,8 @@ function whyUnreadable(file: string): string | undefined {
     if (stats.isFile() || stats.isDirectory()) fs.closeSync(fs.openSync(file, fs.constants.O_NONBLOCK))
     return undefined
   } catch (error) {
-    const {code, message} = error as NodeJS.ErrnoException
-    return code === 'ENOENT' ? undefined : (/^\w+: ([^,]+),/.exec(message)?.[1] ?? code)
+    const thrown = error as NodeJS.ErrnoException
+    return thrown.code === 'ENOENT' ? undefined : systemErrorText(thrown)
   }
 }
 

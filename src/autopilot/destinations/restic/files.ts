@@ -5,11 +5,11 @@ import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import {sinkFailure, type Sink, type SnapshotEntry} from '../../core/drivers/payload.js'
 import {literalPattern} from '../../core/programs/exclude-patterns.js'
+import {parseJson, resticReports} from '../../core/programs/restic-messages.js'
 import {drain, type Chunks} from '../../core/programs/streams.js'
 import {ByteReader, readEntries, type Take, type TarEntry} from '../../core/programs/tar-entries.js'
 import {toBytes, toText} from '../../core/programs/tar-format.js'
 import {AT_ONCE, planExtraction, type ExtractionPlan} from './extraction-plan.js'
-import {parseJson, UNENCODABLE_HEADER} from './messages.js'
 import {PiecePlanner, type Piece} from './mirror/pieces.js'
 import type {Restic} from './restic.js'
 
@@ -146,7 +146,7 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Res
       return commands
         .dump(name, merge)
         .orElse((failed) =>
-          failed.message.includes(UNENCODABLE_HEADER) ? commands.dump(name, drain, 'zip') : err(failed),
+          resticReports(failed, 'unencodable-header') ? commands.dump(name, drain, 'zip') : err(failed),
         )
     }
 

@@ -1,11 +1,10 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import type {Failure} from '../../../domain/failure.js'
-import {GONE} from '../../core/programs/stall.js'
+import {parseJson, resticReports} from '../../core/programs/restic-messages.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
 import {packBytes} from './login.js'
 import type {CheckHistory} from './memory.js'
-import {FOUND_DAMAGE, parseJson, UNREADABLE, UNREADABLE_INDEX} from './messages.js'
 import type {CheckCache} from './read-back/cache.js'
 import type {DataPortion} from './read-back/slices.js'
 import type {Repository} from './repository.js'
@@ -63,7 +62,7 @@ export function runCheck(
     } = yield* repository.restic.attempt(args, {isUrgent, variables: CHECK_VARIABLES})
     checked.isComplete = failed === undefined
     if (failed === undefined) return ok({stdout, stderr})
-    if (!FOUND_DAMAGE.test(stderr)) return err(failed)
+    if (!resticReports(stderr, 'found-damage')) return err(failed)
 
     yield* repository.confirmPresent()
     return ok({cause: failed.message, stdout, stderr})
@@ -104,8 +103,8 @@ export function completeness({cache, repository}: CheckedRepository, id: string)
     }
 
     const isFromRestic = failed.kind === 'task-failed' || failed.kind === 'unreachable'
-    const lacksData = GONE.test(failed.message) || UNREADABLE.test(failed.message)
-    if (!isFromRestic || !lacksData || UNREADABLE_INDEX.test(failed.message)) return err(failed)
+    const lacksData = resticReports(failed, 'file-gone') || resticReports(failed, 'unreadable')
+    if (!isFromRestic || !lacksData || resticReports(failed, 'unreadable-index')) return err(failed)
 
     yield* repository.confirmPresent()
     return ok<Completeness>('incomplete')

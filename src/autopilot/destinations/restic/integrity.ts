@@ -4,10 +4,10 @@ import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Clock} from '../../../domain/time/clock.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {RESTIC_REPAIR_STEPS} from '../../backup/findings.js'
+import {resticReports, shortId} from '../../core/programs/restic-messages.js'
 import type {Damage} from '../../core/state/catalog-records.js'
 import {checkSlices, readChanged} from './checks.js'
 import {completeness, type CheckedRepository} from './inspect.js'
-import {shortId, UNREADABLE} from './messages.js'
 import {Queue} from './queue.js'
 import {check, checkWritten, listPacks, readNewPacks} from './read-back/packs.js'
 
@@ -87,8 +87,8 @@ export class Integrity {
    */
   afterPrune(pruned: ResultAsync<void, Failure>): ResultAsync<void, Failure> {
     const {memory, repository} = this.checked
-    const isNewDamage = ({message}: Failure): boolean =>
-      UNREADABLE.test(message) && memory.damage === 'no' && this.damagedSnapshots().size === 0
+    const isNewDamage = (failed: Failure): boolean =>
+      resticReports(failed, 'unreadable') && memory.damage === 'no' && this.damagedSnapshots().size === 0
     return pruned
       .orElse((failed) => {
         if (!isNewDamage(failed)) return err(failed)

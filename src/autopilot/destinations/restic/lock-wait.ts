@@ -6,10 +6,6 @@ const MAX_PAUSE_MS = 60_000
 /** `restic unlock` is a login too. It can remove the lock of another machine only after 30 minutes anyway. */
 const UNLOCK_INTERVAL_MS = 5 * 60_000
 
-/** Anyone who can write to the repository chooses the text of a lock, so these match only harmless characters. */
-const OWNER = /already locked (?:exclusively )?by PID (\d{1,10}) on ([\w.-]{1,64}) by /
-const AGE = /lock was created at [\d :-]+\(((?:\d{1,7}h)?(?:\d\d?m)?\d\d?)(?:\.\d+)?s ago\)/
-
 /** What to do between two tries on a locked repository. */
 interface LockRetry {
   /** True if stale locks are to be removed before the pause. */
@@ -28,14 +24,6 @@ export function* lockRetries(maxWaitMs: number): Generator<LockRetry, undefined>
     yield {unlocks, pauseMs: Math.min(pauseMs, maxWaitMs - waitedMs)}
     waitedMs += pauseMs
   }
-}
-
-/** Describes the lock that restic's stderr names, such as `the lock of process 7 on nas, created 5m3s ago`. */
-export function lockText(stderr: string): string {
-  const [, pid, host] = OWNER.exec(stderr) ?? []
-  const [, age] = AGE.exec(stderr) ?? []
-  const owner = pid === undefined ? 'another process' : `process ${pid} on ${host}`
-  return `the lock of ${owner}${age === undefined ? '' : `, created ${age}s ago`}`
 }
 
 /** Returns the failure of a write to a repository with an unreadable lock file, which plain `restic unlock` keeps. */

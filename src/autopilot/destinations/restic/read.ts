@@ -4,6 +4,7 @@ import {fileCollector, type FileQuery} from '../../core/drivers/destination.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {unreadable, type Payload, type Sink, type Snapshot} from '../../core/drivers/payload.js'
 import {isWithin} from '../../core/programs/paths.js'
+import {namesFileIn, resticReports} from '../../core/programs/restic-messages.js'
 import {measure} from '../../core/programs/streams.js'
 import type {Damage, FileEntry} from '../../core/state/catalog-records.js'
 import {filesInTar} from '../../platforms/files/unpack.js'
@@ -11,7 +12,6 @@ import type {DownloadConnection} from './download.js'
 import {AT_ONCE, narrowPlan, type ExtractionPlan} from './extraction-plan.js'
 import {entryOf, listNodes, type Node} from './file-list.js'
 import {extractFiles, readFiles} from './files.js'
-import {UNREADABLE, UNREADABLE_INDEX} from './messages.js'
 import {indexedFiles, indexedStream, type SnapshotReader} from './mirror/read.js'
 import type {OpenRepository} from './open.js'
 import type {RepackCheck} from './repacking.js'
@@ -186,10 +186,10 @@ function explain(
   return safeTry(async function* () {
     const isFromRestic = failed.kind === 'task-failed' || failed.kind === 'unreachable'
     if (isFromRestic && checkNotRepacked !== undefined) yield* checkNotRepacked()
-    if (!isFromRestic || !UNREADABLE.test(failed.message)) {
+    if (!isFromRestic || !resticReports(failed, 'unreadable')) {
       // If restic's error names the folder being restored to, the backup is not at fault. Any other error might mean
       // damage, because restic's messages vary by version.
-      const isTargetAtFault = target !== undefined && failed.message.includes(`${target}/`)
+      const isTargetAtFault = target !== undefined && namesFileIn(failed, target)
       if (isTargetAtFault) return err(failed)
 
       // Check whether the snapshot is complete, because restic 0.14 crashes without a clear message when data is
@@ -203,7 +203,7 @@ function explain(
     }
 
     yield* repository.confirmPresent().mapErr(unreadable)
-    if (UNREADABLE_INDEX.test(failed.message)) return err(unreadable(integrity.recordBrokenIndex(failed.message)))
+    if (resticReports(failed, 'unreadable-index')) return err(unreadable(integrity.recordBrokenIndex(failed.message)))
 
     const message = `the backup is damaged: ${failed.message}`
     integrity.recordUnreadable(record.id, failed.message)

@@ -2,23 +2,22 @@ import {err, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthr
 import * as z from 'zod/mini'
 import {freeBytes} from '../../../config/process/disk-space.js'
 import {compact} from '../../../domain/compact.js'
-import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {errorOutput, fail, failure, withoutSecrets, type Failure} from '../../../domain/failure.js'
+import {needsLoginPrompt} from '../../../domain/shell/ssh-messages.js'
 import {prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {
+  isUploadRefused,
+  lostConnectionIn,
+  namesFileIn,
+  parseJson,
+  resticReports,
+} from '../../core/programs/restic-messages.js'
 import {withoutLogin} from '../../core/settings/location.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
 import {adoptCommand, type MarkedFolder} from '../marker.js'
 import type {RepositoryFolder} from './folder.js'
 import {S3_CONNECTION_LIMIT, passwordFile, type ResticLogin} from './login.js'
-import {
-  isUploadRefused,
-  lostConnectionIn,
-  NO_CONNECTION,
-  NO_REPOSITORY,
-  NO_SPACE,
-  NO_SSH_LOGIN,
-  parseJson,
-} from './messages.js'
 import {Queue} from './queue.js'
 import {Restic} from './restic.js'
 import {snapshotIdentity, idSchema, snapshotSchema, type SnapshotRecord} from './snapshots.js'
@@ -88,7 +87,8 @@ export class Repository {
       .andThen(({failure: failed, stderr, stdout}) => {
         if (failed === undefined) return ok({id: parseJson(stdout, configSchema)?.id})
 
-        const isAbsent = this.folder === undefined && failed.kind !== 'unreachable' && NO_REPOSITORY.test(stderr)
+        const isAbsent =
+          this.folder === undefined && failed.kind !== 'unreachable' && resticReports(stderr, 'no-repository')
         return isAbsent ? ok(undefined) : err(failed)
       })
   }
@@ -261,7 +261,7 @@ export class Repository {
 
     this.canLock ??= this.restic.run(['list', 'snapshots']).match(
       () => true,
-      ({message}) => !message.includes('lock'),
+      (failed) => !resticReports(failed, 'lock-problem'),
     )
     return this.canLock
   }
@@ -271,13 +271,14 @@ export class Repository {
     if (marker.isErr()) return marker.error
 
     const {address} = this.site
-    const message = original.message.replaceAll(address, () => this.name)
-    const failed = {...original, message}
+    const failed = withoutSecrets(original, (text) => text.replaceAll(address, () => this.name))
     if (failed.kind !== 'task-failed') return failed
-    if ((WRITING_COMMANDS.has(command) || message.includes('create lock')) && NO_SPACE.test(message)) {
+
+    const isWrite = WRITING_COMMANDS.has(command) || resticReports(failed, 'cannot-create-lock')
+    if (isWrite && resticReports(failed, 'no-space')) {
       // Report the backup folder as full only if restic's message names it. The full disk may instead be the one with
       // restic's cache or temporary files.
-      const isOwnDisk = this.folder !== undefined && message.includes(`${this.folder.path}/`)
+      const isOwnDisk = this.folder !== undefined && namesFileIn(failed, this.folder.path)
       return {...failed, kind: 'no-capacity', ...(isOwnDisk && {message: 'the backup folder is full'})}
     }
 
@@ -287,9 +288,9 @@ export class Repository {
 
     const lost = this.folder === undefined && READING_COMMANDS.has(command) ? lostConnectionIn(stderr) : undefined
     if (lost !== undefined) return failure('unreachable', `restic lost the connection to ${this.name}: ${lost}`)
-    if (this.folder === undefined && NO_CONNECTION.test(message)) return {...failed, kind: 'unreachable'}
-    if (this.folder === undefined && NO_REPOSITORY.test(message)) return this.gone('none')
-    if (message.includes('wrong password')) {
+    if (this.folder === undefined && resticReports(failed, 'no-connection')) return {...failed, kind: 'unreachable'}
+    if (this.folder === undefined && resticReports(failed, 'no-repository')) return this.gone('none')
+    if (resticReports(failed, 'wrong-password')) {
       const generatedPasswordNote =
         this.folder === undefined
           ? ''
@@ -297,11 +298,11 @@ export class Repository {
       return {...failed, hint: `Use the password that the repository was created with${generatedPasswordNote}`}
     }
 
-    if (NO_SSH_LOGIN.test(message)) {
+    if (needsLoginPrompt(errorOutput(failed))) {
       return {...failed, hint: 'ssh must log in to the server without a prompt. Set that up with ssh-copy-id'}
     }
 
-    if (!message.includes('unknown authority')) return failed
+    if (!resticReports(failed, 'untrusted-certificate')) return failed
     return {
       ...failed,
       hint: 'If the server has a self-signed certificate, save the certificate to a file, and add this line to the environment_file: SSL_CERT_FILE=./FILE',

@@ -8,11 +8,11 @@ import type {Clock} from '../../../domain/time/clock.js'
 import type {Sink} from '../../core/drivers/payload.js'
 import {failureOfProgram, type Ended, type Program, type Programs, type View} from '../../core/programs/program.js'
 import {metered} from '../../core/programs/progress.js'
+import {CAUSE_PATTERNS, lockText, resticReports, withoutStackTrace} from '../../core/programs/restic-messages.js'
 import {codeOf} from '../shared-folder.js'
 import {guardInput, type GuardedProgram} from './immutable/input-guard.js'
-import {brokenLock, FIRST_PAUSE_MS, lockRetries, lockText} from './lock-wait.js'
+import {brokenLock, FIRST_PAUSE_MS, lockRetries} from './lock-wait.js'
 import {packBytes, type ResticLogin} from './login.js'
-import {BROKEN_LOCK, DAMAGE_CAUSE, LOCKED, NO_SPACE, UNREADABLE, withoutStackTrace} from './messages.js'
 import {Queue} from './queue.js'
 import {isSftp, SFTP_ARGS_SINCE, sftpOptions} from './sftp.js'
 import {followStatus, statusVariables} from './status-lines.js'
@@ -28,24 +28,6 @@ const MAX_STDERR_LENGTH = 2 ** 23
  * unambiguous when daylight saving time changes.
  */
 const ENVIRONMENT = {GOGC: '20', TZ: 'UTC'}
-const UNREADABLE_OR_FULL = new RegExp(`${UNREADABLE.source}|${NO_SPACE.source}`)
-/**
- * Patterns that find the real cause of a failure in the output of each restic command. The last lines do not show it,
- * because these commands continue with other files, or print advice or a stack trace.
- */
-const CAUSE_PATTERNS: ReadonlyMap<string | undefined, RegExp> = new Map([
-  ['backup', NO_SPACE],
-  ['check', DAMAGE_CAUSE],
-  ['copy', UNREADABLE_OR_FULL],
-  ['diff', UNREADABLE],
-  ['dump', UNREADABLE],
-  ['forget', UNREADABLE_OR_FULL],
-  ['ls', UNREADABLE],
-  ['prune', UNREADABLE_OR_FULL],
-  ['restore', UNREADABLE],
-  ['stats', UNREADABLE],
-  ['tag', NO_SPACE],
-])
 /** The restic commands that write nothing but a lock. */
 const READ_ONLY_COMMANDS: ReadonlySet<string | undefined> = new Set([
   'check',
@@ -189,7 +171,7 @@ export class Restic {
       if (result.isErr() || result.value.failure === undefined || result.value.isSinkFailure) return result
 
       const {failure: failed, stderr} = result.value
-      if (BROKEN_LOCK.test(stderr)) {
+      if (resticReports(stderr, 'broken-lock')) {
         this.hasBrokenLock = true
         const canSkipLock = READ_ONLY_COMMANDS.has(args[0]) && !program.args.includes('--no-lock')
         // Callers would take restic's own message for damaged data.
@@ -199,7 +181,7 @@ export class Restic {
       }
 
       const retry = retries.next().value
-      if (retry === undefined || !LOCKED.test(failed.message)) {
+      if (retry === undefined || !resticReports(failed, 'locked')) {
         return ok({...result.value, failure: this.context.explain(failed, args[0], stderr)})
       }
 

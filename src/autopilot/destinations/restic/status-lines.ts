@@ -2,8 +2,8 @@ import type {ChildProcessWithoutNullStreams as ChildProcess} from 'node:child_pr
 import * as z from 'zod/mini'
 import {parseSize} from '../../../domain/text/size.js'
 import {currentTransfer, startMeter, type Meter, type Pass} from '../../core/programs/progress.js'
+import {parseJson} from '../../core/programs/restic-messages.js'
 import {usageOf} from '../../core/programs/stall.js'
-import {parseJson} from './messages.js'
 
 const INTERVAL_MS = 1000
 

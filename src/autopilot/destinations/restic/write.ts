@@ -7,6 +7,7 @@ import type {Remedies} from '../../core/drivers/destination.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {PackedEntries} from '../../core/drivers/packed-entries.js'
 import type {FileTree, Stream} from '../../core/drivers/payload.js'
+import {parseJson} from '../../core/programs/restic-messages.js'
 import {TarListing} from '../../core/programs/tar.js'
 import type {Label} from '../../core/state/catalog-records.js'
 import {INCOMPLETE, realPathOf, requirePaths, selectionOf, skippedFiles} from './direct-selection.js'
@@ -19,7 +20,6 @@ import {
   type FileListCache,
   type Node,
 } from './file-list.js'
-import {parseJson} from './messages.js'
 import type {Repository} from './repository.js'
 import type {ResticExit, RunOptions} from './restic.js'
 import {FILES, idSchema, streamFile, unfinishedTags, type Contents, type SnapshotRecord} from './snapshots.js'

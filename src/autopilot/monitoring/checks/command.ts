@@ -1,6 +1,8 @@
 import {optional} from '../../../domain/described.js'
-import type {Failure} from '../../../domain/failure.js'
+import {errorOutput, type Failure} from '../../../domain/failure.js'
 import {namedScript} from '../../../domain/shell/script-name.js'
+import {isHostKeyRefused} from '../../../domain/shell/ssh-messages.js'
+import {lacksPrivilege} from '../../../domain/shell/system-messages.js'
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
@@ -19,11 +21,6 @@ const settings = {
 const MAX_BYTES = 2 ** 20
 /** The exit codes of `systemctl is-active` which mean that it has printed the unit's state. */
 const STATE_EXIT_CODES = [0, 3, 4]
-/**
- * Errors from ssh, docker and systemctl that mean the health check lacks permission, or systemd is missing. The service
- * itself may be healthy.
- */
-const NOT_PERMITTED = /permission denied|not permitted|access denied|host key verification failed|connect to bus/i
 
 export interface CommandCheck extends HealthCheck {
   readonly command: readonly string[]
@@ -77,6 +74,10 @@ export const command: CheckKind = {
  * Describes why a health check's program failed. A missing program or a permission error is reported as "cannot be
  * checked", because the service itself may be up.
  */
-export function problemOf({kind, message}: Failure): string {
-  return kind === 'not-supported' || NOT_PERMITTED.test(message) ? CANNOT_CHECK + message : message
+export function problemOf(failed: Failure): string {
+  const {kind, message} = failed
+  const output = errorOutput(failed)
+  const cannotRun =
+    kind === 'not-supported' || kind === 'permission' || lacksPrivilege(output) || isHostKeyRefused(output)
+  return cannotRun ? CANNOT_CHECK + message : message
 }

@@ -1,10 +1,9 @@
 import {described} from '../../../domain/described.js'
+import {errorOutput} from '../../../domain/failure.js'
+import {lacksPrivilege} from '../../../domain/shell/system-messages.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 import {hostName} from '../../core/settings/fields.js'
 import {CANNOT_CHECK} from '../../core/settings/health-check.js'
-
-/** Errors that `ping` prints in a container without CAP_NET_RAW, or if a local firewall blocks outgoing packets. */
-const NOT_PERMITTED = /not permitted|permission denied|cap_net_raw/i
 
 const settings = {host: described(hostName, 'Host name or IP address to ping.')}
 type PingCheck = CheckWith<typeof settings>
@@ -22,7 +21,8 @@ export const ping: CheckKind = {
 
     const {kind, message} = pinged.error
     if (kind === 'not-supported') return CANNOT_CHECK + message
-    if (NOT_PERMITTED.test(message)) {
+    // In a container without CAP_NET_RAW, or behind a local firewall that blocks outgoing packets.
+    if (lacksPrivilege(errorOutput(pinged.error))) {
       return `${CANNOT_CHECK}ping is not permitted on this machine. Use another type of health check, or allow ping by running: setcap cap_net_raw+ep /usr/bin/ping`
     }
 

@@ -1,6 +1,6 @@
 import {err, ok, type Result} from 'neverthrow'
 import type * as z from 'zod/mini'
-import type {Failure} from '../../../domain/failure.js'
+import {withoutSecrets, type Failure} from '../../../domain/failure.js'
 import {redact} from '../../../domain/text/redact.js'
 import type {Plugin} from '../../core/programs/plugin.js'
 import type {Programs} from '../../core/programs/program.js'
@@ -118,7 +118,7 @@ export function newChannel(
     if (values.isErr()) return err(values.error)
 
     const done = await attempt(async () => work({...settings, ...values.value}))
-    return done.mapErr((failed) => ({...failed, message: redact(failed.message, Object.values(values.value))}))
+    return done.mapErr((failed) => withoutSecrets(failed, (text) => redact(text, Object.values(values.value))))
   }
 
   return {

@@ -14,7 +14,7 @@ import {canLockSqlite, copySqlite, copySqliteInContainer} from './engines/sqlite
 import {checkSqlite, JOURNALS, NO_PYTHON, OPEN_TIMEOUT_SECONDS, type SqliteCheck} from './engines/sqlite.js'
 import type {DatabaseCapture, StagingArea} from './outcome.js'
 import moveToStage from './scripts/move-to-stage.sh'
-import type {Shell} from './shell.js'
+import {EX_UNAVAILABLE, type Shell} from './shell.js'
 
 const INSTALL_PYTHON = prose`Install Python on the host of the service: ${runOn('host')`apt install python3`}`
 
@@ -81,7 +81,7 @@ export function captureSqlite(
     const staged = suffixes.map((suffix) => path + suffix)
     return ok({...outcomeOf(database, yield* checked, stage), method: 'copy' as const, staged})
   }).mapErr((failed) =>
-    failed.message.endsWith(NO_PYTHON) ? failure('not-supported', NO_PYTHON, {hint: INSTALL_PYTHON}) : failed,
+    failed.details?.exitCode === EX_UNAVAILABLE ? failure('not-supported', NO_PYTHON, {hint: INSTALL_PYTHON}) : failed,
   )
 }
 

@@ -3,6 +3,7 @@ import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {withSession} from './connect.js'
 import {writersOf} from './containers.js'
+import {isNotAccepting} from './database-messages.js'
 import type {Database} from './engine.js'
 import {checkClosed} from './in-use.js'
 import {engineOf, titleOf} from './list.js'
@@ -11,9 +12,6 @@ import type {Shell} from './shell.js'
 
 const POLL_MS = 1000
 const MAX_POLLS = 120
-/** Matches the errors of a server that is down or starting. A server that rejects the login does accept connections. */
-const NOT_ACCEPTING =
-  /is not running|is restarting|the database system is|Is the server running|Connection refused|No such file|Can't connect/
 
 /**
  * Waits until the server of a restored data directory accepts connections. Returns at once if the service has not
@@ -39,7 +37,7 @@ export function waitForServer(
 
       const {kind, message} = connected.error
       if (kind === 'interrupted' || kind === 'terminated' || kind === 'unreachable') return err(connected.error)
-      if (!NOT_ACCEPTING.test(message)) return ok()
+      if (!isNotAccepting(connected.error)) return ok()
       if (poll >= maxPolls) {
         return fail('task-failed', `${titleOf(database)} is restored, but accepts no connections: ${message}`, {
           hint: "Check the server's log. To restore an earlier backup, use --before",

@@ -1,11 +1,13 @@
 import {ResultAsync} from 'neverthrow'
-import type {Failure} from '../../../domain/failure.js'
+import {programErrorText, type Failure} from '../../../domain/failure.js'
 import {WITHOUT_TERMINAL} from '../../core/programs/as-user.js'
 import type {Programs, Running} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 
 /** Limit for what a script may print, in bytes. A container may be hostile. */
 const MAX_OUTPUT_BYTES = 32 * 2 ** 20
+/** The exit code of a script that lacks a program, from sysexits.h. 127 would mean that the host has no shell. */
+export const EX_UNAVAILABLE = 69
 
 /** Time limit for a login to a database. It reads files of the application, and would wait forever for a FIFO. */
 export const LOGIN_LIMIT_MS = 90_000
@@ -51,10 +53,7 @@ export class Shell {
     const program = {command: 'sh', args: ['-c', REDIRECT, 'sh', inputFile, outputFile, ...words], host: this.host}
     const run = (programs: Programs) => programs.run(program, {input, mostBytes: MAX_OUTPUT_BYTES})
     const ended = limitMs === undefined ? run(this.programs) : this.programs.within(limitMs, run)
-    return new ResultAsync(ended).mapErr((failed) => ({
-      ...failed,
-      message: failed.message.replace(/^sh(?: on \S+)? failed with exit code \d+: /, ''),
-    }))
+    return new ResultAsync(ended).mapErr((failed) => ({...failed, message: programErrorText(failed)}))
   }
 
   /** Returns a shell for cleanup, whose scripts still run after Ctrl-C. */

@@ -1,9 +1,11 @@
 import {posix} from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {errorOutput, fail, failure, type Failure} from '../../../domain/failure.js'
+import {isOutOfSpace} from '../../../domain/shell/system-messages.js'
 import {formatSize} from '../../../domain/text/size.js'
 import {KIB} from '../../../domain/units.js'
 import {containerShell, withScratchContainer} from './containers.js'
+import {lacksServerFeature} from './database-messages.js'
 import {ENGINES} from './list.js'
 import {CHANGE_OWNER, imageFor, loadAndCompare, loadInto, NAME_USER, NOBODY, type DumpToLoad} from './load.js'
 import type {StoredDump} from './manifest.js'
@@ -19,12 +21,6 @@ interface DumpToTest extends DumpToLoad {
   /** See `DatabaseSummary.liveBytes`. */
   readonly liveBytes: number | undefined
 }
-
-/** Matches the errors of programs that ran out of disk space. */
-export const DISK_FULL = /No space left on device|quota exceeded|table '.*' is full|disk (?:is )?full/i
-/** Matches the errors of a server that lacks an extension, plugin or locale of the original. */
-const MISSING_FEATURE =
-  /extension .* is not available|could not (?:open extension control|access|open dictionary) file|invalid (?:locale|LC_\w+ locale) name|could not create locale|collation .* does not exist|unknown (?:storage engine|collation|data type)|plugin .* is not loaded/i
 
 /** Fails with `not-supported` if a host cannot run containers, and with `unreachable` if a remote one is down. */
 export function requireDocker(host: Shell): ResultAsync<unknown, Failure> {
@@ -51,8 +47,8 @@ export function testLoad(load: DumpToTest, host: Shell): ReturnType<typeof loadA
         .andThen(() => loadAndCompare(dump, folder, containerShell(host, id, user, DATA_DIRECTORY)))
     })
   }).mapErr((failed) => {
-    const lacksFeature = own === undefined && MISSING_FEATURE.test(failed.message)
-    const isFaulty = failed.kind === 'check-failed' && !lacksFeature && !DISK_FULL.test(failed.message)
+    const lacksFeature = own === undefined && lacksServerFeature(failed)
+    const isFaulty = failed.kind === 'check-failed' && !lacksFeature && !isOutOfSpace(errorOutput(failed))
     return isFaulty ? failed : asObstacle(failed, host)
   })
 }
@@ -62,7 +58,7 @@ export function testLoadInto(load: DumpToTest, directory: string, host: Shell): 
   return requireSpace(load, host, host.run(FREE_KIB, {args: [posix.dirname(directory)]}))
     .mapErr((failed) => asObstacle(failed, host))
     .andThen(() => loadInto({...load, isTest: true}, directory, host))
-    .mapErr((failed) => (DISK_FULL.test(failed.message) ? asObstacle(failed, host) : failed))
+    .mapErr((failed) => (isOutOfSpace(errorOutput(failed)) ? asObstacle(failed, host) : failed))
 }
 
 /** Estimates the disk space that a dump takes while it is loaded: the tables, their indexes and the server's log. */

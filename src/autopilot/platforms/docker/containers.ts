@@ -196,14 +196,13 @@ function toContainer(
 /**
  * Runs a shell script of docker commands. Fails like `Programs.run`, with a message that names docker instead of sh.
  */
-export async function runDocker(
+export function runDocker(
   script: string,
   words: readonly string[],
   host: RemoteHost | undefined,
   programs: Programs,
 ): Promise<Result<string, Failure>> {
-  const done = await programs.run({command: 'sh', args: ['-c', script, 'sh', ...words], host})
-  return done.mapErr((failed) => ({...failed, message: failed.message.replace(/^sh /, 'docker ')}))
+  return programs.run({command: 'sh', name: 'docker', args: ['-c', script, 'sh', ...words], host})
 }
 
 /** Parses and validates JSON output from Docker. Fails with `unexpected` if it does not match the schema. */

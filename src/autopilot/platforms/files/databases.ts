@@ -2,7 +2,7 @@ import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
-import {fail, type Failure} from '../../../domain/failure.js'
+import {fail, programErrorText, type Failure} from '../../../domain/failure.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {withCleanup} from '../../core/drivers/payload.js'
 import type {Captured} from '../../core/drivers/source.js'
@@ -130,8 +130,8 @@ export function withDatabases<T>(
   })
 }
 
-function missingSearch({message}: Failure): Component {
-  const problem = `cannot search for databases: ${message.replace(/^.*: /, '')}`
+function missingSearch(failed: Failure): Component {
+  const problem = `cannot search for databases: ${programErrorText(failed)}`
   return {
     name: 'any database among the files',
     leftOut: problem,

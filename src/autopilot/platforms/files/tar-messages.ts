@@ -1,10 +1,10 @@
 import {err, ok, type Result} from 'neverthrow'
 import {dictionary} from '../../../domain/dictionary.js'
 import type {Failure} from '../../../domain/failure.js'
+import {withoutFallbackLines} from '../../../domain/shell/ssh-messages.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import type {OnUnreadable} from '../../core/drivers/payload.js'
 import {failureOfProgram, type Ended, type Program, type Running} from '../../core/programs/program.js'
-import {withoutFallbackLines} from '../../core/programs/ssh-connections.js'
 import {toBytes, toText} from '../../core/programs/tar-format.js'
 import {absoluteName} from '../../core/programs/tar.js'
 
@@ -76,6 +76,16 @@ export function tarWarnings(program: Program, ended: Ended, reading: TarReading)
   // Other lines, such as the banner of an SSH server, matter only if nothing else explains the exit code.
   const text = (others.length === lines.length ? others : errors).join('\n').slice(-MAX_WARNING_LENGTH)
   return ok(ended.code === 0 || text === '' ? [] : [`files changed while they were read: ${text}`])
+}
+
+/** True if tar's error names this option, as that of a version without it does. */
+export function refusesOption(stderr: string, option: string): boolean {
+  return stderr.includes(option)
+}
+
+/** True if a warning says that tar could not read all of a file, and has stored zeros instead. */
+export function reportsPadding(warning: string): boolean {
+  return warning.includes('padding with zeros')
 }
 
 function isAboutDeletion(line: string, isFromListing: boolean): boolean {

@@ -9,7 +9,7 @@ import type {Chunks} from '../../core/programs/streams.js'
 import {checkTar} from '../../core/programs/system.js'
 import {toBytes, withoutProcessIds, type TarHeader} from '../../core/programs/tar-format.js'
 import {absoluteName, ArchiveEnd} from '../../core/programs/tar.js'
-import {tarWarnings, withAllMessages, type TarReading} from './tar-messages.js'
+import {refusesOption, tarWarnings, withAllMessages, type TarReading} from './tar-messages.js'
 
 /**
  * The tar option that sorts files by name, so that the archive is reproducible. GNU tar before 1.28 lacks it. We then
@@ -49,7 +49,7 @@ async function readTar(
       yield chunk
     }
 
-    if (!isSilent || !(await tar.ended).stderr.includes(SORTED)) return
+    if (!isSilent || !refusesOption((await tar.ended).stderr, SORTED)) return
 
     tar = await start(program, programs)
     yield* tar.process.stdout as Chunks

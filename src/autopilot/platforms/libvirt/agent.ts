@@ -1,9 +1,10 @@
 import {err, ok, Result, safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
-import {trimmedLines} from '../../../domain/text/lines.js'
+import {lastErrorLines} from '../../../domain/text/lines.js'
 import {awakeTime, type Clock} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
+import {agentError} from './libvirt-messages.js'
 import type {LibvirtHost} from './virsh.js'
 
 const SCRIPT_MS = 120_000
@@ -53,7 +54,7 @@ export class GuestAgent {
       if (!status.value.exited) return undefined
       if (status.value.exitcode === 0) return ok(decoded(status.value['out-data']))
 
-      const reason = trimmedLines(decoded(status.value['err-data'])).slice(-3).join('; ')
+      const reason = lastErrorLines(decoded(status.value['err-data']))
       return fail('task-failed', `a command in the VM failed${reason === '' ? '' : `: ${reason}`}`)
     }
 
@@ -78,9 +79,8 @@ export class GuestAgent {
         const answer = /\{"return":.*/.exec(output)?.[0]
         if (answer !== undefined) return parse(answer)
 
-        const reason = /error: (.*)/.exec(output)?.[1] ?? 'the guest agent does not answer'
-        const isDisabled = /has been disabled|is not allowed|has not been found/.test(reason)
-        return fail('task-failed', reason, isDisabled ? {details: {reason: 'agent-command-disabled'}} : {})
+        const {isDisabled, text} = agentError(output)
+        return fail('task-failed', text, isDisabled ? {details: {reason: 'agent-command-disabled'}} : {})
       })
   }
 }

@@ -2,8 +2,8 @@ import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {CONSOLE_LENGTH, WATCH_MINUTES, watchBoot} from '../../../domain/restore-test/boot-watch.js'
 import {testGuestName} from '../../../domain/restore-test/test-guest.js'
-import {isShellRefused} from '../../../domain/shell/shell-refused.js'
 import {formatSize} from '../../../domain/text/size.js'
+import {isShellRefused} from '../../../repositories/failure.js'
 import {notTestable} from '../../backup/catalog/test-outcome.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {OriginalGuestFacts, Sandbox, TestGuest} from '../../core/drivers/restorer.js'
@@ -11,13 +11,11 @@ import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isReplicaAtFault} from '../files/unpack.js'
 import {GuestAgent} from './agent.js'
 import {hasAgentChannel} from './definition.js'
+import {isHostFault} from './libvirt-messages.js'
 import {CONSOLE_LOG, type NewGuest} from './new-definition.js'
 import {checkAllowed, createGuest, deleteGuest, markOf, planGuest} from './new-guest.js'
 import {domainOf, runOfTestGuest, type Domain} from './virsh.js'
 import {textAt} from './xml.js'
-
-/** Matches the errors from starting a test VM that are caused by the host, not by the backup. */
-const HOST_FAULT = /cannot allocate memory|out of memory|permission denied|\bkvm\b.*(?:not|fail)|secret not found/i
 
 type Identity = Pick<NewGuest, 'firmware' | 'folder' | 'isIsolated' | 'name' | 'uuid'>
 
@@ -103,7 +101,7 @@ function start(domain: Domain): ResultAsync<void, Failure> {
       )
     }
 
-    yield* domain.virsh('start').mapErr((failed) => (HOST_FAULT.test(failed.message) ? notTestable(failed) : failed))
+    yield* domain.virsh('start').mapErr((failed) => (isHostFault(failed) ? notTestable(failed) : failed))
     return ok()
   })
 }

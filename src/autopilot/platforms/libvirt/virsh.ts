@@ -45,9 +45,8 @@ export class LibvirtHost {
    * variable data in `args` or `input`.
    */
   shell(script: string, args: readonly string[] = [], input = ''): ResultAsync<string, Failure> {
-    const program = {command: 'sh', args: ['-c', PRELUDE + script, 'sh', ...args], host: this.host}
-    const done = new ResultAsync(this.programs.run(program, {input, mostBytes: MAX_OUTPUT_BYTES}))
-    return done.mapErr((failed) => ({...failed, message: failed.message.replace(/^sh /, 'libvirt ')}))
+    const program = {command: 'sh', name: 'libvirt', args: ['-c', PRELUDE + script, 'sh', ...args], host: this.host}
+    return new ResultAsync(this.programs.run(program, {input, mostBytes: MAX_OUTPUT_BYTES}))
   }
 
   /** Returns the first of these paths that exists. */

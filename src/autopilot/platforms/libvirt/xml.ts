@@ -1,6 +1,7 @@
 import type {Element} from '@xmldom/xmldom'
 import {ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
+import {firstLineOf} from '../../../domain/text/lines.js'
 
 /**
  * Parses the XML definition of a libvirt VM, and returns its root element. Fails with `refused` if it is malformed or
@@ -17,7 +18,7 @@ export function parseDomain(text: string): ResultAsync<Element, Failure> {
   }
 
   return ResultAsync.fromPromise(parse(), (error) =>
-    failure('refused', `the definition of the VM is invalid: ${(error as Error).message.split('\n')[0]}`),
+    failure('refused', `the definition of the VM is invalid: ${firstLineOf((error as Error).message)}`),
   )
 }
 

@@ -1,13 +1,8 @@
 import {err, ok, ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {nodeCommand, type NodeCommand} from '../../../domain/shell/node-commands.js'
-import {
-  CHECKSUM_LINE,
-  parseChecksum,
-  readCommand,
-  type Filter,
-  type NodeArchive,
-} from '../../../services/backup/archives.js'
+import {readCommand, type Filter, type NodeArchive} from '../../../services/backup/archives.js'
+import {parseChecksum, withoutChecksum} from '../../../services/backup/sha256sum-messages.js'
 import type {NodeShell} from '../../../services/node/node-shell.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {sinkFailure, unreadable, type ReadFailure, type Sink} from '../../core/drivers/payload.js'
@@ -88,7 +83,7 @@ export function streamVolume(
 
     stdout.resume()
     const ended = await reader.ended
-    const failed = failureOfProgram(program, {...ended, stderr: ended.stderr.replace(CHECKSUM_LINE, '')})
+    const failed = failureOfProgram(program, {...ended, stderr: withoutChecksum(ended.stderr)})
     if (failed !== undefined) return err({...unreadable(failed), ...(ended.code === 1 && {filterOutput: ended.stderr})})
 
     yield* consumed

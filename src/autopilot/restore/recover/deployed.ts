@@ -2,8 +2,9 @@
 
 import {ok, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
-import {fail, type Failure} from '../../../domain/failure.js'
-import {changedHostKey, forgetKeyCommand} from '../../../domain/shell/ssh-command.js'
+import {errorOutput, fail, type Failure} from '../../../domain/failure.js'
+import {forgetKeyCommand} from '../../../domain/shell/ssh-command.js'
+import {changedHostKey} from '../../../domain/shell/ssh-messages.js'
 import {homelab, joinProse, prose, runOn} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
@@ -56,8 +57,8 @@ export function hostProblem(host: RemoteHost | undefined, failed: Failure): Pick
   if (host === undefined || failed.kind !== 'unreachable' || failed.details?.dockerHost !== undefined) return failed
 
   const {destination, port} = host
-  const changed = changedHostKey(failed.message)
-  const forget = forgetKeyCommand({host: destination, ...defined({port})}, failed.message)
+  const changed = changedHostKey(errorOutput(failed))
+  const forget = forgetKeyCommand({host: destination, ...defined({port})}, errorOutput(failed))
   const portOption = port === undefined ? [] : ['-p', String(port)]
   return {
     message: changed === undefined ? failed.message : `cannot connect to ${destination}: its host key has changed`,

@@ -14,9 +14,6 @@ import {recordedServices} from './recorded-services.js'
 import type {TestProof, RunningTest} from './trial.js'
 import {reportUnconfirmed} from './unconfirmed.js'
 
-/** Matches the report about a container that got SIGKILL, which the kernel sends when memory runs out. */
-const KILLED = /\bcode 137\b|\bSIGKILL\b/
-
 interface Limits {
   readonly lacksFiles: boolean
   /** Set for a host on which the login is not root. Restored files lose their owners there. */
@@ -58,8 +55,8 @@ export function testContents(
       const context = {checks, clock, programs, signal, warn}
       const tried = await tryProject(service.name, recordedServices(record), folders, context)
       if (tried.isErr() && tried.error.kind === 'check-failed' && host !== undefined) {
-        const {message} = tried.error
-        if (KILLED.test(message)) return fail('no-capacity', `${message}, probably because memory ran out`)
+        const {details, message} = tried.error
+        if (details?.signal === 'SIGKILL') return fail('no-capacity', `${message}, probably because memory ran out`)
         if (await isDiskFull(shell, root)) return fail('no-capacity', `${message}, probably because the disk is full`)
       }
 

@@ -1,7 +1,9 @@
 import path from 'node:path'
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
-import {fail, type Failure} from '../../../domain/failure.js'
+import {defined} from '../../../domain/defined.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {signalOfExitCode} from '../../../domain/shell/signals.js'
 import {counted} from '../../../domain/text/lines.js'
 import {awakeTime, type Clock} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
@@ -180,11 +182,8 @@ function start(
         '--no-recreate',
         option,
       ]
-      const done = programs.within(START_MS, (own) => own.run({command: 'sh', args, host}, {input: composeFile(some)}))
-      return new ResultAsync(done).mapErr((failed) => ({
-        ...failed,
-        message: failed.message.replace(/^sh /, 'docker compose '),
-      }))
+      const program = {command: 'sh', name: 'docker compose', args, host}
+      return new ResultAsync(programs.within(START_MS, (own) => own.run(program, {input: composeFile(some)})))
     }
 
     // Create the container that provides the shared network first, because Compose 1 rejects a file that refers to a
@@ -204,10 +203,17 @@ function start(
     // Inspect the containers to find the real cause. If one exits immediately, Compose's error names only the
     // containers that depend on it.
     const containers = await containersOf({host, name}, programs)
-    const problems = containers.isOk() ? problemsOf(sandbox, containers.value).map(({text}) => text) : []
-    const isExplained = problems.some((text) => !text.endsWith('was not started'))
-    return isExplained ? fail('check-failed', problems.join(', ')) : err(started.error)
+    const problems = containers.isOk() ? problemsOf(sandbox, containers.value) : []
+    const isExplained = problems.some(({isUnstarted}) => isUnstarted !== true)
+    return err(isExplained ? containerFailure(problems) : started.error)
   })
+}
+
+/** Returns a `check-failed` failure. Its `signal` is SIGKILL if a container was killed, as when memory runs out. */
+function containerFailure(problems: readonly ContainerProblem[]): Failure {
+  const wasKilled = problems.some(({exitCode}) => signalOfExitCode(exitCode) === 'SIGKILL')
+  const message = problems.map(({text}) => text).join(', ')
+  return failure('check-failed', message, wasKilled ? {details: {signal: 'SIGKILL'}} : {})
 }
 
 function problemsOf({recorded}: Sandbox, containers: readonly Container[]): ContainerProblem[] {
@@ -245,7 +251,7 @@ function waitUntilHealthy(
 ): ResultAsync<readonly string[], Failure> {
   const {host, name: project, owner, ports, recorded} = sandbox
   const own = compact(checks.filter(isProjectCheck).map((check) => insideCheck(withInnerPort(check, ports))))
-  let problem = ''
+  let failed: Failure | undefined
   let good = 0
   let previous: readonly Container[] = []
   const poll = async (): Promise<Result<readonly string[], Failure> | undefined> => {
@@ -254,10 +260,10 @@ function waitUntilHealthy(
 
     const problems = [...problemsOf(sandbox, containers.value), ...restartsSince(previous, containers.value)]
     previous = containers.value
-    problem = problems.map(({text}) => text).join(', ')
-    if (problems.some(({state}) => state === 'failed')) return fail('check-failed', problem)
+    if (problems.some(({state}) => state === 'failed')) return err(containerFailure(problems))
 
-    for (const {name, script} of problem === '' ? own : []) {
+    failed = problems.length === 0 ? undefined : containerFailure(problems)
+    for (const {name, script} of failed === undefined ? own : []) {
       const output = await programs.run({
         command: 'sh',
         args: ['-c', RUN_IN_CONTAINER_NETWORK, 'sh', `${project}-${owner}`, script],
@@ -270,15 +276,20 @@ function waitUntilHealthy(
         ({message}) => message,
       )
       if (found.includes(CANNOT_CHECK)) return fail('check-failed', `${name}: ${found}`).mapErr(notTestable)
-      if (found !== '') problem = `${name}: ${found}`
+      if (found === '') continue
+
+      const details = output.isErr() ? output.error.details : undefined
+      failed = failure('check-failed', `${name}: ${found}`, defined({details}))
     }
 
-    good = problem === '' ? good + 1 : 0
+    good = failed === undefined ? good + 1 : 0
     return good >= STABLE_POLLS ? ok([counted(recorded.length, 'container'), ...own.map(({name}) => name)]) : undefined
   }
 
   const late = (why: 'interrupted' | 'timeout'): Result<never, Failure> =>
-    why === 'interrupted' ? fail(why, why) : fail('check-failed', problem)
+    why === 'interrupted'
+      ? fail(why, why)
+      : err(failed ?? failure('check-failed', 'the containers did not stay healthy in time'))
   return new ResultAsync(until(poll, {clock, deadline: awakeTime(clock) + CHECK_MS, late, pauseMs: PAUSE_MS, signal}))
 }
 

@@ -170,7 +170,10 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
   test(run: string, service: ServiceSettings, options: TestOptions): ResultAsync<RestoreTestResult, Failure> {
     return new ResultAsync(this.chooseAndTest(run, service, options)).mapErr((failed) => {
       const verdict = verdictOfFailure(failed)
-      return verdict === 'failed' ? failed : notTestable({...failed, message: `${verdict}: ${failed.message}`})
+      if (verdict === 'failed') return failed
+
+      const labeled = {...failed, message: `${verdict}: ${failed.message}`}
+      return notTestable(withDetails(labeled, {verdict, obstacle: failed.message}))
     })
   }
 

@@ -7,11 +7,11 @@ import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {Payload, Stream} from '../../core/drivers/payload.js'
 import type {BackupPart} from '../../core/drivers/restorer.js'
 import {isWithin} from '../../core/programs/paths.js'
+import {resticReports} from '../../core/programs/restic-messages.js'
 import {checkTar} from '../../core/programs/system.js'
 import type {TarEntry} from '../../core/programs/tar-entries.js'
 import {toText} from '../../core/programs/tar-format.js'
 import type {Backup, FileEntry} from '../../core/state/catalog-records.js'
-import {UNENCODABLE_HEADER} from '../../destinations/restic/messages.js'
 import {MAX_SQLITE_COMPONENTS} from '../../platforms/databases/components.js'
 import {MANIFEST} from '../../platforms/databases/manifest.js'
 import {readManifest} from '../../platforms/databases/restore.js'
@@ -144,7 +144,7 @@ function unpackChosen(
 
   return safeTry(async function* () {
     yield* unpackConfined(site, stream, folder, select).mapErr((failed) =>
-      failed.kind !== 'check-failed' && failed.message.includes(UNENCODABLE_HEADER) ? notTestable(failed) : failed,
+      failed.kind !== 'check-failed' && resticReports(failed, 'unencodable-header') ? notTestable(failed) : failed,
     )
 
     const [missing] = unseen

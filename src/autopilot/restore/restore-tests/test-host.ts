@@ -2,9 +2,10 @@
 
 import {posix} from 'node:path'
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
-import {failure, type Failure} from '../../../domain/failure.js'
+import {errorOutput, failure, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {shellScript} from '../../../domain/shell/script.js'
+import {isOutOfSpace} from '../../../domain/shell/system-messages.js'
 import {dumpedDatabases} from '../../backup/catalog/load-history.js'
 import {isTrusted} from '../../backup/catalog/selection.js'
 import {notTestable} from '../../backup/catalog/test-outcome.js'
@@ -18,7 +19,7 @@ import type {Backup} from '../../core/state/catalog-records.js'
 import {StoredValue} from '../../core/state/stored-value.js'
 import {TEMPORARY, WORK_SUBFOLDER} from '../../core/work-folder.js'
 import {isRootOn, Shell} from '../../platforms/databases/shell.js'
-import {DISK_FULL, requireDocker} from '../../platforms/databases/test-load.js'
+import {requireDocker} from '../../platforms/databases/test-load.js'
 import {TEST_LABEL, TEST_PROJECT} from '../../platforms/docker/compose/types.js'
 import {measureFree} from '../../platforms/files/folder-space.js'
 import {withRunningShell} from '../../platforms/files/in-place/host.js'
@@ -107,7 +108,7 @@ export function withHostFolders<T>(
       return withCleanup(used, () => programs.finish(sweep(shell.uninterruptible(), name)))
     })
   }).mapErr((failed): Failure => {
-    if (DISK_FULL.test(failed.message)) return {...failed, kind: 'no-capacity'}
+    if (isOutOfSpace(errorOutput(failed))) return {...failed, kind: 'no-capacity'}
     return hasBegun ? failed : notTestable(failed)
   })
 }

@@ -1,5 +1,5 @@
 import {homelab} from '../../../domain/text/advice.js'
-import {counted} from '../../../domain/text/lines.js'
+import {counted, firstLineOf} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {namesGuests, countsAsProblem} from '../../backup/catalog/findings.js'
 import {backupVerdict, copyVerdict, hasBackups, serviceStatus, type ServiceStatus} from '../../backup/catalog/status.js'
@@ -139,7 +139,7 @@ function openProblems(autopilot: Autopilot, services: readonly ServiceStatus[]):
     .filter((subject) => !isIntendedOutage(state, subject))
     .filter(({name}) => !services.some((status) => status.name === name))
   const infrastructure = [...outages, ...state.messages.open('channel')].map(
-    ({name, turns}) => `${name}: ${firstLine(turns.at(-1)?.text)}`,
+    ({name, turns}) => `${name}: ${firstLineOf(turns.at(-1)?.text ?? '')}`,
   )
   const doctor = state.messages.open('finding').filter(({turns}) => turns.at(-1)?.severity !== 'info')
   const withoutFinding = services
@@ -150,7 +150,7 @@ function openProblems(autopilot: Autopilot, services: readonly ServiceStatus[]):
     )
     .map(({backup, name, problem}) => {
       const fallback = backup === 'stale' ? 'no recent backup' : 'no backup'
-      return `${name}: ${firstLine(String(autopilot.adapt(problem ?? fallback)))}`
+      return `${name}: ${firstLineOf(String(autopilot.adapt(problem ?? fallback)))}`
     })
   const findings = findingLines(autopilot, services, countsAsProblem)
   return [...new Set([...infrastructure, ...doctor.map(({name}) => name), ...findings, ...withoutFinding])]
@@ -168,9 +168,5 @@ function findingLines(
       .filter((finding) => !namesGuests(finding.kind) && isSelected(finding))
       .map(({message}) => `${name}: ${message}`),
   )
-  return [...audited.map(({message}) => message), ...ofServices].map(firstLine)
-}
-
-function firstLine(text = ''): string {
-  return text.split('\n')[0] ?? ''
+  return [...audited.map(({message}) => message), ...ofServices].map(firstLineOf)
 }

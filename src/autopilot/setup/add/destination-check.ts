@@ -11,6 +11,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {isFolderResponsive} from '../../core/backup-folder.js'
 import {patternTest} from '../../core/programs/exclude-patterns.js'
 import {isWithin} from '../../core/programs/paths.js'
+import {resticReports} from '../../core/programs/restic-messages.js'
 import {repositoryAddress} from '../../core/settings/location.js'
 import type {
   AutopilotSettings,
@@ -275,7 +276,7 @@ function checkRepository(autopilot: Autopilot, destination: DestinationSettings)
     if (opened !== undefined) yield* opened.repository.identify()
     return ok()
   }).mapErr((failed) => {
-    if (!failed.message.includes('wrong password')) return failed
+    if (!resticReports(failed, 'wrong-password')) return failed
 
     const fix = isPrimary ? prose`To use its backups: ${homelab`autopilot recover`}` : EXISTING_COPY
     return {...failed, hint: prose`The destination already has a restic repository. ${fix}`}

@@ -21,6 +21,7 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {shellScript} from '../../../domain/shell/script.js'
+import {isLoginKeyRefused} from '../../../domain/shell/ssh-messages.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {awakeTime} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
@@ -401,7 +402,7 @@ function exportStep(inside: DeployedContainer, adoptedAt: number): Step {
  * that its SSH key's `from=` restriction does not allow.
  */
 function withAddressHint(problem: string): string {
-  return problem.includes('Permission denied (publickey')
+  return isLoginKeyRefused(problem)
     ? `${problem}. If the host sees the container under a different IP address, for example because of NAT, add that address to deploy.ssh_from`
     : problem
 }

@@ -6,9 +6,10 @@ import {NO_AGENT, Ssh} from '../../../cli/shell/ssh.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import {deploymentIdentity} from '../../../config/deployments.js'
 import type {AppEnvironment} from '../../../config/locations.js'
-import {fail, type Failure} from '../../../domain/failure.js'
+import {errorOutput, fail, type Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {SshTarget} from '../../../domain/shell/ssh-command.js'
+import {hasFailedBeforeLogin} from '../../../domain/shell/ssh-messages.js'
 import {prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
@@ -52,8 +53,6 @@ write config "$1" "$3" && write known_hosts "$2" "$3"`
  * path.
  */
 const NAME = /^[a-z\d][a-z\d.-]*$/i
-/** Matches the errors that ssh prints when it fails before logging in. */
-const NO_LOGIN = /ssh: (?:connect to|Could not resolve)|Permission denied \(|Host key verification failed/
 const NO_HOST_KEY =
   'the container cannot verify that server, because your known_hosts file lacks its key. Connect once with sftp, and check the fingerprint'
 
@@ -232,7 +231,7 @@ export class DeployedKey {
     for (const {access, isPaused, ...host} of hosts) {
       const route = await this.routeTo(host)
       const accepted = await authorizeKeyOn(host, route, this.names, acceptances[access], this.ssh)
-      if (accepted.isOk() || !NO_LOGIN.test(accepted.error.message)) touched.push(host)
+      if (accepted.isOk() || !hasFailedBeforeLogin(errorOutput(accepted.error))) touched.push(host)
       if (accepted.isErr()) {
         const hostAndReason = accepted.error.message
         const problem = `cannot authorize the autopilot's SSH key on ${hostAndReason}`

@@ -3,13 +3,8 @@ import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import {NO_AGENT, Ssh} from '../../../cli/shell/ssh.js'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {
-  copyKeyCommand,
-  forgetKeyCommand,
-  hasLoggedIn,
-  sshLabel,
-  type SshTarget,
-} from '../../../domain/shell/ssh-command.js'
+import {copyKeyCommand, forgetKeyCommand, sshLabel, type SshTarget} from '../../../domain/shell/ssh-command.js'
+import {hasLoggedIn, isHostKeyRefused} from '../../../domain/shell/ssh-messages.js'
 import {prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import type {DeployParts} from './deployment.js'
@@ -70,7 +65,7 @@ function tryLogin(ssh: Ssh, target: SshTarget, signal: AbortSignal): ResultAsync
 }
 
 function loginHint(failed: readonly FailedLogin[]): Prose {
-  const unverified = failed.filter(({reason}) => reason.includes('Host key verification failed'))
+  const unverified = failed.filter(({reason}) => isHostKeyRefused(reason))
   return sentences(
     ...unverified.map(
       ({output, target}) =>

@@ -2,6 +2,7 @@ import * as z from 'zod/mini'
 import {defined} from '../../defined.js'
 import {dictionary} from '../../dictionary.js'
 import {cloudInitValues, decodeSshKeys, encodeSshKeys, type CloudInitSpec} from '../../guest-config/cloud-init.js'
+import {withoutLabel} from '../../text/lines.js'
 import {formatPropertyString, parsePropertyString} from '../../text/property-string.js'
 import {FLAG, itemsOf, listType, settingField, TEXT, TEXTS, type Field, type ValueType} from '../fields.js'
 import type {Mistake} from '../format.js'
@@ -84,8 +85,8 @@ export function cloudInitMistakes(named: FileValue | undefined): Mistake[] {
   const mistakes = specs.flatMap(([name, spec]) =>
     cloudInitValues(spec).match(
       () => [],
-      ({hint = '', message}) => {
-        const reason = message.replace(/^--\w+: /, '')
+      ({details, hint = '', message}) => {
+        const reason = withoutLabel(message, details?.field)
         return [{path: ['cloudInit', name], message: `is not valid: ${reason}`, remedy: hint}]
       },
     ),

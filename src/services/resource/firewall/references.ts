@@ -58,9 +58,10 @@ async function missingTargets({id, keys, settings}: Edit, context: Context): Pro
   for (const {key, target} of newlyMissing(own, cluster).filter((missing) => keys.includes(missing.key))) {
     const message = `${nameOf(target)} does not exist`
     const hint = 'Correct the name, or define it in the files'
+    const details = {reason: 'reference-missing'} as const
     // The server accepts a rule with a missing security group, so an export can contain one.
     if (splitKey(target).type === 'group') warnings.push(`${message}, so its rule has no effect`)
-    else refusals.push({key, failure: failure('invalid-parameter', message, {hint})})
+    else refusals.push({key, failure: failure('invalid-parameter', message, {hint, details})})
   }
 
   return {refusals, warnings}

@@ -63,8 +63,8 @@ function partOf(message: string, position: number): Part {
   }
 }
 
-function splitMessage(message: string): {headers: string; body: string} {
-  const [, headers = '', body = ''] = /^(.*?)\r?\n\r?\n(.*)$/s.exec(message) ?? []
+function splitMessage(entity: string): {headers: string; body: string} {
+  const [, headers = '', body = ''] = /^(.*?)\r?\n\r?\n(.*)$/s.exec(entity) ?? []
   return {headers, body}
 }
 

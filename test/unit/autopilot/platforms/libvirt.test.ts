@@ -13,8 +13,8 @@ import {convertDefinition} from '../../../../src/autopilot/platforms/libvirt/new
 import {allowsInternalSnapshot, rollbackLimitation} from '../../../../src/autopilot/platforms/libvirt/snapshots.js'
 import {LibvirtHost} from '../../../../src/autopilot/platforms/libvirt/virsh.js'
 import {parseDomain} from '../../../../src/autopilot/platforms/libvirt/xml.js'
-import {isShellRefused} from '../../../../src/domain/shell/shell-refused.js'
 import {systemClock} from '../../../../src/domain/time/clock.js'
+import {isShellRefused} from '../../../../src/repositories/failure.js'
 import {expectErr, expectOk} from '../../../helpers/result.js'
 
 /** The contents of files by their paths. A string is the target of a symbolic link. */

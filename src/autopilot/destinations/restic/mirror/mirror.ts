@@ -12,6 +12,7 @@ import {measure, sha256Of, type Chunks} from '../../../core/programs/streams.js'
 import {extentsOf, type Take, type TarEntry} from '../../../core/programs/tar-entries.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
 import {WORK_FOLDER_HINT} from '../../../core/work-folder.js'
+import {reportsPadding} from '../../../platforms/files/tar-messages.js'
 import {joinIndex, PackedList, unpack, type PackedFile} from './changes.js'
 import {INDEX_FILE, readIndex, type IndexEntry} from './index-file.js'
 import {mirrorTime, MirrorTree, REVISIONS} from './tree.js'
@@ -219,7 +220,7 @@ export class Mirror {
   update(listing: PackedList, fetched: Fetched, warnings: readonly string[]): ResultAsync<ExpectedFiles, Failure> {
     // tar pads a file with zeros if it cannot read all of it. In that case, do not record any of the downloaded files
     // as up to date, so that the next backup fetches them again.
-    const mayBePadded = warnings.some((warning) => warning.includes('padding with zeros'))
+    const mayBePadded = warnings.some((warning) => reportsPadding(warning))
     return this.#try(async () => {
       const tree = new MirrorTree(this.root)
       const index = new LineWriter(path.join(this.#incoming, 'index'))

@@ -4,10 +4,10 @@ import type {Failure} from '../../../../domain/failure.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {fanOut} from '../../../../services/operation/fan-out.js'
 import {startMeter} from '../../../core/programs/progress.js'
+import {forgedPacks, resticReports, shortId, shortIdsIn} from '../../../core/programs/restic-messages.js'
 import {incompleteSnapshots, runCheck, type CheckedRepository} from '../inspect.js'
 import {packBytes} from '../login.js'
 import type {DamagedPack} from '../memory.js'
-import {BROKEN_FILE, BROKEN_INDEX, forgedPacks, shortId, shortIdsIn, UNREADABLE} from '../messages.js'
 import {isSelected, type DataPortion} from './slices.js'
 
 /** Limits parallel downloads, because each restic process holds a complete pack in memory. */
@@ -99,7 +99,7 @@ export function checkWritten(checked: CheckedRepository, {isLocked = false} = {}
   const options = [...(isLocked ? [] : ['--no-lock']), ...checked.cache.checkOptions]
   return runCheck(checked, 'none', options).andThen(({cause, stderr}) => {
     if (cause === undefined) return ok(true)
-    return BROKEN_FILE.test(stderr) ? check(checked, 'none').map(() => false) : ok(false)
+    return resticReports(stderr, 'broken-file') ? check(checked, 'none').map(() => false) : ok(false)
   })
 }
 
@@ -125,7 +125,7 @@ function checkAndConfirmDamage(
     if (cause !== undefined && selection === 'all') memory.recordDamage(cause)
     else if (cause !== undefined) memory.recordDamagedPacks(cause, known)
     // Without an index, restic has read no data, so its report says nothing about the packs.
-    if (BROKEN_INDEX.test(errors)) return ok({errors, hasNewDamage: false, needsRepair: true})
+    if (resticReports(errors, 'broken-index')) return ok({errors, hasNewDamage: false, needsRepair: true})
 
     const orphans = new Set([...stdout.matchAll(ORPHAN)].map(([, id]) => id))
     // If an index file was lost, the data that snapshots lack is still in the orphans, which a prune would delete.
@@ -146,7 +146,7 @@ function checkAndConfirmDamage(
       .map((id): DamagedPack => (mismatched.has(id) ? {id} : {id, isForged: true}))
     const damaged = [...earlier, ...added]
     memory.damagedPacks = damaged
-    const needsRepair = damaged.length > 0 || mayLackIndex || BROKEN_FILE.test(errors)
+    const needsRepair = damaged.length > 0 || mayLackIndex || resticReports(errors, 'broken-file')
     return ok({errors, hasNewDamage: added.length > 0, needsRepair})
   })
 }
@@ -213,7 +213,7 @@ function findDamaged(
     return download.andThen(({failure: failed}) => {
       meter.set(++readPacks * bytesPerPack)
       if (failed !== undefined) {
-        return UNREADABLE.test(failed.message) ? repository.confirmPresent().map(() => true) : err(failed)
+        return resticReports(failed, 'unreadable') ? repository.confirmPresent().map(() => true) : err(failed)
       }
 
       if (hash.digest('hex') !== id) return ok(true)

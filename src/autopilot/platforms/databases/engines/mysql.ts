@@ -1,6 +1,7 @@
 import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
-import {fail, type Failure, type FailureKind} from '../../../../domain/failure.js'
+import {fail, type Failure} from '../../../../domain/failure.js'
 import {KIB, MIB} from '../../../../domain/units.js'
+import {mysqlFailure} from '../database-messages.js'
 import type {DatabaseConnection, Database, DumpContents, Engine, LoadedDump, RowCounts} from '../engine.js'
 import {LOGIN_LIMIT_MS, type ScriptOptions, type Shell} from '../shell.js'
 import {CHECK_LOGIN, COUNT_DUMP, DUMP, INSPECT, SYSTEM_SCHEMAS, UNUSABLE_HASH, VARIABLES} from './mysql/dump-scripts.js'
@@ -15,7 +16,6 @@ const LOG_BYTES = 160 * MIB
  * login), certificates and version markers.
  */
 const KEPT_FILE = /^[\w.-]*(?:\.cnf|\.pem|\.flag|_upgrade_info)$/
-const SCRIPT_FAILURES: readonly FailureKind[] = ['not-supported', 'authentication', 'check-failed', 'task-failed']
 
 /**
  * A new MySQL server lets root log in without a password. This SQL disables that login, for restores of a dump that
@@ -269,15 +269,6 @@ function rowCounts(records: readonly (readonly string[])[]): RowCounts {
   return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)))
 }
 
-/**
- * Runs a MySQL shell script. The script can choose the kind of the returned failure by prefixing its error message with
- * `KIND: `.
- */
 function run(shell: Shell, script: string, options?: ScriptOptions): ResultAsync<string, Failure> {
-  return shell.run(script, options).mapErr((failed) => {
-    const kind = SCRIPT_FAILURES.find((candidate) => failed.message.includes(`${candidate}: `))
-    const message = kind === undefined ? failed.message : failed.message.replace(`${kind}: `, '')
-    // Strip the details of SQL errors, because they quote rows and statements that may contain secrets.
-    return {...failed, kind: kind ?? failed.kind, message: message.replace(/ (near|entry|value:) '.*/s, ' $1 …')}
-  })
+  return shell.run(script, options).mapErr(mysqlFailure)
 }

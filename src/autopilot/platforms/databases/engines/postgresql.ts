@@ -1,11 +1,12 @@
 import {randomUUID} from 'node:crypto'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
-import {fail, type Failure} from '../../../../domain/failure.js'
+import {errorOutput, fail, type Failure} from '../../../../domain/failure.js'
+import {isOutOfSpace} from '../../../../domain/shell/system-messages.js'
 import {GIB} from '../../../../domain/units.js'
 import {withCleanup} from '../../../core/drivers/payload.js'
 import type {DatabaseConnection, Database, DumpContents, Engine, LoadedDump} from '../engine.js'
-import {LOGIN_LIMIT_MS, type Shell} from '../shell.js'
+import {EX_UNAVAILABLE, LOGIN_LIMIT_MS, type Shell} from '../shell.js'
 import * as scripts from './postgresql-scripts.js'
 
 const ROLES_FILE = 'roles.sql'
@@ -75,8 +76,8 @@ function connect({declared}: Database, shell: Shell): ResultAsync<DatabaseConnec
   })
 }
 
-function loginHint({message}: Failure, {dataPath}: Shell): string {
-  if (/^program \S+ not found/.test(message)) {
+function loginHint({details}: Failure, {dataPath}: Shell): string {
+  if (details?.exitCode === EX_UNAVAILABLE) {
     return dataPath === undefined
       ? 'Install postgresql-client on the host, or set "image" to a PostgreSQL Docker image under "databases" in the config file'
       : 'Install the PostgreSQL client programs where the server runs, or set "consistency: stop" for the service'
@@ -286,5 +287,5 @@ function blameDump(failed: Failure): Failure {
  */
 function reclassify(failed: Failure, kind: Failure['kind']): Failure {
   if (failed.kind !== 'task-failed') return failed
-  return {...failed, kind: failed.message.includes('No space left on device') ? 'no-capacity' : kind}
+  return {...failed, kind: isOutOfSpace(errorOutput(failed)) ? 'no-capacity' : kind}
 }

@@ -9,13 +9,12 @@ import copyByLibrary from './scripts/sqlite/copy.py'
 import copy from './scripts/sqlite/copy.sh'
 import findTool from './scripts/sqlite/find-tool.sh'
 import withSqlite from './scripts/sqlite/with-sqlite.sh'
-import {JOURNALS, NO_PYTHON, OPEN_TIMEOUT_SECONDS} from './sqlite.js'
+import {JOURNALS, OPEN_TIMEOUT_SECONDS} from './sqlite.js'
 
 const VARIABLES = {
   BY_LIBRARY: withoutComments(copyByLibrary),
   BY_PROGRAM: shellScript([copyByProgram]),
   JOURNALS: JOURNALS.join(' '),
-  NO_PYTHON,
   OPEN_TIMEOUT_SECONDS,
 }
 

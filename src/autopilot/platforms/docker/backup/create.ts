@@ -1,6 +1,7 @@
 import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {prose, type Prose} from '../../../../domain/text/advice.js'
+import {isSubnetInUse} from '../../../core/programs/docker-messages.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import type {Container} from '../compose/types.js'
 import {LABEL, listContainers} from '../containers.js'
@@ -31,7 +32,7 @@ export function createResources(
       const create = (overrides: object): ResultAsync<void, Failure> =>
         post('/networks/create', {...definition, ...overrides, Name: name}, `create the network ${name}`, daemon)
       // If the network's original subnet is already in use on this host, let Docker choose another one.
-      yield* create({}).orElse((failed) => (/overlap/i.test(failed.message) ? create({IPAM: null}) : err(failed)))
+      yield* create({}).orElse((failed) => (isSubnetInUse(failed) ? create({IPAM: null}) : err(failed)))
     }
 
     return ok()

@@ -1,8 +1,9 @@
 import {posix} from 'node:path'
 import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
-import {fail, type Failure} from '../../../../domain/failure.js'
+import {fail, withoutSecrets, type Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
 import {prose} from '../../../../domain/text/advice.js'
+import {withoutComposeValues} from '../../../core/programs/docker-messages.js'
 import {query} from '../../../core/programs/paths.js'
 import type {Program} from '../../../core/programs/program.js'
 import {addressOf, type RemoteHost} from '../../../core/programs/remote-host.js'
@@ -185,7 +186,7 @@ function printConfig(
   return safeTry(async function* () {
     const program = programOf([...compose, ...optionsOf(invocation), 'config'])
     const printed = await programs.run({...program, host, wrapper: hidingWrapper(mounts)}, {input})
-    const rendered = yield* printed.mapErr((failed) => ({...failed, message: withoutValues(failed.message)}))
+    const rendered = yield* printed.mapErr((failed) => withoutSecrets(failed, withoutComposeValues))
     const config = await parseConfig(rendered)
     if (config === undefined) {
       return fail('unexpected', `cannot parse the Compose configuration in ${invocation.folder}`)
@@ -193,17 +194,6 @@ function printConfig(
 
     return ok({config, rendered})
   })
-}
-
-/**
- * Removes values from a Compose error message. Compose quotes the line or value that it cannot parse, which is often
- * part of a password.
- */
-function withoutValues(message: string): string {
-  return message
-    .replaceAll(/The \\?"\w+\\?" variable is not set|The \w+ variable is not set/g, 'A variable is not set')
-    .replace(/(unexpected character|unterminated quoted value|invalid template|with another \$).*/is, '$1')
-    .replace(/(invalid interpolation format for .*?): ".*/is, '$1')
 }
 
 export function optionsOf({envFiles, files, folder, name, profiles}: ComposeInvocation): string[] {

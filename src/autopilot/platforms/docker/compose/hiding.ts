@@ -2,6 +2,7 @@
 
 import type {Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
+import {needsFileIn} from '../../../core/programs/docker-messages.js'
 import {NEW_NAMESPACE} from '../../../core/programs/no-follow.js'
 import hideMounts from './hide-mounts.sh'
 import type {WritableMount} from './routes.js'
@@ -27,12 +28,8 @@ export function hidingWrapper(mounts: readonly WritableMount[]): string[] {
 }
 
 /** True if Compose has failed because it needs a file in one of the hidden mounts. */
-export function needsHiddenFile({kind, message}: Failure, mounts: readonly WritableMount[]): boolean {
-  // Compose v1 only says that the path does not exist.
-  const isNamed = (source: string): boolean => [' ', '/'].some((end) => `${message} `.includes(` ${source}${end}`))
-  return (
-    kind === 'task-failed' && sourcesOf(mounts).some((source) => /no such process/i.test(message) || isNamed(source))
-  )
+export function needsHiddenFile(failed: Failure, mounts: readonly WritableMount[]): boolean {
+  return failed.kind === 'task-failed' && needsFileIn(failed, sourcesOf(mounts))
 }
 
 function sourcesOf(mounts: readonly WritableMount[]): string[] {

@@ -138,6 +138,10 @@ export interface ContainerProblem {
   readonly text: string
   /** `starting` and `restarting` containers may still become healthy; `failed` ones will not. */
   readonly state: 'failed' | 'restarting' | 'starting'
+  /** Set for a container that was created, but never started. */
+  readonly isUnstarted?: true
+  /** Set for a container that has exited. */
+  readonly exitCode?: number | undefined
 }
 
 type ExpectedService = Pick<ComposeService, 'isJob' | 'isOptional' | 'name'>
@@ -176,12 +180,12 @@ function problemOf({isJob, isOptional, name}: ExpectedService, container: Contai
       if (health === 'unhealthy') return {text: `${name} is unhealthy`, state: 'failed'}
       return health === 'starting' ? {text: `${name} is still starting`, state: 'starting'} : undefined
     case 'created':
-      return {text: `${name} was not started`, state: 'failed'}
+      return {text: `${name} was not started`, state: 'failed', isUnstarted: true}
     case 'restarting':
-      return {text: `${name} keeps restarting, with exit code ${exitCode}`, state: 'restarting'}
+      return {text: `${name} keeps restarting, with exit code ${exitCode}`, state: 'restarting', exitCode}
     case 'exited':
       if ((isJob || isOptional || container.isFinishedJob === true) && exitCode === 0) return undefined
-      return {text: `${name} exited with code ${exitCode}`, state: restarts ? 'restarting' : 'failed'}
+      return {text: `${name} exited with code ${exitCode}`, state: restarts ? 'restarting' : 'failed', exitCode}
     default:
       return {text: `${name} is ${status}`, state: 'failed'}
   }

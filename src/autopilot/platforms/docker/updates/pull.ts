@@ -1,6 +1,7 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import type {Failure} from '../../../../domain/failure.js'
+import {isNotInRegistry} from '../../../core/programs/docker-messages.js'
 import type {AvailableUpdate} from '../../../core/settings/update.js'
 import {newImageMark, type ComposeService, type Container} from '../compose/types.js'
 import {isTag} from '../image-identity.js'
@@ -8,8 +9,6 @@ import type {ChangedImage} from './image-age.js'
 import type {ImageIds, ImageStore} from './image-store.js'
 import {isActive} from './stack.js'
 
-/** How registries say that they have no such image. Docker exits with 1 for every failure, so only the text tells. */
-const NOT_IN_REGISTRY = /: not found$|manifest unknown|pull access denied|registry: denied|403 Forbidden/
 /** A tag with a dotted version, a date or a commit ID. Tags such as `latest` or `16` follow new releases. */
 const PINNED_TAG = /:[\w.-]*(?:\d\.\d|\d{4}|[\da-f]{7})[\w.-]*$/
 
@@ -70,7 +69,7 @@ function pullEach(
 
       // If Docker does not know the origin, the registry decides. An outage or an expired login must still fail.
       const source = yield* store.identify(name)
-      const wasNeverPulled = !before.has(newImageMark(name)) && NOT_IN_REGISTRY.test(pulled.error.message)
+      const wasNeverPulled = !before.has(newImageMark(name)) && isNotInRegistry(pulled.error)
       const isLocal = source?.origin === 'local' || (source?.origin === 'unknown' && wasNeverPulled)
       if (!isLocal) return err({...pulled.error, message: `cannot pull ${name}: ${pulled.error.message}`})
 

@@ -1,6 +1,6 @@
 import type {IncomingMessage} from 'node:http'
 import {err, ok, ResultAsync, safeTry} from 'neverthrow'
-import {fail, failure, type Failure} from '../../../../domain/failure.js'
+import {fail, failure, withoutSecrets, type Failure} from '../../../../domain/failure.js'
 import {ignoreFailure} from '../../../../domain/minor-failure.js'
 import {redact} from '../../../../domain/text/redact.js'
 import type {Secret} from '../../../../domain/text/secret.js'
@@ -171,7 +171,7 @@ export class EsxiSession {
         const login = await this.soap({action, method: 'Login', target: manager, parameters}, greeting.cookie, signal)
         if (login.isOk()) return ok({content, cookie: login.value.cookie})
         if (!isFault(login.error, 'InvalidLogin')) {
-          return err({...login.error, message: redact(login.error.message, [password.reveal()])})
+          return err(withoutSecrets(login.error, (text) => redact(text, [password.reveal()])))
         }
 
         const failed = failure('authentication', `cannot ${action}: wrong user or password, or the account is locked`, {

@@ -1,6 +1,6 @@
 import {pipeline} from 'node:stream/promises'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
-import {fail, type Failure} from '../../../../domain/failure.js'
+import {fail, programErrorText, type Failure} from '../../../../domain/failure.js'
 import {withCleanup} from '../../../core/drivers/payload.js'
 import {asUser, WITHOUT_TERMINAL} from '../../../core/programs/as-user.js'
 import {failureOfProgram, type Programs, type Running} from '../../../core/programs/program.js'
@@ -67,7 +67,7 @@ export function runCommand(
     const [ended] = await Promise.all([running.ended, written])
     const failed = failureOfProgram({...program, command: words[0]!}, ended)
     if (failed?.kind === 'task-failed') {
-      return err({...failed, message: `cannot ${action}: ${failed.message.replace(/^.*? exit code \d+: /, '')}`})
+      return err({...failed, message: `cannot ${action}: ${programErrorText(failed)}`})
     }
 
     if (failed !== undefined) return err(failed)

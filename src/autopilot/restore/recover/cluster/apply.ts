@@ -6,6 +6,7 @@ import {isSwitchedOn} from '../../../../domain/resource/firewall/steps.js'
 import {keyOf, type Desired} from '../../../../domain/resource/resource.js'
 import {applyPatch, splitList, type Patch} from '../../../../domain/resource/settings.js'
 import {prose, runOn} from '../../../../domain/text/advice.js'
+import {withoutLabel} from '../../../../domain/text/lines.js'
 import type {Pve} from '../../../../repositories/pve.js'
 import type {ApplyOptions} from '../../../../services/operation/plan.js'
 import {ApplyService, differs} from '../../../../services/resource/apply.js'
@@ -133,7 +134,7 @@ class LenientRun {
 
     if (isOutcomeUnknown(result.error)) return err(result.error)
 
-    const reason = message.replace(`${resourceTitle(first)}: `, '')
+    const reason = withoutLabel(message, resourceTitle(first))
     this.note(first, defined({message: `this resource is not restored: ${reason}`, hint}))
     return ok(undefined)
   }
@@ -196,7 +197,7 @@ class LenientRun {
     const [problem] = report.problems ?? []
     // An existing resource may differ from its backup only because the backup refers to something missing, such as a
     // storage. In that case, report what is missing instead of the difference.
-    const lacksReference = problem?.message.endsWith(' does not exist') === true
+    const lacksReference = problem?.details?.reason === 'reference-missing'
     if (report.action === 'update' && !lacksReference && !UPDATED_KINDS.has(kind) && !BUILT_IN.has(keyOf(resource))) {
       const isDisabled = kind === 'storage' && keysOf(report) === 'enabled' && report.differences?.[0]?.before === false
       const message = `the existing settings are left unchanged; the old cluster had ${valuesOf(report)}`
@@ -219,12 +220,8 @@ class LenientRun {
     this.note(resource, {message: `the ${key} setting is only partly restored: ${message}`})
     // If the setting is a list, remove only the missing item. For example, if one of a user's groups does not exist,
     // keep the other groups.
-    const references = resourceKindOf(resource).references?.(resource.id, settings) ?? []
-    const missing = references.find(
-      (target) => target.key === key && message === `${resourceTitle(target)} does not exist`,
-    )
     const items = splitList(settings[key])
-    const kept = items.filter((item) => item !== missing?.id)
+    const kept = items.filter((item) => item !== problem.details?.id)
     if (kind === 'acl' || kept.length === 0 || kept.length === items.length) return omitting(resource, key)
     return overriding(resource, {[key]: Array.isArray(settings[key]) ? kept : kept.join(',')})
   }

@@ -1,4 +1,5 @@
-import {canAcknowledge, isDataLoss, withoutName} from '../../../backup/catalog/findings.js'
+import {withoutLabel} from '../../../../domain/text/lines.js'
+import {canAcknowledge, isDataLoss} from '../../../backup/catalog/findings.js'
 import type {FindingStatus} from '../../../backup/catalog/status.js'
 import {leftOutText} from '../../../core/settings/component.js'
 import type {ServiceRow} from '../data/facts.js'
@@ -117,7 +118,7 @@ export function FindingItem(props: FindingItemProps) {
             <a href={`${servicePath(service.name)}#finding-${id}`}>{subject}</a>:{' '}
           </>
         )}
-        {namesService ? withoutName(message, subject) : message}
+        {namesService ? withoutLabel(message, subject) : message}
       </State>
       {held !== undefined && (
         <p class="detail">

@@ -1,6 +1,7 @@
 import type {NodeOperation} from '../../../../domain/shell/node-commands.js'
 import {MARK} from '../../../core/programs/banner.js'
-import {GATE_REFUSAL, LIMITED} from '../../../core/programs/program.js'
+import {GATE_REFUSAL} from '../../../core/programs/gate-messages.js'
+import {LIMITED} from '../../../core/programs/program.js'
 import gate from './gate.pl'
 
 /**

@@ -7,6 +7,13 @@ describe('failureOfProgram', () => {
     const failed = failureOfProgram({command: 'tar', args: [], host}, {code: 255, stderr: 'denied', notFound: false})
     expect(String(failed?.hint)).to.contain('ssh -i /keys/nas -p 2222 root@nas true')
   })
+
+  it('reports the program, its exit code and the end of its error output as details', () => {
+    const program = {command: 'sh', name: 'docker', args: ['-c', 'docker ps']}
+    const failed = failureOfProgram(program, {code: 3, stderr: 'one\ntwo\nthree\nfour', notFound: false})
+    expect(failed?.message).to.equal('docker failed with exit code 3: two; three; four')
+    expect(failed?.details).to.deep.equal({program: 'docker', exitCode: 3, stderr: 'two; three; four'})
+  })
 })
 
 describe('a program that a signal has ended', () => {

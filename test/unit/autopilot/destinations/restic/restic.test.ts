@@ -1,9 +1,8 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
+import {lockText, resticReports} from '../../../../../src/autopilot/core/programs/restic-messages.js'
 import {drain} from '../../../../../src/autopilot/core/programs/streams.js'
-import {lockText} from '../../../../../src/autopilot/destinations/restic/lock-wait.js'
-import {UNREADABLE} from '../../../../../src/autopilot/destinations/restic/messages.js'
 import {Restic} from '../../../../../src/autopilot/destinations/restic/restic.js'
 import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
 import {expectErr, expectOk} from '../../../../helpers/result.js'
@@ -131,7 +130,8 @@ describe('restic in a locked repository', () => {
     for (const command of ['backup', 'copy', 'forget', 'prune']) {
       it(`restic ${command} fails with the remedy, in words that do not suggest damaged data`, async () => {
         const {message} = expectErr(await open().run([command]))
-        expect(message).to.contain('restic unlock --remove-all').and.not.match(UNREADABLE)
+        expect(message).to.contain('restic unlock --remove-all')
+        expect(resticReports(message, 'unreadable')).to.equal(false)
       })
     }
   })

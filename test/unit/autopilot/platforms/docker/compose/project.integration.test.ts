@@ -293,8 +293,9 @@ volumes: {data: {}, there: {external: true, name: photos}}`,
     const programs = stubs({docker: `case "$*" in compose*config) cat ${at('complaint')} >&2; exit 1 ;; esac`})
     for (const complaint of complaints) {
       fs.writeFileSync(at('complaint'), complaint)
-      const {message} = expectErr(await readProject({path: at('project')}, programs))
-      expect(message).to.contain(complaint.slice(0, 15)).and.not.contain('hunter2')
+      const failed = expectErr(await readProject({path: at('project')}, programs))
+      expect(failed.message).to.contain(complaint.slice(0, 15))
+      expect(JSON.stringify(failed)).not.to.contain('hunter2')
     }
   })
 

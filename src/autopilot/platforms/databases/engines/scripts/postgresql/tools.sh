@@ -39,7 +39,10 @@ find_programs() {
   done
 
   for program; do
-    command -v "$program" >/dev/null || fail "program $program not found"
+    if ! command -v "$program" >/dev/null; then
+      printf 'program %s not found\n' "$program" >&2
+      exit 69 # EX_UNAVAILABLE
+    fi
   done
   if [ -n "$wanted" ] && [ "$(major "$first")" != "$wanted" ]; then
     fail "$first has version $(major "$first"), but the data needs version $wanted"

@@ -4,7 +4,7 @@
 # 3. A plain copy of the database and its journals, which is crash-consistent.
 #
 # Arguments: the database, its URL-encoded name, the folder for the copy
-# Variables: JOURNALS, NO_PYTHON
+# Variables: JOURNALS
 # Needs: no-follow.sh, find-tool.sh, with-sqlite.sh
 # Output: none
 # Runs: on the host of a service, as its login, which is often root
@@ -63,5 +63,5 @@ for _ in 1 2 3; do
   copy_files || exit
   is_unchanged && exit
 done
-[ -n "$tool" ] || echo "$NO_PYTHON" >&2
-exit 1
+[ -z "$tool" ] || exit 1
+exit 69 # EX_UNAVAILABLE: only Python could lock the database.

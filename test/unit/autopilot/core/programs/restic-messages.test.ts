@@ -2,9 +2,10 @@ import {expect} from 'chai'
 import {
   isUploadRefused,
   lostConnectionIn,
-  NO_REPOSITORY,
+  resticReports,
   withoutStackTrace,
-} from '../../../../../src/autopilot/destinations/restic/messages.js'
+} from '../../../../../src/autopilot/core/programs/restic-messages.js'
+import {failure} from '../../../../../src/domain/failure.js'
 
 function openError(cause: string, address: string): string {
   return `Fatal: unable to open config file: ${cause}\nIs there a repository at the following location?\n${address}`
@@ -13,13 +14,14 @@ function openError(cause: string, address: string): string {
 describe("restic's error for a missing repository", () => {
   for (const cause of ['unexpected HTTP response (404)', 'Stat: b2_download_file_by_name: 404: ', 'StatusCode=404']) {
     it(`is recognized by the HTTP status in "${cause}"`, () => {
-      expect(openError(cause, 'rest:https://nas/lab')).to.match(NO_REPOSITORY)
+      expect(resticReports(openError(cause, 'rest:https://nas/lab'), 'no-repository')).to.equal(true)
     })
   }
 
   for (const address of ['s3:https://nas:34043/lab', 's3:https://nas/lab-404', 'rest:https://u404123.example.com/']) {
     it(`is not confused with a certificate error at ${address}`, () => {
-      expect(openError('x509: certificate signed by unknown authority', address)).not.to.match(NO_REPOSITORY)
+      const output = openError('x509: certificate signed by unknown authority', address)
+      expect(resticReports(output, 'no-repository')).to.equal(false)
     })
   }
 })
@@ -60,5 +62,14 @@ describe("restic's error for a failed upload", () => {
 
   it('loses its stack trace', () => {
     expect(withoutStackTrace(`storage cap exceeded\n${TRACE}`)).to.equal('storage cap exceeded\n')
+  })
+})
+
+describe('resticReports', () => {
+  it('goes by what restic has printed, whatever our own message says', () => {
+    const reworded = failure('task-failed', 'cannot read it', {details: {stderr: 'ciphertext verification failed'}})
+    const silent = failure('task-failed', 'the file was not found', {details: {stderr: ''}})
+    expect(resticReports(reworded, 'unreadable')).to.equal(true)
+    expect(resticReports(silent, 'file-gone')).to.equal(false)
   })
 })

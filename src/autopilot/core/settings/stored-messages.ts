@@ -1,0 +1,17 @@
+/** Interprets our own sentences in records that have no field for their meaning. Their wording is part of the format. */
+
+import type {FailureDetails} from '../../../domain/failure-details.js'
+
+/** Part of a component's `problem` if a mount hides files that an application has written. They outlast the problem. */
+export const HIDDEN_FILES = 'writes to a hidden folder'
+
+/** True if a finding, which may come from a signed receipt, is about `HIDDEN_FILES`. */
+export function isAboutHiddenFiles({message}: {readonly message: string}): boolean {
+  return message.includes(HIDDEN_FILES)
+}
+
+/** Reads the verdict of a restore test from the message of its step, where versions up to 0.12.0 have stored it. */
+export function verdictInMessage(message: string): Pick<FailureDetails, 'obstacle' | 'verdict'> {
+  const [, verdict, obstacle] = /^(skipped|unconfirmed): (.*)/s.exec(message) ?? []
+  return verdict === 'skipped' || verdict === 'unconfirmed' ? {verdict, obstacle} : {}
+}

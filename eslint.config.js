@@ -266,6 +266,7 @@ export default defineConfig(
       'house/no-command-in-text': 'error',
       'house/no-cycles': 'error',
       'house/no-long-script': 'error',
+      'house/no-message-matching': 'error',
       complexity: ['error', 42],
       'no-console': 'error',
       'no-restricted-globals': [
@@ -315,6 +316,25 @@ export default defineConfig(
       'src/autopilot/setup/deploy/gate/program.ts',
     ],
     rules: {'house/no-command-in-text': 'off'},
+  },
+  {
+    files: [
+      // The errors of Proxmox VE.
+      'src/repositories/**/*.ts',
+      // One file for each program or library.
+      'src/autopilot/core/programs/{docker,gate,restic,sudo}-messages.ts',
+      'src/autopilot/platforms/databases/database-messages.ts',
+      'src/autopilot/platforms/files/tar-messages.ts',
+      'src/autopilot/platforms/libvirt/libvirt-messages.ts',
+      'src/cli/oclif-messages.ts',
+      'src/cli/output/jq-messages.ts',
+      'src/domain/shell/{ssh,system}-messages.ts',
+      'src/proxmox/console/ws-messages.ts',
+      'src/services/backup/sha256sum-messages.ts',
+      // Our own sentences in stored records.
+      'src/autopilot/core/settings/stored-messages.ts',
+    ],
+    rules: {'house/no-message-matching': 'off'},
   },
   {
     // These scripts are generated for four shells, and run as the user.

@@ -1,6 +1,6 @@
 /**
  * Rules that no published ESLint plugin has: no import cycles (including type imports), file and folder names, no
- * double cast without a reason, no command line in a message, and no long script in a string.
+ * double cast without a reason, no command line in a message, no decision by a message, and no long script in a string.
  * ARCHITECTURE.md gives the reasons. test/project/architecture.test.ts violates each rule on purpose.
  */
 
@@ -205,6 +205,104 @@ const noLongScript = {
   },
 }
 
+const MESSAGE_KEYS = new Set(['message', 'stderr'])
+/** The methods and functions whose result is still the text that they were given. */
+const KEEPS_TEXT = /^(?:from|String|to(?:Lower|Upper)Case|toString|trim(?:End|Start)?)$/
+const READS_TEXT =
+  /^(?:endsWith|includes|indexOf|lastIndexOf|match|matchAll|replace|replaceAll|search|slice|split|startsWith|substring)$/
+
+/**
+ * Forbids matching or cutting a `message` or `stderr`, also through a variable. Searching one for a value, such as a
+ * name or a path, is allowed, because that does not depend on its wording.
+ */
+const noMessageMatching = {
+  meta: {
+    messages: {
+      match:
+        'Messages may change, so they decide nothing. Give our own case a reason, or match the text of a program in its file (see "Handle errors" in CONTRIBUTING.md).',
+    },
+    schema: [],
+    type: 'problem',
+  },
+  create(context) {
+    /** Returns what a variable was declared with: its initial value, or its property in a destructuring pattern. */
+    function declarationOf(identifier) {
+      let scope = context.sourceCode.getScope(identifier)
+      while (scope !== null && !scope.set.has(identifier.name)) scope = scope.upper
+
+      const declared = scope?.set.get(identifier.name).defs[0]?.name
+      const target = declared?.parent.type === 'AssignmentPattern' ? declared.parent : declared
+      return target?.parent.type === 'VariableDeclarator' ? target.parent.init : target?.parent
+    }
+
+    function isMessage(node) {
+      switch (node?.type) {
+        case 'Identifier':
+          return MESSAGE_KEYS.has(node.name) || isMessage(declarationOf(node))
+        case 'Property':
+          return MESSAGE_KEYS.has(node.key.name)
+        case 'MemberExpression':
+          return MESSAGE_KEYS.has(node.property.name ?? node.property.value)
+        case 'ChainExpression':
+        case 'TSAsExpression':
+        case 'TSNonNullExpression':
+          return isMessage(node.expression)
+        case 'LogicalExpression':
+          return isMessage(node.left) || isMessage(node.right)
+        case 'TemplateLiteral':
+          return node.expressions.some(isMessage)
+        case 'CallExpression': {
+          const {name = ''} = node.callee.property ?? node.callee
+          if (/^(?:errorOutput|programErrorText)$/.test(name)) return true
+          return KEEPS_TEXT.test(name) && [node.callee.object, ...node.arguments].some(isMessage)
+        }
+
+        default:
+          return false
+      }
+    }
+
+    /** True for words or a pattern that are written in the source. White space and punctuation are only layout. */
+    function isWording(node) {
+      switch (node?.type) {
+        case 'Literal':
+          return node.regex !== undefined || /\w/.test(node.value)
+        case 'TemplateLiteral':
+          return node.quasis.some(({value}) => /\w/.test(value.cooked))
+        case 'NewExpression':
+          return node.callee.name === 'RegExp'
+        case 'Identifier':
+          return /^[A-Z][A-Z\d_]+$/.test(node.name) || isWording(declarationOf(node))
+        default:
+          return false
+      }
+    }
+
+    /** True if a call takes a part of a text, other than its lines or as much as a `MAX_` constant allows. */
+    function isCut(call) {
+      const {name} = call.callee.property
+      if (name === 'split') return call.arguments[0]?.value !== '\n'
+      return /^(?:slice|substring)$/.test(name) && !context.sourceCode.getText(call.arguments.at(-1)).includes('MAX_')
+    }
+
+    // `stderr` is also the name of options, whose values are single words.
+    const isSentence = (node) => isWording(node) && !/^\w+$/.test(node.value ?? '')
+    const report = (node) => context.report({messageId: 'match', node})
+    return {
+      'CallExpression[callee.type="MemberExpression"]'(node) {
+        const {object, property} = node.callee
+        const [first] = node.arguments
+        if (/^(?:exec|test)$/.test(property.name) && isMessage(first)) report(node)
+        if (READS_TEXT.test(property.name) && isMessage(object) && (isCut(node) || isWording(first))) report(node)
+      },
+      'BinaryExpression[operator=/^[!=]==$/]'(node) {
+        const {left, right} = node
+        if ((isMessage(left) && isSentence(right)) || (isMessage(right) && isSentence(left))) report(node)
+      },
+    }
+  },
+}
+
 export const houseRules = {
   rules: {
     'file-names': fileNames,
@@ -212,5 +310,6 @@ export const houseRules = {
     'no-cycles': noCycles,
     'no-double-cast': noDoubleCast,
     'no-long-script': noLongScript,
+    'no-message-matching': noMessageMatching,
   },
 }

@@ -85,6 +85,21 @@ const BROKEN: ReadonlyArray<{
     code: String.raw`f(['cd / || exit', 'a', b, 'c', 'd', 'e'].join('\n'))`,
     rule: 'house/no-long-script',
   },
+  ...[
+    "f(failed.message.endsWith(' does not exist'))",
+    'f(/locked/.test(result.error.message))',
+    "f(({message}) => message.replace(PREFIX, ''))",
+    "const {message: said} = failed; f(said.toLowerCase().includes('full'))",
+    "f(failed.message === 'no backup was found')",
+    'f(failed.message.slice(12))',
+    "f(errorOutput(failed).startsWith('Fatal'))",
+    'f(DENIED.exec(ended.stderr))',
+  ].map((code) => ({
+    what: `a decision by a message: ${code}`,
+    file: 'src/services/x.ts',
+    code,
+    rule: 'house/no-message-matching',
+  })),
   {what: 'a literal spread', file: 'src/domain/x.ts', code: 'f({...{a: 1}})', rule: 'no-restricted-syntax'},
   {
     what: 'an alias of ResultAsync',
@@ -106,6 +121,8 @@ const ALLOWED: ReadonlyArray<{readonly what: string; readonly file: string; read
     file: 'src/cli/x.ts',
     code: '// Cast: the library has wrong types.\nf(x as unknown as Y)',
   },
+  {what: 'a repository matches a message', file: 'src/repositories/x.ts', code: 'f(/locked/.test(failed.message))'},
+  {what: 'a path is replaced in a message', file: 'src/services/x.ts', code: 'f(failed.message.replace(path, label))'},
   {what: 'a script of five lines', file: 'src/domain/x.ts', code: 'f(`for path; do\n  a\n  b\n  c\ndone`)'},
   {
     what: 'a command uses cli, services and the domain',

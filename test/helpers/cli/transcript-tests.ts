@@ -4,6 +4,7 @@ import {fileURLToPath} from 'node:url'
 import {expect} from 'chai'
 import type {SimulatorOptions} from '../../../src/simulator/start-simulator.js'
 import {startCluster, type TestCluster} from '../proxmox/cluster.js'
+import {expectSameText} from '../same-text.js'
 import {playScene, readScenes, setStage, type Scene} from './transcript.js'
 
 const FOLDER = fileURLToPath(new URL('../../integration/transcripts/', import.meta.url))
@@ -17,20 +18,6 @@ export const OTHER_CLUSTERS: Readonly<Record<string, SimulatorOptions>> = {
 
 /** Topics that repeat each command, failing a different request or response each time. */
 const REFUSALS = ['denied', 'refused']
-
-/** Shows only the first difference and its command, because mocha cuts long texts off before it compares them. */
-function expectSame(text: string, expected: string): void {
-  if (text === expected) return
-
-  let at = 0
-  while (text[at] === expected[at]) at++
-  const command = text
-    .slice(0, at)
-    .match(/^[$?] .*/gm)
-    ?.at(-1)
-  const part = (whole: string): string => whole.slice(Math.max(0, at - 80), at + 400)
-  expect(part(text), command).to.equal(part(expected))
-}
 
 /** A command that goes ahead must not say "would", as a dry run does. */
 function expectNoPreviewWithYes(text: string): void {
@@ -67,7 +54,7 @@ export function playTranscripts(topics: 'refusals' | 'others'): void {
           const text = await playScene(cluster, scene)
           expectNoPreviewWithYes(text)
           if (process.env['RECORD']) recorded.set(scene, text)
-          else expectSame(text, scene.text)
+          else expectSameText(text, scene.text, /^[$?] .*/gm)
         })
       }
 

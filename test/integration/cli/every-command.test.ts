@@ -8,9 +8,13 @@ import {globalFlags} from '../../../src/cli/global-flags.js'
 import type {Column} from '../../../src/cli/output/columns.js'
 import {resolveRuntime} from '../../../src/cli/process/runtime.js'
 import {allCommands, commandConfig, runCommand} from '../../helpers/cli/run-command.js'
+import {expectSameText} from '../../helpers/same-text.js'
 
 const FLAGS = fileURLToPath(new URL('../../fixtures/command-flags.txt', import.meta.url))
 const COLUMNS = fileURLToPath(new URL('../../fixtures/command-columns.txt', import.meta.url))
+
+/** In both recordings, only the names of commands are not indented. */
+const COMMAND_NAMES = /^\S.*/gm
 
 /** What a script can give to a command: no texts, and nothing that every command has. */
 async function commandLines(): Promise<string> {
@@ -76,14 +80,14 @@ describe('every command', () => {
     const lines = await columnLines()
     if (process.env['RECORD']) fs.writeFileSync(COLUMNS, lines)
 
-    expect(lines).to.equal(fs.readFileSync(COLUMNS, 'utf8'))
+    expectSameText(lines, fs.readFileSync(COLUMNS, 'utf8'), COMMAND_NAMES)
   })
 
   it('the flags and arguments match the recording (update them with RECORD=1)', async () => {
     const lines = await commandLines()
     if (process.env['RECORD']) fs.writeFileSync(FLAGS, lines)
 
-    expect(lines).to.equal(fs.readFileSync(FLAGS, 'utf8'))
+    expectSameText(lines, fs.readFileSync(FLAGS, 'utf8'), COMMAND_NAMES)
   })
 
   it('every command with --dry-run ends its text with the closing line, and prints none with JSON', async () => {

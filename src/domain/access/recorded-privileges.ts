@@ -190,11 +190,11 @@ proxmox metric-server set --no-enabled: / Sys.Audit, / Sys.Modify
 proxmox metric-server show: / Sys.Audit
 proxmox network apply --node --yes: /nodes Sys.Audit, /nodes Sys.Modify
 proxmox network create --node --type --vlan-aware: /nodes Sys.Modify
-proxmox network delete --apply --node --yes: /nodes Sys.Audit, /nodes Sys.Modify
-proxmox network list --node:
+proxmox network delete --apply --node --yes: /nodes Sys.Audit, /nodes Sys.Modify, /sdn SDN.Audit
+proxmox network list --node: /sdn SDN.Audit
 proxmox network revert --node --yes: /nodes Sys.Modify
-proxmox network set --comment --node: /nodes Sys.Audit, /nodes Sys.Modify
-proxmox network show --node: /nodes Sys.Audit
+proxmox network set --comment --node: /nodes Sys.Audit, /nodes Sys.Modify, /sdn SDN.Audit
+proxmox network show --node: /nodes Sys.Audit, /sdn SDN.Audit
 proxmox node certificates:
 proxmox node disk list: /nodes Sys.Audit
 proxmox node drain --blocked --yes: / Sys.Audit, /vms VM.Audit, /vms VM.PowerMgmt

@@ -77,8 +77,10 @@ export function creationGrants(type: GuestType, settings: NewGuestSettings, rele
   if (has(/^image$/, /^https?:/) || has(/^oci$/)) grants.push('/nodes Sys.AccessNetwork')
   if (has(/^image$/, /^https?:/) || has(/^(?:oci|download)$/)) grants.push('/storage Datastore.AllocateTemplate')
   if (has(type === 'qemu' ? /^startup$/ : /^privileged$/)) grants.push('/ Sys.Modify')
+
   // SSH needs the node's address, which is part of the cluster's status.
-  if (type === 'lxc' && has(/^user-data$/)) grants.push('/ Sys.Audit')
+  const hasRootOption = has(/^feature$/, /(?:^|,)(?!nesting)\w/) || has(/^mount$/, /^\//)
+  if (type === 'lxc' && (has(/^user-data$/) || hasRootOption)) grants.push('/ Sys.Audit')
   if (has(/^(?:usb|hostpci)\d+$/, /mapping=/) || has(/^(?:virtiofs|rng)\d+$/)) grants.push('/mapping Mapping.Use')
   if (has(/^(?:disk|ide\d+|sata\d+|scsi\d+)$/, /media=cdrom/)) onGuests.push('VM.Config.CDROM')
   // Importing the disk of another guest counts as cloning it.

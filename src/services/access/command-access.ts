@@ -1,4 +1,4 @@
-import {ok, ResultAsync, type Result} from 'neverthrow'
+import {ok, Result, ResultAsync} from 'neverthrow'
 import {backupGrants} from '../../domain/access/backup-privileges.js'
 import type {ParsedCommandLine} from '../../domain/access/command-line.js'
 import {
@@ -9,6 +9,8 @@ import {
   type PathPrivileges,
 } from '../../domain/access/command-privileges.js'
 import {creationGrants} from '../../domain/access/creation-privileges.js'
+import {firewallGrants} from '../../domain/access/firewall-privileges.js'
+import {flagGrants} from '../../domain/access/flag-privileges.js'
 import {grantFlag, grantOf, type Grantee} from '../../domain/access/grant-commands.js'
 import {poolGrants} from '../../domain/access/pool-visibility.js'
 import {DEFAULT_SEED_STORAGE, seedGrants, usesSeed} from '../../domain/access/seed-privileges.js'
@@ -48,38 +50,8 @@ export class CommandAccess extends Service {
     return this.pve
       .service(ReleaseGate)
       .release()
-      .andThen((release): Result<readonly PathPrivileges[], Failure> => {
-        const grants: string[] = []
-        for (const line of lines) {
-          grants.push(...poolGrants(line))
-          if (usesSeed(line)) grants.push(...seedGrants(seedStorage, release))
-
-          const derived = grantsByRule(line, release)
-          if (derived !== undefined) {
-            grants.push(...derived)
-            continue
-          }
-
-          const uses = recordedUses(line, release)
-          if (uses.length === 0) {
-            return fail('not-found', `the privileges for "${line.command}" are not known`, {
-              hint: unknownPrivilegesHint(line.command),
-            })
-          }
-
-          const settings = missingSettings(line, uses)
-          if (settings.length > 0) {
-            return fail('usage', `missing setting: the privileges for "${line.command}" depend on what it sets`, {
-              hint: prose`for example: ${homelab`auth role ${`${line.command} ${settings[0]}`}`}`,
-              details: {settings},
-            })
-          }
-
-          grants.push(...grantsFor(line.options, uses))
-        }
-
-        return ok(byPath(grants))
-      })
+      .andThen((release) => Result.combine(lines.map((line) => commandGrants(line, release, seedStorage))))
+      .map((grants) => byPath(grants.flat()))
   }
 
   /**
@@ -163,8 +135,44 @@ export class CommandAccess extends Service {
   }
 }
 
-/** Returns undefined for a command that has no rules, and relies on its recorded uses. */
-function grantsByRule(line: ParsedCommandLine, release: string): readonly string[] | undefined {
+/**
+ * Returns the privileges that a command line needs, e.g. `/vms VM.Audit`.
+ * @param release release of the server, e.g. `9.1`
+ * @returns `not-found` if the command has neither rules nor recorded uses; `usage` if the line lacks a setting
+ */
+function commandGrants(
+  line: ParsedCommandLine,
+  release: string,
+  seedStorage: string,
+): Result<readonly string[], Failure> {
+  const forFlags = flagGrants(line, release)
+  const additional = [...poolGrants(line), ...forFlags]
+  if (usesSeed(line)) additional.push(...seedGrants(seedStorage, release))
+
+  const derived = grantsByRule(line, release)
+  if (derived !== undefined) return ok([...derived, ...additional])
+
+  const uses = recordedUses(line, release)
+  if (uses.length === 0) {
+    return fail('not-found', `the privileges for "${line.command}" are not known`, {
+      hint: unknownPrivilegesHint(line.command),
+    })
+  }
+
+  // The rule of a flag such as --unset already covers every setting.
+  const settings = missingSettings(line, uses)
+  if (settings.length > 0 && forFlags.length === 0) {
+    return fail('usage', `missing setting: the privileges for "${line.command}" depend on what it sets`, {
+      hint: prose`for example: ${homelab`auth role ${`${line.command} ${settings[0]}`}`}`,
+      details: {settings},
+    })
+  }
+
+  return ok([...grantsFor(line.options, uses), ...additional])
+}
+
+/** Returns the privileges of a command that has its own rules, or undefined if it relies on its recorded uses. */
+export function grantsByRule(line: ParsedCommandLine, release: string): readonly string[] | undefined {
   // `ssh` needs only the guest's address. It reads the host keys and the state of cloud-init if it may.
   if (line.command === 'proxmox vm ssh') return grantsFor([], recordedUses({command: 'proxmox vm ip'}, release))
   if (line.command === 'proxmox lxc ssh') return grantsFor([], recordedUses({command: 'proxmox lxc ip'}, release))
@@ -176,7 +184,7 @@ function grantsByRule(line: ParsedCommandLine, release: string): readonly string
     return [...new Set(grants)]
   }
 
-  if (line.newGuests === undefined) return backupGrants(line, release)
+  if (line.newGuests === undefined) return backupGrants(line, release) ?? firewallGrants(line)
 
   const type = line.command === 'proxmox vm create' ? 'qemu' : 'lxc'
   return line.newGuests.flatMap((settings) => creationGrants(type, settings, release))

@@ -1,8 +1,7 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
 import {useHomelab, type Fixture} from '../../helpers/fixture.js'
-
-const TOKEN = 'automation@pve!ci'
+import {useRoleToken} from '../../helpers/proxmox/role-token.js'
 
 /** `db` is a running VM, `scratch` a stopped VM, and `dns` a running container. Each command gets a role of its own. */
 const SCRIPTS = [
@@ -31,43 +30,28 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
       // Each command gets a new config folder, so that no cache can stand in for a privilege.
       defaults: () => ({configDir: fs.mkdtempSync(`${homelab.folder.path}/command-`)}),
     })
-    let env: Record<string, string>
-
-    /** Replaces the token's role by the one that `auth role` prints. */
-    async function grantOnly(command: string, name: string): Promise<void> {
-      const acl = homelab.cluster.simulator.world.store.of('acl')
-      for (const [key, {ugid}] of [...acl.entries()]) if (ugid === TOKEN) acl.delete(key)
-
-      const role = await homelab.json(`auth role "${command}" --name ${name} --token '${TOKEN}'`)
-      for (const line of role.commands) await homelab.json(line.replace(/^homelab /, ''))
-    }
-
-    beforeEach(async () => {
-      const token = await homelab.json('api post /access/users/automation@pve/token/ci')
-      env = {HOMELAB_TOKEN_ID: TOKEN, HOMELAB_TOKEN_SECRET: token.value}
-    })
-    afterEach(() => homelab.cluster.simulator.reset())
+    const token = useRoleToken(homelab)
 
     for (const commands of SCRIPTS) {
       it(`the printed role is enough for: ${commands.join('; ')}`, async () => {
         for (const [index, command] of commands.entries()) {
-          await grantOnly(command, `role${index}`)
-          const {stderr, stdout} = await homelab.run(`${command} --json`, {env})
+          await token.grantOnly(command, `role${index}`)
+          const {stderr, stdout} = await homelab.run(`${command} --json`, {env: token.env})
           expect(stdout + stderr).not.to.match(/permission/i)
         }
       })
     }
 
     it('the printed roles are enough to download and upload a backup', async () => {
-      await grantOnly('backup download', 'download')
-      const file = (await homelab.json(`backup download dns --to ${homelab.folder.path}`, {env})).path
-      await grantOnly('backup upload', 'upload')
-      await homelab.json(`backup upload ${file} --storage local`, {env})
+      await token.grantOnly('backup download', 'download')
+      const file = (await homelab.json(`backup download dns --to ${homelab.folder.path}`, {env: token.env})).path
+      await token.grantOnly('backup upload', 'upload')
+      await homelab.json(`backup upload ${file} --storage local`, {env: token.env})
     })
 
     it('a backup role can change the datacenter only with --bandwidth, which prints a warning', async () => {
-      await grantOnly('backup run --mode snapshot --compress zstd', 'backup')
-      await homelab.json('api put /cluster/options --data keyboard=fr', {env, exitCode: 4})
+      await token.grantOnly('backup run --mode snapshot --compress zstd', 'backup')
+      await homelab.json('api put /cluster/options --data keyboard=fr', {env: token.env, exitCode: 4})
       expect((await homelab.run('auth role "backup run --bandwidth" --json')).stderr).to.include(
         "datacenter's settings",
       )

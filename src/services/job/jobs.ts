@@ -149,11 +149,21 @@ export class BackupJobService extends Service {
     })
   }
 
-  planDelete(id: string): ResultAsync<Plan<{readonly id: string}, DeletedJob>, Failure> {
+  /**
+   * The plan warns if the remaining jobs would then delete backups.
+   * @param together the IDs of all jobs that are deleted with it
+   */
+  planDelete(
+    id: string,
+    together: readonly string[] = [id],
+  ): ResultAsync<Plan<{readonly id: string}, DeletedJob>, Failure> {
     const failed = failure('outcome-unknown', `backup job ${id} still exists`, {hint: showCommand(id)})
-    return this.find(id).map(() =>
+    const planned = {jobs: new Map(together.map((deleted) => [deleted, undefined]))}
+    const losses = this.find(id).andThen(() => this.pve.service(BackupLosses).ofJob(id, planned))
+    return losses.map((warnings) =>
       makePlan<{readonly id: string}, DeletedJob>({
         preview: {id},
+        warnings,
         destructive: true,
         apply: () =>
           accepted(retryIfLost(() => this.jobs.delete(id)))

@@ -58,7 +58,7 @@ export class BackupLosses extends Service {
   readonly #retention = this.pve.service(RetentionService)
   readonly #definitions = this.pve.repository(StorageRepository)
 
-  /** The losses in which a new or changed job takes part. Passes on the failures of reading the cluster's configuration. */
+  /** The losses that a new, changed or deleted job causes. Passes on the failures of reading the cluster's configuration. */
   ofJob(id: string, planned: PlannedChanges): ResultAsync<string[], Failure> {
     return this.#ofJobs(planned, (job) => job.id === id)
   }
@@ -104,14 +104,16 @@ export class BackupLosses extends Service {
     })
   }
 
-  /** @param isOfInterest selects the guests and storages to report, by a job that they have after the change */
+  /** @param isOfInterest selects the guests and storages to report, by a job that they have before or after the change */
   #ofJobs(
     planned: PlannedChanges,
     isOfInterest: (job: BackupJob, vmid: number) => boolean,
   ): ResultAsync<string[], Failure> {
     return this.steps(async function* () {
       const guests = yield* this.#guestJobs(planned)
-      const affected = guests.filter(({after, vmid}) => after.some((job) => isOfInterest(job, vmid)))
+      const idsOf = ({after, before, vmid}: GuestJobs): string[] =>
+        [...before, ...after].filter((job) => isOfInterest(job, vmid)).map(({id}) => id)
+      const affected = guests.filter((guest) => guest.after.length > 0 && idsOf(guest).length > 0)
       if (affected.length === 0) return ok([])
 
       const storages = yield* this.#definitions.list()
@@ -134,13 +136,15 @@ export class BackupLosses extends Service {
 
       const changes: PruningChange[] = []
       for (const guest of affected) {
-        const {includes, node, vmid} = guest
+        const {includes, node} = guest
         const before = await Promise.all(prunersOf(guest, 'before'))
         const after = await Promise.all(prunersOf(guest, 'after'))
-        const ids = guest.after.filter((job) => isOfInterest(job, vmid)).map(({id}) => id)
-        const added = after.filter((pruner) => ids.includes(pruner.job ?? '') && !isAmong(pruner, before))
+        const added = after.filter((pruner) => !isAmong(pruner, before))
+        // A job that leaves may have thinned out the backups of a frequent one, which then crowd out the old ones.
+        const removed = before.filter((pruner) => !isAmong(pruner, after))
+        const changed = [...added, ...removed].filter((pruner) => idsOf(guest).includes(pruner.job ?? ''))
         const nextRuns = compact(guest.before.map(({nextRunAt}) => nextRunAt)).map((time) => Date.parse(time))
-        for (const storage of new Set(added.map((pruner) => pruner.storage))) {
+        for (const storage of new Set(changed.map((pruner) => pruner.storage))) {
           if (storages.find((definition) => definition.storage === storage)?.nodes?.includes(node) === false) continue
 
           changes.push({

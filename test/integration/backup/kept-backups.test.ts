@@ -22,6 +22,8 @@ interface Route {
 const CONFIG = 'homelab-autopilot.yaml'
 const PRUNES = /deletes \d+ backups on nas that would otherwise be kept/
 const POOL_JOB = 'job create --pool fresh --id lab --schedule 03:00 --storage nas --keep-last 1'
+/** `nightly` thins out the backups of this job, which would otherwise crowd out the old ones. */
+const FREQUENT_JOB = "job create db --id often --schedule '*/6:00' --storage nas --keep-last 16"
 
 /** Runs some commands, and returns the arguments of the one under test. */
 const after =
@@ -59,6 +61,9 @@ const ROUTES: readonly Route[] = [
     prepare: () => 'db --schedule hourly --storage nas --keep-last 2',
   },
   {command: 'proxmox job set', guard: 'asks', says: PRUNES, prepare: () => 'nightly --keep keep-last=2'},
+  {command: 'proxmox job set', guard: 'asks', says: PRUNES, prepare: after([FREQUENT_JOB], 'nightly --disable')},
+  {command: 'proxmox job set', guard: 'asks', says: PRUNES, prepare: after([FREQUENT_JOB], 'nightly --storage local')},
+  {command: 'proxmox job delete', guard: 'asks', says: PRUNES, prepare: after([FREQUENT_JOB], 'nightly')},
   {
     command: 'proxmox job run',
     guard: 'asks',
@@ -198,7 +203,7 @@ const UNGUARDED: Record<string, readonly string[]> = {
     'proxmox pool show',
   ],
   'it prunes only as the schedule would': ['autopilot backup copy', 'autopilot backup run'],
-  'it can only end pruning': ['proxmox job delete', 'proxmox pool delete', 'proxmox pool remove'],
+  'it only takes guests out of the jobs of a pool': ['proxmox pool delete', 'proxmox pool remove'],
   'it changes no policy, and no guest of a job': [
     ...['adopt', 'test', 'verify'].map((name) => `autopilot backup ${name}`),
     ...['alert', 'check', 'updates'].map((name) => `autopilot add ${name}`),

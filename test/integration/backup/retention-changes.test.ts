@@ -49,6 +49,14 @@ describe('changing the retention of backups', () => {
     expect(policy()).to.equal('keep-all=1')
   })
 
+  it('does not warn about a job that leaves, if the other one keeps as much or is deleted too', async () => {
+    await homelab.run('job create db --id second --schedule 04:00 --storage nas --keep-last 100')
+    await homelab.run('job set nightly --disable')
+    await homelab.run('job set nightly --enable --yes')
+    await homelab.run("job set second --schedule '*/6:00' --keep-last 16")
+    expect((await homelab.run('job delete nightly second --yes')).output).not.to.contain('warning')
+  })
+
   it('changes one rule of the policy that a job inherits from its storage, or else from its node', async () => {
     await setNodePolicy('pve1', 'keep-last=20')
     await homelab.run('job set nightly --unset keep')

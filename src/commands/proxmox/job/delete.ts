@@ -24,10 +24,10 @@ export default class JobDelete extends BaseCommand {
     return runChanges(
       this,
       {
-        targets: await this.withoutAbsent(targets, (id) => jobs.planDelete(id)),
+        targets: await this.withoutAbsent(targets, (id) => jobs.planDelete(id, targets)),
         several,
         nameOf: String,
-        plan: (id) => jobs.planDelete(id),
+        plan: (id) => jobs.planDelete(id, targets),
         review: async (planned) => planned.forEach(({plan}) => this.unwrap(plan)),
       },
       // Jobs are deleted one after the other, because they share one configuration file.

@@ -70,7 +70,7 @@ function assessRetention(change: Change, context: PlanContext): ResultAsync<Asse
 
 function assessBackupJob(change: Change, context: PlanContext) {
   const {action, id, keys, present, settings} = change
-  if (action === 'delete') return {}
+  if (action === 'delete') return assessRetention(change, context)
 
   const selects = isOn(settings['all']) || 'vmid' in settings || 'pool' in settings
   const command = (key: string) =>

@@ -24,7 +24,7 @@ export function parsedBy<T>(parse: (text: string) => Result<T, Failure>) {
 /** A duration flag (`90s`, `5m`, `1h30m`); its value is in milliseconds. */
 export const durationFlag = Flags.custom<number>({helpValue: 'DURATION', parse: parsedBy(parseDuration)})
 
-/** A duration flag for the age of snapshots or backups, which also refuses `6m`. */
+/** A duration flag for the age of snapshots or backups, which also refuses `6m` and `30`. */
 export const ageFlag = Flags.custom<number>({helpValue: 'DURATION', parse: parsedBy(parseAge)})
 
 /** A duration flag whose value stays as it was typed, to be saved in a config file. */

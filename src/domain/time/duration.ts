@@ -31,8 +31,16 @@ export function parseDuration(text: string): Result<number, Failure> {
   return parseConfigDuration(text).andThen((ms) => (CAPITAL_M.test(text) ? ambiguous(text) : ok(ms)))
 }
 
-/** Like `parseDuration`, for the age of snapshots and backups. Also refuses `6m`, which means months in restic. */
+/**
+ * Like `parseDuration`, for the age of snapshots and backups. Also refuses `6m`, which means months in restic,
+ * and a number without a unit, which means days to most people.
+ */
 export function parseAge(text: string): Result<number, Failure> {
+  const number = text.trim()
+  if (/^[\d.]+$/.test(number) && Number(number) > 0) {
+    return fail('usage', `ambiguous duration "${text}"`, {hint: `use ${number}d for days, or ${number}s for seconds`})
+  }
+
   return parseDuration(text).andThen((ms) => (RESTIC_MONTHS.test(text.trim()) ? ambiguous(text) : ok(ms)))
 }
 

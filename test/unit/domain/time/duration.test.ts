@@ -64,6 +64,11 @@ describe('duration', () => {
     })
   }
 
+  it('refuses an age without a unit, except 0', () => {
+    expect(expectErr(parseAge('30')).hint).to.equal('use 30d for days, or 30s for seconds')
+    expect(expectOk(parseAge('0'))).to.equal(0)
+  })
+
   it('reads an age whose m can only mean minutes', () => {
     const ages = ['6min', '1h30m', '6m30s'].map((text) => expectOk(parseAge(text)))
     expect(ages).to.deep.equal([360_000, 5_400_000, 390_000])

@@ -2,7 +2,7 @@
 
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../../domain/failure.js'
-import {homelab, joinProse, prose, type Prose} from '../../../../domain/text/advice.js'
+import {homelab, joinProse, prose, sentences, type Prose} from '../../../../domain/text/advice.js'
 import {shortBackupId} from '../../../backup/catalog/selection.js'
 import {METADATA_FOLDER} from '../../../core/drivers/metadata.js'
 import type {RestoreRequest} from '../../../core/drivers/restorer.js'
@@ -66,9 +66,12 @@ export function findSkipped(context: Context, request: Request, scope: Scope): R
     if (wanted[0] !== undefined && database !== undefined) {
       const message = `cannot restore ${database.name} without ${wanted[0]}, which is no longer part of ${context.service.name}`
       const remedies = remediesFor(context, request.backup)
-      return fail('refused', message, {
-        hint: prose`The database and the files would be of different ages. ${remedies}`,
-      })
+      const hint = sentences(
+        'The database and the files would be of different ages',
+        remedies,
+        partRestoreStep(database, context, request, scope),
+      )
+      return fail('refused', message, {hint})
     }
 
     const linkProblems = [...redirected].filter(([path]) => isWanted(path)).map(([, text]) => text)
@@ -109,6 +112,20 @@ function restoredDatabase(
   return components
     .filter(({database}) => database !== undefined && (database.method !== 'dump' || part === undefined))
     .find((component) => recordedPaths([component]).some((path) => isWritten(path)))
+}
+
+/** Tells how to restore the folder of a database by itself. A restore of one path loads no dumps. */
+function partRestoreStep(
+  database: Component,
+  {service}: Context,
+  {backup}: Request,
+  {allowed}: Scope,
+): Prose | undefined {
+  const folder = allowed.find((root) => recordedPaths([database]).some((path) => isWithin(path, root)))
+  if (folder === undefined || database.database?.method === 'dump') return undefined
+
+  const command = homelab`autopilot restore ${service.name} --in-place --backup ${shortBackupId(backup.id)} --path ${folder}`
+  return prose`If the database does not need them, restore only its folder: ${command}`
 }
 
 function nothingLeft(removed: readonly string[], context: Context, {backup}: Request): Failure {

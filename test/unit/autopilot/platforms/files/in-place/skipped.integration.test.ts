@@ -97,6 +97,7 @@ describe('a restore after a folder has left the service', () => {
 
     const {plan, restored} = await restoreInPlace()
     expect(expectErr(restored).message).to.contain(`cannot restore ${at('photos/app.db')} without ${at('old')}`)
+    expect(String(expectErr(restored).hint)).to.contain(`--path ${at('photos')}`)
     expect(expectErr(plan).message).to.equal(expectErr(restored).message)
     expect(exist('photos/cat')).to.deep.equal([false])
     expect(expectOk(await lab.putBack()).files).to.equal(1)

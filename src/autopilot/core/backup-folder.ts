@@ -211,3 +211,8 @@ function identityOf(folder: string): string {
     return parent === folder ? folder : `${identityOf(parent)}/${path.basename(folder)}`
   }
 }
+
+/** True if a folder is itself a restic repository, as an encrypted destination is. */
+export function isResticFolder(folder: string): boolean {
+  return fs.existsSync(path.join(folder, 'config')) && fs.existsSync(path.join(folder, 'keys'))
+}

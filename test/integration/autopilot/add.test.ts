@@ -107,6 +107,13 @@ describe('autopilot add and autopilot edit', () => {
     expect(stderr).not.to.contain('hunter22')
   })
 
+  it('refuses to put unencrypted copies into a restic repository', async () => {
+    await succeeds('add folder photos')
+    fs.mkdirSync(at('usb/keys'))
+    fs.writeFileSync(at('usb/config'), '')
+    await isRefused('add copy ./usb', 6, '--password-file FILE')
+  })
+
   it('refuses a destination inside the files to back up or around them, also through a link', async () => {
     fs.mkdirSync(at('photos/2025'))
     fs.symlinkSync(at('photos/2025'), at('link'))

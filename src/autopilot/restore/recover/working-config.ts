@@ -6,6 +6,7 @@ import {AUTOPILOT_FILE} from '../../../config/autopilot-files.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {defined} from '../../../domain/defined.js'
 import {failure, type Failure} from '../../../domain/failure.js'
+import {isResticFolder} from '../../core/backup-folder.js'
 import {passwordFile} from '../../destinations/restic/login.js'
 import {SECRETS, YAML_STYLE, type ConfigFile} from '../bundle/portable-config.js'
 import {environmentFiles} from '../kit/access.js'
@@ -31,9 +32,7 @@ const REPLACED = /^(?:backend|environment_file|repository(?:_password.*)?)$/
  */
 export function destinationConfig(kit: KitAccess): DestinationConfig {
   const {folder} = kit
-  const isRepository =
-    folder !== undefined && fs.existsSync(path.join(folder, 'config')) && fs.existsSync(path.join(folder, 'keys'))
-  const repository = isRepository ? folder : kit.repository
+  const repository = folder !== undefined && isResticFolder(folder) ? folder : kit.repository
   const address = repository ?? path.join(folder ?? '', 'restic')
   if (repository === undefined && !fs.existsSync(path.join(address, 'config'))) {
     return {keys: {root: folder ?? '', backend: 'files'}, files: []}

@@ -8,7 +8,7 @@ import {shellWord} from '../../../domain/text/shell-words.js'
 import {formatSize} from '../../../domain/text/size.js'
 import {freeSpace, receiptsAt, recordedNeed, spaceWarning} from '../../backup/forecast.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {isFolderResponsive} from '../../core/backup-folder.js'
+import {isFolderResponsive, isResticFolder} from '../../core/backup-folder.js'
 import {patternTest} from '../../core/programs/exclude-patterns.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {resticReports} from '../../core/programs/restic-messages.js'
@@ -42,6 +42,7 @@ interface DestinationUse {
  * - `usage` if a folder is inside the files to back up, or contains them
  * - `not-found` if the storage, the disk or restic is missing
  * - `permission` if the folder is read-only
+ * - `conflict` if unencrypted copies would go into a restic repository
  * - `no-capacity` if not even the first backups fit
  * - the failures of `openMarkedFolder`, `checkGuestCopies` and restic
  */
@@ -68,6 +69,7 @@ export function checkDestination(
       const folders = isPrimary ? await responsiveFolders(destinationsOf(settings)) : [folder]
       for (const source of sources) for (const other of folders) yield* checkSeparate(source, other)
       if (!isPrimary) yield* checkConnected(folder)
+      if (!isPrimary && backup.repository === undefined) yield* checkNoRepository(folder)
 
       yield* checkFolderWritable(folder)
       warnings.push(...(yield* await checkSpace(autopilot, targets, folder, medium !== undefined)))
@@ -261,6 +263,14 @@ async function sameDiskWarnings(
   return [
     prose`${folder} is on ${disk}, so the copies would be lost too if that disk fails. If you meant to use a different disk, mount it there and run: ${adoptCommand(destination)}`,
   ]
+}
+
+/** Plain copies would land between the repository's files, and its encrypted copies would no longer be listed. */
+function checkNoRepository(folder: string): Result<void, Failure> {
+  if (!isResticFolder(folder)) return ok()
+  return fail('conflict', `${folder} is an encrypted restic repository`, {
+    hint: prose`To use it again: ${homelab`autopilot add copy ${folder} --password-file FILE`}`,
+  })
 }
 
 /** Checks that restic is installed, and that the password opens the repository if there is one already. */

@@ -1,7 +1,8 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {CLUSTER_EXPORT, primaryTarget, type BackupTarget} from '../core/settings/target.js'
+import {type ServiceSettings} from '../core/settings/settings.js'
+import {CLUSTER_EXPORT, isInCluster, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import type {Replica} from '../core/state/catalog-records.js'
 import {assess, isUsable} from './catalog/verdict.js'
 import {backupToCopy, checkCopyable, missedProtected, nothingToCopy, syncedFailure} from './copy.js'
@@ -57,4 +58,22 @@ export function previewCopy(
       delete: [...new Set([...before, ...after].map(({id}) => id))],
     })
   })
+}
+
+/**
+ * Returns the names of the guests that have never had a backup, such as new ones. A guest whose backups are gone, or
+ * whose storage cannot be listed, is not among them, so its copy still fails.
+ */
+export async function guestsAwaitingBackup(autopilot: Autopilot, targets: readonly BackupTarget[]): Promise<string[]> {
+  const {catalog, settings} = autopilot
+  const guests = [...new Set(targets.map(({service}) => service))].filter((service) => isInCluster(service))
+  const hasNone = (guest: ServiceSettings): boolean =>
+    targetsOf(settings, guest).every((target) => catalog.replicas(target).length === 0)
+  const names: string[] = []
+  for (const guest of guests.filter(hasNone)) {
+    const scanned = await scanTarget(autopilot, primaryTarget(settings, guest), {isNamed: true})
+    if (scanned.isOk() && hasNone(guest)) names.push(guest.name)
+  }
+
+  return names
 }

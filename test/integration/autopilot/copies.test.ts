@@ -5,6 +5,7 @@ import sinon from 'sinon'
 import {parse} from 'yaml'
 import {Database} from '../../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
+import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
 import {useHomelab, type CommandOptions} from '../../helpers/fixture.js'
 import {expectOk} from '../../helpers/result.js'
@@ -81,6 +82,27 @@ describe('copies at other destinations', () => {
     fs.writeFileSync(at('messages'), '')
     return lines.map((line) => `${JSON.parse(line).title}: ${JSON.parse(line).text}`).join('\n')
   }
+
+  it('backup copy waits for another process that makes the same copy', async () => {
+    configure({})
+    await backUp(0)
+    configure({copies: [disk('usb')]})
+    const database = expectOk(Database.open(at('state/autopilot/autopilot.db'), await loadSqlite()))
+    const state = new AutopilotState(database, Date.now, process.pid)
+    expectOk(state.lock('daemon-run', 'photos@usb'))
+    const sleep = async () => state.unlock('daemon-run', 'photos@usb')
+
+    const {results} = await homelab.json('autopilot backup copy', {runtime: {sleep}})
+    database.close()
+    expect(results).to.have.length(1)
+    expect(results[0]).to.include({ok: true, isNew: true})
+  })
+
+  it('backup copy skips a guest that awaits its first backup, and says so', async () => {
+    configure({storage: 'nas', copies: [{name: 'second', storage: 'local'}]}, {name: 'db', type: 'vm', vmid: 100})
+    const {output} = await homelab.run('autopilot backup copy')
+    expect(output).to.contain('no backup to copy yet: db')
+  })
 
   describe('a destination that already has copies', () => {
     const config = () => fs.readFileSync(at('homelab-autopilot.yaml'), 'utf8')

@@ -1,5 +1,5 @@
 import {err} from 'neverthrow'
-import {previewCopy} from '../../../autopilot/backup/copy-preview.js'
+import {guestsAwaitingBackup, previewCopy} from '../../../autopilot/backup/copy-preview.js'
 import {CopyRuns} from '../../../autopilot/backup/copy.js'
 import {ScanBatch} from '../../../autopilot/backup/scan.js'
 import {refreshTargets} from '../../../autopilot/backup/verify.js'
@@ -14,7 +14,7 @@ import {prose} from '../../../domain/text/advice.js'
 export default class AutopilotBackupCopy extends AutopilotCommand {
   static override summary = 'Copy the latest backups to additional destinations.'
   static override description = [
-    'Copies the latest backup of each service to the destinations listed under backup.copies in the autopilot config file. Each backup copy is verified. A backup that is already at the destination is not copied again.',
+    'Copies the latest backup of each service to the destinations listed under backup.copies in the autopilot config file. Each backup copy is verified. A backup that is already at the destination is not copied again. If the daemon is making the same copy, the command waits for it. A guest that has no backup yet is skipped.',
     'Old backup copies are deleted according to the retention policy of each destination. Those that have already expired are deleted first, to free space. A destination with enabled: false is paused, and is skipped.',
   ].join('\n\n')
   static override examples = [
@@ -45,9 +45,13 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
       this.note(prose`${destination.name} is paused. ${resumeHint(destination.name)}`)
     }
 
-    const targets = copies.filter(isActive).filter(({destination}) => !destination.isSynced || to !== undefined)
-    const texts = paused.size === 0 ? COPIES : {...COPIES, nothing: 'nothing to copy'}
+    const active = copies.filter(isActive).filter(({destination}) => !destination.isSynced || to !== undefined)
     const autopilot = await this.open(flags['dry-run'] ? 'read' : 'create')
+    const waiting = await guestsAwaitingBackup(autopilot, active)
+    if (waiting.length > 0) this.note(`no backup to copy yet: ${waiting.join(', ')}`)
+
+    const targets = active.filter(({service}) => !waiting.includes(service.name))
+    const texts = paused.size + waiting.length === 0 ? COPIES : {...COPIES, nothing: 'nothing to copy'}
     if (flags['dry-run']) {
       if (targets.length === 0) return this.showAll([], 0, copyPreviewText, {nothing: texts.nothing})
 
@@ -55,8 +59,9 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
       return this.preview(targets, (target) => previewCopy(autopilot, target, batch), copyPreviewText)
     }
 
-    return this.report(autopilot, targets.length, texts, async (onDone) => {
-      const copied = await new CopyRuns(autopilot).start(targets, {parallel, signal: this.signal, onDone})
+    return this.report(autopilot, targets.length, texts, async (onDone, onPhase) => {
+      const options = {parallel, signal: this.signal, onDone, onPhase, waitsForLock: true}
+      const copied = await new CopyRuns(autopilot).start(targets, options)
       await refreshTargets(autopilot, [])
       for (const advice of recommendCopyTests(autopilot)) this.onClose(() => this.note(advice))
 

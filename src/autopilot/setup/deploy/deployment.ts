@@ -198,7 +198,7 @@ export class Deployment {
         ...certificate,
         token: text,
         version: version.unwrapOr('').split(' ')[0] ?? '',
-        problems: [...problems, ...problemsIn(report).map(withAddressHint)],
+        problems: allProblems(problems, problemsIn(report)),
       })),
     )
   }
@@ -398,13 +398,15 @@ function exportStep(inside: DeployedContainer, adoptedAt: number): Step {
 }
 
 /**
- * Adds a hint to an SSH login failure. The likely cause is that the autopilot's container connects from an IP address
- * that its SSH key's `from=` restriction does not allow.
+ * Lists the problems with the container's SSH key, and then those that the container has found. If the key is in place
+ * everywhere, a refused login probably comes from an address that its `from=` option does not allow.
  */
-function withAddressHint(problem: string): string {
-  return isLoginKeyRefused(problem)
-    ? `${problem}. If the host sees the container under a different IP address, for example because of NAT, add that address to deploy.ssh_from`
-    : problem
+export function allProblems(ofKey: readonly string[], found: readonly string[]): string[] {
+  if (ofKey.length > 0) return [...ofKey, ...found]
+
+  const hint =
+    'If the host sees the container under a different IP address, for example because of NAT, add that address to deploy.ssh_from'
+  return found.map((problem) => (isLoginKeyRefused(problem) ? `${problem}. ${hint}` : problem))
 }
 
 /** Extracts the problems from the output of `autopilot validate --online --json`. */

@@ -46,7 +46,7 @@ export function testRunOf(tags: readonly string[]): string | undefined {
  * guest has no tags until its restore ends, and a failed restore leaves it without tags and disks.
  */
 export function isTestGuest(
-  {tags, type, vmid}: Guest,
+  {tags, type, vmid}: Pick<Guest, 'tags' | 'type' | 'vmid'>,
   config: Readonly<Record<string, unknown>> | undefined,
   autopilotVmids = AUTOPILOT_TEST_VMIDS,
 ): boolean {

@@ -4,6 +4,8 @@ import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {splitList} from '../../../domain/resource/settings.js'
+import {isTestGuest} from '../../../domain/restore-test/test-guest.js'
 import {prose, runOn} from '../../../domain/text/advice.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {restoreRoute, rootObstacle} from '../../../services/backup/restore-route.js'
@@ -13,7 +15,7 @@ import type {Backup} from '../../core/state/catalog-records.js'
 import {nodeShell} from '../../platforms/proxmox/volume-files.js'
 import type {Bundle} from '../bundle/bundle.js'
 import {planCluster} from './cluster-plan.js'
-import {readSaved} from './cluster/saved.js'
+import {readSaved, type SavedResource} from './cluster/saved.js'
 import type {ClusterPlan, GuestPlan, Note} from './cluster/types.js'
 import {FOLDER_PREFIX} from './moves.js'
 import type {PlannedService, RecoveryPlan, RecoveryRequest} from './types.js'
@@ -133,11 +135,16 @@ export function placeArchivedGuest(
 }
 
 /** Returns a note for each guest that appears in the saved cluster configuration but was never backed up. */
-export function guestsWithoutBackups({deployment, exportFiles, guests}: Bundle): Note[] {
+export function guestsWithoutBackups({
+  deployment,
+  exportFiles,
+  guests,
+}: Pick<Bundle, 'deployment' | 'exportFiles' | 'guests'>): Note[] {
   const known = new Set([deployment?.vmid, ...guests.map(({vmid}) => vmid)].map(String))
   const exported = readSaved(exportFiles).unwrapOr(undefined)?.saved ?? []
   return exported
     .filter(({id, kind}) => (kind === 'vm' || kind === 'lxc') && !known.has(id))
+    .filter((guest) => !isLeftoverTest(guest))
     .map(({id, kind, settings}) => {
       const name = settings['name'] ?? settings['hostname']
       return {
@@ -146,6 +153,11 @@ export function guestsWithoutBackups({deployment, exportFiles, guests}: Bundle):
         kind: 'warning',
       }
     })
+}
+
+function isLeftoverTest({id, kind, settings}: SavedResource): boolean {
+  const type = kind === 'vm' ? 'qemu' : 'lxc'
+  return isTestGuest({vmid: Number(id), type, tags: splitList(settings['tags'])}, settings)
 }
 
 /** Returns why a guest's backup from a folder or restic repository cannot be uploaded to a node, if it cannot. */

@@ -4,6 +4,7 @@ import {splitList} from '../../../../domain/resource/settings.js'
 import {prose, runOn, type Prose} from '../../../../domain/text/advice.js'
 import {formatPropertyString, parsePropertyString} from '../../../../domain/text/property-string.js'
 import {resourceTitle} from '../../../../services/resource/report.js'
+import {DEPLOYED_USER} from '../../../platforms/proxmox/deployed.js'
 import {distinct, type NodeMap} from './mapping.js'
 import {networksOf, overlaps, type NetworkPlan} from './network.js'
 import {ofKind, patched, textOf, type SavedResource} from './saved.js'
@@ -134,6 +135,8 @@ function addAccess(resource: SavedResource, {target}: Translation, selection: Re
   // new installation.
   selection.add(id === 'root@pam' ? patched(resource, {enable: null, expire: null}) : resource)
   if (id === target.login || id === user || id === 'root@pam') return
+  // The autopilot's user has no password, and `deploy` renews its token.
+  if (id.split('!')[0] === DEPLOYED_USER) return
   if (kind === 'token') {
     selection.note(resource, 'the API token has a new secret', 'Give the new secret to the programs that use the token')
   }

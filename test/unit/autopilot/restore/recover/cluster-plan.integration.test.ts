@@ -1,10 +1,13 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
+import {DEPLOYED_USER} from '../../../../../src/autopilot/platforms/proxmox/deployed.js'
 import {planCluster, type ClusterRequest} from '../../../../../src/autopilot/restore/recover/cluster-plan.js'
 import {applyLeniently} from '../../../../../src/autopilot/restore/recover/cluster/apply.js'
 import type {Note, SavedGuest} from '../../../../../src/autopilot/restore/recover/cluster/types.js'
+import {guestsWithoutBackups} from '../../../../../src/autopilot/restore/recover/guests.js'
 import {nodeShell} from '../../../../../src/cli/node/node-shell.js'
 import type {Desired} from '../../../../../src/domain/resource/resource.js'
+import {testGuestTags} from '../../../../../src/domain/restore-test/test-guest.js'
 import {ExportService} from '../../../../../src/services/resource/export.js'
 import {exportFiles} from '../../../../../src/services/resource/stored-export.js'
 import type {Fixture} from '../../../../../src/simulator/fixtures/fixture.js'
@@ -65,6 +68,11 @@ describe('the recovery of a three-node cluster onto one new node', () => {
     await buildWholeCluster(source)
     await send(source, 'PUT /cluster/firewall/options', {enable: 1})
     await send(source, 'PUT /pools', {poolid: 'home', vms: 100, 'allow-move': 1})
+    await send(source, 'POST /access/users', {userid: DEPLOYED_USER})
+    await send(source, `POST /access/users/${DEPLOYED_USER}/token/autopilot`, {})
+    const tags = testGuestTags('20270105-033000-abcd').join(';')
+    const leftover = {vmid: 777, name: 'test-db', tags, net0: 'virtio,bridge=vmbr0,link_down=1'}
+    await clientOf(source.simulator).exitStatus(await send(source, 'POST /nodes/pve1/qemu', leftover))
     files = exportFiles(expectOk(await pveFor(source).service(ExportService).export()))
     await source.stop()
   })
@@ -93,6 +101,11 @@ describe('the recovery of a three-node cluster onto one new node', () => {
     )
   }
 
+  it('a leftover test guest is not listed among the guests without a backup', () => {
+    const subjects = guestsWithoutBackups({exportFiles: files, guests: []}).map(({subject}) => subject)
+    expect(subjects.join()).to.contain('(100)').and.not.contain('test-db')
+  })
+
   it('a recovery restores the settings, lists the manual steps, and writes nothing the second time', async () => {
     const guests = [vm(100)]
     const fresh = await rawCluster(target)
@@ -109,6 +122,7 @@ describe('the recovery of a three-node cluster onto one new node', () => {
     expect(applied.back).to.include.members(['vm 100', 'firewall guest/100', 'acl /vms/100', 'backup-job nightly'])
     const manual = textOf([...first.manual, ...early.manual, ...late.manual, ...applied.manual])
     expect(manual).to.contain('user ann@pve the user needs a new password')
+    expect(manual).not.to.contain(DEPLOYED_USER)
     expect(manual).to.contain('storage vault the storage is not created')
     expect(manual).to.contain('ha-resource vm:101 this resource is not restored')
 

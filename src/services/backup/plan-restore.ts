@@ -145,7 +145,7 @@ export class RestorePreparation extends Service {
       const {allowDuplicate, memoryCeiling, needsFullSize = false, vmidsOn} = request
       if (allowDuplicate !== true) yield* checkNewNames([plan.name], resources.guests)
 
-      yield* await this.#checkKeptAddresses(base)
+      const unchecked = yield* await this.#checkKeptAddresses(base)
       const inherited = yield* await this.#inheritedAddresses(base)
       const settings = {
         memoryBytes: startMemory(base.type, plan.memoryBytes),
@@ -205,15 +205,15 @@ export class RestorePreparation extends Service {
         placement,
         running: false,
         space,
-        warnings: [...plan.warnings, ...warnings, ...inherited, ...namesakes, ...space.warnings],
+        warnings: [...plan.warnings, ...warnings, ...unchecked, ...inherited, ...namesakes, ...space.warnings],
       })
     })
   }
 
   /** A guest that moves here keeps its MAC addresses and static IP addresses, so no other guest may have them. */
-  async #checkKeptAddresses({backup, kind, plan, request, resources, type}: Draft): Promise<Result<void, Failure>> {
+  async #checkKeptAddresses({backup, kind, plan, request, resources, type}: Draft): Promise<Result<string[], Failure>> {
     const isMoved = kind === 'return' && (request.keepIdentity === true || backup.uploaded === true)
-    if (!isMoved || request.allowDuplicate === true || request.isIsolatedLater === true) return ok()
+    if (!isMoved || request.allowDuplicate === true || request.isIsolatedLater === true) return ok([])
 
     const nics = parseNics(type, {...plan.saved.values, ...plan.parameters})
     const kept = nics.flatMap(({addresses, mac}) => addresses.concat(mac ?? []))

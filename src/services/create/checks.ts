@@ -91,21 +91,21 @@ function checkBatch<R extends GuestCreateRequest>(
   })
 }
 
-/** Refuses names, VMIDs and addresses that are taken, and storages and pools that do not exist. */
+/** Refuses names, VMIDs and addresses that are taken, and storages and pools that do not exist. Returns warnings. */
 export function checkAvailable<R extends GuestCreateRequest>(
   pve: Pve,
   kind: GuestKind<R>,
   {addresses, names, request}: NamedBatch<R>,
   resources: ClusterResources,
-): ResultAsync<unknown, Failure> {
+): ResultAsync<string[], Failure> {
   const possibleNodes = resources.nodes.filter(({node}) => request.node === undefined || node === request.node)
   const defaults = possibleNodes.map(({node}) => creationOn(node, request.layers))
   const pools = new Set(compact(defaults.map(({pool}) => pool)))
   return pve
     .service(TakenCheck)
     .check(request, names, addresses, resources)
-    .andThen(() => checkStorages(kind, request, defaults, resources))
-    .andThen(() => ResultAsync.combine([...pools].map((pool) => pve.repository(PoolRepository).check(pool))))
+    .andThrough(() => checkStorages(kind, request, defaults, resources))
+    .andThrough(() => ResultAsync.combine([...pools].map((pool) => pve.repository(PoolRepository).check(pool))))
 }
 
 /**

@@ -134,10 +134,11 @@ function placeBatch<R extends GuestCreateRequest>(
   {earlier, resources, siblings}: PlacementContext,
 ): ResultAsync<PlacedGuest[], Failure> {
   return safeTry(async function* () {
-    yield* checkAvailable(pve, kind, batch, resources)
+    const warnings = yield* checkAvailable(pve, kind, batch, resources)
 
     const source = yield* findSource(pve, kind, batch.request, resources)
-    const guests = yield* chooseNodes(source, batch, earlier, withFinalNodes(resources, siblings))
+    const placed = yield* chooseNodes(source, batch, earlier, withFinalNodes(resources, siblings))
+    const guests = placed.map((guest) => ({...guest, warnings: [...warnings, ...guest.warnings]}))
 
     return checkParameters(pve, guests, resources)
   })

@@ -22,13 +22,16 @@ interface CopyStart {
 export class TakenCheck extends Service {
   private readonly addresses = this.pve.service(AddressCheck)
 
-  /** @param addresses static IP and MAC addresses of the NICs */
+  /**
+   * Returns the warnings of `AddressCheck.requireFree`.
+   * @param addresses static IP and MAC addresses of the NICs
+   */
   check(
     {allowDuplicate = false, becomesTemplate = false, vmid}: GuestCreateRequest,
     names: readonly string[],
     addresses: readonly string[],
     resources: ClusterResources,
-  ): ResultAsync<void, Failure> {
+  ): ResultAsync<string[], Failure> {
     for (const index of names.keys()) {
       const taken = vmidTaken(vmid === undefined ? undefined : vmid + index, resources.guests)
       if (taken !== undefined) return this.explain(taken, resources.guests)
@@ -51,7 +54,12 @@ export class TakenCheck extends Service {
     if (!start || allowDuplicate) return ok(warnings)
 
     for (const {address, command} of copied) {
-      if (!isShared && (await this.addresses.requireFree([address], resources)).isOk()) continue
+      const free = isShared ? undefined : await this.addresses.requireFree([address], resources)
+      if (free?.isOk()) {
+        warnings.push(...free.value)
+        continue
+      }
+
       return fail('conflict', `${copy.name} would start with the same static address as another guest: ${address}`, {
         hint: prose`Add --allow-duplicate, or omit --start and then change the address: ${command}`,
         details: {reason: 'address-taken', address},

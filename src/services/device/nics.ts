@@ -74,8 +74,8 @@ export class NicService extends Service {
         yield* checkUnlocked(target, 'add a NIC')
         const key = slot ?? (yield* freeNic(target.guest, target.settings))
         const net = yield* completed(target, spec.value)
-        if (!allowDuplicate) yield* this.checkAddresses(target, key, net)
-        return this.planSet(target, 'add', key, net)
+        const warnings = allowDuplicate ? [] : yield* this.checkAddresses(target, key, net)
+        return this.planSet(target, 'add', key, net).map((change) => ({...change, warnings}))
       }),
     )
   }
@@ -102,13 +102,13 @@ export class NicService extends Service {
           return ok({action: 'set', key, facts: {nic, ...defined({restartNeeded})}})
         }
 
-        if (!allowDuplicate) yield* this.checkAddresses(target, key, net)
-
+        const unchecked = allowDuplicate ? [] : yield* this.checkAddresses(target, key, net)
         const change = yield* this.planSet(target, 'set', key, net, Object.hasOwn(changes, 'bridge'))
         // A gateway that the user removes needs no warning.
         const {ip: _ip, ip6: _ip6, ...otherChanges} = changes
         const unmoved = netValue(withNetOptions(netOptions(type, value), otherChanges), type)
-        const planned = {...change, warnings: gatewayWarnings({[key]: unmoved}, {[key]: netValue(net, type)})}
+        const warnings = [...unchecked, ...gatewayWarnings({[key]: unmoved}, {[key]: netValue(net, type)})]
+        const planned = {...change, warnings}
         const reconnects = nic.linkDown && net.get('link_down') !== '1'
         const isHostManaged = net.get('host-managed') === '1' || isApplicationContainer(settings.now)
         if (!reconnects || !isHostManaged || (yield* this.guests.status(guest)) !== 'running') return ok(planned)
@@ -135,7 +135,7 @@ export class NicService extends Service {
     )
   }
 
-  private checkAddresses({guest, settings}: DeviceTarget, key: string, net: NetSpec): ResultAsync<void, Failure> {
+  private checkAddresses({guest, settings}: DeviceTarget, key: string, net: NetSpec): ResultAsync<string[], Failure> {
     return this.pve.service(AddressCheck).checkChange(guest, settings.next, {[key]: netValue(net, guest.type)})
   }
 

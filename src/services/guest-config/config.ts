@@ -225,14 +225,20 @@ export class ConfigService extends Service {
       const dependent = withDependentSettings(reading, merged)
       let delta = deltaOf(reading, dependent.request, waiting)
       delta = yield* this.checkName(delta, request.allowDuplicate ?? false)
-      if (!request.allowDuplicate) yield* this.pve.service(AddressCheck).checkChange(guest, values, request.set)
+      const addresses = this.pve.service(AddressCheck)
+      const unchecked = request.allowDuplicate ? [] : yield* addresses.checkChange(guest, values, request.set)
 
       delta = yield* this.checkDeletedVolumes(delta)
       delta = await this.withObjections(delta, request)
       delta = yield* this.withRootChange(delta, request)
 
       const {changes, root} = delta
-      const warnings = [...(delta.warnings ?? []), ...backupWarnings(reading, request), ...dependent.notes]
+      const warnings = [
+        ...(delta.warnings ?? []),
+        ...unchecked,
+        ...backupWarnings(reading, request),
+        ...dependent.notes,
+      ]
       if (root !== undefined) warnings.push(rootNote(root))
 
       const plan = makePlan<ConfigPreview, ConfigChange>({

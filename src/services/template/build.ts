@@ -124,10 +124,11 @@ export class TemplateBuildService extends Service {
         yield* checkNotNameless({name, type: 'qemu', vmid: request.vmid}, rivals, 'add --vmid or omit --if-not-exists')
       }
 
-      yield* await pve.service(AddressCheck).requireFree(staticAddresses(boot?.network.cloudInit ?? {}), resources)
+      const addresses = staticAddresses(boot?.network.cloudInit ?? {})
+      const unchecked = yield* await pve.service(AddressCheck).requireFree(addresses, resources)
       const checksum = request.checksum ?? (yield* await checksums.of(image, signal))
       const templates = yield* await placeAll(request, checksum, targets, resources)
-      return ok({templates, warnings: namelessWarnings(name, rivals)})
+      return ok({templates, warnings: [...unchecked, ...namelessWarnings(name, rivals)]})
     })
     return placed.map(({templates, warnings}) => templates.map((template) => this.planOf(template, request, warnings)))
   }

@@ -35,6 +35,22 @@ describe('giving an existing guest the address of another one', () => {
     }
   })
 
+  it('is a warning on every route if the settings of a guest cannot be read', async () => {
+    const {vmid} = await done('lxc', 'show', 'owner')
+    const path = `/nodes/pve1/lxc/${vmid}/config`
+    await cluster.simulator.faults.add({kind: 'fail', status: 500, path, times: 'always'})
+    for (const command of [
+      `vm create new debian-12 --ip ${IP}`,
+      'vm cloudinit set box --ip 192.0.2.21/24',
+      'lxc nic set app net0 --ip 192.0.2.22/24',
+      'lxc nic add app ip=192.0.2.23/24',
+    ]) {
+      const {exitCode, stderr} = await cluster.run(['proxmox', ...command.split(' ')])
+      expect(exitCode, stderr).to.equal(0)
+      expect(stderr, command).to.match(/cannot read the settings of owner.*not checked/s)
+    }
+  })
+
   it('does not check an address that the guest already has', async () => {
     await done('lxc', 'nic', 'set', 'app', 'net0', '--ip', IP, '--allow-duplicate')
     await done('lxc', 'nic', 'set', 'app', 'net0', '--ip', '192.0.2.20/16', '--vlan', '3')

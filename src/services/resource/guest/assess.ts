@@ -61,7 +61,7 @@ export function assessUpdate(change: Change, context: PlanContext): ResultAsync<
     const free = await reader.pve.service(AddressCheck).checkChange(state.guest, state.settings, change.settings)
     const warnings = [...(assessment.warnings ?? [])]
     // This is no refusal, because another file of the same run may take the address from its owner.
-    if (free.isErr()) warnings.push(free.error.message)
+    warnings.push(...(free.isOk() ? free.value : [free.error.message]))
 
     if (change.keys.includes('pool') && change.settings['pool'] !== undefined) {
       const losses = reader.pve.service(BackupLosses)

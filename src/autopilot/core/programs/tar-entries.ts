@@ -27,12 +27,12 @@ export interface TarEntry {
   readonly mtime: string
   /** File size in bytes, including the holes of a sparse file. */
   readonly size: number
-  readonly link?: ByteString
-  readonly device?: readonly [major: number, minor: number]
+  readonly link?: ByteString | undefined
+  readonly device?: readonly [major: number, minor: number] | undefined
   /** The PAX records with extended attributes and ACLs. */
-  readonly attributes?: readonly PaxRecord[]
+  readonly attributes?: readonly PaxRecord[] | undefined
   /** The parts of a sparse file that are not holes. Only these are in the archive. */
-  readonly extents?: readonly Extent[]
+  readonly extents?: readonly Extent[] | undefined
 }
 
 type PaxRecord = readonly [name: ByteString, value: ByteString]

@@ -1,6 +1,7 @@
 import {Readable} from 'node:stream'
 import {pipeline} from 'node:stream/promises'
 import {createGunzip, gzipSync} from 'node:zlib'
+import {defined} from '../../../domain/defined.js'
 import {fileCollector, type FileQuery} from '../../core/drivers/destination.js'
 import {fileLines} from '../../core/drivers/file-lines.js'
 import {toText} from '../../core/programs/tar-format.js'
@@ -14,6 +15,25 @@ import {appendSealed, readSealed, Sealer, type Checksums, type Seal} from './sea
  * concatenated gzip streams form a valid gzip file.
  */
 const BATCH_LENGTH = 2 ** 20
+
+/** One line of a file list. Existing backups have these names, so they cannot change. `FileEntry` explains the fields. */
+interface StoredFile {
+  readonly path: string
+  readonly type: string
+  readonly modifiedAt?: number | undefined
+  readonly sizeBytes?: number | undefined
+  readonly sha256?: string | undefined
+  readonly link?: string | undefined
+}
+
+/** `path` must stay first, because `fileLines` relies on that. */
+function toStoredFile({link, modifiedAt, path, sha256, sizeBytes, type}: FileEntry): StoredFile {
+  return {path, type, modifiedAt, sizeBytes, sha256, link}
+}
+
+function fromStoredFile({link, modifiedAt, path, sha256, sizeBytes, type}: StoredFile): FileEntry {
+  return defined({path, type, modifiedAt, sizeBytes, sha256, link} satisfies Record<keyof FileEntry, unknown>)
+}
 
 /** The list of an archive's files, `ID.files.gz`, which has one JSON object per line. */
 export interface FileListWriter {
@@ -39,7 +59,7 @@ export async function createFileList(folder: SharedFolder, name: string): Promis
 
   return {
     listing: new TarListing(async (entry) => {
-      batch += `${JSON.stringify(entry)}\n`
+      batch += `${JSON.stringify(toStoredFile(entry))}\n`
       if (batch.length >= BATCH_LENGTH) await flush()
     }),
     async finish() {
@@ -63,7 +83,7 @@ export async function readFileList(
   const {add, files, isWanted} = fileCollector(query)
   const stored = Readable.from(readSealed(folder, name, seal), {objectMode: false})
   await pipeline(stored, createGunzip(), async (chunks: AsyncIterable<Uint8Array>) => {
-    for await (const line of fileLines(chunks, isWanted)) add(JSON.parse(toText(line)) as FileEntry)
+    for await (const line of fileLines(chunks, isWanted)) add(fromStoredFile(JSON.parse(toText(line)) as StoredFile))
   })
   return files
 }

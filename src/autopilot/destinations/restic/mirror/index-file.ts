@@ -1,7 +1,7 @@
 import {fileLines, type PathTest} from '../../../core/drivers/file-lines.js'
 import type {Chunks} from '../../../core/programs/streams.js'
 import type {TarEntry} from '../../../core/programs/tar-entries.js'
-import {toText} from '../../../core/programs/tar-format.js'
+import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {FileEntry} from '../../../core/state/catalog-records.js'
 
 /**
@@ -10,7 +10,19 @@ import type {FileEntry} from '../../../core/state/catalog-records.js'
  */
 export const INDEX_FILE = '/.homelab-index.jsonl'
 
-export interface IndexEntry extends TarEntry {
+/** One line of the index. Existing backups have these names, so they cannot change. `TarEntry` explains the fields. */
+export interface IndexEntry {
+  readonly path: ByteString
+  readonly type: 'block-device' | 'character-device' | 'directory' | 'fifo' | 'file' | 'link' | 'symlink'
+  readonly mode: number
+  readonly uid: number
+  readonly gid: number
+  readonly mtime: string
+  readonly size: number
+  readonly link?: ByteString | undefined
+  readonly device?: readonly [major: number, minor: number] | undefined
+  readonly attributes?: readonly (readonly [name: ByteString, value: ByteString])[] | undefined
+  readonly extents?: readonly (readonly [offset: number, length: number])[] | undefined
   /** Checksum of a regular file. The holes of a sparse file count as zeros. */
   readonly sha256?: string | undefined
   /** A value that changes whenever the file's contents or metadata change. See `ListedFile.fingerprint`. */
@@ -21,6 +33,41 @@ export interface IndexEntry extends TarEntry {
    * make restic notice such edits.
    */
   readonly revision?: number | undefined
+}
+
+/** Returns the index entry of a fetched file. `path` must stay first, because `fileLines` relies on that. */
+export function toIndexEntry(entry: TarEntry, sha256: string | undefined): IndexEntry {
+  return {
+    path: entry.path,
+    type: entry.type,
+    mode: entry.mode,
+    uid: entry.uid,
+    gid: entry.gid,
+    mtime: entry.mtime,
+    size: entry.size,
+    link: entry.link,
+    device: entry.device,
+    attributes: entry.attributes,
+    extents: entry.extents,
+    sha256,
+  }
+}
+
+/** Returns the metadata of an indexed file. With `Required`, a new or renamed field of `TarEntry` is a compile error. */
+export function fromIndexEntry(stored: IndexEntry): Required<TarEntry> {
+  return {
+    path: stored.path,
+    type: stored.type,
+    mode: stored.mode,
+    uid: stored.uid,
+    gid: stored.gid,
+    mtime: stored.mtime,
+    size: stored.size,
+    link: stored.link,
+    device: stored.device,
+    attributes: stored.attributes,
+    extents: stored.extents,
+  }
 }
 
 /**

@@ -14,7 +14,7 @@ import type {ByteString} from '../../../core/programs/tar-format.js'
 import {WORK_FOLDER_HINT} from '../../../core/work-folder.js'
 import {reportsPadding} from '../../../platforms/files/tar-messages.js'
 import {joinIndex, PackedList, unpack, type PackedFile} from './changes.js'
-import {INDEX_FILE, readIndex, type IndexEntry} from './index-file.js'
+import {INDEX_FILE, readIndex, toIndexEntry, type IndexEntry} from './index-file.js'
 import {mirrorTime, MirrorTree, REVISIONS} from './tree.js'
 
 const NEWLINE = 0x0a
@@ -201,7 +201,7 @@ export class Mirror {
 
       const number = count++
       const sha256 = entry.type === 'file' ? await saveFile(this.#incomingFile(number), entry, take) : undefined
-      const json = JSON.stringify({...entry, sha256})
+      const json = JSON.stringify(toIndexEntry(entry, sha256))
       metadataBytes += json.length
       if (metadataBytes > MAX_METADATA_BYTES) throw new Error('the attributes of the files are too large to store')
 

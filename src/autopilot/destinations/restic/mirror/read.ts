@@ -17,12 +17,13 @@ import {
   padding,
   readEntries,
   type Take,
+  type TarEntry,
 } from '../../../core/programs/tar-entries.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {FileEntry} from '../../../core/state/catalog-records.js'
 import {DownloadError} from '../download.js'
 import {failureOfSink} from '../restic.js'
-import {hardLinker, INDEX_FILE, listIndex, readIndex, type IndexEntry} from './index-file.js'
+import {fromIndexEntry, hardLinker, INDEX_FILE, listIndex, readIndex, type IndexEntry} from './index-file.js'
 import {PieceReader} from './piece-reader.js'
 import {PiecePlanner, type Piece} from './pieces.js'
 
@@ -154,9 +155,10 @@ async function listEntries(selection: Selection, onFile: (file: IndexedFile) => 
   async function* headers(): Chunks {
     const linked = hardLinker()
     for await (const stored of entriesOf(selection)) {
-      const {extents, sha256, size, ...metadata} = linked(stored)
+      const indexed = linked(stored)
+      const {extents, size, ...metadata} = fromIndexEntry(indexed)
       const dataBytes = extents?.reduce((sum, [, length]) => sum + length, 0) ?? size
-      pending.push({size, sha256, dataBytes})
+      pending.push({size, sha256: indexed.sha256, dataBytes})
       yield encodeHeader({...metadata, size: 0})
     }
 
@@ -219,11 +221,12 @@ async function* assemble(entries: AsyncIterable<IndexEntry>, isWanted: Filter, c
   const linked = hardLinker()
   for await (const stored of entries) {
     collect()
-    const entry = linked(stored)
-    if (!isWanted(entry.path)) continue
+    const indexed = linked(stored)
+    if (!isWanted(indexed.path)) continue
 
+    const entry = fromIndexEntry(indexed)
     yield encodeHeader(entry)
-    if (entry.size > 0) yield* fileData(entry, await contents.find(entry))
+    if (entry.size > 0) yield* fileData(entry, indexed.sha256, await contents.find(entry))
   }
 
   await contents.finish()
@@ -234,7 +237,7 @@ async function* assemble(entries: AsyncIterable<IndexEntry>, isWanted: Filter, c
  * Yields a file's data from a snapshot, skipping sparse holes. Verifies the data against the checksum recorded at
  * backup time.
  */
-async function* fileData(entry: IndexEntry, take: Take): Chunks {
+async function* fileData(entry: TarEntry, sha256: string | undefined, take: Take): Chunks {
   const hash = createHash('sha256')
   async function* hashed(length: number): Chunks {
     for await (const chunk of take(length)) {
@@ -254,7 +257,7 @@ async function* fileData(entry: IndexEntry, take: Take): Chunks {
   }
 
   if (entry.size > position) await drain(hashed(entry.size - position))
-  if (hash.digest('hex') !== entry.sha256) throw new Error(`${toText(entry.path)} does not match its checksum`)
+  if (hash.digest('hex') !== sha256) throw new Error(`${toText(entry.path)} does not match its checksum`)
 
   yield padding(storedBytes)
 }

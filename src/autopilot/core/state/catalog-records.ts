@@ -79,6 +79,9 @@ export interface Receipt extends Label, Summary {
   readonly notes?: string
 }
 
+/** Checks the field names of an object that is spread into a receipt, which TypeScript would not do by itself. */
+export type ReceiptFields = {readonly [Field in keyof Receipt]?: Receipt[Field] | undefined}
+
 /** True if a read-only login recorded the guest backup, so that only its ID and time are known. */
 export function isPlaceholder({run, sizeBytes}: Receipt): boolean {
   return sizeBytes === 0 && isExternalRun(run)

@@ -2,10 +2,12 @@ import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import {formatSizeMismatch} from '../../../domain/text/size.js'
 import type {Listed} from '../../core/drivers/destination.js'
-import type {Label, Receipt} from '../../core/state/catalog-records.js'
+import type {Label, Receipt, ReceiptFields} from '../../core/state/catalog-records.js'
+import {storedMapping} from '../../core/stored-mapping.js'
 import {codeOf, type SharedFolder} from '../shared-folder.js'
 import type {SigningKey, SignatureState} from '../signing.js'
 import {parseSummary} from '../summary.js'
+import type {Checksums, Seal} from './sealed-file.js'
 
 /** Size limit for a manifest. It is enough for the block checksums of a 40 TiB archive. */
 const MAX_BYTES = 2 ** 26
@@ -16,6 +18,7 @@ const RESOURCE_ERRORS = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
 
 const text = z.optional(z.string())
 const sealSchema = z.object({bytes: z.int(), blocks: z.array(z.string()), cumulative: z.literal(true)})
+const checksumsSchema = z.object({sha256: z.string(), seal: sealSchema})
 
 /** The manifest is written last, so an archive without one is incomplete. */
 const manifestSchema = z.object({
@@ -42,7 +45,7 @@ const manifestSchema = z.object({
   sizeBytes: z.int(),
   files: z.int(),
   /** Checksums of the archive's file list, which is stored as `ID.files.gz`. */
-  fileList: z.optional(z.object({sha256: z.string(), seal: sealSchema})),
+  fileList: z.optional(checksumsSchema),
   /** Set for the backup of a guest, which has no file list. */
   opaque: z.optional(z.boolean()),
   /** File name and notes of a guest's backup on its Proxmox storage. */
@@ -51,6 +54,19 @@ const manifestSchema = z.object({
   summary: z.optional(z.unknown()),
 })
 export type Manifest = z.infer<typeof manifestSchema>
+
+/** How a manifest stores the block checksums of a file. */
+export const SEAL = storedMapping<Seal, z.infer<typeof sealSchema>>({
+  bytes: 'bytes',
+  blocks: 'blocks',
+  cumulative: 'cumulative',
+})
+
+/** How a manifest stores the checksums of its file list. */
+export const CHECKSUMS = storedMapping<Checksums, z.infer<typeof checksumsSchema>>({
+  sha256: 'sha256',
+  seal: ['seal', SEAL],
+})
 
 /** A manifest from the folder, with the result of checking its signature. */
 export interface StoredManifest extends Manifest {
@@ -160,7 +176,7 @@ function receiptFrom(manifest: Manifest): Receipt {
     sizeBytes,
     storedBytes: manifest.storedBytes,
     checksum: manifest.sha256,
-    ...defined({computer, configFile, host, notes, volume}),
+    ...defined({computer, configFile, host, notes, volume} satisfies ReceiptFields),
     ...defined(parseSummary(manifest.summary)),
   }
 }

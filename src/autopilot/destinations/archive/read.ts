@@ -12,7 +12,7 @@ import {codeOf, SharedFolder, UnexpectedEntry} from '../shared-folder.js'
 import {signingKeyOf} from '../signing.js'
 import {readFileList} from './file-list.js'
 import {folderAddressOf, tryInFolder, explain, isOutOfSpace, withFolder, type ServiceFolder} from './folder.js'
-import {fingerprintOf, formatOf, isOpaque, readManifest, visibleDamage, type StoredManifest} from './manifest.js'
+import {fingerprintOf, formatOf, isOpaque, readManifest, visibleDamage, type StoredManifest, SEAL} from './manifest.js'
 import {decompressed, testedByDecompressor} from './packing.js'
 import {Damaged, modifiedFileError, readSealed, sealerOf, type SealedReadOptions} from './sealed-file.js'
 
@@ -98,7 +98,7 @@ export function listArchiveFiles(
       return fail('not-supported', `backup ${receipt.id} contains disk images, not files`)
     }
 
-    const seal = manifest.trust === 'signed' ? manifest.fileList?.seal : undefined
+    const seal = manifest.trust === 'signed' && manifest.fileList ? SEAL.fromStored(manifest.fileList.seal) : undefined
     const name = `${receipt.id}.files.gz`
     const listed = yield* tryInFolder(at, 'read', () =>
       withFolder(at, (folder) => folder && seal && readFileList(folder, name, seal, query).catch(() => undefined)),
@@ -152,7 +152,7 @@ function archiveReader(
   options: SealedReadOptions = {},
 ): (start: number) => Chunks {
   const {archive, sha256, storedBytes} = manifest
-  let seal = manifest.trust === 'signed' ? manifest.seal : undefined
+  let seal = manifest.trust === 'signed' ? SEAL.fromStored(manifest.seal) : undefined
   return async function* (start) {
     const folder = SharedFolder.open(at.root, storedName(at.target.service))
     if (folder === undefined) throw new Damaged(`${archive} is gone`)

@@ -12,9 +12,10 @@ import type {Label, Receipt, Summary} from '../../core/state/catalog-records.js'
 import {isAbandoned} from '../abandoned.js'
 import {SharedFolder, UNFINISHED} from '../shared-folder.js'
 import {signingKeyOf} from '../signing.js'
+import {toStoredSummary} from '../summary.js'
 import {createFileList, readFileList, type FileListWriter} from './file-list.js'
 import {folderAddressOf, tryInFolder, StreamFailure, type ServiceFolder} from './folder.js'
-import {fingerprintOf, idFor, listedFrom, manifestText, type Manifest} from './manifest.js'
+import {CHECKSUMS, fingerprintOf, idFor, listedFrom, manifestText, SEAL, type Manifest} from './manifest.js'
 import {availableCompression, decompressed, suffixOf, testedByDecompressor} from './packing.js'
 import {isDamage} from './read.js'
 import {modifiedFileError, readSealed, type Checksums} from './sealed-file.js'
@@ -204,16 +205,16 @@ function manifestOf({at, label, options}: UploadContext, pending: Pending, summa
     archive: pending.archive,
     compression: pending.compression,
     sha256: pending.sha256,
-    seal: pending.seal,
+    seal: SEAL.toStored(pending.seal),
     storedBytes: pending.seal.bytes,
     sizeBytes: pending.sizeBytes,
     files: pending.list?.listing.files ?? 1,
-    fileList: pending.fileList,
+    fileList: pending.fileList && CHECKSUMS.toStored(pending.fileList),
     opaque: pending.list === undefined ? true : undefined,
     volume: options.original?.volume,
     notes: options.original?.notes,
     // The first receipt is parsed from this object, so its advice must be text already, as it is in the file.
-    summary: JSON.parse(JSON.stringify(summary)),
+    summary: JSON.parse(JSON.stringify(toStoredSummary(summary))),
   }
 }
 

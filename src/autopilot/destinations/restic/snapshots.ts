@@ -2,9 +2,9 @@ import {randomUUID} from 'node:crypto'
 import {deflateRawSync, inflateRawSync} from 'node:zlib'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
-import type {Label, Receipt, Summary} from '../../core/state/catalog-records.js'
+import type {Label, Receipt, ReceiptFields, Summary} from '../../core/state/catalog-records.js'
 import type {SigningKey, SignatureState} from '../signing.js'
-import {parseSummary} from '../summary.js'
+import {parseSummary, toStoredSummary} from '../summary.js'
 
 /** Validates a snapshot ID. IDs become arguments of restic, so they must not look like options. */
 export const idSchema = z.string().check(z.regex(/^[\da-f]+$/))
@@ -125,7 +125,7 @@ export function receiptOf(snapshot: SnapshotRecord): Receipt {
       signature: tagValue(snapshot, SIGNATURE),
       volume: tagValue(snapshot, 'volume'),
       notes: z.string().safeParse(unpack(snapshot, 'notes')).data,
-    }),
+    } satisfies ReceiptFields),
     ...parseSummary(unpack(snapshot, 'summary')),
   }
 }
@@ -227,12 +227,13 @@ function summaryTags({baselines, components, findings, protections, warnings}: S
     }
   }
 
-  return packedTags('summary', summary)
+  return packedTags('summary', toStoredSummary(summary))
 }
 
 function fits(summary: Summary): boolean {
-  const isReadable = Buffer.byteLength(JSON.stringify(summary)) <= MAX_VALUE_BYTES
-  return isReadable && packedTags('summary', summary).length <= MAX_SUMMARY_TAGS
+  const stored = toStoredSummary(summary)
+  const isReadable = Buffer.byteLength(JSON.stringify(stored)) <= MAX_VALUE_BYTES
+  return isReadable && packedTags('summary', stored).length <= MAX_SUMMARY_TAGS
 }
 
 /**

@@ -52,7 +52,8 @@ const definitionSchema = z.object({
     }),
   ),
 })
-type Autostart = z.infer<typeof definitionSchema>['autostart']
+type StoredDefinition = z.infer<typeof definitionSchema>
+type Autostart = StoredDefinition['autostart']
 
 /** Unraid's own data about a container: its template and autostart entry. */
 export interface Definition {
@@ -91,7 +92,11 @@ export function describeDefinition(server: Server, name: string): ResultAsync<st
       ...(/^\d{1,9}$/.test(wait) && {waitSeconds: Number(wait)}),
     }
     const file = FILE_NAME.test(template.file) ? template.file : `my-${name}.xml`
-    const definition = {version: 1, template: {file, text: template.text}, ...(position >= 0 && {autostart})}
+    const definition: StoredDefinition = {
+      version: 1,
+      template: {file, text: template.text},
+      ...(position >= 0 && {autostart}),
+    }
     return ok(`${JSON.stringify(definition, undefined, 2)}\n`)
   })
 }

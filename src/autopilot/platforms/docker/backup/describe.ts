@@ -11,6 +11,7 @@ import type {Container} from '../compose/types.js'
 import {blamePodman} from '../podman.js'
 import {docker, inspect, readDefinitions, type Docker} from './definitions.js'
 import {
+  INVOCATION,
   isPlainPath,
   parseRecord,
   RECORD_FILE,
@@ -108,12 +109,7 @@ function recordOf(
       })
     }
 
-    const compose = invocation && {
-      ...invocation,
-      files: [...invocation.files],
-      envFiles: [...invocation.envFiles],
-      profiles: [...invocation.profiles].sort(),
-    }
+    const compose = invocation && INVOCATION.toStored({...invocation, profiles: invocation.profiles.toSorted()})
     const services = project && (await renderedServices(project, sorted, volumes))
     const paths = new Set([
       ...(configured === undefined ? [] : [configured]),

@@ -7,7 +7,7 @@ import {isOwnVolume, traceProject} from '../compose/project-files.js'
 import {traceRoutes, writableMounts} from '../compose/routes.js'
 import {isSystemPath} from '../compose/types.js'
 import type {Docker} from './definitions.js'
-import {storedPathOf, type ApplicationRecord} from './record.js'
+import {recordedInvocation, storedPathOf, type ApplicationRecord} from './record.js'
 
 /** The part of a backup that a restore goes by. */
 interface TrustedPart {
@@ -30,7 +30,8 @@ export function trustedPart(
   daemon: Docker,
 ): ResultAsync<TrustedPart, Failure> {
   return safeTry(async function* () {
-    const {compose, containers, protectedPaths} = record
+    const {containers, protectedPaths} = record
+    const compose = recordedInvocation(record)
     const writable = writableMounts(containers)
     const whole: TrustedPart = {record, storedPaths, foreign: []}
     if (compose === undefined || writable.length === 0) return ok(whole)
@@ -80,7 +81,8 @@ export function trustedPart(
  * record may come from that container. Backups up to 0.10.0 lack `protectedPaths`.
  */
 export function wasChangeable(record: ApplicationRecord): boolean {
-  const {compose, protectedPaths} = record
+  const {protectedPaths} = record
+  const compose = recordedInvocation(record)
   if (compose === undefined) return false
 
   const files = [compose.folder, ...Object.values(filesToRead(compose)).flat()]

@@ -4,6 +4,8 @@ import * as z from 'zod/mini'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import type {Metadata} from '../../../core/drivers/metadata.js'
 import type {Programs} from '../../../core/programs/program.js'
+import {storedMapping} from '../../../core/stored-mapping.js'
+import type {ComposeInvocation} from '../compose/types.js'
 import {parseDockerJson} from '../containers.js'
 
 /** Name of the file in `METADATA_FOLDER` that describes a Docker application. It may contain secrets. */
@@ -124,6 +126,21 @@ export type RenderedService = z.infer<typeof serviceSchema>
 export type RecordedImage = z.infer<typeof imageSchema>
 export type RecordedVolume = ApplicationRecord['volumes'][number]
 export type Definition = z.infer<typeof definitionSchema>
+
+/** How the record stores the options with which Compose was run. */
+export const INVOCATION = storedMapping<ComposeInvocation, NonNullable<ApplicationRecord['compose']>>({
+  name: 'name',
+  folder: 'folder',
+  files: 'files',
+  envFiles: 'envFiles',
+  profiles: 'profiles',
+  mountFolder: 'mountFolder',
+})
+
+/** Returns the options with which Compose was run, or undefined for a container from `docker run`. */
+export function recordedInvocation({compose}: Pick<ApplicationRecord, 'compose'>): ComposeInvocation | undefined {
+  return compose && INVOCATION.fromStored(compose)
+}
 
 /** Returns JSON with sorted keys, so that equal values give equal bytes. */
 export function sortedJson(value: unknown): string {

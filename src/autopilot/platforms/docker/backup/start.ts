@@ -14,7 +14,7 @@ import {retryInDependencyOrder, membersOf, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
 import {isRunning} from './describe.js'
 import {findImage} from './images.js'
-import type {ApplicationRecord, RecordedContainer} from './record.js'
+import {recordedInvocation, type ApplicationRecord, type RecordedContainer} from './record.js'
 
 const POLL_MS = 500
 /** The number of consecutive polls that must find the containers working, because some crash soon after they start. */
@@ -127,7 +127,7 @@ function restoredProject(
   return safeTry(async function* () {
     if (service.compose === undefined) return ok(undefined)
 
-    const invocation = isRecorded ? record.compose : undefined
+    const invocation = isRecorded ? recordedInvocation(record) : undefined
     const location = {path: service.compose, project: service.project, host, invocation}
     return ok(yield* readProject(location, programs, record.containers))
   })

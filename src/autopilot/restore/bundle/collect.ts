@@ -19,6 +19,7 @@ import {gapsIn, readCluster, tarOfTexts} from '../../platforms/proxmox/cluster-e
 import {smallText} from '../kit/access.js'
 import {BUNDLE_FOLDER, BUNDLE_INDEX, type BundleIndex} from './bundle-index.js'
 import {bundledGuests} from './guests.js'
+import {CONFIG_FILE, NODE_FILE, SSH, STORAGE} from './mappings.js'
 import {readNodeFiles, withoutSecrets} from './node-files.js'
 import {portableConfig, type PortableConfig} from './portable-config.js'
 import {backupStorages, withStorageSecrets} from './storages.js'
@@ -96,19 +97,21 @@ export function collectBundle(
     const nodes = hasNodeFiles ? await reads.once('nodes', () => readNodeFiles(autopilot)) : {files: [], gaps: []}
     const {identityFile: _, ...ssh} = context?.ssh ?? {}
     const ignored = (await autopilot.installation.auditIgnore?.()) ?? []
+    const nodeFiles = withSecrets ? nodes.files : withoutSecrets(nodes.files)
     const index: BundleIndex = {
       version: 1,
       destination: destination.name,
-      config: config.files,
+      config: config.files.map(CONFIG_FILE.toStored),
       home: environment.home,
       guests: yield* bundledGuests(autopilot),
       auditIgnore: ignored.filter(({code}) => WAIVER_CODES.has(code)).map((rule) => ignoreRuleText(rule)),
-      storages,
-      nodeFiles: withSecrets ? [...nodes.files] : withoutSecrets(nodes.files),
+      storages: storages.map(STORAGE.toStored),
+      nodeFiles: nodeFiles.map(NODE_FILE.toStored),
       lacks: [...config.lacks, ...missing, ...nodes.gaps.map(({name}) => `the ${name}`)],
       ...defined({
         signingKey: withSecrets ? signingKeyText(autopilot, true) : undefined,
-        context: hasCluster && context !== undefined ? {endpoints: [...context.endpoints], ssh} : undefined,
+        context:
+          hasCluster && context !== undefined ? {endpoints: [...context.endpoints], ssh: SSH.toStored(ssh)} : undefined,
         deployment: hasCluster ? await reads.once('deployment', () => deploymentOf(autopilot)) : undefined,
       }),
     }

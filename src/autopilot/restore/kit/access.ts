@@ -9,25 +9,17 @@ import {rcloneConfig, RcloneRemotes} from '../../core/programs/rclone.js'
 import {repositoryAddress} from '../../core/settings/location.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
 import {repositoryLogin, type ResticLogin} from '../../destinations/restic/login.js'
+import type {KitAccess} from './file.js'
 
 const MAX_BYTES = 16_384
 
-/** The environment variables for restic. */
-interface Variables {
-  readonly variables?: Readonly<Record<string, string>>
-  /** The contents of the files that environment variables point to, such as a certificate, by variable name. */
-  readonly files?: Readonly<Record<string, string>>
-}
+type Variables = Pick<KitAccess, 'files' | 'variables'>
 
 /**
  * The address and credentials needed to access a destination from another machine. Either `folder` or `repository` is
  * set.
  */
-interface Access extends Variables {
-  readonly folder?: string
-  readonly repository?: string
-  readonly password?: string
-}
+type Access = Pick<KitAccess, 'folder' | 'password' | 'repository'> & Variables
 
 /**
  * Returns the address and credentials of a destination. Omits the generated password of a local restic repository,

@@ -18,8 +18,11 @@ const accessSchema = z.strictObject({
   password: text,
   /** The generated repository password, which is also stored next to the repository. */
   generated_password: text,
+  /** The environment variables for restic. */
   variables,
+  /** The contents of the files that environment variables point to, such as a certificate, by variable name. */
   files: variables,
+  /** `config` has lines for ~/.ssh/config. */
   ssh: z.optional(z.strictObject({config: text, known_hosts: text, key: text})),
 })
 /** The address and credentials of one destination. */

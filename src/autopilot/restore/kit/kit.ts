@@ -14,6 +14,7 @@ import type {DestinationSettings} from '../../core/settings/settings.js'
 import {activeBundleTargets, destinationsOf, isEncrypted, isInCluster, localFolder} from '../../core/settings/target.js'
 import {repositoryLogin} from '../../destinations/restic/login.js'
 import {readConfig, signingKeyText} from '../bundle/collect.js'
+import {STORAGE} from '../bundle/mappings.js'
 import {backupStorages, withStorageSecrets} from '../bundle/storages.js'
 import {tryWriting} from '../recover/working-config.js'
 import {Survival} from '../survival/survival.js'
@@ -256,7 +257,7 @@ async function storageDraft(
   )
   const hasSecrets = missing.length === 0 && storages.some(({encryptionKey, password}) => encryptionKey ?? password)
   const sections = {storages: needed, ...(hasSecrets && {storageSecrets: printed})}
-  return {content: printed.length === 0 ? {} : {storages: printed}, sections, keys, missing}
+  return {content: printed.length === 0 ? {} : {storages: printed.map(STORAGE.toStored)}, sections, keys, missing}
 }
 
 /**

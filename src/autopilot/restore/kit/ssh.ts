@@ -7,6 +7,7 @@ import {expandSshPath, trustedHostKeys} from '../../core/programs/known-hosts.js
 import type {Programs} from '../../core/programs/program.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
 import {smallText} from './access.js'
+import type {KitAccess} from './file.js'
 
 /**
  * Matches default SSH key names. Such keys give access to much more than the backups, so the recovery kit never
@@ -15,12 +16,7 @@ import {smallText} from './access.js'
 const GENERAL_KEY = /\/id_(?:dsa|ecdsa|ed25519|rsa|xmss)(?:_sk)?$/
 
 /** The SSH settings and keys that a new machine needs to log in to an SFTP repository. */
-interface SshAccess {
-  /** Lines for ~/.ssh/config. */
-  readonly config?: string
-  readonly known_hosts?: string
-  readonly key?: string
-}
+type SshAccess = NonNullable<KitAccess['ssh']>
 
 /** Returns the file name of a destination's SSH key, relative to ~/.ssh. */
 export const sshKeyName = (destination: string): string => `${destination}.key`

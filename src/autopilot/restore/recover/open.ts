@@ -14,6 +14,7 @@ import {bundleTargets, destinationsOf, PRIMARY} from '../../core/settings/target
 import type {BundleIndex} from '../bundle/bundle-index.js'
 import type {BackupStorage, Bundle} from '../bundle/bundle.js'
 import {readConfig} from '../bundle/collect.js'
+import {CONFIG_FILE, GUEST, NODE_FILE, SSH, STORAGE} from '../bundle/mappings.js'
 import type {ConfigFile} from '../bundle/portable-config.js'
 import {addCommand} from '../bundle/storages.js'
 import {smallText} from '../kit/access.js'
@@ -102,7 +103,7 @@ function openStorage(host: RecoveryHost, storage: string): ResultAsync<OpenedRec
     const folder = workingFolder(host, `storage ${storage} ${context}`)
     const stored = bundleInKit({config: {[AUTOPILOT_FILE]: JSON.stringify({backup: {storage}, guests: 'all'})}})
     const bundle = yield* unpackBundle(host, folder, stored, [])
-    const configFile = yield* writeWorkingConfig(host, folder, stored.index.config, bundle)
+    const configFile = yield* writeWorkingConfig(host, folder, stored.index.config.map(CONFIG_FILE.fromStored), bundle)
     return ok({bundle, configFile, install: () => ok(undefined)})
   })
 }
@@ -167,7 +168,8 @@ function openKit(
 
     const opened = isLost ? undefined : yield* read.mapErr((failed) => withAdvice(failed, kit, advice))
     const stored = opened?.stored ?? bundleInKit(kit)
-    const {config, destination, signingKey = knownKey} = stored.index
+    const {destination, signingKey = knownKey} = stored.index
+    const config = stored.index.config.map(CONFIG_FILE.fromStored)
     const saved = yield* settingsIn(host, folder, config)
     const position = destinationsOf(saved).findIndex(({name}) => name === destination)
     const context = await host.contextName(host.context)
@@ -264,7 +266,8 @@ function unpackBundle(
   {exportFiles, index, time}: StoredBundle,
   fromKit: BundleIndex['storages'],
 ): Result<Bundle, Failure> {
-  const {auditIgnore, context, deployment, destination, guests, home, lacks, nodeFiles = []} = index
+  const {auditIgnore, context, deployment, destination, home, lacks} = index
+  const nodeFiles = (index.nodeFiles ?? []).map(NODE_FILE.fromStored)
   const files: ConfigFile[] = nodeFiles.map((file) => ({
     path: `nodes/${file.node}${file.path}`,
     text: file.base64,
@@ -278,16 +281,16 @@ function unpackBundle(
   const names = new Set([...fromKit, ...index.storages].map(({storage}) => storage))
   const storages = [...names].map((name): BackupStorage => {
     const [printed, saved] = [fromKit, index.storages].map((list) => list.find(({storage}) => storage === name))
-    const storage = {...printed, ...saved} as BackupStorage
+    const storage = STORAGE.fromStored({...printed, ...saved} as BundleIndex['storages'][number])
     return {...storage, command: addCommand(storage, secretFile)}
   })
-  const known = context && {endpoints: context.endpoints, ssh: defined(context.ssh ?? {})}
+  const known = context && {endpoints: context.endpoints, ssh: SSH.fromStored(context.ssh ?? {})}
   const nodeFolder = nodeFiles.length === 0 ? undefined : path.join(folder, 'nodes')
   return writeFiles(folder, files, 'replace', environment).map(() => ({
     time,
     destination,
     exportFiles,
-    guests,
+    guests: index.guests.map(GUEST.fromStored),
     storages,
     lacks,
     ...defined({auditIgnore, context: known, deployment, home, nodeFolder}),

@@ -18,7 +18,7 @@ interface TypedDetails {
   readonly storage: string
   readonly template: string
   /** The run that made a backup whose copies share its failed restore test. */
-  readonly backupRun: string
+  readonly testedRun: string
   readonly user: string
   /** The flag or key whose value is wrong. */
   readonly field: string

@@ -61,7 +61,7 @@ function serviceTests({state}: Autopilot, {name}: ServiceSettings, history: read
   const isTestOf = ({step}: ServiceTest, {id, place}: Backup): boolean =>
     step?.result?.backup === id && step.result.place === place
   const sharedRun = (test: ServiceTest): string | undefined =>
-    hasPassed(test) ? history.find((backup) => isTestOf(test, backup))?.run : test.step?.result?.backupRun
+    hasPassed(test) ? history.find((backup) => isTestOf(test, backup))?.run : test.step?.result?.testedRun
   const shared = conclusive.map((test) => ({test, run: sharedRun(test)})).filter(({run}) => run !== undefined)
   return (backup) => {
     const test = conclusive.find((own) => isTestOf(own, backup)) ?? shared.find(({run}) => run === backup.run)?.test

@@ -415,7 +415,7 @@ function withFailure(
     dockerHost: text('dockerHost'),
     backup: text('backup'),
     place: text('place'),
-    backupRun: text('backupRun'),
+    testedRun: text('testedRun'),
     lockedVmid,
     details: details.verdict && {verdict: details.verdict, obstacle: details.obstacle},
   })

@@ -29,7 +29,7 @@ export interface StepFailure {
   readonly backup?: string
   readonly place?: string
   /** The run that made that backup. Absent if the failure concerns only the data at the tested destination. */
-  readonly backupRun?: string
+  readonly testedRun?: string
   /** The same details as in a failure: the result of a restore test that proved nothing, and why. */
   readonly details?: Pick<FailureDetails, 'obstacle' | 'verdict'>
   /** The address of the host whose Docker daemon was stopped. */

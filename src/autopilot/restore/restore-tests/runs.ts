@@ -273,10 +273,10 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
   }
 
   /** Says whether a failure concerns only the tested destination's data, or all copies of the backup. */
-  private reachOf(service: ServiceSettings, backup: Backup, {isUnreadable}: ReadFailure): {backupRun?: string} {
+  private reachOf(service: ServiceSettings, backup: Backup, {isUnreadable}: ReadFailure): {testedRun?: string} {
     const known = knownBackups(this.autopilot, targetOf(this.autopilot, service, backup))
     const isDamaged = known.some(({id, state}) => id === backup.id && state === 'damaged')
-    return isUnreadable || isDamaged ? {} : {backupRun: backup.run}
+    return isUnreadable || isDamaged ? {} : {testedRun: backup.run}
   }
 
   /** Returns the reason why a test fails that took longer than the config file allows. */

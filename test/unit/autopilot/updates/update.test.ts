@@ -365,6 +365,18 @@ describe('update runs', () => {
     expect(backupRuns()).not.to.include(backupRun)
   })
 
+  it('a failed update keeps its backup for a rollback', async () => {
+    app.crashes = true
+    await update()
+    const [preUpdate] = backupRuns()
+    for (let count = 0; count < 3; count++) {
+      lab.clock.advance(HOUR_MS)
+      await lab.backUp()
+    }
+
+    expect(backupRuns()).to.include(preUpdate)
+  })
+
   describe('with min_age', () => {
     const aged = {...COMPOSE, minAgeMs: 3 * DAY_MS}
     const alerts = async (): Promise<string[]> => {

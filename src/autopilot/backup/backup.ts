@@ -7,6 +7,7 @@ import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js
 import {formatSize} from '../../domain/text/size.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {addressOf} from '../core/programs/remote-host.js'
+import {isMidChange} from '../core/runs/history.js'
 import {ServiceRuns, type Notice, type RunResult} from '../core/runs/service-runs.js'
 import {leftOutText, type Component} from '../core/settings/component.js'
 import {withNamesake} from '../core/settings/known-guest.js'
@@ -382,11 +383,10 @@ function unfinishedRestore({settings, state}: Autopilot, service: ServiceSetting
     .find(({result}) => result?.inPlace === true)
 }
 
-/** Returns the reason not to start a service whose last update or rollback has not ended. */
+/** Returns the reason not to start a service that an update or a rollback may have left half changed. */
 function unfinishedUpdate({state}: Autopilot, {name}: ServiceSettings): string | undefined {
   const steps = [state.lastStep(name, 'update'), state.lastStep(name, 'rollback')]
-  const isOpen = steps.some((step) => step?.state === 'started' || step?.outcome === 'unknown')
-  return isOpen ? 'an update is unfinished' : undefined
+  return steps.some((step) => step !== undefined && isMidChange(step)) ? 'an update is unfinished' : undefined
 }
 
 /**

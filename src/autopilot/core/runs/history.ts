@@ -57,9 +57,13 @@ export function interruptedSteps<Kind extends 'update' | 'upgrade'>(
   const active = state.activeRuns()
   return services.flatMap((service) => {
     const last = state.lastStep(service, kind)
-    const isOpen = last !== undefined && (last.state === 'started' || last.outcome === 'unknown')
-    return isOpen && !active.has(last.run) && 'phase' in (last.result ?? {}) ? [last] : []
+    return last !== undefined && isMidChange(last) && !active.has(last.run) ? [last] : []
   })
+}
+
+/** True if an update, rollback or upgrade has begun to change its target, and has not ended. */
+export function isMidChange({outcome, result = {}, state}: Step): boolean {
+  return (state === 'started' || outcome === 'unknown') && 'phase' in result
 }
 
 /** Returns the steps of a run. Fails with `not-found` if the run does not exist. */

@@ -337,6 +337,22 @@ describe('update runs', () => {
     expect([restores(), isMigrated()]).to.deep.equal([1, false])
   })
 
+  for (const [phase, obstacle] of [
+    [undefined, undefined],
+    ['apply', 'an update is unfinished'],
+  ] as const) {
+    it(`a backup ${obstacle ? 'leaves' : 'starts'} a stopped application if a killed update had ${phase ? '' : 'not '}begun to install`, async () => {
+      const startLeftStopped = sinon.stub().resolves()
+      Object.assign(lab.source(), {startLeftStopped})
+      const run = new UpdateRuns(lab.autopilot).plan([service])
+      expectOk(lab.state.startStep(run, 'db'))
+      lab.state.setProgress(run, 'db', {phase})
+      lab.state.unlock(run, 'db')
+      await lab.backUp()
+      sinon.assert.calledOnceWithExactly(startLeftStopped, obstacle)
+    })
+  }
+
   it('a manual rollback restores data only after confirmation', async () => {
     app.migrates = true
     await update()

@@ -99,15 +99,14 @@ describeAsRoot('a daemon that is stopped while a slow container shuts down', fun
     await exit
   }
 
-  async function setUp(kind: keyof typeof BEGIN): Promise<void> {
+  async function setUp(kind: keyof typeof BEGIN, more: object = {}): Promise<void> {
     const settings = kind === 'backup' ? {consistency: 'stop'} : {update: {strategy: 'compose'}}
+    const app = {name: 'app', type: 'docker', compose: site.at('app'), exclude_mounts: [site.at('control')]}
     const config = {
       backup: {root: site.at('main'), restore_testing: {enabled: false}},
       monitoring: {interval: '1h'},
       notifications: [alertChannel(site.alertFile)],
-      services: [
-        {name: 'app', type: 'docker', compose: site.at('app'), exclude_mounts: [site.at('control')], ...settings},
-      ],
+      services: [{...app, ...settings, ...more}],
     }
     site.write('homelab-autopilot.yaml', JSON.stringify(config))
     if (kind === 'restore') await succeed(site, 'autopilot', 'backup', 'run')
@@ -176,6 +175,17 @@ describeAsRoot('a daemon that is stopped while a slow container shuts down', fun
         await expectCompletion(kind, originalVolumes)
       })
     }
+  }
+
+  for (const [how, end] of Object.entries({'is stopped': stopAsUnit, 'is killed': kill})) {
+    it(`an update is installed after the daemon ${how} during the backup before it`, async () => {
+      const originalVolumes = volumes()
+      await setUp('update', {consistency: 'stop'})
+      await BEGIN.update()
+      await end()
+      await expectCompletion('update', originalVolumes)
+      expect((await site.homelab('autopilot', 'resume')).stdout).to.contain('no unfinished run')
+    })
   }
 
   it('an update starts a container of a profile that Compose had replaced before it was killed', async () => {

@@ -16,7 +16,7 @@ import {
   UPDATES,
   UPGRADES,
 } from '../../autopilot/cli/output/runs.js'
-import {runHistory} from '../../autopilot/core/runs/history.js'
+import {runHistory, unfinishedParent} from '../../autopilot/core/runs/history.js'
 import type {RunResult} from '../../autopilot/core/runs/service-runs.js'
 import {recoveryArguments, unfinishedRecovery} from '../../autopilot/restore/recover/records.js'
 import {runsOf, type Runs} from '../../autopilot/server/daemon/kinds.js'
@@ -78,7 +78,8 @@ export default class AutopilotResume extends AutopilotCommand {
     const autopilot = await this.open('create')
     const unfinished = runHistory(autopilot.state, RECENT_RUNS).filter(({open}) => open > 0)
     // Resume a restore first, because a half-restored service blocks its own backups.
-    const run = args.run ?? (unfinished.find(({kind}) => kind === 'restore') ?? unfinished[0])?.run
+    const first = unfinished.find(({kind}) => kind === 'restore') ?? unfinished[0]
+    const run = args.run ?? (first && (unfinishedParent(autopilot.state, first.run) ?? first.run))
     if (run === undefined) return this.present(summarizeResults([], 0), {text: 'no unfinished run to resume'})
 
     const {state} = autopilot

@@ -5,6 +5,9 @@ import {homelab, prose} from '../../../domain/text/advice.js'
 import type {StepOutcome} from '../settings/run.js'
 import {updatesText} from '../settings/update.js'
 import type {AutopilotState, Run, ServiceStep, Step} from '../state/state.js'
+import {isOpen} from './service-runs.js'
+
+const RECENT_CHANGES = 10
 
 export interface RunRow {
   readonly run: string
@@ -64,6 +67,19 @@ export function interruptedSteps<Kind extends 'update' | 'upgrade'>(
 /** True if an update, rollback or upgrade has begun to change its target, and has not ended. */
 export function isMidChange({outcome, result = {}, state}: Step): boolean {
   return (state === 'started' || outcome === 'unknown') && 'phase' in result
+}
+
+/**
+ * Returns the unfinished update or rollback that has started this backup or restore run. Resuming that parent also
+ * finishes the run, under the parent's lock.
+ */
+export function unfinishedParent(state: AutopilotState, run: string): string | undefined {
+  const [step] = state.steps(run)
+  if (step === undefined) return undefined
+
+  const changes = state.stepsOf(step.service, RECENT_CHANGES, ['rollback', 'update'])
+  const parent = changes.find(({result}) => result?.backupRun === run || result?.restore?.run === run)
+  return parent !== undefined && isOpen(parent) ? parent.run : undefined
 }
 
 /** Returns the steps of a run. Fails with `not-found` if the run does not exist. */

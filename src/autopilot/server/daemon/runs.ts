@@ -7,6 +7,7 @@ import {storeExport} from '../../backup/recovery-bundle.js'
 import type {RestoreJob} from '../../backup/restore.js'
 import {refreshTargets} from '../../backup/verify.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {unfinishedParent} from '../../core/runs/history.js'
 import {isOpen, runLockName} from '../../core/runs/service-runs.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {checkNotPaused} from '../../core/state/pause.js'
@@ -310,9 +311,13 @@ export class DaemonRuns {
       const last = kind === 'restore' ? Math.max(...steps.map((step) => step.endedAt ?? startedAt)) : startedAt
       return timing.now() - last < maxAgeMs(kind) && (isStart || isLeft(steps, kind === 'restore'))
     })
+    // A backup or restore within an update is left to that update, unless nothing resumes the update.
+    const resumed = open.filter(({kind}) => isResumableKind(kind)).map(({id}) => id)
+    const continued = new Set<string | undefined>([...active, ...this.current, ...resumed])
     // Resume restores first, because a service cannot be backed up while its restore is incomplete.
     const isLater = ({kind}: Run): number => (kind === 'restore' ? 0 : 1)
     return open
+      .filter(({id}) => !continued.has(unfinishedParent(state, id)))
       .reverse()
       .sort((a, b) => isLater(a) - isLater(b))
       .flatMap(({id, kind}) =>

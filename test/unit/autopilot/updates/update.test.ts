@@ -19,7 +19,7 @@ import {applyMinAgeToAll} from '../../../../src/autopilot/updates/age.js'
 import {previewUpdate} from '../../../../src/autopilot/updates/preview.js'
 import {RollbackRuns} from '../../../../src/autopilot/updates/rollback.js'
 import {UpdateRuns, type UpdateOptions} from '../../../../src/autopilot/updates/update.js'
-import {fail, failure} from '../../../../src/domain/failure.js'
+import {fail, failAsync, failure} from '../../../../src/domain/failure.js'
 import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import type {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {plain} from '../../../helpers/cli/plain.js'
@@ -352,6 +352,35 @@ describe('update runs', () => {
       sinon.assert.calledOnceWithExactly(startLeftStopped, obstacle)
     })
   }
+
+  describe('an update that was stopped during its backup', () => {
+    const resumable = () => new DaemonRuns(lab.autopilot, () => {}).unfinished(true)
+
+    beforeEach(async () => {
+      const stop = new AbortController()
+      const capture = sinon.stub(lab.source(), 'capture').callsFake(() => {
+        stop.abort()
+        return failAsync('interrupted', 'interrupted')
+      })
+      await update({signal: stop.signal})
+      capture.restore()
+    })
+
+    it('the daemon resumes only the update, which finishes its own backup', async () => {
+      expect(resumable().map(({name}) => name)).to.deep.equal(['update'])
+      // The resumed backup and the new one need different times.
+      const onPhase = () => lab.clock.advance(1000)
+      expectOk(await new UpdateRuns(lab.autopilot).resume(resumable()[0]!.run, {...RUN_OPTIONS, onPhase}))
+      expect([app.version, resumable()]).to.deep.equal([2, []])
+    })
+
+    it('the daemon resumes the backup by itself if its update has ended', () => {
+      const {run} = lab.state.lastStep('db', 'update')!
+      lab.state.endStep(run, 'db', 'failed', lab.state.step(run, 'db')!.result!)
+      lab.state.endRun(run)
+      expect(resumable().map(({name}) => name)).to.deep.equal(['backup'])
+    })
+  })
 
   it('a manual rollback restores data only after confirmation', async () => {
     app.migrates = true

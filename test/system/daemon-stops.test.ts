@@ -205,6 +205,27 @@ describeAsRoot('a daemon that is stopped while a slow container shuts down', fun
     expect(containers('{{.State}} {{.Label "org.opencontainers.image.version"}}')).to.equal('running 2\nrunning 2')
   })
 
+  it('an update starts a container of a profile that Compose had stopped, but none that the user had', async () => {
+    docker.publish('other', {runs: 'trap exit TERM; /busybox sleep 9999 & wait', version: '1'})
+    const {services} = JSON.parse(fs.readFileSync(site.at('app/compose.yaml'), 'utf8'))
+    const tool = {image: docker.image('other'), network_mode: 'none', profiles: ['extra']}
+    const ui = {...tool, depends_on: {web: {condition: 'service_started', restart: true}}}
+    site.write('app/compose.yaml', JSON.stringify({services: {...services, tool, ui}}))
+    docker.compose(site.at('app'), '--profile=extra', 'up', '--detach')
+    docker.run('docker', 'stop', 'app-tool-1')
+    await setUp('update')
+    await BEGIN.update()
+    await kill()
+    expect(containers('{{.Names}} {{.State}}')).to.contain('app-ui-1 exited')
+    release()
+
+    await serve()
+    await until(() => /update \S+: \d ok/.test(log))
+    expect(log).to.contain('1 ok (app)')
+    const states = containers('{{.Names}} {{.State}}').split('\n')
+    expect(states).to.have.members(['app-tool-1 exited', 'app-ui-1 running', 'app-web-1 running'])
+  })
+
   it('an update keeps the anonymous volume if Compose was killed after it had deleted the old container', async () => {
     const originalVolumes = volumes()
     await setUp('update')

@@ -11,6 +11,7 @@ import {checkRecreatable} from '../compose/drift.js'
 import {containersOf, type ComposeProject} from '../compose/project.js'
 import type {ComposeLocation, ComposeService, Container} from '../compose/types.js'
 import {runDocker} from '../containers.js'
+import {stoppedServices} from '../one-shot.js'
 import type {ImageIds} from './image-store.js'
 import {ImageUpdates} from './images.js'
 import listOrphans from './list-orphans.sh'
@@ -98,13 +99,15 @@ function startProject(
     const services = project.services.filter(({name}) => !stopped.includes(name))
     const halfReplaced = yield* settleReplacements(project, programs)
     const containers = yield* await containersOf(project, programs)
-    // A failed update can leave a container with the wrong image. Recreate that container even if it belongs to a
-    // Compose profile that is not running.
+    // `services` has none that the user had stopped, so an earlier attempt of this update has stopped these.
+    const interrupted = [...halfReplaced, ...(yield* stoppedServices(containers, project.host, programs))]
+    // A failed update can leave a container stopped, or with the wrong image. Include that container even if it belongs
+    // to a Compose profile that is not running.
     const affected = services.filter(
       (service) =>
         isActive(service, containers) ||
         hasWrongImage(service, containers, images) ||
-        halfReplaced.includes(service.name),
+        interrupted.includes(service.name),
     )
     // Compose also recreates a container whose settings were edited, which would cut off the users of its network.
     const shared = yield* sharedNetworks(project, programs)

@@ -55,6 +55,14 @@ describeAsRoot('a daemon that is stopped while a slow container shuts down', fun
     expect(response.ok, await response.text()).to.equal(true)
   }
 
+  /** Runs an autopilot command, and kills it while it waits for the container. */
+  async function killCommand(...words: string[]): Promise<void> {
+    const command = spawn(RUNTIME, [PROGRAM, 'autopilot', ...words], {env: environment()})
+    await until(isShuttingDown)
+    signalAll('KILL', [command.pid!, ...descendantsOf(command.pid!)])
+    await once(command, 'exit')
+  }
+
   /** Has the daemon begin each kind of run, and returns when it waits for the container. */
   const BEGIN = {
     async backup() {
@@ -64,12 +72,7 @@ describeAsRoot('a daemon that is stopped while a slow container shuts down', fun
     // The API starts no restores, so the daemon takes over that of a killed command.
     async restore() {
       site.write('app/data/page', 'vandalized')
-      const command = spawn(RUNTIME, [PROGRAM, 'autopilot', 'restore', 'app', '--in-place', '--yes'], {
-        env: environment(),
-      })
-      await until(isShuttingDown)
-      signalAll('KILL', [command.pid!, ...descendantsOf(command.pid!)])
-      await once(command, 'exit')
+      await killCommand('restore', 'app', '--in-place', '--yes')
       await serve()
       await until(() => descendantsOf(daemon.pid!).some((pid) => commandLineOf(pid).startsWith('docker stop')))
     },
@@ -140,7 +143,7 @@ describeAsRoot('a daemon that is stopped while a slow container shuts down', fun
     if (this.currentTest?.state === 'failed') process.stderr.write(log)
 
     release()
-    if (daemon.exitCode === null && daemon.signalCode === null) await kill()
+    if (daemon?.exitCode === null && daemon.signalCode === null) await kill()
 
     await docker.stop()
     site.remove()
@@ -185,6 +188,21 @@ describeAsRoot('a daemon that is stopped while a slow container shuts down', fun
       await end()
       await expectCompletion('update', originalVolumes)
       expect((await site.homelab('autopilot', 'resume')).stdout).to.contain('no unfinished run')
+    })
+  }
+
+  for (const command of ['stop app --yes', 'backup run app']) {
+    it(`start waits for the shutdown that a killed "${command}" has begun, and restarts nothing else`, async () => {
+      const startTime = (): string => docker.run('docker', 'inspect', '--format={{.State.StartedAt}}', 'app-web-1')
+      const original = startTime()
+      await setUp('backup')
+      await killCommand(...command.split(' '))
+      await Promise.all([succeed(site, 'autopilot', 'start', 'app'), sleep(SHUTDOWN_MS).then(release)])
+      const restarted = startTime()
+      expect(restarted).not.to.equal(original)
+
+      await succeed(site, 'autopilot', 'start', 'app')
+      expect([containers('{{.State}}'), startTime()]).to.deep.equal(['running', restarted])
     })
   }
 

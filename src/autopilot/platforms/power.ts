@@ -44,8 +44,11 @@ abstract class PowerRuns extends ServiceRuns<PowerChange, RunOptions> {
     const {kind} = this
     const {name, type} = service
     const {state} = this.autopilot
+    const suspended = new SuspendedPrograms(service, this.autopilot)
     // The next backup must not undo this stop.
-    if (kind === 'stop') new SuspendedPrograms(service, this.autopilot).clear()
+    if (kind === 'stop') suspended.clear()
+    // A killed backup may have begun a stop that is still in progress. The start below reports what matters.
+    else await suspended.start(undefined)
 
     const changed: Result<unknown, Failure> = await (kindOf(service).power?.(kind, service, this.autopilot) ??
       fail('not-supported', `cannot ${kind} ${name}: services of type ${type} cannot be started or stopped`))

@@ -20,7 +20,8 @@ export function stopApplication(service: DockerService, programs: Programs): Res
     const running = containers.filter((container) => isRunning(container))
     if (running.length === 0) return ok()
 
-    saveProjectMemory(locationOf(service), {stopped: running.map(({name}) => name)}, programs)
+    const memory = {stopped: running.map(({name}) => name), stoppedStarts: running.map(({startedAt}) => startedAt)}
+    saveProjectMemory(locationOf(service), memory, programs)
     if (project !== undefined) {
       // Compose stops the services in the order of their dependencies. It also runs the hooks in its files.
       yield* await programs.run({...project.program, args: [...project.program.args, 'stop'], host})
@@ -45,7 +46,12 @@ export function startApplication(service: DockerService, programs: Programs): Re
 
     yield* resumeRestarts(service, programs)
 
-    const {mounts = [], stopped = []} = loadProjectMemory(locationOf(service), programs)
+    const {mounts = [], stopped = [], stoppedStarts = []} = loadProjectMemory(locationOf(service), programs)
+    // Docker finishes an interrupted stop. Until then, the container counts as running, and a start has no effect.
+    const running = containers.filter((container) => isRunning(container))
+    const stopping = running.filter(({startedAt}) => stoppedStarts.includes(startedAt))
+    for (const container of stopping) yield* docker('stop', container, application, programs)
+
     if (project !== undefined) {
       const removed = mounts.filter((mount) => !containers.some((container) => container.service === mount.service))
       yield* checkMounts(project, removed)
@@ -61,10 +67,11 @@ export function startApplication(service: DockerService, programs: Programs): Re
     }
 
     for (const container of containers.toReversed()) {
-      if (!isRunning(container) && isWanted(container)) yield* docker('start', container, application, programs)
+      const isDown = !isRunning(container) || stopping.includes(container)
+      if (isDown && isWanted(container)) yield* docker('start', container, application, programs)
     }
 
-    saveProjectMemory(locationOf(service), {stopped: []}, programs)
+    saveProjectMemory(locationOf(service), {stopped: [], stoppedStarts: []}, programs)
     return ok()
   })
 }

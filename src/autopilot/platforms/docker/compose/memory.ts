@@ -21,6 +21,7 @@ const memorySchema = z.object({
   ),
   mounts: z.optional(z.array(z.object({service: z.string(), destination: z.string(), source: z.string()}))),
   stopped: z.optional(strings),
+  stoppedStarts: z.optional(strings),
   suspended: z.optional(strings),
 })
 
@@ -33,6 +34,8 @@ interface ProjectMemory {
   readonly mounts?: z.infer<typeof memorySchema>['mounts']
   /** The names of the containers that `autopilot stop` has stopped. */
   readonly stopped?: readonly string[] | undefined
+  /** Docker's `StartedAt` of those containers. Any later start changes it. */
+  readonly stoppedStarts?: readonly string[] | undefined
   /** The IDs of the containers that had `restart: always` before a recovery left them stopped. */
   readonly suspended?: readonly string[] | undefined
 }

@@ -1,1 +1,1 @@
-export function generatedResultFields(): string
+export function generatedResultFiles(): Record<string, string>

@@ -40,7 +40,7 @@ export type ChangeFlags = Partial<
 export type Preview<P> = P & {readonly dryRun: true}
 
 /** Output of `--print-native`. */
-interface NativeScript {
+export interface NativeScript {
   readonly commands: readonly NativeLine[]
 }
 

@@ -6,7 +6,7 @@ import {COMMON_FLAGS, commonFlags} from './common-flags.js'
 import {BACKUP_CHOICE, CI_VARIABLES, FIRST_STEPS, PROGRAM_SUMMARY, TOPIC_GROUPS, TOPICS} from './help-topics.js'
 import {wrapHelp} from './output/wrap.js'
 import {misplacedFlag} from './remote-command.js'
-import {listResultFields} from './result-fields.js'
+import {fileIdOf, resultFieldsText} from './result-fields.js'
 
 const SHORT_HELP_LINES = 40
 
@@ -211,24 +211,12 @@ export class CommandPage extends CommandHelp {
 
   /** The command's ID may be that of an alias, but the file is its own. */
   protected get canonicalId(): string {
-    const {relativePath = []} = this.command
-    const file = relativePath.slice(relativePath.indexOf('commands') + 1).join(':')
-    return path.parse(file).name
+    return fileIdOf(this.command)
   }
 
   private jsonFields(): string | undefined {
-    const {flags} = this.command
-    const fields = listResultFields({...this.command, id: this.canonicalId})
-    if (fields.length === 0) return undefined
-
-    const isChange = 'dry-run' in flags
-    const hasSeveralTargets = isChange && ('count' in flags || 'selector' in flags)
-    const notes = [
-      'Fields without a value are omitted.',
-      ...(hasSeveralTargets ? ['For several guests, the fields are in .results[].'] : []),
-      ...(isChange ? ['--dry-run prints a plan with other fields.'] : []),
-    ]
-    return this.wrap([fields.join(', '), '', ...notes].join('\n'))
+    const text = resultFieldsText({id: this.canonicalId})
+    return text === undefined ? undefined : this.wrap(text)
   }
 
   protected argumentSections(args: Command.Arg.Any[], header: string) {

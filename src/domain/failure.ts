@@ -141,7 +141,7 @@ export function failureExitCode(f: Failure): number {
 }
 
 /** The JSON document that describes a failure; undefined values are omitted. */
-export function failureDocument(failed: Failure): {error: Record<string, unknown>} {
+export function failureDocument(failed: Failure) {
   const {details, hint, kind, message, taskLog, upid} = failed
   return {
     error: {

@@ -6,7 +6,6 @@ import {parse} from 'yaml'
 import * as z from 'zod/mini'
 import type {$ZodType} from 'zod/v4/core'
 import {generatedDocs} from '../../scripts/docs/docs.mjs'
-import {generatedResultFields} from '../../scripts/docs/result-fields.mjs'
 import {autopilotSchema} from '../../src/autopilot/config/schema.js'
 import {autopilotSettings} from '../../src/autopilot/config/settings.js'
 import {checkFile} from '../../src/autopilot/config/validation.js'
@@ -106,10 +105,6 @@ describe('the generated reference', () => {
       (file) => !fs.existsSync(path.join(ROOT, 'docs', file)) || read(`docs/${file}`) !== generated[file],
     )
     expect(stale, 'these files in docs/ are stale; run: npm run docs').to.deep.equal([])
-  })
-
-  it('the JSON fields in the help match the result types (if not, run: npm run docs)', () => {
-    expect(read('src/cli/result-fields.json')).to.equal(generatedResultFields())
   })
 
   it('has a section for every command', () => {

@@ -11,6 +11,7 @@ import {joinProse, prose, type Advice, type Prose} from '../../domain/text/advic
 import {counted} from '../../domain/text/lines.js'
 import {formatTime} from '../../domain/time/format.js'
 import {momentAt} from '../../domain/time/moment.js'
+import type {GuestRestorePlan} from '../../services/backup/restore.js'
 import {makePlan} from '../../services/operation/plan.js'
 import {isDataLoss} from '../backup/catalog/findings.js'
 import {backupWarnings, isNewer, shortBackupId} from '../backup/catalog/selection.js'
@@ -33,6 +34,7 @@ import {chooseForRestore, optionsOf, type Choice, type Question} from '../restor
 import {questionTexts} from '../restore/question.js'
 import {askBackup, newerDataText, withDate} from './backup-question.js'
 import type {AutopilotCommand} from './command.js'
+import type {AnyRestore} from './output/runs.js'
 import {unusedFolder} from './unused-folder.js'
 
 /** Flags that select which backup a command uses. */
@@ -235,7 +237,7 @@ async function withOlderBackupHint(context: BackupCommand, backup: Backup, faile
 }
 
 /** Restores a backup to a folder, as a new guest or in place, and asks before anything is overwritten. */
-export async function restoreBackup(context: RestoreCommand, chosen: Backup, where: RestoreTarget): Promise<object> {
+export async function restoreBackup(context: RestoreCommand, chosen: Backup, where: RestoreTarget) {
   const {autopilot, command, flags, service} = context
   const {inPlace, target} = where
   const runs = autopilot.part(RestoreRuns)
@@ -255,7 +257,7 @@ export async function restoreBackup(context: RestoreCommand, chosen: Backup, whe
   const {from: backup, part} = order
   const wasEmpty = target !== undefined && !isHostFolder(target) && isEmptyOrNew(target)
   let summary: Prose = ''
-  const restoreFrom = (from: Backup): ResultAsync<object, Failure> =>
+  const restoreFrom = (from: Backup) =>
     safeTry(async function* () {
       // Clear the target folder before trying a copy, because the damaged backup may have left incomplete files.
       if (from !== backup && wasEmpty) yield* clearFolder(target, confined(autopilot, service).programs)
@@ -265,12 +267,12 @@ export async function restoreBackup(context: RestoreCommand, chosen: Backup, whe
       const {summary: text, ...result} = yield* performRestore(context, current, plan.warnings)
       summary = text
       if (result.problems !== undefined) command.endWith(EXIT_CODES.partial)
-      return ok(restoreOutput(result))
+      return ok(restoreOutput<AnyRestore>(result))
     })
 
   const {confirmation, text, warnings} = plan
-  const preview = restoreOutput(plan.preview)
-  const apply = (): ResultAsync<object, Failure> => withCopies(context, backup, restoreFrom)
+  const preview = restoreOutput<typeof plan.preview | GuestRestorePlan['preview']>(plan.preview)
+  const apply = () => withCopies(context, backup, restoreFrom)
   return runChange(command, makePlan({preview, warnings, destructive: confirmation !== undefined, apply}), flags, {
     planned: () => (inPlace ? withDate(text, backup) : text),
     done: () => summary,
@@ -281,7 +283,7 @@ export async function restoreBackup(context: RestoreCommand, chosen: Backup, whe
 }
 
 /** Restores one file or folder to a folder on this machine. */
-export async function restorePath(context: RestoreCommand, chosen: Backup, wanted: string): Promise<object> {
+export async function restorePath(context: RestoreCommand, chosen: Backup, wanted: string) {
   const {autopilot, command, flags, service} = context
   const choice = {folder: path.resolve(command.runtime.cwd, flags.to ?? '.'), wanted}
   const planFrom = (backup: Backup) =>
@@ -326,7 +328,7 @@ export function performRestore(
 }
 
 /** Undoes a service's last in-place restore, after asking for confirmation. */
-export async function undoRestore(context: RestoreCommand): Promise<object> {
+export async function undoRestore(context: RestoreCommand) {
   const {autopilot, command, flags, service} = context
   const source = autopilot.drivers.source(service)
   if (source.lastRestore === undefined) {
@@ -340,10 +342,10 @@ export async function undoRestore(context: RestoreCommand): Promise<object> {
   const order = {inPlace: true, undo: id, from: backup, ...defined({part})}
   const plan = await command.unwrap(autopilot.part(RestoreRuns).preview(service, order, true))
   let summary: Prose = ''
-  const apply = (): ResultAsync<object, Failure> =>
+  const apply = () =>
     performRestore(context, order).map(({summary: text, ...result}) => {
       summary = text
-      return restoreOutput(result)
+      return restoreOutput<AnyRestore>(result)
     })
   return runChange(
     command,

@@ -8,7 +8,14 @@ import {hintsFor} from '../../cli/connect.js'
 import {countFlag, textFlag, waitFlags} from '../../cli/flags.js'
 import {globalFlags} from '../../cli/global-flags.js'
 import {Hints} from '../../cli/output/hints.js'
-import {exitCodeOfResults, failedText, markAsPreviews, showResults, targetErrors} from '../../cli/output/results.js'
+import {
+  exitCodeOfResults,
+  failedText,
+  markAsPreviews,
+  showResults,
+  targetErrors,
+  type Results,
+} from '../../cli/output/results.js'
 import {createTiming} from '../../cli/process/environment.js'
 import {changedSinceApproval, outdatedText} from '../../config/approved-copy.js'
 import type {ContextSettings} from '../../config/configuration.js'
@@ -79,13 +86,13 @@ export const runFlags = {
   'poll-interval': waitFlags['poll-interval'],
 }
 
-/** Progress and result texts for one kind of run, such as backups. */
-export interface RunTexts<T> {
+/** Progress and result texts for one kind of run, such as backups. `T` is a result, and `Json` its JSON output. */
+export interface RunTexts<T, Json = T> {
   /** Title of the progress display, e.g. `back up services`. */
   readonly title: string
   done(result: T): Prose
   /** Builds the JSON of a result. Default: the result as it is stored. */
-  output?(this: void, result: T): object
+  output?(this: void, result: T): Json
   readonly nothing: Prose
   /** Set if the run stops at the first service that fails. The command then exits with that failure's exit code. */
   readonly stopsAtFailure?: true
@@ -95,8 +102,8 @@ export interface RunTexts<T> {
  * Custom command output, such as a recovery drill's report. It is printed instead of the usual list of results per
  * service.
  */
-export interface RunReport {
-  readonly value: object
+export interface RunReport<Json> {
+  readonly value: Json
   readonly text: Prose
   readonly exitCode?: number
 }
@@ -107,10 +114,9 @@ export interface RunReport {
  */
 const {env: _, ...context} = globalFlags.context
 
-interface ShowOptions<T> {
+interface ShowOptions<T, Json> {
   readonly nothing?: Prose
-  readonly output?: RunTexts<T>['output']
-  readonly more?: object
+  readonly output?: RunTexts<T, Json>['output']
   readonly exitCode?: number
 }
 
@@ -634,13 +640,13 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 
   /** Executes a run with a progress display, and prints the result for each service. */
-  protected async report<T extends object>(
+  protected async report<T extends object, Json extends object = T, Whole extends object = never>(
     autopilot: Autopilot,
     requested: number,
-    {nothing, output, stopsAtFailure, title, ...words}: RunTexts<T>,
+    {nothing, output, stopsAtFailure, title, ...words}: RunTexts<T, Json>,
     work: (onDone: () => void, onPhase: (text: string) => void) => Promise<RunResult<T>>,
-    whole?: (run: string) => RunReport,
-  ): Promise<object> {
+    whole?: (run: string) => RunReport<Whole>,
+  ): Promise<{readonly run: string} & (Results<Json> | Whole)> {
     this.unwrap(checkNotPaused(autopilot.installation.stateFolder, autopilot.timing.now()))
     let done = 0
     let phase = ''
@@ -686,7 +692,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       return this.present({run, ...value}, {text})
     }
 
-    return this.showAll(results, requested, (result) => words.done(result), {exitCode, more: {run}, nothing, output})
+    return {run, ...this.showAll(results, requested, (result) => words.done(result), {exitCode, nothing, output})}
   }
 
   /** Prints the dry-run plan for each service, or for each of its copies. */
@@ -694,18 +700,19 @@ export abstract class AutopilotCommand extends BaseCommand {
     services: readonly S[],
     plan: (service: S) => PromiseLike<Result<T, Failure>>,
     textOf: (value: T) => Prose,
-  ): Promise<object> {
+  ) {
     const planned = await fanOut(services, ({name}) => name, plan, {parallel: 4, signal: this.signal})
     return this.showAll(markAsPreviews(planned), services.length, textOf)
   }
 
   /** Prints the result for each service, with a separate hint for each failure. */
-  protected showAll<T extends object>(
+  protected showAll<T extends object, Json extends object = T>(
     done: readonly TargetResult<T>[],
     requested: number,
     textOf: (value: T, target: string) => Prose,
-    {nothing = '', output = (value) => value, ...other}: ShowOptions<T> = {},
-  ): object {
+    // Without `output`, `Json` is `T`.
+    {nothing = '', output = (value) => value as Json & T, ...other}: ShowOptions<T, Json> = {},
+  ): Results<Json> {
     const lines = done.map((result) => (result.ok ? textOf(result.value, result.target) : failedLines(result)))
     const printed = done.map((result) => (result.ok ? {...result, value: output(result.value)} : result))
     const text = joinProse(lines, '\n')

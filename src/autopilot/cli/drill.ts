@@ -4,12 +4,12 @@ import {EXIT_CODES, failure, type Failure} from '../../domain/failure.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {formatTimeWithZone} from '../../domain/time/format.js'
 import type {Autopilot} from '../core/autopilot.js'
-import type {RunOptions, RunResult} from '../core/runs/service-runs.js'
+import type {RunOptions} from '../core/runs/service-runs.js'
 import {drillText, isTooSlow, type Drill} from '../core/settings/drill.js'
 import {Drills, type ManualStep} from '../restore/drills.js'
-import type {RunTexts, RunReport} from './command.js'
+import type {RunTexts} from './command.js'
 
-export const DRILLS: RunTexts<object> = {title: 'drill', done: () => 'drill step completed', nothing: ''}
+export const DRILLS = {title: 'drill', done: () => 'drill step completed', nothing: ''} satisfies RunTexts<never>
 
 /**
  * Runs the remaining steps of a drill, and prompts for the results of manual steps. A failed step is reported in the
@@ -20,7 +20,7 @@ export async function runDrill(
   run: string,
   prompt: () => Prompt,
   options: Pick<RunOptions, 'onDone' | 'onPhase'>,
-): Promise<Result<RunResult<object>, Failure>> {
+) {
   const stop = new AbortController()
   const signal = AbortSignal.any([autopilot.signal, stop.signal])
   const ask = async (task: string): Promise<Result<ManualStep, Failure>> => {
@@ -33,7 +33,7 @@ export async function runDrill(
 }
 
 /** Returns the report of a drill in Markdown. */
-export function drillReportOf(autopilot: Autopilot, run: string): RunReport {
+export function drillReportOf(autopilot: Autopilot, run: string) {
   const value = autopilot.part(Drills).report(run)
   return {
     value,

@@ -15,7 +15,7 @@ import {checkRestoreFlags, restorePath, type RestoreCommand} from './chosen-back
  * Restores one file or folder of a Proxmox guest to this machine. If the files in the backup cannot be read, ends the
  * command with `usage`, and with the commands that fetch the file from a temporary VM.
  */
-export async function restoreGuestFile(context: RestoreCommand, backup: Backup, wanted: string): Promise<object> {
+export async function restoreGuestFile(context: RestoreCommand, backup: Backup, wanted: string) {
   const {autopilot, command, flags, service} = context
   if (parseBackupVolume(backup.id)?.server === true) return download(context, backup, wanted)
   if (autopilot.drivers.source(service).capabilities.hasFiles) {
@@ -55,7 +55,7 @@ export async function restoreGuestFile(context: RestoreCommand, backup: Backup, 
   )
 }
 
-async function download(context: RestoreCommand, {id}: Backup, wanted: string): Promise<object> {
+async function download(context: RestoreCommand, {id}: Backup, wanted: string) {
   const {autopilot, command, flags} = context
   if (flags.to === undefined && (await isDeployed(autopilot))) {
     command.fail('refused', 'the autopilot runs in a container, so it cannot save the file on your machine', {

@@ -7,7 +7,7 @@ import {dashboardBaseUrl, type DashboardAddress} from '../core/state/daemons.js'
 import {readDashboardToken} from '../server/dashboard/access/credentials.js'
 import {createLoginLink, type LoginLink} from '../server/dashboard/access/login-codes.js'
 
-interface DashboardLogin extends LoginLink {
+export interface DashboardLogin extends LoginLink {
   /** Base URL of the dashboard, without a login code. */
   readonly url: string
   /** All base URLs that the daemon listens on. The login code works at each of them. */

@@ -11,6 +11,7 @@ import type {Backup} from '../core/state/catalog-records.js'
 import {findPath} from '../restore/browse/listing.js'
 import {withDate} from './backup-question.js'
 import {performRestore, withCopies, type RestoreCommand} from './chosen-backup.js'
+import type {AnyRestore} from './output/runs.js'
 import {restoreLine} from './restore-line.js'
 
 interface Planned {
@@ -20,7 +21,7 @@ interface Planned {
 }
 
 /** Puts back the missing files of a service. The command exits with `partial` if some cannot be put back. */
-export async function putBackMissing(context: RestoreCommand, chosen: Backup, wasAsked: boolean): Promise<object> {
+export async function putBackMissing(context: RestoreCommand, chosen: Backup, wasAsked: boolean) {
   const {autopilot, command, flags, service} = context
   const planFrom = (backup: Backup): ResultAsync<Planned, Failure> => {
     const {path: wanted} = flags
@@ -47,13 +48,13 @@ export async function putBackMissing(context: RestoreCommand, chosen: Backup, wa
   }
 
   let summary: Prose = ''
-  const apply = (): ResultAsync<object, Failure> =>
+  const apply = () =>
     safeTry(async function* () {
       const restore = (from: Backup) => performRestore(context, {...order, from}, plan.warnings)
       const {summary: text, ...result} = yield* withCopies(context, order.from, restore)
       summary = withHint(text, result.missing!)
       if (result.missing!.problems.length > 0) command.endWith(EXIT_CODES.partial)
-      return ok(restoreOutput(result))
+      return ok(restoreOutput<AnyRestore>(result))
     })
   // Usually nothing can be lost, so scripts need no --yes. A user can still decline files that were deleted on purpose.
   const {confirmation, preview, warnings} = plan

@@ -29,7 +29,7 @@ export abstract class MuteCommand extends AutopilotCommand {
   }
 
   /** Ends the mute of a name, or all mutes. */
-  protected async unmute(typed: string | undefined, isAll: boolean): Promise<object> {
+  protected async unmute(typed: string | undefined, isAll: boolean) {
     this.checkTarget(typed, isAll)
     const autopilot = await this.open()
     const {messages} = autopilot.state
@@ -50,7 +50,7 @@ export abstract class MuteCommand extends AutopilotCommand {
     return this.presentMutes(autopilot)
   }
 
-  protected presentMutes({state}: Autopilot): object {
+  protected presentMutes({state}: Autopilot) {
     const rows = [...state.messages.mutes()].map(([name, until]) => ({
       name,
       ...(until !== Infinity && {until: new Date(until).toISOString()}),

@@ -170,13 +170,13 @@ export abstract class RecoveryCommand extends AutopilotCommand {
   }
 
   /** Prints a recovery plan. The exit code is 10 if the plan would not restore everything. */
-  protected showPlan(plan: RecoveryPlan): object {
+  protected showPlan(plan: RecoveryPlan) {
     if (!isComplete(plan)) this.endWith(EXIT_CODES['check-failed'])
     return this.present(planDocument(plan), {text: planText(plan)})
   }
 
   /** Runs the remaining steps of a recorded recovery, and prints its report. */
-  protected carryOut(autopilot: Autopilot, opened: OpenedRecovery, run: string): Promise<object> {
+  protected carryOut(autopilot: Autopilot, opened: OpenedRecovery, run: string) {
     const {environment, signal} = this
     const options: RecoveryOptions = {
       parallel: 1,

@@ -730,7 +730,15 @@ export type RawHypervisor = z.infer<typeof hypervisor>
 export type RawBackup = z.infer<typeof backup>
 export type RawUpdate = z.infer<typeof update>
 
+/** The keywords at the top of the JSON Schema. */
+interface ConfigJsonSchema {
+  readonly $schema?: string
+  readonly type?: string | readonly string[]
+  readonly properties?: object
+  readonly additionalProperties?: boolean | object
+}
+
 /** Returns the config file's schema as JSON Schema, which editors use for completion and validation. */
-export function autopilotJsonSchema(): object {
+export function autopilotJsonSchema(): ConfigJsonSchema {
   return z.toJSONSchema(autopilotSchema, {io: 'input', target: 'draft-7', unrepresentable: 'any'})
 }

@@ -2,7 +2,7 @@ import {ok} from 'neverthrow'
 import {failedText} from '../../cli/output/results.js'
 import {prose, type Prose} from '../../domain/text/advice.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
-import {BackupRuns} from '../backup/backup.js'
+import {BackupRuns, type BackupPreview} from '../backup/backup.js'
 import {allCopyTargets, checkCopyable} from '../backup/copy.js'
 import {downloadLines} from '../backup/forecast.js'
 import {listBackups} from '../backup/lookup.js'
@@ -20,23 +20,14 @@ import {readOnlyFolders} from './add/destination-check.js'
 import {clusterDifferences, storageSettingWarnings} from './declared-storages.js'
 import {accessLines, testAccess} from './deploy/try-access.js'
 
-interface OnlineReport {
-  readonly checked: readonly TargetResult<object>[]
-  readonly isValid: boolean
-  /** The human-readable output of `validate --online`. */
-  readonly lines: readonly Prose[]
-  /** Additional fields for the JSON output of `autopilot validate --online`. */
-  readonly details: object
-}
+/** The result of a service or of one of its copies. The other checks have no fields. */
+type Checked = Partial<BackupPreview> & {readonly copies?: number}
 
 /**
  * Tests the sources, destinations, secrets and logins in a config file, and prints warnings as it goes. Changes
- * nothing.
+ * nothing. Returns the `lines` for people, and `details` with further fields for the JSON output.
  */
-export async function validateOnline(
-  command: {warning(text: Prose): Promise<void>},
-  autopilot: Autopilot,
-): Promise<OnlineReport> {
+export async function validateOnline(command: {warning(text: Prose): Promise<void>}, autopilot: Autopilot) {
   const {settings} = autopilot
   const {channels, services} = settings
   for (const text of await clusterDifferences(autopilot)) await command.warning(text)
@@ -128,7 +119,15 @@ export async function validateOnline(
   }
 
   const failedScans = scans.filter((scan) => !scan.ok)
-  const checked = [...previews, ...failedScans, ...unsupported, ...copies, ...readOnly, ...secrets, ...denied]
+  const checked: TargetResult<Checked>[] = [
+    ...previews,
+    ...failedScans,
+    ...unsupported,
+    ...copies,
+    ...readOnly,
+    ...secrets,
+    ...denied,
+  ]
   const isValid = checked.every((result) => result.ok) && databases.every(({problem}) => problem === undefined)
   const lines = [
     ...previews.map((result) => (result.ok ? `${result.target}: to ${result.value.destination}` : failedText(result))),

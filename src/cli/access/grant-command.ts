@@ -45,7 +45,7 @@ export abstract class GrantCommand extends BaseCommand {
 
   protected abstract plan(grant: Grant): Promise<Plan<GrantChange, GrantChange>>
 
-  override async run(): Promise<object> {
+  override async run() {
     const {args, flags} = await this.parse(this.ctor as typeof GrantCommand)
     const [type, subject] = (['user', 'group', 'token'] as const)
       .map((subjectType): [SubjectType, string | undefined] => [subjectType, flags[subjectType]])

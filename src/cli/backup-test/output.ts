@@ -1,13 +1,13 @@
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, failure, failureDocument, type Failure} from '../../domain/failure.js'
-import {guestLabel, guestNameOrId, commandTopic} from '../../domain/guest.js'
+import {guestLabel, guestNameOrId, commandTopic, type GuestRef} from '../../domain/guest.js'
 import type {BackupTest, TestResult} from '../../domain/restore-test/result.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {counted, oneLine} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
 import {formatDuration} from '../../domain/time/duration.js'
-import {withCreatedAt} from '../../domain/time/output.js'
+import {withCreatedAt, type WithCreatedAt} from '../../domain/time/output.js'
 import type {TestPreview} from '../../services/backup-test/backup-test.js'
 import {asTime} from '../output/human.js'
 import {singleLine} from '../output/wrap.js'
@@ -63,9 +63,22 @@ function indented(lines: readonly (Prose | false | undefined)[]): Prose {
   return joinProse(shown.map(singleLine), '\n  ')
 }
 
+/** Unlike a plain `Omit`, this keeps the fields that only some kinds of outcome have. */
+type OutcomeFields<T> = T extends unknown ? Partial<Omit<T, 'backup' | 'screenshot'>> : never
+
+/** A test or its preview, as it is printed. */
+type TestJson = GuestRef &
+  OutcomeFields<Outcome> &
+  Partial<ReturnType<typeof failureDocument>> & {
+    readonly target: string
+    readonly ok: boolean
+    readonly dryRun?: true
+    readonly backup?: WithCreatedAt<NonNullable<Outcome['backup']>>
+  }
+
 /** Returns the JSON document of tests or their previews. Only `booted`, or a test that can run, is `ok`. */
-export function testsDocument(outcomes: readonly Outcome[], more: object = {}) {
-  const results = outcomes.map((outcome) => {
+export function testsDocument(outcomes: readonly Outcome[], more: {readonly dryRun?: true} = {}) {
+  const results = outcomes.map((outcome): TestJson => {
     const backup = outcome.backup && withCreatedAt(outcome.backup)
     const fields = {
       target: guestNameOrId(outcome),

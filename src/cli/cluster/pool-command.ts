@@ -16,7 +16,7 @@ export abstract class PoolMembersCommand extends BaseCommand {
 
   protected abstract readonly isRemoval: boolean
 
-  override async run(): Promise<object> {
+  override async run() {
     const {argv, flags} = await this.parse(this.ctor as typeof PoolMembersCommand)
     const [pool = '', ...names] = argv as string[]
     const pools = await this.use(PoolService)

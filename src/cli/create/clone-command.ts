@@ -55,7 +55,7 @@ export abstract class GuestCloneCommand extends BaseCommand {
     ...warningsFlag,
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(this.ctor as typeof GuestCloneCommand)
     const {description, linked, overcommit, pool, snapshot, storage, node: target} = flags
     const {vmid} = splitVmid(flags.vmid)

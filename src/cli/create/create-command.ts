@@ -47,9 +47,6 @@ interface PlanOutcome<R> {
 export abstract class GuestCreateCommand extends BaseCommand {
   static override baseFlags = BaseCommand.baseFlags
 
-  /** The type whose fields the help names. */
-  declare readonly resultType: CreatedGuest | ExistingGuest
-
   /** What to suggest once the guest is created, such as `vm ssh`. */
   private nextCommand: Advice | undefined
 

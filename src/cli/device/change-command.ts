@@ -27,7 +27,7 @@ export abstract class DeviceChangeCommand<Argv = Record<string, string>, Flags =
     return undefined
   }
 
-  override async run(): Promise<object> {
+  override async run() {
     const {args, flags} = await this.parse()
     const plan = await this.unwrap(this.plan(args as Argv, flags as Flags))
     const {action, key} = plan.preview

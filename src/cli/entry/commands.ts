@@ -10,6 +10,7 @@ import {
   type Place,
 } from '../../domain/entry/kind.js'
 import {itemKey} from '../../domain/resource/firewall/items.js'
+import type {TaskReport} from '../../domain/task/task.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {EntryService, type EntryChange, type EntryPreview, type EntrySettings} from '../../services/entry/entries.js'
@@ -25,9 +26,13 @@ import {secretFrom} from '../terminal/secret.js'
 import {fieldFlags, ownerFlags} from './flags.js'
 import {LOCKOUT_WARNING, UndoableCommand} from './undoable-command.js'
 
-/** The commands of a kind of entry: each file below `commands/` names the kind and the verb. */
+/**
+ * The commands of a kind of entry: each file below `commands/` names the kind and the verb.
+ * `scripts/docs/result-fields.mjs` calls `entryKind` for their JSON fields. As a function, it stays out of the manifest.
+ */
 
 type Values = Readonly<Record<string, unknown>>
+type EntryOutput = Awaited<ReturnType<typeof runChange<EntryPreview, EntryChange>>>
 
 const flagsOf = ({owner}: EntryKind): Interfaces.FlagInput => (owner === undefined ? {} : ownerFlags[owner])
 
@@ -75,7 +80,7 @@ export function listOf(kind: EntryKind) {
     static override examples = [`<%= config.bin %> <%= command.id %>${parentExample(kind)}`]
     static override args = parentArg(kind)
     static override flags = flagsOf(kind)
-    static resultFields = columnsOf(kind).map(({key}) => key)
+    static entryKind = () => kind
     protected readonly columns = columnsOf(kind)
     protected readonly noun = pluralOf(kind)
     protected override readonly nameKey = 'id'
@@ -95,7 +100,7 @@ export function showOf(kind: EntryKind) {
     static override examples = [`<%= config.bin %> <%= command.id %>${idExample(kind)}`]
     static override args = idArg(kind)
     static override flags = flagsOf(kind)
-    static resultFields = columnsOf(kind).map(({key}) => key)
+    static entryKind = () => kind
     protected override readonly queryKind = 'details'
 
     override async run(): Promise<Entry> {
@@ -145,11 +150,7 @@ abstract class EntryChangeCommand extends UndoableCommand {
   }
 
   /** Makes a change. If it can block access to the server, it asks first, and lists earlier changes that take effect as well. */
-  protected async change(
-    plan: Plan<EntryPreview, EntryChange>,
-    target: EntryTarget,
-    question?: string,
-  ): Promise<object> {
+  protected async change(plan: Plan<EntryPreview, EntryChange>, target: EntryTarget, question?: string) {
     const {kind} = this
     const {flags, place} = target
     const text = textOf(kind)
@@ -160,7 +161,7 @@ abstract class EntryChangeCommand extends UndoableCommand {
     const isRisky = mayAsk && (isApplied || (await this.unwrap(entries.canLockOut(kind, place, plan.preview))))
     const questions = [question, ...(isRisky && (isApplied || question === undefined) ? [riskOf(kind, place)] : [])]
     const asked = questions.filter((entry) => entry !== undefined).join(' ')
-    const make = async (guarded: typeof plan): Promise<object> => {
+    const make = async (guarded: typeof plan) => {
       const done = await runChange(this, guarded, flags as ChangeFlags, {
         ...text,
         planned: (preview) =>
@@ -191,7 +192,11 @@ abstract class EntryChangeCommand extends UndoableCommand {
   }
 
   /** Applies a pending change if requested, or explains how to do that. */
-  private async finish(done: object, flags: ChangeFlags & {readonly apply?: boolean}, place: Place): Promise<object> {
+  private async finish(
+    done: EntryOutput,
+    flags: ChangeFlags & {readonly apply?: boolean},
+    place: Place,
+  ): Promise<EntryOutput | (EntryChange & {task: TaskReport})> {
     const {pending} = this.kind
     if (pending === undefined || flags['dry-run'] === true) return done
 
@@ -228,14 +233,6 @@ function riskOf({pending}: EntryKind, place: Place): string {
   return `Apply this to ${nodeOf(place)} now? ${LOCKOUT_WARNING}`
 }
 
-/** The JSON fields of `create`. Only some kinds reveal a secret, or apply the change with a task. */
-function createdFieldsOf({pending, reveals}: EntryKind): (keyof EntryChange)[] {
-  const fields: (keyof EntryChange)[] = ['id', 'changed', 'action']
-  if (reveals !== undefined) fields.push('secret')
-  if (pending !== undefined) fields.push('task')
-  return fields
-}
-
 const keepIdenticalFlag = {
   'if-not-exists': Flags.boolean({
     description: 'Succeed without a change if an identical rule exists at any position.',
@@ -256,10 +253,10 @@ export function createOf(kind: EntryKind) {
       ...applyFlags(kind),
       ...dryRunFlag,
     }
-    static resultFields: readonly string[] = createdFieldsOf(kind)
+    static entryKind = () => kind
     protected readonly kind = kind
 
-    override async run(): Promise<object> {
+    override async run() {
       const target = await this.target()
       return this.change(await this.plan(target), target)
     }
@@ -297,9 +294,10 @@ export function setOf(kind: EntryKind) {
       ...applyFlags(kind),
       ...dryRunFlag,
     }
+    static entryKind = () => kind
     protected readonly kind = kind
 
-    override async run(): Promise<object> {
+    override async run() {
       const target = await this.target()
       const {flags, id, place} = target
       const emptied = (flags['unset'] as string[] | undefined) ?? []
@@ -330,10 +328,11 @@ export function deleteOf(kind: EntryKind) {
       ...applyFlags(kind),
       ...dryRunFlag,
     }
+    static entryKind = () => kind
     protected readonly kind = kind
     protected override readonly filteredList = kind.filteredList
 
-    override async run(): Promise<object> {
+    override async run() {
       const target = await this.target()
       const {id, place} = target
       const plan = await this.unwrap((await this.use(EntryService)).planDelete(kind, place, id))

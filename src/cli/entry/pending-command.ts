@@ -16,7 +16,7 @@ export abstract class PendingCommand extends BaseCommand {
   protected readonly pending: Pending = 'network'
   protected readonly isRevert: boolean = false
 
-  override async run(): Promise<object> {
+  override async run() {
     const {flags} = await this.parse()
     const node =
       this.pending === 'sdn'

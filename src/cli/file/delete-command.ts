@@ -31,7 +31,7 @@ export abstract class FileDeleteCommand extends BaseCommand {
   protected override readonly filteredList = 'storages'
   protected abstract readonly content: FileContent
 
-  override async run(): Promise<object> {
+  override async run() {
     const {argv, flags} = await this.parse(FileDeleteCommand)
     const targets = [...new Set(argv as string[])]
     const several = targets.length > 1

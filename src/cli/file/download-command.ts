@@ -51,7 +51,7 @@ If you pass a checksum, a download that does not match is discarded. Without a c
 
   protected abstract readonly content: FileContent
 
-  override async run(): Promise<object> {
+  override async run() {
     const {args, flags} = await this.parse(this.ctor as typeof FileDownloadCommand)
     if (this.content === 'import') await offerContent(this, 'import', flags, flags.storage)
 

@@ -54,7 +54,7 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
 
   protected abstract readonly content: FileContent
 
-  override async run(): Promise<object> {
+  override async run() {
     const {args, flags} = await this.parse(FileUploadCommand)
     const {file} = args
     const {force: overwrite, 'ignore-space': ignoreSpace, node, storage, verify} = flags

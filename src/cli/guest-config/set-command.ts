@@ -61,7 +61,7 @@ The output lists any changes that take effect only after the guest restarts. If 
     ...replaceFlag,
   }
 
-  override async run(): Promise<object> {
+  override async run() {
     const {argv, flags} = await this.parse(this.ctor as typeof GuestConfigSetCommand)
     return setConfig(this, this.guestType, argv as string[], flags)
   }
@@ -76,7 +76,7 @@ export async function setConfig(
   type: GuestType,
   words: readonly string[],
   flags: ConfigSetFlags & VariableFlags,
-): Promise<object> {
+) {
   // Raw LXC lines are often pasted as `key: value` and repeat their key, which would cause misleading errors below.
   const keys = compact(words.map((word) => /^([\w.]+) *[:=]/.exec(word)?.[1]))
   command.unwrap(checkNoRawLxcKey(type, keys))

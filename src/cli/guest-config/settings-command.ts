@@ -31,7 +31,7 @@ export abstract class GuestSetCommand extends BaseCommand {
   static override args = GuestConfigSetCommand.args
   static override flags = {...settingFlags, ...GuestConfigSetCommand.flags}
 
-  override async run(): Promise<object> {
+  override async run() {
     const {argv, flags} = await this.parse(this.ctor as typeof GuestSetCommand)
     const words = [...(argv as string[]), ...pairsFromFlags(this.guestType, flags)]
     return setConfig(this, this.guestType, words, flags)

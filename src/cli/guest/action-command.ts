@@ -8,11 +8,12 @@ import {
   guestNameOrId,
   commandTopic,
   type Guest,
+  type GuestOnNode,
   type GuestType,
 } from '../../domain/guest.js'
 import {homelab, type Prose} from '../../domain/text/advice.js'
 import {GuestService, type GuestChange} from '../../services/lookup/guests.js'
-import type {Plan} from '../../services/operation/plan.js'
+import type {NoFields, Plan} from '../../services/operation/plan.js'
 import type {Typed} from '../ask-missing.js'
 import {BaseCommand} from '../base-command.js'
 import {
@@ -67,6 +68,12 @@ export interface GuestAction<Preview extends object, Change extends GuestChange>
   readonly check?: (guest: Guest) => Prose
 }
 
+/** The fields that identify a guest in a preview. */
+type AboutGuest = GuestOnNode & Pick<Guest, 'status'> & {readonly action: string}
+
+/** The preview of one guest's change. `stage` counts from 1, and is set if the guests are changed in groups. */
+export type GuestPreview<Preview> = Partial<AboutGuest> & Preview & {readonly stage?: number}
+
 /**
  * Finds the guests that the names, `-l` or `--all` select. A selector that matches none ends the command, except with
  * `--if-exists`.
@@ -91,8 +98,8 @@ export async function changeGuests<Preview extends object, Change extends GuestC
   command: BaseCommand,
   flags: ChangeFlags,
   {check, done, past, planned, question, row, verb, ...change}: GuestAction<Preview, Change>,
-): Promise<ChangeOutput<Preview, Change>> {
-  const about = (guest: Guest) => ({action: verb, ...guestOnNode(guest), status: guest.status})
+): Promise<ChangeOutput<GuestPreview<Preview>, Change>> {
+  const about = (guest: Guest): AboutGuest => ({action: verb, ...guestOnNode(guest), status: guest.status})
   return runChanges<Guest, Preview, Change>(command, {...change, nameOf: guestNameOrId, about}, flags, {
     planned,
     refused: ({message}, guest) => `would not ${verbInProse(verb)} ${guestLabel(guest)}: ${message}`,
@@ -145,7 +152,7 @@ function summaryLine({results, summary}: Results<GuestChange>, started: number, 
 export abstract class GuestActionCommand<
   Flags extends GuestActionFlags = GuestActionFlags,
   Change extends GuestChange = GuestChange,
-  Preview extends object = object,
+  Preview extends object = NoFields,
 > extends BaseCommand {
   static override strict = false
   static override args = {
@@ -173,7 +180,7 @@ export abstract class GuestActionCommand<
   /** Checks the change of one guest; sends only GET requests. */
   protected abstract plan(guest: Guest, flags: Flags): PromiseLike<Result<Plan<Preview, Change>, Failure>>
 
-  override async run(): Promise<object> {
+  override async run() {
     const parsed = await this.parse<Flags, GlobalFlags, {name?: string}>()
     const read = this.read(parsed.argv as string[], parsed.flags)
     const {names, words = [], flags} = await this.resolveArguments(read)

@@ -6,7 +6,10 @@ import {AgentService} from '../../services/shell/agent.js'
 import {GuestRowsCommand} from './rows-command.js'
 
 /** Base of commands that read one reply from each VM's agent. A single VM gives an object, and several give a table. */
-export abstract class VmAgentQueryCommand<Reply extends object> extends GuestRowsCommand<Reply> {
+export abstract class VmAgentQueryCommand<Reply extends object> extends GuestRowsCommand<
+  Reply,
+  Pick<Guest, 'name' | 'node' | 'vmid'> & Reply
+> {
   protected override readonly skipsStopped = true
   protected readonly noun = 'running VMs'
 
@@ -19,9 +22,9 @@ export abstract class VmAgentQueryCommand<Reply extends object> extends GuestRow
     return this.query(await this.use(AgentService), vm).map((reply) => [reply])
   }
 
-  protected override async presentGuest(vm: Guest): Promise<object> {
+  protected override async presentGuest(vm: Guest) {
     const reply = await this.unwrap(this.query(await this.use(AgentService), vm))
     const {name, node, vmid} = vm
-    return this.present<object>({...defined({vmid, name, node}), ...reply}, defined({text: this.text?.(reply, vm)}))
+    return this.present({vmid, ...defined({name}), node, ...reply}, defined({text: this.text?.(reply, vm)}))
   }
 }

@@ -1,7 +1,7 @@
 import {Flags} from '@oclif/core'
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import {guestRef, type Guest} from '../../domain/guest.js'
+import {guestRef, type Guest, type GuestRef} from '../../domain/guest.js'
 import type {GuestAddress} from '../../domain/guest/address.js'
 import type {IpFamily} from '../../domain/text/ip-address.js'
 import {AddressService, type AddressRequest} from '../../services/guest/addresses.js'
@@ -10,8 +10,10 @@ import type {Column} from '../output/columns.js'
 import {addressFilterFlags, requestFrom} from './addresses.js'
 import {GuestRowsCommand} from './rows-command.js'
 
+type NamedAddress = GuestAddress & GuestRef
+
 /** Prints the IP address of a guest, for use with ssh or curl in scripts, or a table for several guests. */
-export abstract class GuestIpCommand extends GuestRowsCommand<GuestAddress> {
+export abstract class GuestIpCommand extends GuestRowsCommand<GuestAddress, NamedAddress | NamedAddress[]> {
   static override flags = {
     ...selectorFlags,
     ...addressFilterFlags,
@@ -44,7 +46,7 @@ export abstract class GuestIpCommand extends GuestRowsCommand<GuestAddress> {
   private request: AddressRequest = {}
   private wantsAllAddresses = false
 
-  override async run(): Promise<object> {
+  override async run() {
     const {argv, flags} = await this.parse(GuestIpCommand)
     this.request = {
       ...requestFrom(flags),
@@ -66,7 +68,7 @@ export abstract class GuestIpCommand extends GuestRowsCommand<GuestAddress> {
     })
   }
 
-  protected override async presentGuest(guest: Guest): Promise<object> {
+  protected override async presentGuest(guest: Guest) {
     const addresses = await this.unwrap(this.rowsOf(guest))
     const rows = addresses.map((address) => ({...guestRef(guest), ...address}))
     const text = addresses.map(({address}) => address).join('\n')

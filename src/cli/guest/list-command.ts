@@ -12,11 +12,8 @@ import {memoryColumns} from '../output/memory-columns.js'
 const listFlags = {...selectorFlag, ...nodeFilterFlag, ...ipsFlag, ...allContextsFlag}
 
 /** `vm list` and `lxc list`. One request, unless IP addresses are requested. */
-export abstract class GuestListCommand extends ListCommand<Guest, FlagValues<typeof listFlags>> {
+export abstract class GuestListCommand extends ListCommand<GuestWithAddresses, FlagValues<typeof listFlags>> {
   static override flags = listFlags
-
-  /** The type whose fields the help names, including those of `--ips`. */
-  declare readonly resultType: GuestWithAddresses
 
   protected override readonly ofCluster = true
   protected columns = guestColumns

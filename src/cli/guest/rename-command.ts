@@ -17,7 +17,7 @@ export abstract class GuestRenameCommand extends BaseCommand {
 
   static override flags = {...duplicateFlag, ...waitFlags, ...dryRunFlag, ...nativeFlag}
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(GuestRenameCommand)
     const {name} = args
     const configs = await this.use(ConfigService)

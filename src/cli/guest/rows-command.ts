@@ -28,15 +28,15 @@ const ownerColumns: readonly Column<object>[] = [
   {key: 'guest', whole: true},
 ]
 
-/** Base of commands that list the parts of one or more guests in one table. A failed guest does not hide the others. */
-export abstract class GuestRowsCommand<Row extends object> extends BaseCommand {
+/**
+ * Base of commands that list the parts of one or more guests in one table. A failed guest does not hide the others.
+ * `Single` is the result for one named guest, if that is not a list of rows.
+ */
+export abstract class GuestRowsCommand<Row extends object, Single extends object = never> extends BaseCommand {
   static override strict = false
   static override baseFlags = {...globalFlags, ...listFlags}
   static override args = {name: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
   static override flags = selectorFlags
-
-  /** The help lists the JSON fields of this type. */
-  declare readonly resultType: (Owner & Row)[]
 
   protected override readonly queryKind = 'list'
 
@@ -49,12 +49,12 @@ export abstract class GuestRowsCommand<Row extends object> extends BaseCommand {
 
   protected abstract rowsOf(guest: Guest): Promise<Result<readonly Row[], Failure>>
 
-  override async run(): Promise<object> {
+  override async run() {
     const {argv, flags} = await this.parse(undefined, this.withJsonField())
     return this.presentGuests(argv as string[], flags)
   }
 
-  protected async presentGuests(names: readonly string[], flags: Selection): Promise<object> {
+  protected async presentGuests(names: readonly string[], flags: Selection): Promise<(Owner & Row)[] | Single> {
     const finder = await this.use(GuestService)
     if (names.length === 1 && !isSelection(flags)) {
       return this.presentGuest(await this.unwrap(finder.find(this.guestType, names[0]!)))
@@ -70,7 +70,7 @@ export abstract class GuestRowsCommand<Row extends object> extends BaseCommand {
   }
 
   /** Prints the result for a single named guest. */
-  protected async presentGuest(guest: Guest): Promise<object> {
+  protected async presentGuest(guest: Guest): Promise<Row[] | Single> {
     const rows = await this.unwrap(this.rowsOf(guest))
     return this.present<Row[], Row>([...rows], {columns: this.columns, empty: `no ${this.noun} found`})
   }

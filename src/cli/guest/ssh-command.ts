@@ -53,7 +53,7 @@ export abstract class GuestSshCommand extends BaseCommand {
     }),
   }
 
-  override async run(): Promise<object> {
+  override async run() {
     const {argv, flags} = await this.parse(GuestSshCommand)
     const [name = '', ...words] = argv as string[]
     if (flags.user?.startsWith('-')) {

@@ -38,7 +38,7 @@ export abstract class GuestWaitCommand extends BaseCommand {
     'poll-interval': waitFlags['poll-interval'],
   }
 
-  override async run(): Promise<object> {
+  override async run() {
     const {argv, flags} = await this.parse(GuestWaitCommand)
     const names = argv as string[]
     const guests = await this.unwrap(

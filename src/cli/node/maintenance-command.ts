@@ -2,7 +2,7 @@ import {maintenanceCommand} from '../../domain/node/node.js'
 import {rootLine, sshLabel} from '../../domain/shell/ssh-command.js'
 import {prose, runOn} from '../../domain/text/advice.js'
 import {checkMaintenance} from '../../services/node/maintenance.js'
-import {makePlan} from '../../services/operation/plan.js'
+import {makePlan, type TaskResult} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
 import {type ChangeFlags, runChange} from '../change.js'
 import {dryRunFlag} from '../flags.js'
@@ -10,6 +10,12 @@ import {Ssh} from '../shell/ssh.js'
 import {nodeArgument, nodeOf} from './argument.js'
 import {NodeRoutes} from './node-routes.js'
 import {runAsRoot} from './root-shell.js'
+
+interface MaintenanceChange extends TaskResult {
+  readonly node: string
+  readonly maintenance: boolean
+  readonly command: string
+}
 
 /** Changes the HA maintenance mode of a node over SSH, because the API does not offer it. */
 export abstract class NodeMaintenanceCommand extends BaseCommand {
@@ -28,7 +34,7 @@ export abstract class NodeMaintenanceCommand extends BaseCommand {
     const words = maintenanceCommand(node, this.on)
     const command = rootLine(target, words)
     const where = `over SSH to ${sshLabel(target)}: ${command}`
-    const change: object = {node, maintenance: this.on, command}
+    const change: MaintenanceChange = {node, maintenance: this.on, command}
     const send = () =>
       runAsRoot(shell, target, words, {batch: this.globals['no-input'], signal: this.signal})
         .map(() => change)

@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {closest} from '../../domain/text/suggest.js'
-import {listResultFields, type CommandWithFields} from '../result-fields.js'
+import {resultFieldsOf, type CommandWithFields} from '../result-fields.js'
 
 /**
  * Keeps the top-level fields that `--json a,b` names, in an object or in each row of a list.
@@ -18,7 +18,7 @@ export function selectFields(
   const isList = Array.isArray(result)
   const rows = (isList ? result : [result]) as readonly Record<string, unknown>[]
   const declared = isList ? columnKeys.map((key) => key.replace(/\..*/, '')) : []
-  const documented = command === undefined ? [] : listResultFields(command)
+  const documented = command === undefined ? [] : (resultFieldsOf(command).result ?? [])
   const known = [...new Set([...declared, ...rows.flatMap((row) => Object.keys(row)), ...documented])]
   const unknown = fields.find((field) => !known.includes(field))
   if (unknown !== undefined && known.length > 0) {

@@ -8,7 +8,7 @@ import type {View} from './format.js'
 export interface Results<T> {
   readonly results: readonly (
     | ({readonly target: string; readonly ok: true} & T)
-    | {readonly target: string; readonly ok: false; readonly error: Record<string, unknown>}
+    | ({readonly target: string; readonly ok: false} & ReturnType<typeof failureDocument>)
   )[]
   readonly summary: {readonly ok: number; readonly failed: number; readonly skipped?: number}
 }
@@ -38,8 +38,6 @@ export function markAsPreviews<P extends object>(
 
 interface ShowOptions {
   readonly exitCode?: number
-  /** Further fields of the JSON document. */
-  readonly more?: object
   /** Converts a result to its row, for formats that print rows. */
   readonly row?: ((result: object) => object) | undefined
 }
@@ -50,14 +48,14 @@ export function showResults<T extends object>(
   done: readonly TargetResult<T>[],
   requested: number,
   view: Pick<View, 'nameKey' | 'text'>,
-  {exitCode = exitCodeOfResults(done, requested), more = {}, row}: ShowOptions = {},
+  {exitCode = exitCodeOfResults(done, requested), row}: ShowOptions = {},
 ): Results<T> {
   const {stopped} = command.interruption
   command.endWith(stopped === 'interrupted' || stopped === 'terminated' ? EXIT_CODES[stopped] : exitCode)
   command.repeatOnStderr(targetErrors(done))
   const document = summarizeResults(done, requested)
   const rows = row === undefined ? document.results : document.results.map((result) => row(result))
-  return command.present<Results<T>, object>({...more, ...document}, {...view, rows})
+  return command.present<Results<T>, object>(document, {...view, rows})
 }
 
 /** Starts a message with its target, unless it already starts with that guest's label. */

@@ -17,9 +17,6 @@ export abstract class GuestShowCommand extends BaseCommand {
     web: Flags.boolean({description: 'Open the guest in the Proxmox VE web UI, and print the address.'}),
   }
 
-  /** The help lists the JSON fields of this type. */
-  declare readonly resultType: ShownGuest
-
   protected override readonly queryKind = 'details'
 
   override async run(): Promise<ShownGuest | WebPage> {

@@ -85,7 +85,7 @@ export abstract class ResourceCommand extends UndoableCommand {
     plan: Plan<Diff, Applied>,
     flags: ChangeFlags & {readonly restart?: boolean},
     verb: string,
-  ): Promise<object> {
+  ) {
     this.isAgreed = flags.yes === true
     const text = planText(plan.preview.resources, flags.restart)
     if (flags['dry-run'] === true) {

@@ -6,16 +6,15 @@ import {AgentService} from '../../services/shell/agent.js'
 import {BaseCommand} from '../base-command.js'
 
 /** Base of commands that use the guest agent of a VM. */
-export abstract class VmAgentCommand<R extends object = object> extends BaseCommand<R> {
+export abstract class VmAgentCommand extends BaseCommand {
   static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
 
-  protected abstract notify(agent: AgentService, vm: Guest): Promise<R>
-
-  override async run(): Promise<R> {
+  /** Parses the command line, and finds the VM that it names. */
+  protected async target(): Promise<{agent: AgentService; vm: Guest}> {
     const {args} = await this.parse()
     const guests = await this.use(GuestService)
     const agent = await this.use(AgentService)
-    return this.notify(agent, await this.unwrap(guests.find('qemu', String(args.name))))
+    return {agent, vm: await this.unwrap(guests.find('qemu', String(args.name)))}
   }
 
   protected about({vmid, name, node}: Guest): {readonly vmid: number; readonly name?: string; readonly node: string} {
@@ -29,7 +28,8 @@ export abstract class VmFreezeCommand extends VmAgentCommand {
 
   protected abstract readonly frozen: boolean
 
-  protected async notify(agent: AgentService, vm: Guest): Promise<object> {
+  override async run() {
+    const {agent, vm} = await this.target()
     const {frozen} = this
     const done = await this.unwrap(agent.freeze(vm, frozen))
     const state = frozen ? 'frozen' : 'thawed'

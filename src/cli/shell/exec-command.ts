@@ -72,7 +72,7 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
 
   protected abstract execute(guest: Guest, command: readonly string[], flags: Flags): Promise<Result<ExecEnd, Failure>>
 
-  override async run(): Promise<object> {
+  override async run() {
     const {argv, flags} = await this.parse<Flags, GlobalFlags, {name?: string}>()
     const words = this.argv.includes('--') ? this.argv.slice(this.argv.indexOf('--') + 1) : []
     const names = argv.slice(0, argv.length - words.length) as string[]
@@ -102,7 +102,7 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
     return this.present(execDocument(guest, end), {text: ''})
   }
 
-  private async runInAll(guests: readonly Guest[], command: readonly string[], flags: Flags): Promise<object> {
+  private async runInAll(guests: readonly Guest[], command: readonly string[], flags: Flags) {
     this.sharedInput = await this.readSharedInput(flags)
     const done = await fanOut(guests, guestNameOrId, async (guest) => this.runLabelled(guest, command, flags), {
       parallel: flags.parallel,
@@ -145,7 +145,11 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
     return input
   }
 
-  private async runLabelled(guest: Guest, command: readonly string[], flags: Flags): Promise<Result<object, Failure>> {
+  private async runLabelled(
+    guest: Guest,
+    command: readonly string[],
+    flags: Flags,
+  ): Promise<Result<ReturnType<typeof execDocument>, Failure>> {
     const result = await this.execute(guest, command, {...flags, stdin: false})
     if (result.isErr()) return err(result.error)
 
@@ -203,7 +207,7 @@ function labelled(guest: Guest, output: Uint8Array = new Uint8Array()): Uint8Arr
 }
 
 /** The JSON result of a command in a guest. */
-export function execDocument(guest: Guest, end: ExecEnd): object {
+export function execDocument(guest: Guest, end: ExecEnd) {
   const {pid, exitCode, signal, stdout, stderr, stdoutTruncated, stderrTruncated} = end
   return {
     ...guestOnNode(guest),
@@ -215,10 +219,15 @@ export function execDocument(guest: Guest, end: ExecEnd): object {
   }
 }
 
+type TextOrBytes<Name extends string> = Partial<Record<Name | `${Name}Base64`, string>>
+
 /** Adds output as text, or in base64 with another key if it is not valid UTF-8. */
-function textOrBytes(name: string, bytes: Uint8Array | undefined): Record<string, string> {
+function textOrBytes<Name extends string>(name: Name, bytes: Uint8Array | undefined): TextOrBytes<Name> {
   if (bytes === undefined) return {}
 
   const text = utf8Text(bytes)
-  return text === undefined ? {[`${name}Base64`]: Buffer.from(bytes).toString('base64')} : {[name]: text}
+  const fields: TextOrBytes<Name> = {}
+  if (text === undefined) fields[`${name}Base64`] = Buffer.from(bytes).toString('base64')
+  else fields[name] = text
+  return fields
 }

@@ -51,7 +51,7 @@ export abstract class GuestFilePushCommand extends BaseCommand {
 
   protected abstract push(guest: Guest, path: string, source: LocalSource, flags: FileFlags): Promise<CopiedFile>
 
-  override async run(): Promise<object> {
+  override async run() {
     const {args, flags} = await this.parse()
     const local = String(args.local)
     const source = await this.unwrap(localSource(this.runtime, local))
@@ -99,7 +99,7 @@ export abstract class GuestFilePullCommand extends BaseCommand {
 
   protected abstract pull(guest: Guest, path: string, sink: LocalSink, flags: FileFlags): Promise<CopiedFile>
 
-  override async run(): Promise<object> {
+  override async run() {
     const {args, flags} = await this.parse()
     const [remote, local] = [String(args.remote), String(args.local)]
     this.unwrap(absolutePath(remote))

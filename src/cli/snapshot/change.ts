@@ -4,17 +4,17 @@ import {homelab} from '../../domain/text/advice.js'
 import type {GuestChange} from '../../services/lookup/guests.js'
 import type {BaseCommand} from '../base-command.js'
 import type {ChangeFlags, ChangeOutput} from '../change.js'
-import {changeGuests, type GuestAction} from '../guest/action-command.js'
+import {changeGuests, type GuestAction, type GuestPreview} from '../guest/action-command.js'
 
 export const guestsAndSnapshot = {
   name: Args.string({description: 'Guest name or VMID, followed by the snapshot name.', required: false}),
 }
 
 /** A preview or result as it is printed. As in `snapshot list`, `name` is the snapshot, and `guest` its guest. */
-export type AboutSnapshot<T> = Omit<T, 'name' | 'snapshot'> & {readonly name?: string; readonly guest?: string}
+type AboutSnapshot<T> = Omit<T, 'name' | 'snapshot'> & {readonly name?: string; readonly guest?: string}
 
 /** The JSON output of a command that changes snapshots. */
-export type SnapshotOutput<Preview, Change> = ChangeOutput<AboutSnapshot<Preview>, AboutSnapshot<Change>>
+export type SnapshotOutput<Preview, Change> = ChangeOutput<AboutSnapshot<GuestPreview<Preview>>, AboutSnapshot<Change>>
 
 /** Like `changeGuests`, but the output has the field names of `snapshot list`. */
 export async function changeSnapshots<Preview extends object, Change extends GuestChange>(

@@ -19,7 +19,7 @@ export abstract class StorageAddCommand extends BaseCommand {
 
   protected abstract readonly type: StorageTypeName
 
-  override async run(): Promise<object> {
+  override async run() {
     const {args, flags} = await this.parse<AddFlags, GlobalFlags, {storage: string}>()
     const {storage} = args
     const {prompt, runtime, type} = this

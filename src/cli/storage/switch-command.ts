@@ -13,7 +13,7 @@ export abstract class StorageSwitchCommand extends BaseCommand {
 
   protected abstract readonly enabled: boolean
 
-  override async run(): Promise<object> {
+  override async run() {
     const {argv, flags} = await this.parse(StorageSwitchCommand)
     const {'dry-run': dryRun, parallel} = flags
     const targets = [...new Set(argv as string[])]

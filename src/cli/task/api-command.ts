@@ -49,7 +49,7 @@ export abstract class ApiCommand extends BaseCommand {
 
   protected abstract readonly method: Method
 
-  override async run(): Promise<object> {
+  override async run() {
     const parsed = await this.parse()
     const path = parsed.args['path'] as string
     const flags = parsed.flags as Partial<FlagValues<typeof writeFlags>>

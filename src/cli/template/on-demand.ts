@@ -8,7 +8,7 @@ import {closest} from '../../domain/text/suggest.js'
 import {VmidPicker} from '../../services/create/free-vmid.js'
 import {startAndWaitSteps} from '../../services/create/report.js'
 import type {GuestBatch, VmCreateRequest} from '../../services/create/request.js'
-import type {TemplatePreview, BuiltTemplate} from '../../services/template/build.js'
+import type {TemplatePreview} from '../../services/template/build.js'
 import {TemplateMaker} from '../../services/template/make.js'
 import {
   confirmMissing,
@@ -17,7 +17,7 @@ import {
   type MissingTemplatePlan,
 } from '../../services/template/on-demand.js'
 import type {BaseCommand} from '../base-command.js'
-import {runChange, type ChangeFlags, type ChangeOutput} from '../change.js'
+import {runChange, type ChangeFlags, type NativeScript, type Preview} from '../change.js'
 import {newGuestFields} from '../create/preview-text.js'
 import {layOutPreview} from '../output/preview.js'
 import {terminalWidth} from '../output/wrap.js'
@@ -27,7 +27,7 @@ import {builtText, templatePreviewText} from './built-text.js'
 import {knownImages} from './known-images.js'
 
 /** The JSON output of `vm create` if it only shows the build of its template. */
-export type TemplateBuildOutput = ChangeOutput<TemplatePreview, BuiltTemplate>
+export type TemplateBuildOutput = NativeScript | Preview<TemplatePreview>
 
 interface FailedCreation {
   readonly notFound: Failure
@@ -77,7 +77,8 @@ export async function buildMissingTemplate(
     command.note(`template "${name}" not found, so it would be built first:`)
     const build = await command.unwrap(plan())
     const planned = () => buildAndClonesText(build, terminalWidth(command.runtime.stdout))
-    return runChange(command, build, flags, {planned, done: builtText})
+    // With these flags, the plan is only printed.
+    return (await runChange(command, build, flags, {planned, done: builtText})) as TemplateBuildOutput
   }
 
   const isBuiltElsewhere = async () => {

@@ -24,7 +24,7 @@ export default class AutopilotAck extends AutopilotCommand {
 
   protected override readonly needsGuests = false
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(AutopilotAck)
     const autopilot = await this.open()
     const findings = [...new Set(argv as string[])].map((id) => this.unwrap(findingToAcknowledge(autopilot, id)))
@@ -43,8 +43,8 @@ export default class AutopilotAck extends AutopilotCommand {
       const value = {service: finding.service, ...findingStatus(finding)}
       return {ok: true as const, target: finding.id, value}
     })
-    return showResults(this, flags['dry-run'] ? markAsPreviews(results) : results, results.length, {
-      text: lines.join('\n'),
-    })
+    const view = {text: lines.join('\n')}
+    if (flags['dry-run']) return showResults(this, markAsPreviews(results), results.length, view)
+    return showResults(this, results, results.length, view)
   }
 }

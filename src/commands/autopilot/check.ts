@@ -25,7 +25,7 @@ export default class AutopilotCheck extends AutopilotCommand {
   static override strict = false
   static override flags = listFlags
 
-  async run(): Promise<object> {
+  async run() {
     const {argv} = await this.parse(AutopilotCheck)
     const autopilot = await this.open()
     const {health, settings} = autopilot

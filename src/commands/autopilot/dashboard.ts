@@ -18,7 +18,7 @@ export default class AutopilotDashboard extends AutopilotCommand {
   protected override readonly needsLinux = 'backup'
   protected override readonly needsGuests = false
 
-  async run(): Promise<object> {
+  async run() {
     await this.parse(AutopilotDashboard)
     const login = this.unwrap(dashboardLogin(await this.open(), this.environment.uid))
     const others = login.addresses.filter((address) => address !== login.url)

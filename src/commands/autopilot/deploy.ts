@@ -76,7 +76,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
     return super.load({...this.#copy, ...more})
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotDeploy)
     const record = this.deploymentRecord()
     const name = args.name ?? record?.name ?? DEFAULT_CONTAINER
@@ -103,7 +103,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
   }
 
   /** Deploys the container's own config, and saves it as `file`. */
-  private async deployCopy(name: string, container: Guest, file: string, flags: DeployFlags): Promise<object> {
+  private async deployCopy(name: string, container: Guest, file: string, flags: DeployFlags) {
     await this.program(flags)
     const parts = await this.parts(flags)
     await this.unwrap(checkSshLogins(parts, {node: container.node, isNew: false}, []))
@@ -126,12 +126,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
     })
   }
 
-  private async deploy(
-    name: string,
-    existing: Guest | undefined,
-    flags: DeployFlags,
-    copy?: Adoption,
-  ): Promise<object> {
+  private async deploy(name: string, existing: Guest | undefined, flags: DeployFlags, copy?: Adoption) {
     const {config, prompt, runtime, signal, environment} = this
     const program = await this.program(flags)
     const adoptedAt = await this.adoptedAt(name, flags)

@@ -28,7 +28,7 @@ export default class AutopilotDiff extends AutopilotCommand {
   protected override readonly needsGuests = false
   protected override readonly memoryFallbackNote = 'this command continues, but is not recorded'
 
-  async run(): Promise<object> {
+  async run() {
     const {flags} = await this.parse(AutopilotDiff)
     const service = await this.clusterExport()
     const {context} = await this.fileSettings()

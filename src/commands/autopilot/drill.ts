@@ -36,7 +36,7 @@ export default class AutopilotDrill extends RecoveryCommand {
 
   protected override readonly needsLinux = 'backup'
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotDrill)
     const {drills, services} = await this.settingsWithGuests()
     if (args.drill === RECOVERY_DRILL && !drills.some(({name}) => name === RECOVERY_DRILL)) {

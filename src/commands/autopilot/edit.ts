@@ -23,7 +23,7 @@ export default class AutopilotEdit extends AutopilotCommand {
   /** The latest text that the user has closed the editor with. */
   private edited: EditedText | undefined
 
-  async run(): Promise<object> {
+  async run() {
     await this.parse(AutopilotEdit)
     const {environment, signal} = this
     const onUnapproved = (ignored: string): void =>

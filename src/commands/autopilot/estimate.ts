@@ -44,7 +44,7 @@ export default class AutopilotEstimate extends AutopilotCommand {
   }
   static override strict = false
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(AutopilotEstimate)
     const retention = this.unwrap(retentionOf(flags) ?? ok(undefined))
     const scenario = defined({count: flags.count, dailyChange: flags['daily-change'], retention})
@@ -54,7 +54,7 @@ export default class AutopilotEstimate extends AutopilotCommand {
       }
 
       const estimate = estimateWhatIf({...scenario, sizeBytes: flags.size})
-      return this.present<object, object>(estimate, {rows: estimate.methods, text: whatIfText(estimate)})
+      return this.present<typeof estimate, object>(estimate, {rows: estimate.methods, text: whatIfText(estimate)})
     }
 
     if (Object.keys(scenario).length > 0) {
@@ -74,6 +74,6 @@ export default class AutopilotEstimate extends AutopilotCommand {
     const known = results.filter((result) => result.ok).map(({value}) => value)
     const problems = results.filter((result) => !result.ok).map(failedLines)
     const text = joinProse([estimateText(known, summary), ...problems], '\n')
-    return showResults(this, results, services.length, {text}, {more: summary})
+    return {...summary, ...showResults(this, results, services.length, {text})}
   }
 }

@@ -73,7 +73,7 @@ export default class AutopilotIgnore extends AutopilotCommand {
     return [{key: '--path', ask: 'Folder to ignore:', choices: () => folders, usual: () => subject}]
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotIgnore)
     const words = [args.id, '--dry-run', ...(flags.path === undefined ? [] : [`--path=${flags.path}`])]
     const proposal = await this.askDeployment(words, proposalSchema)
@@ -124,7 +124,7 @@ export default class AutopilotIgnore extends AutopilotCommand {
   }
 
   /** Saves the entry that the container of a deployed autopilot has proposed for a service. */
-  private async ignoreProposed(proposal: ServiceProposal): Promise<object> {
+  private async ignoreProposed(proposal: ServiceProposal) {
     const {args, flags} = await this.parse(AutopilotIgnore)
     // The guest list that is stored on this machine is not kept up to date.
     this.needsGuests = true
@@ -153,7 +153,7 @@ export default class AutopilotIgnore extends AutopilotCommand {
   }
 
   /** @param finding undefined if the entries come from the container of a deployed autopilot */
-  private async ignoreAudited(entries: readonly string[], finding?: StoredFinding): Promise<object> {
+  private async ignoreAudited(entries: readonly string[], finding?: StoredFinding) {
     const {args, flags} = await this.parse(AutopilotIgnore)
     if (flags.path !== undefined) this.unwrap(fail('usage', `--path: finding ${args.id} is not about a folder`))
 

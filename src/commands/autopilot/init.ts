@@ -46,7 +46,7 @@ export default class AutopilotInit extends AutopilotCommand {
   protected override readonly needsCurrentFile = true
   #wizard: Wizard | undefined
 
-  async run(): Promise<object> {
+  async run() {
     const {flags} = await this.parse(AutopilotInit)
     const file = this.unwrap(fileToWrite(this.environment, this.file, flags.replace))
     const before = flags.replace ? undefined : existingText(file)

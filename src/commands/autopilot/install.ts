@@ -51,7 +51,7 @@ export default class AutopilotInstall extends AutopilotCommand {
     return super.file ?? this.#keptFile
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {flags, metadata} = await this.parse(AutopilotInstall)
     const {environment} = this
     const {cwd, env} = environment

@@ -35,7 +35,7 @@ export default class AutopilotLogs extends AutopilotCommand {
 
   protected override readonly needsGuests = false
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotLogs)
     if (flags.follow && this.format !== 'table') {
       this.fail('usage', `--follow cannot print ${this.format}`, {hint: 'Omit --follow, or use --since instead'})

@@ -28,7 +28,7 @@ export default class AutopilotMute extends MuteCommand {
     off: Flags.boolean({description: 'Unmute alerts, like `homelab autopilot unmute`.', exclusive: ['for']}),
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotMute)
     if (flags.off) return this.unmute(args.name, flags.all)
     if (args.name === undefined && !flags.all && flags.for === undefined) return this.presentMutes(await this.open())

@@ -27,7 +27,7 @@ export default class AutopilotNotify extends AutopilotCommand {
 
   protected override readonly needsGuests = false
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotNotify)
     if (args.channel !== undefined) {
       if (flags.summary || flags.history) {
@@ -75,7 +75,7 @@ export default class AutopilotNotify extends AutopilotCommand {
     })
   }
 
-  private async sendSummary(autopilot: Autopilot, isDryRun = false): Promise<object> {
+  private async sendSummary(autopilot: Autopilot, isDryRun = false) {
     const summary = await freshSummary(autopilot)
     if (!isDryRun) {
       if (!autopilot.settings.channels.some(({on}) => on.has('summary'))) {
@@ -90,7 +90,7 @@ export default class AutopilotNotify extends AutopilotCommand {
     return this.present({title, text: summary.body}, {text: prose`${title}\n${summary.body}`})
   }
 
-  private showHistory({state}: Autopilot): object {
+  private showHistory({state}: Autopilot) {
     const rows = state.messages.sent(MAX_SENT).map(({channel, event, id, sentAt = 0, service, text}) => ({
       channel,
       service,

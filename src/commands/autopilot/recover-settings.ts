@@ -68,7 +68,7 @@ export default class AutopilotRecoverSettings extends AutopilotCommand {
     return this.unwrap(await this.clusterContext())
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {flags} = await this.parse(AutopilotRecoverSettings)
     const before = flags.before
       ? momentAt(flags.before, this.runtime.now()).getTime()

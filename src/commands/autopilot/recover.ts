@@ -89,7 +89,7 @@ export default class AutopilotRecover extends RecoveryCommand {
     return sourceQuestions(disks, this.environment)
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {flags} = await this.parse(AutopilotRecover)
     limitHeapGrowth()
     const request: RecoveryRequest = {
@@ -123,7 +123,7 @@ export default class AutopilotRecover extends RecoveryCommand {
       autopilot = await this.openRecovered(opened)
     }
 
-    const carryOut = async (run: string): Promise<object> => {
+    const carryOut = async (run: string) => {
       const report = await this.carryOut(autopilot, opened, run)
       // Always ask before starting the new autopilot, because only the user knows that the old one has stopped.
       if (!flags.yes) await this.offerStart(autopilot, opened, run, report)

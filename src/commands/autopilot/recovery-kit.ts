@@ -27,7 +27,7 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
     ...confirmFlags,
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {flags} = await this.parse(AutopilotRecoveryKit)
     await confirm(this, 'Print the passwords of all backups?', flags)
     const {kit, remember} = await this.#collect(flags.destination)

@@ -51,7 +51,7 @@ export default class AutopilotRemove extends EntryCommand {
     return [{key: 'name', ask: 'What do you want to remove?', choices: () => choices}]
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(AutopilotRemove)
     const autopilot = await this.open()
     const entry = this.unwrap(await findEntry(autopilot, argv as string[], this.environment))

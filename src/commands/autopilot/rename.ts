@@ -51,7 +51,7 @@ export default class AutopilotRename extends EntryCommand {
     return unanswered(questions, typed)
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotRename)
     if (this.isDeployed) {
       this.fail(

@@ -63,7 +63,7 @@ export default class AutopilotRestore extends AutopilotCommand {
 
   protected override readonly memoryFallbackNote = 'the restore continues, but is not recorded'
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags: typed} = await this.parse(AutopilotRestore)
     await this.fileSettings().catch((error: unknown) => this.explainFileFlag(error, args.service))
     const asksHow = !typed.undo && !typed['in-place'] && HOW_FLAGS.every((name) => typed[name] === undefined)

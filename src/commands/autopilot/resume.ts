@@ -32,7 +32,7 @@ interface Resumable {
 }
 
 /** The output for each kind of run that can be resumed without any extra flags. */
-const TEXTS: Readonly<Record<keyof Runs, RunTexts<never>>> = {
+const TEXTS = {
   backup: BACKUPS,
   copy: COPIES,
   restore: RESTORES,
@@ -41,7 +41,12 @@ const TEXTS: Readonly<Record<keyof Runs, RunTexts<never>>> = {
   start: STARTS,
   stop: STOPS,
   update: UPDATES,
-}
+} satisfies Record<keyof Runs, RunTexts<never, object>>
+
+type JsonOf<Texts> = Texts extends RunTexts<never, infer Json> ? Json : never
+
+/** The JSON of one step, in any kind of run. */
+type StepJson = JsonOf<(typeof TEXTS)[keyof Runs] | typeof UPGRADES>
 
 export default class AutopilotResume extends AutopilotCommand {
   static override summary = 'Resume an interrupted run.'
@@ -62,7 +67,7 @@ export default class AutopilotResume extends AutopilotCommand {
 
   protected override readonly runsAtLowPriority = true
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotResume)
     limitHeapGrowth()
     const {state: recorded} = await this.openWith(await this.fileSettings(), 'read')
@@ -80,12 +85,12 @@ export default class AutopilotResume extends AutopilotCommand {
     // Resume a restore first, because a half-restored service blocks its own backups.
     const first = unfinished.find(({kind}) => kind === 'restore') ?? unfinished[0]
     const run = args.run ?? (first && (unfinishedParent(autopilot.state, first.run) ?? first.run))
-    if (run === undefined) return this.present(summarizeResults([], 0), {text: 'no unfinished run to resume'})
+    if (run === undefined) return this.present(summarizeResults<StepJson>([], 0), {text: 'no unfinished run to resume'})
 
     const {state} = autopilot
     const kind = state.runs(1, run)[0]?.kind ?? 'backup'
     const open = state.steps(run).filter(({outcome}) => outcome !== 'ok' && outcome !== 'failed').length
-    const resume = (runs: Resumable, words: RunTexts<object>): Promise<object> =>
+    const resume = (runs: Resumable, words: RunTexts<object, StepJson>) =>
       this.report(autopilot, open, words, async (onDone, onPhase) => {
         const options = {parallel: flags.parallel, signal: this.signal, onDone, onPhase}
         const resumed = this.unwrap(await runs.resume(run, options))

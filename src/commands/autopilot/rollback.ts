@@ -32,7 +32,7 @@ export default class AutopilotRollback extends AutopilotCommand {
 
   protected override readonly needsLinux = 'backup'
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotRollback)
     const [service] = await this.services([args.service])
     const autopilot = await this.open()

@@ -22,7 +22,7 @@ export default class AutopilotRuns extends AutopilotCommand {
 
   protected override readonly needsGuests = false
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotRuns)
     const {state} = await this.open()
     if (args.run !== undefined) {

@@ -24,7 +24,7 @@ export default class AutopilotSchedule extends AutopilotCommand {
 
   protected override readonly needsCurrentFile = true
 
-  async run(): Promise<object> {
+  async run() {
     const {args} = await this.parse(AutopilotSchedule)
     const {backup, file, timeZone} = await this.fileSettings()
     const {schedule = backup.schedule} = args

@@ -6,7 +6,7 @@ export default class AutopilotSchema extends AutopilotCommand {
     'Editors can use the JSON Schema to validate and autocomplete the autopilot config file.'
   static override examples = ['<%= config.bin %> <%= command.id %> > homelab-autopilot.schema.json']
 
-  async run(): Promise<object> {
+  async run() {
     await this.parse(AutopilotSchema)
     const {autopilotJsonSchema} = await import('../../autopilot/config/schema.js')
     const schema = autopilotJsonSchema()

@@ -58,7 +58,7 @@ export default class AutopilotServe extends CredentialCommand {
     (problem) => void super.warning(problem),
   )
 
-  async run(): Promise<object> {
+  async run() {
     const {flags} = await this.parse(AutopilotServe)
     // The daemon is mostly idle, so its memory matters more than its CPU time.
     limitHeapGrowth(0)

@@ -13,7 +13,7 @@ export default class AutopilotStart extends AutopilotCommand {
 
   protected override readonly memoryFallbackNote = 'this command continues, but is not recorded'
 
-  async run(): Promise<object> {
+  async run() {
     const {argv} = await this.parse(AutopilotStart)
     const services = await this.named((await this.settingsWithGuests()).services, argv as string[])
     const autopilot = await this.open()

@@ -46,7 +46,7 @@ export default class AutopilotStatus extends AutopilotCommand {
   protected override readonly queryKind = 'details'
   protected override readonly needsGuests = 'quick'
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotStatus)
     const autopilot = await this.open()
     const {catalog, health, settings, state, testRecord, timing} = autopilot
@@ -103,7 +103,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     return shown
   }
 
-  private showLeft(rows: readonly Survivor[]): object {
+  private showLeft(rows: readonly Survivor[]) {
     if (rows.some((row) => needsAttention(row))) this.endWith(EXIT_CODES['check-failed'])
     return this.present(rows, {
       columns: survivorColumns(rows),

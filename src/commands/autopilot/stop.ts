@@ -15,7 +15,7 @@ export default class AutopilotStop extends AutopilotCommand {
 
   protected override readonly memoryFallbackNote = 'this command continues, but is not recorded'
 
-  async run(): Promise<object> {
+  async run() {
     const {argv} = await this.parse(AutopilotStop)
     const services = await this.named((await this.settingsWithGuests()).services, argv as string[])
     const autopilot = await this.open()

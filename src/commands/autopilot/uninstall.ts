@@ -13,7 +13,7 @@ export default class AutopilotUninstall extends AutopilotCommand {
   static override examples = ['<%= config.bin %> <%= command.id %>']
   static override flags = {...dryRunFlag, ...confirmFlags}
 
-  async run(): Promise<object> {
+  async run() {
     const {flags} = await this.parse(AutopilotUninstall)
     const {environment} = this
     const unit = unitFor([], environment).file
@@ -26,7 +26,7 @@ export default class AutopilotUninstall extends AutopilotCommand {
     const kept = keptPaths(settings, {file, cacheDir: this.config.cacheDir}, environment)
     const keptLines =
       kept.length === 0 ? [] : ['These stay:', ...kept.map(({name, path: where}) => `  ${name}: ${where}`)]
-    const present = (line: string, more: object) =>
+    const present = (line: string, more: {readonly changed: boolean; readonly dryRun?: true}) =>
       this.present({unit, kept, ...more}, {text: [line, ...keptLines].join('\n'), nameKey: 'unit'})
     if (!isInstalled) return present('the autopilot is not installed for this user', {changed: false})
     if (flags['dry-run']) return present(`would stop the autopilot and delete ${unit}`, {changed: false, dryRun: true})

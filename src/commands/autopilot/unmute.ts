@@ -13,7 +13,7 @@ export default class AutopilotUnmute extends MuteCommand {
   }
   static override flags = {all: Flags.boolean({description: 'End all mutes.'})}
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotUnmute)
     return this.unmute(args.name, flags.all)
   }

@@ -42,7 +42,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
 
   protected override readonly needsLinux = 'backup'
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(AutopilotUpdate)
     const {services: all} = await this.settingsWithGuests()
     const services =
@@ -50,7 +50,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
     // Fail if no service has updates configured. Otherwise the services would appear to be up to date.
     if (services.length === 0) {
       this.note(prose`no service is set up for updates; to change that: ${homelab`autopilot add updates`}`)
-      return this.present(flags.check ? [] : summarizeResults([], 0), {text: ''})
+      return this.present(flags.check ? [] : summarizeResults<never>([], 0), {text: ''})
     }
 
     const ignoresAge = flags['ignore-min-age']
@@ -81,7 +81,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
     )
   }
 
-  private async list(autopilot: Autopilot, services: readonly ServiceSettings[], parallel: number): Promise<object> {
+  private async list(autopilot: Autopilot, services: readonly ServiceSettings[], parallel: number) {
     const runs = autopilot.part(UpdateRuns)
     this.progress.start(`check for updates of ${counted(services.length, 'service')}`)
     const checked = await fanOut(

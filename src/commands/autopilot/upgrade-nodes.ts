@@ -42,7 +42,7 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
     }),
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(AutopilotUpgradeNodes)
     const rules = {
       allowQuorumLoss: flags['allow-quorum-loss'],

@@ -28,7 +28,7 @@ export default class AutopilotValidate extends AutopilotCommand {
   protected override readonly needsCurrentFile = true
   protected override readonly needsGuests = 'later'
 
-  async run(): Promise<object> {
+  async run() {
     const {flags} = await this.parse(AutopilotValidate)
     const settings = await this.settingsWithGuests()
     const {channels, file, services, warnings} = settings
@@ -63,7 +63,7 @@ export default class AutopilotValidate extends AutopilotCommand {
     await this.warnAboutUnlistedGuests(autopilot)
     const {checked, details, isValid, lines} = await validateOnline(this, autopilot)
     const exitCode = isValid ? 0 : EXIT_CODES['check-failed']
-    const more = {...summary, ...details}
-    return showResults<object>(this, checked, checked.length, {text: joinProse(lines, '\n')}, {exitCode, more})
+    const shown = showResults(this, checked, checked.length, {text: joinProse(lines, '\n')}, {exitCode})
+    return {...summary, ...details, ...shown}
   }
 }

@@ -26,7 +26,7 @@ export default class AutopilotWorker extends AutopilotCommand {
     void ended.then(() => this.#send({type: 'group-ended', id}))
   }
 
-  async run(): Promise<object> {
+  async run() {
     this.#ignoreSignals()
     await this.parse(AutopilotWorker)
     limitHeapGrowth()

@@ -17,7 +17,7 @@ export default class CompletionInstall extends BaseCommand<Installed> {
   }
   static override flags = dryRunFlag
 
-  override async run(): Promise<Installed> {
+  override async run() {
     const {args, flags} = await this.parse(CompletionInstall)
     const shell = (args.shell as Shell | undefined) ?? loginShell(this.environment)
     if (shell === undefined) return this.fail('usage', 'unknown login shell', {hint: `name it: ${SHELLS.join(', ')}`})

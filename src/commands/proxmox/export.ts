@@ -76,7 +76,7 @@ export default class ClusterExport extends BaseCommand {
     if (pending.length > 0) this.note(`the export includes changes that are not in effect yet: ${pending.join(', ')}`)
   }
 
-  private print({resources}: Export): object {
+  private print({resources}: Export) {
     const documents = resources.map(({document}) => document)
     const text = documents.map(yamlOf).join('---\n')
     const {stdout} = this.runtime
@@ -96,7 +96,7 @@ export default class ClusterExport extends BaseCommand {
     to: string,
     isCovered: (kind: string) => boolean,
     isPreview: boolean,
-  ): Promise<object> {
+  ) {
     const folder = await this.unwrap(ExportFolder.open(path.resolve(this.runtime.cwd, to)))
     const present = new Set(resources.map(keyOf))
     const unseen = folder.exported().filter((resource) => isCovered(resource.kind) && !present.has(keyOf(resource)))

@@ -26,7 +26,7 @@ export default class Inventory extends HostsCommand {
     return super.format === 'yaml' ? 'table' : super.format
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {flags} = await this.parse(Inventory)
     const list = await this.findHosts(flags, flags.host)
     if (flags.list) return this.answerAnsible(dynamicInventory(list.hosts))
@@ -45,7 +45,7 @@ export default class Inventory extends HostsCommand {
     return this.present(list, {text, rows: list.hosts, verbatim: true})
   }
 
-  private answerAnsible(answer: object): object {
+  private answerAnsible<Answer extends object>(answer: Answer): Answer {
     this.endWith(0)
     return this.present(answer, {text: jsonText(answer), verbatim: true})
   }

@@ -33,7 +33,7 @@ export default class SshConfig extends HostsCommand {
     }),
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {flags} = await this.parse(SshConfig)
     const file = flags.to === undefined ? undefined : this.unwrap(SshConfigFile.at(flags.to, this.environment))
     const found = await this.findHosts(flags)

@@ -76,7 +76,7 @@ export default class Undo extends ResourceCommand {
     return record
   }
 
-  private async revert(record: HistoryRecord, plan: Plan<Diff, Applied>, flags: ChangeFlags): Promise<object> {
+  private async revert(record: HistoryRecord, plan: Plan<Diff, Applied>, flags: ChangeFlags) {
     this.undoOf = record.id
     const result = await this.applyPlan(plan, flags, 'Make')
     if (flags['dry-run'] === true) return result

@@ -3,7 +3,7 @@ import {guestNoun} from '../guest.js'
 import {groupsOf, type InventoryHost} from './hosts.js'
 
 /** The Ansible variables of a host. Notes are left out, because Ansible evaluates templates in every value. */
-export function hostVariables(host: InventoryHost): object {
+export function hostVariables(host: InventoryHost) {
   return defined({
     ansible_host: host.address,
     ansible_user: host.user,
@@ -23,11 +23,11 @@ export function staticInventory(hosts: readonly InventoryHost[]): object {
 }
 
 /** The answer of an inventory script to `--list`. With `_meta`, Ansible does not call the script again for each host. */
-export function dynamicInventory(hosts: readonly InventoryHost[]): object {
+export function dynamicInventory(hosts: readonly InventoryHost[]) {
   return {...groups(hosts, (names) => names), _meta: {hostvars: variablesByHost(hosts)}}
 }
 
-function variablesByHost(hosts: readonly InventoryHost[]): object {
+function variablesByHost(hosts: readonly InventoryHost[]) {
   return Object.fromEntries(hosts.map((host) => [host.name, hostVariables(host)]))
 }
 

@@ -3,7 +3,7 @@ import {storedAddress} from '../../domain/entry/cidr.js'
 import type {Entry} from '../../domain/entry/kind.js'
 import {FIREWALL_OPTIONS, RULE} from '../../domain/entry/network.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {guestRef, guestNameOrId, type Guest} from '../../domain/guest.js'
+import {guestRef, guestNameOrId, type Guest, type GuestRef} from '../../domain/guest.js'
 import {homelab, type Prose} from '../../domain/text/advice.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {EntryService} from '../entry/entries.js'
@@ -21,9 +21,7 @@ interface FirewallGap {
   readonly fix: Prose
 }
 
-export interface OpenPort extends TaskResult {
-  readonly vmid: number
-  readonly name?: string
+export interface OpenPort extends GuestRef, TaskResult {
   readonly port: string
   readonly from?: string
   readonly changed: boolean

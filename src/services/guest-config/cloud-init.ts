@@ -12,7 +12,7 @@ import {ConfigRepository, type CloudInitPart} from '../../repositories/guest/con
 import {ReleaseGate} from '../access/release.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {guestChange, type GuestChange} from '../lookup/guests.js'
-import {type Plan, makePlan} from '../operation/plan.js'
+import {type NoFields, type Plan, makePlan} from '../operation/plan.js'
 import {Service} from '../service.js'
 import {ConfigService, hasPendingChange, pendingValues, type ConfigPlan, type PendingValue} from './config.js'
 
@@ -76,12 +76,12 @@ export class CloudInitService extends Service {
   }
 
   /** Plans to regenerate the drive from the configuration. A running VM sees it after its next start. */
-  planRegeneration(vm: Guest): ResultAsync<Plan<object, GuestChange>, Failure> {
+  planRegeneration(vm: Guest): ResultAsync<Plan<NoFields, GuestChange>, Failure> {
     return this.configs.read(vm).andThen(({guest, values}) =>
       cloudInitDrive(values) === undefined
         ? errAsync(noDrive(guest, values))
         : okAsync(
-            makePlan<object, GuestChange>({
+            makePlan<NoFields, GuestChange>({
               preview: {},
               apply: () =>
                 followingMigration(this.cluster, guest, (at) =>

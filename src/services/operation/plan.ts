@@ -13,6 +13,9 @@ export interface TaskResult {
   readonly steps?: readonly {readonly task?: TaskReport}[]
 }
 
+/** The content of a plan that has nothing to show. */
+export type NoFields = Record<never, never>
+
 /** A change that was checked against the cluster but not made yet; only GET requests were sent for it. */
 export interface Plan<Preview extends object = object, Done extends TaskResult = TaskResult> {
   /** What will change, as data. */

@@ -65,7 +65,7 @@ describe('the autopilot beside a backup job that prunes', function () {
       await this['parse'](AutopilotServe)
       const {installation, settings} = await this['open']('create')
       await scenario(new Autopilot({...installation, settings: {...settings, channels: [channel]}}))
-      return {}
+      return {url: ''}
     })
     const {stderr} = await runCommand(['autopilot', 'serve'], {configDir, runtime: {now, sleep}})
     expect(run.callCount, stderr).to.equal(1)

@@ -95,7 +95,7 @@ describe('a node whose backup share hangs', function () {
       await this['parse'](AutopilotServe)
       const {installation, settings} = await this['open']('create')
       await scenario(new Autopilot({...installation, settings: {...settings, channels: [channel]}}))
-      return {}
+      return {url: ''}
     })
     const {stderr} = await runCommand(['autopilot', 'serve'], {configDir: lab.laptop.path, runtime: {now, sleep}})
     expect(stub.callCount, stderr).to.equal(1)

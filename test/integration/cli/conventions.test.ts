@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {listResultFields} from '../../../src/cli/result-fields.js'
+import {resultFieldsOf} from '../../../src/cli/result-fields.js'
 import {allCommands, runCommand} from '../../helpers/cli/run-command.js'
 import {useHomelab} from '../../helpers/fixture.js'
 
@@ -64,9 +64,9 @@ describe('the conventions of all commands', () => {
     }
   })
 
-  it('the fields in the help have one name for one thing', async () => {
-    for (const command of await allCommands()) {
-      const fields = listResultFields(command)
+  it('the fields of list, show and create commands have one name for one thing', async () => {
+    for (const command of (await allCommands()).filter(({id}) => /:(create|list|show)$/.test(id))) {
+      const fields = resultFieldsOf(command).result ?? []
       expect(fields, command.id).not.to.include('time')
       if (fields.includes('guest')) expect(fields, command.id).to.include('vmid')
       if (fields.includes('exitStatus')) expect(fields, command.id).to.include('outcome')

@@ -8,69 +8,44 @@ async function fieldsInHelp(words: readonly string[]): Promise<string[]> {
   return fields?.trim().split(/,\s+/) ?? []
 }
 
-/** Commands for each way that the fields are found, and the flags that add fields. They run in this order. */
-const SAMPLES: readonly (readonly [command: string, args: string])[] = [
-  ['vm create', 'fresh ubuntu-22.04 --start --wait-for ip4'],
-  ['vm create', 'fresh ubuntu-22.04 --if-not-exists'],
-  ['lxc create', 'cache debian-12 --storage nas'],
-  ['vm list', '--ips'],
-  ['lxc list', ''],
-  ['vm show', 'db --ips'],
-  ['lxc show', 'dns'],
-  ['vm config show', 'db'],
-  ['vm cloudinit show', 'fresh'],
-  ['vm disk list', 'db'],
-  ['vm nic list', 'db'],
-  ['snapshot create', 'db first'],
-  ['snapshot list', 'db'],
-  ['snapshot show', 'db first'],
-  ['job create', 'db --id extra --schedule 02:00 --storage nas'],
-  ['job list', ''],
-  ['job show', 'extra'],
-  ['backup list', ''],
-  ['node list', ''],
-  ['node show', 'pve1'],
-  ['storage list', ''],
-  ['storage show', 'nas'],
-  ['task list', ''],
-  ['iso list', ''],
-  ['template list', ''],
-  ['pool create', 'family'],
-  ['pool list', ''],
-  ['user create', 'ann@pam --role PVEAuditor'],
-  ['user list', ''],
-  ['user show', 'ann@pam'],
-  ['token create', 'ann@pam!ci'],
-  ['network create', 'vmbr7 --node pve1 --type bridge'],
-  ['network list', '--node pve1'],
+const WITHOUT_FIELDS = [
+  // These print no result of their own.
+  'autopilot:worker',
+  'help',
+  'proxmox:ct:resume',
+  'proxmox:ct:suspend',
+  'proxmox:lxc:resume',
+  'proxmox:lxc:suspend',
+  'proxmox:storage:add',
+  // All keys are those of the server.
+  'proxmox:cluster:options',
 ]
 
+// `runCommand` compares the result of every command in every test with these fields.
 describe('the JSON fields in the help', () => {
   let cluster: TestCluster
   before(async () => {
     cluster = await startCluster()
-    await cluster.run(['proxmox', 'backup', 'run', 'dns', '--storage', 'nas'])
   })
   after(() => cluster.stop())
 
-  it('every list, show and create command names its fields, also under an alias', async () => {
-    const ids = (await allCommands()).map(({id}) => id).filter((id) => /:(create|list|show)$/.test(id))
-    expect(ids.length).to.be.greaterThan(100)
-    for (const id of [...ids, 'proxmox:snapshot:ls']) {
-      expect(await fieldsInHelp(id.split(':')), id).not.to.deep.equal([])
+  it('every command with a result names its fields, also under an alias', async () => {
+    const unnamed: string[] = []
+    for (const {id} of await allCommands()) {
+      if ((await fieldsInHelp(id.split(':'))).length === 0) unnamed.push(id)
     }
+
+    expect(unnamed).to.have.members(WITHOUT_FIELDS)
   })
 
-  for (const [command, args] of SAMPLES) {
-    it(`names every field that ${command} ${args} prints`, async () => {
-      const words = ['proxmox', ...command.split(' ')]
-      const outcome = await cluster.run([...words, ...args.split(' ').filter(Boolean), '--json'])
-      expect(outcome.exitCode, outcome.stdout).to.equal(0)
-      const printed = [outcome.json<object>()].flat().flatMap((row) => Object.keys(row))
-      expect(printed).not.to.deep.equal([])
-      expect(await fieldsInHelp(words)).to.include.members([...new Set(printed)])
-    })
-  }
+  it('names the fields for several targets, for a plan and for all contexts', async () => {
+    const start = await runCommand(['proxmox', 'vm', 'start', '--help'])
+    expect(start.stdout).to.contain('For several targets: results, summary')
+    expect(start.stdout).to.match(/With --dry-run: .*dryRun/)
+
+    const list = await runCommand(['proxmox', 'vm', 'list', '--help'])
+    expect(list.stdout).to.contain('With --all-contexts: context')
+  })
 
   it('names no other fields for a result without optional ones', async () => {
     const created = await cluster.run(['proxmox', 'group', 'create', 'family', '--json'])

@@ -40,7 +40,7 @@ function warningsOf({manual, services, warnings}: RecoveryPlan): Note[] {
 }
 
 /** Returns the JSON output for a recovery plan. */
-export function planDocument(plan: RecoveryPlan): object {
+export function planDocument(plan: RecoveryPlan) {
   const {bundle, deleted = [], mapping, problems, unsearched = []} = plan
   const {failures, manual} = sortNotes(plan.manual)
   const services = plan.services.map((planned) => {

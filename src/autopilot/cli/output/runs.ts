@@ -4,7 +4,8 @@ import {counted} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
 import {formatDuration} from '../../../domain/time/duration.js'
 import {formatTime} from '../../../domain/time/format.js'
-import {withCreatedAt} from '../../../domain/time/output.js'
+import {withCreatedAt, type WithCreatedAt} from '../../../domain/time/output.js'
+import type {RestoredGuest} from '../../../services/backup/restore.js'
 import type {BackupPreview, ServiceResult} from '../../backup/backup.js'
 import {shortBackupId} from '../../backup/catalog/selection.js'
 import {countsText} from '../../backup/changes/diff.js'
@@ -13,10 +14,11 @@ import type {CopyPreview} from '../../backup/copy-preview.js'
 import type {CopyResult} from '../../backup/copy.js'
 import {deletedCopiesText, oldCopies} from '../../backup/deleted-copies.js'
 import type {LeftoverGuest, RestoreResult} from '../../core/drivers/restorer.js'
-import {restoreOutput} from '../../core/runs/output.js'
+import {restoreOutput, type RestoreOutput} from '../../core/runs/output.js'
 import {leftOutText} from '../../core/settings/component.js'
 import {type AvailableUpdate, type RollbackPoint, updatesText} from '../../core/settings/update.js'
 import {KEPT_IMAGES} from '../../platforms/docker/compose/types.js'
+import type {RestoredFiles} from '../../platforms/files/restore-files.js'
 import type {PowerResult} from '../../platforms/power.js'
 import {testOutcome, type RestoreTestResult, type TestPreview} from '../../restore/restore-tests/runs.js'
 import {isInstallable} from '../../updates/found.js'
@@ -27,7 +29,7 @@ import type {UpdateResult} from '../../updates/update.js'
 import type {RunTexts} from '../command.js'
 import {findingLines} from './findings.js'
 
-export const BACKUPS: RunTexts<ServiceResult> = {
+export const BACKUPS: RunTexts<ServiceResult, WithCreatedAt<ServiceResult>> = {
   title: 'back up services',
   output: withCreatedAt,
   done({backup, changes, copies = [], deleted, service, sizeBytes, wasPaused, ...result}) {
@@ -48,7 +50,7 @@ export const BACKUPS: RunTexts<ServiceResult> = {
   nothing: 'nothing to back up',
 }
 
-export const COPIES: RunTexts<CopyResult> = {
+export const COPIES: RunTexts<CopyResult, WithCreatedAt<CopyResult>> = {
   title: 'copy backups',
   output: withCreatedAt,
   done({backup, deleted, isNew, place, service, sizeBytes, warnings = []}) {
@@ -72,7 +74,7 @@ export const UPDATES: RunTexts<UpdateResult> = {
   nothing: 'nothing to update',
 }
 
-export const ROLLBACKS: RunTexts<Rollback> = {
+export const ROLLBACKS: RunTexts<Rollback, WithCreatedAt<Rollback>> = {
   title: 'roll back services',
   output: withCreatedAt,
   done: ({notes = [], restored, service, time, wayBack: rollbackPointId}) => {
@@ -90,7 +92,21 @@ export const STARTS: RunTexts<PowerResult> = {title: 'start services', done: cha
 
 export const STOPS: RunTexts<PowerResult> = {title: 'stop services', done: changed, nothing: 'nothing to stop'}
 
-export const RESTORES: RunTexts<RestoreResult> = {
+/** The fields that the platforms add to a `RestoreResult`. They are only printed. */
+type PlatformFields = Omit<RestoredFiles & RestoredGuest, keyof RestoreResult> & {
+  readonly safetyCopy: RestoreResult['safetyCopy'] & Partial<RestoredGuest['safetyCopy']>
+  readonly guest: string
+  readonly inPlace: boolean
+  /** The folder of a libvirt guest's disks. */
+  readonly folder: string
+  /** The configuration file of an ESXi guest. */
+  readonly vmx: string
+}
+
+/** The result of a restore on any platform. */
+export type AnyRestore = Omit<RestoreResult, 'summary'> & Partial<PlatformFields>
+
+export const RESTORES: RunTexts<RestoreResult, RestoreOutput<AnyRestore & RestoreResult>> = {
   title: 'restore services',
   output: restoreOutput,
   done: ({summary}) => summary,

@@ -5,11 +5,10 @@ import {oneLine} from '../../../domain/text/lines.js'
 import type {TargetResult} from '../../../services/operation/fan-out.js'
 import {verdictOfFailure} from '../../backup/catalog/test-outcome.js'
 import type {RestoreTestResult} from '../../restore/restore-tests/runs.js'
-import type {RunReport} from '../command.js'
 import {RESTORE_TESTS} from './runs.js'
 
 /** Returns the text, the JSON document and the exit code of restore tests, by the rules of `backup test`. */
-export function testsReport(tested: readonly TargetResult<RestoreTestResult>[]): RunReport {
+export function testsReport(tested: readonly TargetResult<RestoreTestResult>[]) {
   const results = tested.map((test) => {
     if (test.ok) return {target: test.target, ok: true, ...test.value}
 

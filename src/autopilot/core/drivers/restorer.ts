@@ -188,9 +188,28 @@ export interface RestoreRequest extends BackupData, RestoreTarget {
   readonly listsChanges?: boolean
 }
 
+/** The fields of `--dry-run`. Each platform has some of them, and Proxmox VE has those of `backup restore`. */
+interface PlatformPreview extends Omit<RestoreResult, 'summary'> {
+  readonly service?: string
+  /** The copy that the backup is read from. */
+  readonly from?: string
+  readonly files?: number
+  readonly sizeBytes?: number
+  readonly guest?: string
+  readonly inPlace?: boolean
+  readonly as?: string
+  readonly host?: string
+  readonly folder?: string
+  /** What an in-place restore stops, and the paths that it replaces. */
+  readonly stopped?: readonly string[]
+  readonly replaced?: readonly string[]
+  readonly changedFiles?: readonly string[]
+  readonly addedFiles?: readonly string[]
+}
+
 export interface RestorePlan {
   /** The JSON output of `--dry-run`. */
-  readonly preview: object
+  readonly preview: PlatformPreview
   /** The steps of the restore, as text to display. */
   readonly text: Prose
   readonly warnings: readonly Prose[]

@@ -38,7 +38,7 @@ export function domainRestorer(
     return failAsync('usage', `--as: ${shellWord(as)} is not a valid name for a VM`, {hint})
   }
 
-  function previewOf({backup}: RestoreRequest, {folder, name}: NewGuest): object {
+  function previewOf({backup}: RestoreRequest, {folder, name}: NewGuest): RestorePlan['preview'] {
     return {service: service.name, backup: backup.id, time: new Date(backup.time).toISOString(), name, folder}
   }
 

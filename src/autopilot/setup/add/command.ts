@@ -133,7 +133,7 @@ export abstract class AddCommand extends AutopilotCommand {
   }
 
   /** Tests a new config entry, saves it, and suggests which command to run next. */
-  protected async add(addition: Addition, flags: AddFlags): Promise<object> {
+  protected async add(addition: Addition, flags: AddFlags) {
     const {result, text} = await this.testAndSave(addition, flags)
     if (flags['dry-run']) return this.present(result, {text, verbatim: true})
 
@@ -154,7 +154,7 @@ export abstract class AddCommand extends AutopilotCommand {
     additions: readonly Addition[],
     flags: AddFlags,
     nextFor: (names: readonly string[]) => Addition['next'],
-  ): Promise<object> {
+  ) {
     const attempt = async (addition: Addition) => {
       try {
         return ok(await this.testAndSave(addition, flags))

@@ -174,10 +174,7 @@ export abstract class AddServiceCommand extends AddCommand {
   }
 
   /** Offers to exclude the snapshot folders of a new service, and then tests and saves it. */
-  protected async addService(
-    service: NewService,
-    flags: ServiceFlags & {'dry-run': boolean; 'skip-test': boolean},
-  ): Promise<object> {
+  protected async addService(service: NewService, flags: ServiceFlags & {'dry-run': boolean; 'skip-test': boolean}) {
     const addition = this.serviceAddition(service, flags)
     if (flags['skip-test']) return this.add(addition, flags)
 

@@ -37,7 +37,7 @@ export async function removeDeployment(
   command: AutopilotCommand,
   parts: DeployParts,
   {found, flags, name, record, settings}: Removal,
-): Promise<object> {
+) {
   const key = new DeployedKey(parts, settings, name)
   const revokeKey = async (): Promise<readonly Prose[]> => {
     const problems = command.unwrap(await key.revoke())

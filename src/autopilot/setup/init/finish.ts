@@ -20,7 +20,7 @@ export async function finishSetup(
   {result, summary}: Written,
   flags: InitFlags,
   {isNew}: {isNew: boolean},
-): Promise<object> {
+) {
   const {command, file} = init
   const settings = await command.unwrap(init.load({file}))
   await warnIfNoDestination(init, settings, isNew)

@@ -8,7 +8,7 @@ import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {awakeTime} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
 import {backupVerdict, copyVerdict, serviceStatus} from '../../backup/catalog/status.js'
-import {dashboardLogin} from '../../cli/login-link.js'
+import {dashboardLogin, type DashboardLogin} from '../../cli/login-link.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {copyTargets} from '../../core/settings/target.js'
 import {LOGIN_LINK_MINUTES} from '../../server/dashboard/access/login-codes.js'
@@ -37,11 +37,18 @@ export interface Setup {
   readonly fileArgs: readonly string[]
 }
 
+/** What the setup steps add to the JSON output of `init`. */
+interface StartFields {
+  readonly firstBackup?: 'failed' | 'ok'
+  readonly daemon?: {readonly running: boolean; readonly survivesLogout?: boolean}
+  readonly dashboard?: DashboardLogin | undefined
+}
+
 /**
  * The outcome of a setup step (making the first backup, or starting the daemon), as JSON fields and as lines of text.
  */
 interface Proof {
-  readonly fields: object
+  readonly fields: StartFields
   readonly lines: readonly Prose[]
   readonly isOk: boolean
 }
@@ -119,7 +126,7 @@ export async function askStartPlan(
 export async function runStartPlan(
   setup: Setup,
   {daemon, firstBackup}: StartPlan,
-): Promise<{fields: object; lines: readonly Prose[]; failures: readonly Prose[]}> {
+): Promise<{fields: StartFields; lines: readonly Prose[]; failures: readonly Prose[]}> {
   const proofs: Proof[] = []
   // Deploy before the first backup. The backup then runs in the autopilot's container, which proves that the container
   // has the access it needs.

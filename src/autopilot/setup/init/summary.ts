@@ -10,7 +10,14 @@ import {jobLines, missedGuestLines, scheduleText} from './jobs.js'
 
 /** The outcome of writing the config file in `autopilot init`, as JSON and as a human-readable summary. */
 export interface Written {
-  readonly result: {readonly file: string} & Readonly<Record<string, unknown>>
+  readonly result:
+    | {readonly file: string; readonly services: number; readonly storage?: string; readonly jobs?: readonly string[]}
+    | {
+        readonly file: string
+        readonly added: readonly string[]
+        readonly gone: readonly string[]
+        readonly isOtherCluster?: true
+      }
   readonly summary: Prose
 }
 

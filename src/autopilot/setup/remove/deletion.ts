@@ -57,7 +57,7 @@ export function deletionText(
   return `${verb} ${counted(receipts.length, 'backup')} in ${where}${including}`
 }
 
-export function deletionJson({obstacle, protectedIds, receipts, target}: OwnBackups): object {
+export function deletionJson({obstacle, protectedIds, receipts, target}: OwnBackups) {
   const {name} = target.destination
   return {
     destination: name,

@@ -61,7 +61,7 @@ export default class AutopilotAddAlert extends AddCommand {
     ]
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotAddAlert)
     const given: Fields = flags
     const kind = CHANNELS.find(({type}) => type === args.type)!

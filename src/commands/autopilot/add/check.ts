@@ -49,7 +49,7 @@ export default class AutopilotAddCheck extends AddCommand {
     ]
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotAddCheck)
     const name = args.service
     const kind = KINDS.find(({type}) => type === args.type)!

@@ -55,7 +55,7 @@ export default class AutopilotAddCompose extends AddServiceCommand {
     }
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags: typed} = await this.parse(AutopilotAddCompose)
     const service = this.newService(args.path, typed)
     await this.prepareConfig(typed)

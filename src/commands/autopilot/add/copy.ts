@@ -86,7 +86,7 @@ export default class AutopilotAddCopy extends AddCommand {
     return copyQuestions(typed, choices, refusal, this.environment)
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotAddCopy)
     const copy = this.unwrap(parseDestination(args.destination, this.environment))
     const {addition, generated, services} = await this.additionOf(copy, flags)

@@ -43,7 +43,7 @@ export default class AutopilotAddFolder extends AddServiceCommand {
     }
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags: typed} = await this.parse(AutopilotAddFolder)
     const service = this.newService(args.path, typed)
     await this.prepareConfig(typed)

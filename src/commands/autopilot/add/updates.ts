@@ -65,7 +65,7 @@ export default class AutopilotAddUpdates extends AddCommand {
     return unanswered([{key: 'service', ask: 'Service to update:', choices: () => choices}, strategy], typed)
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(AutopilotAddUpdates)
     const {all, host, strategy} = flags
     const names = argv as string[]

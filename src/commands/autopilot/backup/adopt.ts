@@ -24,7 +24,7 @@ export default class AutopilotBackupAdopt extends AutopilotCommand {
 
   protected override readonly needsLinux = 'backup'
 
-  async run(): Promise<object> {
+  async run() {
     const {args} = await this.parse(AutopilotBackupAdopt)
     const name = args.destination
     const {copies} = await this.settingsWithGuests()

@@ -33,7 +33,7 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
   protected override readonly needsLinux = 'backup'
   protected override readonly memoryFallbackNote = 'copies are made, but not recorded, and old ones are kept'
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(AutopilotBackupCopy)
     limitHeapGrowth()
     const {parallel, to} = flags

@@ -31,7 +31,7 @@ export default class AutopilotBackupFiles extends AutopilotCommand {
 
   protected override readonly memoryFallbackNote = 'this command continues, but is not recorded'
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotBackupFiles)
     const [service] = await this.restorableServices([args.service])
     const autopilot = await this.open()

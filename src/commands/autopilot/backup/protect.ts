@@ -30,7 +30,7 @@ export default class AutopilotBackupProtect extends AutopilotCommand {
     ...dryRunFlag,
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotBackupProtect)
     const service = (await this.restorableServices([args.service]))[0]!
     const autopilot = await this.open()

@@ -50,7 +50,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
   protected override readonly runsAtLowPriority = true
   protected override readonly memoryFallbackNote = 'backups are made, but not recorded, and old ones are kept'
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(AutopilotBackupRun)
     limitHeapGrowth()
     if (flags.force && argv.length === 0) {

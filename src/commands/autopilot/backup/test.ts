@@ -58,7 +58,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
   protected override readonly needsLinux = 'backup'
   protected override readonly runsAtLowPriority = true
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(AutopilotBackupTest)
     limitHeapGrowth()
     if (flags.report !== undefined) await checkReportWritable(this, flags.report)

@@ -30,7 +30,7 @@ export default class AutopilotBackupVerify extends AutopilotCommand {
   protected override readonly needsLinux = 'backup'
   protected override readonly runsAtLowPriority = true
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(AutopilotBackupVerify)
     const {all, from} = flags
     const names = argv as string[]

@@ -13,7 +13,7 @@ export default class AutopilotTokenRevoke extends CredentialCommand {
   ]
   static override args = {name: Args.string({description: 'Name of the token.', ignoreStdin: true, required: true})}
 
-  async run(): Promise<object> {
+  async run() {
     const {args} = await this.parse(AutopilotTokenRevoke)
     const row = this.unwrap((await this.credentials()).revoke(args.name))
     const lines = [`revoked ${row.name}`]

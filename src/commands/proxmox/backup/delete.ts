@@ -48,7 +48,7 @@ To delete backups according to a retention policy, use "backup prune".`
 
   protected override readonly filteredList = 'backups'
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(BackupDelete)
     for (const name of argv as string[]) this.unwrap(requireExplicitBackup(name))
 

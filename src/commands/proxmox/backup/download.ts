@@ -31,7 +31,7 @@ The file gets its name once its SHA-256 checksum matches, and the notes are save
 
   protected override readonly onlyReads = true
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(BackupDownload)
     const backup = await this.backup(args.backup, flags.node)
     const localFile = (name: string) =>

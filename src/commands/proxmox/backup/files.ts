@@ -47,7 +47,7 @@ Only backups on Proxmox Backup Server can be browsed. Browsing a backup on any o
 
   protected override readonly onlyReads = true
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(BackupFiles)
     const backup = await this.backup(args.backup, flags.node)
     if (flags.to !== undefined) {

@@ -61,7 +61,7 @@ To prune the backups of a deleted guest, pass its VMID or use --all.`
     ...warningsFlag,
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(BackupPrune)
     const names = argv as string[]
     if (names.length === 0 && flags.selector === undefined && !flags.all) {

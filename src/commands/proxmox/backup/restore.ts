@@ -99,7 +99,7 @@ Every disk in the backup is restored. A VM's disks go either to their original s
     return restoreQuestions(backups, given, isSettled, new Set(guests.map(({vmid}) => vmid)))
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(BackupRestore)
     const settings = await this.settings()
     const request = this.unwrap(restoreRequest(args.backup, flags, settings))

@@ -52,7 +52,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
   protected override readonly isRecorded = false
   private testCount = 0
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(BackupTestCommand)
     if (flags.report !== undefined) await checkReportWritable(this, flags.report)
 
@@ -73,7 +73,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
       const document = testsDocument(plan.preview, {dryRun: true})
       this.endWith(exitCodeOfTests(plan.preview))
       this.repeatOnStderr(testErrors(plan.preview))
-      return this.present<object, object>(document, {text, rows: document.results})
+      return this.present<typeof document, object>(document, {text, rows: document.results})
     }
 
     if (plan.changes && !flags.yes) {
@@ -121,7 +121,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
     })
   }
 
-  private async runTests(plan: BackupTestPlan, report: string | undefined): Promise<object> {
+  private async runTests(plan: BackupTestPlan, report: string | undefined) {
     this.interruption.enterCritical('A test guest may be left. The next backup test on this machine deletes it.')
     this.testCount = plan.preview.length
     this.progress.start('test the backups')
@@ -137,6 +137,6 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
     this.endWith(stopped === 'interrupted' || stopped === 'terminated' ? EXIT_CODES[stopped] : exitCodeOfTests(tests))
     this.repeatOnStderr(testErrors(tests))
     const document = testsDocument(tests)
-    return this.present<object, object>(document, {text: testsText(tests), rows: document.results})
+    return this.present<typeof document, object>(document, {text: testsText(tests), rows: document.results})
   }
 }

@@ -29,7 +29,7 @@ Another guest may have the same VMID here. The upload is therefore protected fro
     ...dryRunFlag,
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(BackupUpload)
     const file = resolve(this.runtime.cwd, args.file)
     const source = await this.unwrap(uploadSource(this.runtime, file, {signal: this.signal}))

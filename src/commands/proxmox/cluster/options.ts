@@ -11,7 +11,7 @@ export default class ClusterOptions extends BaseCommand {
     },
   ]
 
-  async run(): Promise<object> {
+  async run() {
     await this.parse(ClusterOptions)
     const cluster = await this.use(ClusterHealthService)
     const options = await this.unwrap(cluster.options())

@@ -31,7 +31,7 @@ export default class FirewallAllow extends UndoableCommand {
     ...dryRunFlag,
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(FirewallAllow)
     const {enable, from} = flags
     const ports = await this.use(OpenPortService)

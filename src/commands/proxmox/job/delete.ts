@@ -16,7 +16,7 @@ export default class JobDelete extends BaseCommand {
 
   static override flags = {...ifExistsFlag, ...confirmFlags, ...dryRunFlag}
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(JobDelete)
     const targets = [...new Set(argv as string[])]
     const several = targets.length > 1

@@ -46,7 +46,7 @@ The exit code is 6 if someone else changes the job at the same time.`
     ...confirmFlags,
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(JobSet)
     const {keep, ...request} = this.unwrap(jobRequest(flags))
     const [id = '', ...guests] = argv as string[]

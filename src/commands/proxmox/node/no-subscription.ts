@@ -21,7 +21,7 @@ export default class NodeNoSubscription extends BaseCommand {
   static override strict = false
   static override flags = dryRunFlag
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(NodeNoSubscription)
     const nodes = await this.unwrap((await this.use(NodeInfoService)).select(argv.map(String)))
     const repositories = await this.use(NodeRepositoriesService)

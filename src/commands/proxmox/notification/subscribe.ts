@@ -27,7 +27,7 @@ export default class NotificationSubscribe extends BaseCommand {
     ...dryRunFlag,
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(NotificationSubscribe)
     const {name: target, url} = args
     const notifications = await this.use(NotificationService)

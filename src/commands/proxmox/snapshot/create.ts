@@ -3,12 +3,7 @@ import type {Typed} from '../../../cli/ask-missing.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {keepExistingFlag, nativeFlag, textFlag} from '../../../cli/flags.js'
 import {guestActionFlags, isSelection, selectGuests} from '../../../cli/guest/action-command.js'
-import {
-  changeSnapshots,
-  guestsAndSnapshot,
-  type AboutSnapshot,
-  type SnapshotOutput,
-} from '../../../cli/snapshot/change.js'
+import {changeSnapshots, guestsAndSnapshot, type SnapshotOutput} from '../../../cli/snapshot/change.js'
 import {localClock} from '../../../cli/snapshot/local-clock.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {defined} from '../../../domain/defined.js'
@@ -53,9 +48,6 @@ The name can contain the placeholders {name}, {vmid}, {date} and {time}. A snaps
       description: 'Mark the snapshot as automatic, so that "snapshot prune" can delete it.',
     }),
   }
-
-  /** The type whose fields the help names. */
-  declare readonly resultType: AboutSnapshot<CreatedSnapshot>
 
   async run(): Promise<SnapshotCreateOutput> {
     const {argv, flags} = await this.parse(SnapshotCreate)

@@ -32,7 +32,7 @@ export default class SnippetUpload extends BaseCommand {
     ...dryRunFlag,
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(SnippetUpload)
     const {force, name = basename(args.file), node, storage} = flags
     const text = await this.unwrap(readTextFile(resolve(this.runtime.cwd, args.file)))

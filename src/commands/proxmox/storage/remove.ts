@@ -28,7 +28,7 @@ Unless you pass --force, the command refuses to remove a storage that is in use.
 
   protected override readonly filteredList = 'storages'
 
-  override async run(): Promise<object> {
+  override async run() {
     const {args, flags} = await this.parse(StorageRemove)
     const {storage} = args
     const service = await this.use(StorageRemovalService)

@@ -29,7 +29,7 @@ If someone else changes the storage at the same time, nothing is applied and the
   }
   static override flags = {...setFlags, ...dryRunFlag, ...confirmFlags, ...nativeFlag, parallel: parallelFlags.parallel}
 
-  override async run(): Promise<object> {
+  override async run() {
     const {argv, flags} = await this.parse(StorageSet)
     const {names, pairs} = namesAndPairs(argv as string[])
     const [name = '', another] = names

@@ -21,7 +21,7 @@ export default class TaskStop extends TaskCommand {
 
   static override flags = {...waitFlags, ...dryRunFlag}
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(TaskStop)
     const targets = await this.upids(argv as string[])
     const tasks = await this.use(TaskStopService)

@@ -62,7 +62,7 @@ Building a template requires Proxmox VE 8.4 or later, but no SSH access. With --
     ...warningsFlag,
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(TemplateBuild)
     const image = this.unwrap(imageNamed(await this.unwrap(knownImages(this.environment)), args.image))
     const request = await this.unwrap(readTemplateBuild(image, flags, await this.settings(), this.runtime, this.signal))

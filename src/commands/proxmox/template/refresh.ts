@@ -55,7 +55,7 @@ A template cannot be rebuilt if it has extra disks or a cloud-init password, or 
     ...warningsFlag,
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(TemplateRefresh)
     const names = argv.map(String)
     const request = {

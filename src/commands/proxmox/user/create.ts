@@ -31,9 +31,8 @@ export default class UserCreate extends Create {
     ),
     ...Create.flags,
   }
-  static override resultFields = [...Create.resultFields, 'grant']
 
-  override async run(): Promise<object> {
+  override async run() {
     const target = await this.target()
     const grant = target.flags['if-not-exists'] === true ? await this.requestedGrant(target) : undefined
     if (grant !== undefined && (await this.exists(target))) return this.completeExisting(grant, target.flags)
@@ -67,7 +66,7 @@ export default class UserCreate extends Create {
   }
 
   /** Grants the role if it is missing, because an earlier run may have failed after it created the user. */
-  private async completeExisting(grant: Grant, flags: ChangeFlags): Promise<object> {
+  private async completeExisting(grant: Grant, flags: ChangeFlags) {
     const plan = await this.unwrap((await this.use(GrantService)).planAdd(grant))
     const result: EntryChange & {grant: Grant} = {id: grant.subject, changed: plan.changes, action: 'change', grant}
     const apply = (options: ApplyOptions) => plan.apply(options).map(() => result)

@@ -57,7 +57,7 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
 
   static override flags = importFlags
 
-  override async run(): Promise<object> {
+  override async run() {
     const parsed = await this.parse(VmImport)
     const wanted = parsed.args.source
     const flags = {...parsed.flags, timeout: parsed.flags.timeout ?? IMPORT_TIMEOUT_MS}
@@ -135,7 +135,7 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
     return this.findSource(volume, node)
   }
 
-  private async importVm(source: ImportSource, given: DeviceChoices, flags: ImportFlags): Promise<object> {
+  private async importVm(source: ImportSource, given: DeviceChoices, flags: ImportFlags) {
     const vm = await this.unwrap((await this.use(ImportSourceService)).read(source))
     const choices = await this.withBridges(source, vm, given)
     const imports = await this.use(VmImportService)

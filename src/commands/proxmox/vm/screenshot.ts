@@ -23,7 +23,7 @@ A VM with vga=none or vga=serial0 has no screen. Use "vm console" for a serial d
     force: Flags.boolean({description: 'Overwrite an existing file.'}),
   }
 
-  override async run(): Promise<object> {
+  override async run() {
     const {args, flags} = await this.parse(VmScreenshot)
     const isStdout = flags.to === '-'
     if (isStdout) this.checkStdout()

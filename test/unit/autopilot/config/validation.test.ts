@@ -68,7 +68,9 @@ describe('mistakes in the autopilot configuration', () => {
   for (const value of MISTAKES) {
     it(`no key crashes the loader with the value ${value}`, async () => {
       // `global` repeats the top-level keys.
-      const texts = textsWith(value, autopilotJsonSchema()).filter((text) => !text.startsWith('{global: {'))
+      const texts = textsWith(value, autopilotJsonSchema() as JsonSchema).filter(
+        (text) => !text.startsWith('{global: {'),
+      )
       expect(texts.length).to.be.above(100)
       const crashes: string[] = []
       for (const text of texts) {

@@ -11,7 +11,7 @@ export default class HaRuleDelete extends BaseCommand {
   static override args = {name: Args.string({description: 'Name of the HA rule.', required: true})}
   static override flags = {...ifExistsFlag, ...confirmFlags, ...dryRunFlag}
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(HaRuleDelete)
     const plan = await this.unwrap((await this.use(HaRuleService)).planDelete(args.name))
     return runChange(this, plan, flags, {

@@ -3,7 +3,7 @@ import {NOTIFICATION_TARGET} from '../../../../domain/entry/cluster.js'
 import {homelab, prose} from '../../../../domain/text/advice.js'
 
 export default class NotificationTargetCreate extends createOf(NOTIFICATION_TARGET) {
-  override async run(): Promise<object> {
+  override async run() {
     const target = await this.target()
     const result = await this.change(await this.plan(target), target)
     if (target.flags['dry-run'] === true) return result

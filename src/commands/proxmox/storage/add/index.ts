@@ -12,7 +12,7 @@ export default class StorageAdd extends BaseCommand {
     type: Args.string({description: 'Type of the storage.', options: [...STORAGE_TYPES], required: true}),
   }
 
-  override async run(): Promise<object> {
+  override async run() {
     const {args} = await this.parse(StorageAdd)
     // Each type of storage is a separate command with its own flags, which prompts for missing values.
     await this.handOver(`proxmox:storage:add:${args.type}`, [])

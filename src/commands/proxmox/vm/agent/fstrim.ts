@@ -1,8 +1,6 @@
 import {listFlags} from '../../../../cli/flags.js'
 import {asBytes} from '../../../../cli/output/human.js'
 import {VmAgentCommand} from '../../../../cli/shell/agent-command.js'
-import type {Guest} from '../../../../domain/guest.js'
-import type {AgentService} from '../../../../services/shell/agent.js'
 
 export default class VmAgentFstrim extends VmAgentCommand {
   static override summary = "Trim a VM's file systems to release unused space."
@@ -14,7 +12,8 @@ export default class VmAgentFstrim extends VmAgentCommand {
   ]
   static override flags = listFlags
 
-  protected async notify(agent: AgentService, vm: Guest): Promise<object> {
+  override async run() {
+    const {agent, vm} = await this.target()
     const paths = await this.unwrap(agent.trim(vm))
     const trimmedBytes = paths.reduce((sum, path) => sum + (path.trimmedBytes ?? 0), 0)
     return this.present(

@@ -1,6 +1,4 @@
 import {VmAgentCommand} from '../../../../cli/shell/agent-command.js'
-import type {Guest} from '../../../../domain/guest.js'
-import type {AgentService} from '../../../../services/shell/agent.js'
 
 export default class VmAgentShutdown extends VmAgentCommand {
   static override summary = 'Shut down a VM through its guest agent, without waiting.'
@@ -8,7 +6,8 @@ export default class VmAgentShutdown extends VmAgentCommand {
     'The command returns as soon as the shutdown is requested. To wait until the VM has stopped, use "vm shutdown", which also uses the guest agent if it is enabled.'
   static override examples = ['<%= config.bin %> <%= command.id %> web']
 
-  protected async notify(agent: AgentService, vm: Guest): Promise<object> {
+  override async run() {
+    const {agent, vm} = await this.target()
     await this.unwrap(agent.shutdown(vm))
     return this.present({...this.about(vm), requested: true}, {text: `${vm.name ?? vm.vmid} was asked to shut down`})
   }

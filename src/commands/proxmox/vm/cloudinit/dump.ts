@@ -18,7 +18,7 @@ export default class VmCloudinitDump extends BaseCommand {
     part: Args.string({description: 'Section of the cloud-init data to print.', options: PARTS, required: true}),
   }
 
-  override async run(): Promise<object> {
+  override async run() {
     const {args} = await this.parse(VmCloudinitDump)
     const guests = await this.use(GuestService)
     const vm = await this.unwrap(guests.find('qemu', args.name))

@@ -7,6 +7,7 @@ import {type Command, Config, type Interfaces, Plugin, run, settings} from '@ocl
 import {captureOutput, runCommand as runOclifCommand} from '@oclif/test'
 import {fullWords} from '../../../src/cli/main.js'
 import {processRuntime, type Runtime, type StopSignal} from '../../../src/cli/process/runtime.js'
+import {expectDescribedFields} from './described-fields.js'
 
 const ROOT = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../..')
 
@@ -131,6 +132,7 @@ async function execute(
       exitCode = exit
     }
 
+    expectDescribedFields(config, fullWords(argv), captured.result)
     return {
       exitCode,
       json: () => JSON.parse(captured.stdout),

@@ -308,6 +308,10 @@ export default defineConfig(
     rules: {'house/no-double-cast': 'error'},
   },
   {
+    files: ['src/{cli,commands,autopilot/cli,autopilot/setup}/**/*.ts'],
+    rules: {'house/no-vague-result': 'error'},
+  },
+  {
     // Help, the tag itself, and a program that runs on other hosts.
     files: [
       'src/cli/help*.ts',

@@ -1,6 +1,7 @@
 /**
  * Rules that no published ESLint plugin has: no import cycles (including type imports), file and folder names, no
- * double cast without a reason, no command line in a message, no decision by a message, and no long script in a string.
+ * double cast without a reason, no command line in a message, no decision by a message, no long script in a string,
+ * and no vague result of `run()`.
  * ARCHITECTURE.md gives the reasons. test/project/architecture.test.ts violates each rule on purpose.
  */
 
@@ -303,6 +304,47 @@ const noMessageMatching = {
   },
 }
 
+const noVagueResult = {
+  meta: {
+    messages: {vague: 'The help takes the JSON fields from this type. Name a precise one, or let TypeScript infer it.'},
+    schema: [],
+    type: 'problem',
+  },
+  create(context) {
+    return {
+      'MethodDefinition[key.name="run"] > * > TSTypeAnnotation.returnType'({typeAnnotation}) {
+        if (isVagueType(typeAnnotation)) context.report({messageId: 'vague', node: typeAnnotation})
+      },
+    }
+  },
+}
+
+/** True for a type without named fields, such as `object`, and for promises, arrays and unions that have one. */
+function isVagueType(node) {
+  switch (node.type) {
+    case 'TSAnyKeyword':
+    case 'TSObjectKeyword':
+    case 'TSUnknownKeyword':
+      return true
+    case 'TSArrayType':
+      return isVagueType(node.elementType)
+    case 'TSTypeOperator':
+      return isVagueType(node.typeAnnotation)
+    case 'TSIntersectionType':
+    case 'TSUnionType':
+      return node.types.some(isVagueType)
+    case 'TSTypeLiteral':
+      return node.members.every(({type}) => type === 'TSIndexSignature')
+    case 'TSTypeReference': {
+      const parameters = node.typeArguments?.params ?? []
+      return node.typeName.name === 'Record' ? parameters[0]?.type === 'TSStringKeyword' : parameters.some(isVagueType)
+    }
+
+    default:
+      return false
+  }
+}
+
 export const houseRules = {
   rules: {
     'file-names': fileNames,
@@ -311,5 +353,6 @@ export const houseRules = {
     'no-double-cast': noDoubleCast,
     'no-long-script': noLongScript,
     'no-message-matching': noMessageMatching,
+    'no-vague-result': noVagueResult,
   },
 }

@@ -61,6 +61,14 @@ const BROKEN: ReadonlyArray<{
     code: '// Cast:\nf(x as unknown as Y)',
     rule: 'house/no-double-cast',
   },
+  ...['object', 'unknown', 'readonly object[]', 'Record<string, unknown>', 'Guest | {}', 'Results<object>'].map(
+    (type) => ({
+      what: `run() returns ${type}`,
+      file: 'src/commands/x.ts',
+      code: `export default class X { async run(): Promise<${type}> {} }`,
+      rule: 'house/no-vague-result',
+    }),
+  ),
   {
     what: 'a command line in a message',
     file: 'src/domain/x.ts',

@@ -8,6 +8,7 @@ import {commandPages, environmentPage, exitCodesPage, readBuild} from './command
 import {configurationJsonSchema, configurationPage} from './configuration.mjs'
 import {httpApiPage, metricsPage} from './daemon.mjs'
 import {guestFilesPage, guestJsonSchemas} from './guest-files.mjs'
+import {jsonFieldsPage} from './json-fields.mjs'
 import {resourcePages, resourcesJsonSchema} from './resources.mjs'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -22,6 +23,7 @@ export async function generatedDocs() {
     'autopilot-configuration.md': autopilotPage(),
     'guest-files.md': guestFilesPage(),
     ...resourcePages(),
+    'json-fields.md': jsonFieldsPage(),
     'exit-codes.md': exitCodesPage(),
     'environment.md': environmentPage(build),
     'http-api.md': httpApiPage(),

@@ -5,6 +5,9 @@ import {expect} from 'chai'
 /** Terms of the backup model that users should not need. "Replication" and `.homelab-displaced` are real names. */
 const INTERNAL_TERM = /\b(?:replicas?|receipts?|baselines?|(?<!\.homelab-)displaced)\b/gi
 
+/** Scripts rely on the names and values of JSON fields, so their generated lists keep such terms. */
+const JSON_FIELDS = /\*\*Json fields\*\*\n\n```[^`]*```|^ {2}\.\S+: .*/gm
+
 function pagesIn(folder: string): string[] {
   return fs
     .readdirSync(folder, {recursive: true, encoding: 'utf8'})
@@ -17,7 +20,7 @@ describe('the user documentation', () => {
     const folders = ['docs/getting-started', 'docs/guides', 'docs/reference']
     const pages = ['docs/troubleshooting.md', ...folders.flatMap((folder) => pagesIn(folder))]
     const found = pages.flatMap((page) => {
-      const terms = fs.readFileSync(page, 'utf8').match(INTERNAL_TERM) ?? []
+      const terms = fs.readFileSync(page, 'utf8').replaceAll(JSON_FIELDS, '').match(INTERNAL_TERM) ?? []
       return terms.map((term) => `${page}: ${term}`)
     })
     expect(found).to.deep.equal([])

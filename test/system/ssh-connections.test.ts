@@ -212,7 +212,8 @@ describe('shared SSH connections', () => {
       const programs = new Programs(process.env, {connections: new SshConnections(process.env)})
       await programs.run({command: 'true', args: [], host})
       const pause = {consistency: 'pause', kind: 'containers', targets: ['web']}
-      await whileInterrupted(pause, {host, programs}, {}, () => process.kill(0, 'SIGKILL'))`
+      const stops = {add: async () => {}, remove() {}}
+      await whileInterrupted(pause, {host, programs}, {stops}, () => process.kill(0, 'SIGKILL'))`
     const args = [IMPORT_SOURCES, '--input-type=module', '-e', code]
     const [, signal] = await once(spawn(process.execPath, args, {detached: true, env: sshd.env}), 'exit')
     expect(signal).to.equal('SIGKILL')

@@ -45,8 +45,8 @@ interface TypedDetails {
   readonly program: string
   /** Absent if the program was not started, or was ended by a signal. */
   readonly exitCode: number
-  /** The signal that killed the program, such as `SIGKILL`. */
-  readonly signal: string
+  /** The signal that killed the program, such as `SIGKILL`. For `exec`, the guest agent gives its number. */
+  readonly signal: number | string
   /** The lines of the error output that explain the failure. Remove secrets from it with `withoutSecrets`. */
   readonly stderr: string
 

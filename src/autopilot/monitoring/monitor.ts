@@ -330,6 +330,7 @@ export class Monitor {
     if (cluster.isOk()) {
       health.forget([...health.last().values()].filter((result) => hasLeftCluster(result, cluster.value)))
     }
+
     return clusterObservations(cluster, health.last(), at, isDeployed).map((result) => ({...result, at}))
   }
 

@@ -158,6 +158,7 @@ export class DeployedAccess extends Service {
       for (const {id = ''} of yield* service.list(TOKEN, CLUSTER_WIDE)) {
         if (isDeployedLogin(id)) tokens.set(id, aclOf(id))
       }
+
       return ok({entries, roles, tokens})
     })
   }

@@ -118,6 +118,7 @@ export function diskToApi(type: GuestType, key: string, named: Document, value: 
   if (source === 'cloudinit') {
     return formatDiskValue(place === kept?.storage ? kept.volume : `${place}:cloudinit`, parts)
   }
+
   if (volume !== undefined || source === 'external') {
     const wanted = String(volume ?? kept?.volume)
     if (wanted !== kept?.volume) {

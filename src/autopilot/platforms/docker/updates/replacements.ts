@@ -21,6 +21,7 @@ export function settleReplacements(project: ComposeProject, programs: Programs):
       if (replacedId === undefined || finalName === undefined) {
         // Compose replaces all containers before it starts the first.
         if (`${LABEL}.replace` in labels) services.push(service)
+
         continue
       }
 

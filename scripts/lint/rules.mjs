@@ -267,7 +267,7 @@ const noMessageMatching = {
     function isWording(node) {
       switch (node?.type) {
         case 'Literal':
-          return node.regex !== undefined || /\w/.test(node.value)
+          return node.regex !== undefined || (typeof node.value === 'string' && /\w/.test(node.value))
         case 'TemplateLiteral':
           return node.quasis.some(({value}) => /\w/.test(value.cooked))
         case 'NewExpression':

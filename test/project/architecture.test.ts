@@ -124,6 +124,7 @@ const BROKEN: ReadonlyArray<{
 ]
 
 const ALLOWED: ReadonlyArray<{readonly what: string; readonly file: string; readonly code: string}> = [
+  {what: 'a limit on the length of a message', file: 'src/services/x.ts', code: 'f(message.slice(0, MAX_LENGTH))'},
   {
     what: 'a double cast with a reason',
     file: 'src/cli/x.ts',

@@ -309,6 +309,8 @@ describe('autopilot', () => {
         fs.writeFileSync(file(), JSON.stringify({backup: {storage}, services: [{name: 'scratch', type: 'vm'}]}))
       write('nas')
       const {backup: old} = (await homelab.json('autopilot backup run')).results[0]
+      // Backups of the same second have no order.
+      await homelab.cluster.simulator.advance(2)
       await homelab.run('vm delete scratch --yes')
       await homelab.run('vm create scratch --empty --vmid 950 --disk nas:1GiB')
       await homelab.run('vm create other --empty --vmid 103 --disk nas:1GiB')

@@ -206,9 +206,9 @@ const noLongScript = {
   },
 }
 
-const MESSAGE_KEYS = new Set(['message', 'stderr'])
+const MESSAGE_KEYS = new Set(['message', 'obstacle', 'stderr'])
 /** The methods and functions whose result is still the text that they were given. */
-const KEEPS_TEXT = /^(?:from|String|to(?:Lower|Upper)Case|toString|trim(?:End|Start)?)$/
+const KEEPS_TEXT = /^(?:firstLineOf|from|oneLine|String|to(?:Lower|Upper)Case|toString|trim(?:End|Start)?)$/
 const READS_TEXT =
   /^(?:endsWith|includes|indexOf|lastIndexOf|match|matchAll|replace|replaceAll|search|slice|split|startsWith|substring)$/
 

@@ -141,3 +141,28 @@ export function isDeletionForbidden(exitStatus: string): boolean {
 export function isNothingToDelete(exitStatus: string): boolean {
   return /does not exist|no such file|ENOENT/i.test(exitStatus)
 }
+
+/** True if the exit status of a task says that it was stopped. */
+export function wasTaskStopped(exitStatus: string): boolean {
+  return exitStatus.includes('interrupt')
+}
+
+/** True if the error of a task gives only the exit code of a program, and not its message. */
+export function endsWithExitCode(error: string): boolean {
+  return /exit code \d+$/.test(error)
+}
+
+/** True if the error of a backup job says that the guest had a lock. */
+export function wasGuestLocked(error: string): boolean {
+  return error.includes(' is locked (')
+}
+
+/** True if a VM has not reacted to its power button. */
+export function wasPowerButtonIgnored({details}: Failure): boolean {
+  return String(details?.exitStatus).includes('powerdown failed')
+}
+
+/** True for the warning of a container's restore that it has left out the raw LXC options. */
+export function isAboutSkippedOptions(warning: string): boolean {
+  return warning.includes('skipping custom lxc options')
+}

@@ -102,6 +102,7 @@ const BROKEN: ReadonlyArray<{
     'f(failed.message.slice(12))',
     "f(errorOutput(failed).startsWith('Fatal'))",
     'f(DENIED.exec(ended.stderr))',
+    "f(firstLineOf(failed.message).startsWith('no backup'))",
   ].map((code) => ({
     what: `a decision by a message: ${code}`,
     file: 'src/services/x.ts',

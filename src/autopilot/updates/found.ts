@@ -1,6 +1,7 @@
 import {failure, type Failure} from '../../domain/failure.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import type {AvailableUpdate} from '../core/settings/update.js'
+import {isLoginRefused} from './package-report.js'
 
 /** True for a regular update, and for a half-installed package whose installation needs to be finished. */
 export function isInstallable({state}: AvailableUpdate): boolean {
@@ -36,7 +37,7 @@ export function unreachableSourcesFailure(found: readonly AvailableUpdate[]): Fa
   const unread = found.filter(({state}) => state === 'out of reach')
   if (unread.length === 0) return undefined
 
-  const isRefused = unread.some(({reason = ''}) => reason.startsWith('401'))
+  const isRefused = unread.some(isLoginRefused)
   return failure(
     isRefused ? 'refused' : 'unreachable',
     `the update check is incomplete: ${skippedUpdateWarnings(unread).join('; ')}`,

@@ -248,3 +248,8 @@ function sectionsOf(text: string): Sections {
   const parts = text.split(/^== (?!end )(.*)\n/m).slice(1)
   return new Map(parts.flatMap((title, at) => (at % 2 === 0 ? [[title, parts[at + 1] ?? ''] as const] : [])))
 }
+
+/** True if a package source that is out of reach has answered with HTTP 401. */
+export function isLoginRefused({reason = ''}: AvailableUpdate): boolean {
+  return reason.startsWith('401')
+}

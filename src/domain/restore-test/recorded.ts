@@ -69,7 +69,7 @@ export function hasRecentFullTest(tests: readonly BackupTest[], volume: string, 
   return latest !== undefined && latest.result !== 'failed' && Math.abs(nowMs - Date.parse(latest.testedAt)) <= DAY_MS
 }
 
-/** Begins the reason of a record that comes from a real restore, so that every output says so. */
+/** Begins the reason of a record that comes from a real restore. Stored records have only this wording to say so. */
 export const RESTORE_FAILED = 'a restore failed: '
 
 /** True if a failure was recorded by a real restore, not by a test. */

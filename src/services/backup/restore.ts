@@ -12,7 +12,7 @@ import {uidOf} from '../../domain/guest/identity.js'
 import {hasFilledPool, isUnwatched} from '../../domain/storage/pool-watch.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
-import {wasRestoreRefused} from '../../repositories/failure.js'
+import {isAboutSkippedOptions, wasRestoreRefused} from '../../repositories/failure.js'
 import {NewGuestRepository} from '../../repositories/guest/guests.js'
 import {NameClaim} from '../create/name-claim.js'
 import type {PlacementReport} from '../create/placement.js'
@@ -48,8 +48,6 @@ import {RestoreVolumes, unplannedDisks} from './restore-volumes.js'
 import {startAsRoot} from './root-restore.js'
 import {SafetyCopies} from './safety-copy.js'
 import type {BackupMade} from './verify.js'
-
-const SKIPPED_OPTIONS = 'skipping custom lxc options'
 
 export interface RestoredGuest extends GuestOnNode {
   readonly name: string
@@ -459,7 +457,7 @@ export class BackupRestoreService extends Service {
 /** Hides the server's warning about raw options. Some are added afterwards, and the result names the others. */
 function hidingSkippedOptions(options: WaitOptions): WaitOptions {
   const onWarning = (warning: Prose): void => {
-    if (!String(warning).includes(SKIPPED_OPTIONS)) options.onWarning?.(warning)
+    if (!isAboutSkippedOptions(String(warning))) options.onWarning?.(warning)
   }
 
   return {...options, onWarning}
@@ -468,7 +466,7 @@ function hidingSkippedOptions(options: WaitOptions): WaitOptions {
 /** A task counts as ok if it has only warned about raw options, and the container has them by now. */
 function settledTask(task: TaskReport, differences: readonly Difference[]): TaskReport {
   const {warnings, ...report} = task
-  const isSettled = differences.length === 0 && warnings?.every((warning) => warning.includes(SKIPPED_OPTIONS))
+  const isSettled = differences.length === 0 && warnings?.every(isAboutSkippedOptions)
   return isSettled ? {...report, outcome: 'ok'} : task
 }
 

@@ -7,6 +7,7 @@ import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestOnNode, guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
+import {endsWithExitCode, wasTaskStopped} from '../../repositories/failure.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
 import type {StorageState} from '../../repositories/storage/node-storages.js'
 import {locateGuest} from '../lookup/follow-guest.js'
@@ -203,12 +204,12 @@ function taskFailed(
   complaint: string | undefined,
 ): Failure {
   // The exit status of a failed backup is only `job errors`, so also check the reason from the log.
-  const isStopped = /interrupt/.test(report.exitStatus) || reason === undefined || reason === ''
+  const isStopped = wasTaskStopped(report.exitStatus) || reason === undefined || reason === ''
   const errorText = isStopped ? report.exitStatus : reason
   const failed = taskFailure(`backup of ${guestLabel(guest)}`, report, log ?? [], errorText)
   // An exit code says nothing without the program's own message.
   const message =
-    complaint !== undefined && /exit code \d+$/.test(errorText) ? `${failed.message}; ${complaint}` : failed.message
+    complaint !== undefined && endsWithExitCode(errorText) ? `${failed.message}; ${complaint}` : failed.message
   return {...failed, message, details: {...failed.details, vmid: guest.vmid, node: guest.node}}
 }
 

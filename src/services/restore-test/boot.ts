@@ -12,6 +12,7 @@ import {FAILED_UNITS_IF_SYSTEMD} from '../../domain/shell/node-commands.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {until} from '../../domain/time/until.js'
+import {wasPowerButtonIgnored} from '../../repositories/failure.js'
 import {TaskRepository} from '../../repositories/node/tasks.js'
 import {PowerService} from '../guest/power.js'
 import {Service} from '../service.js'
@@ -195,7 +196,7 @@ export class BootService extends Service {
     const ended = await this.pve.service(PowerService).power('shutdown', vm, {timeoutSeconds}, waitOptions)
     if (ended.isOk()) return ended.value.changed ? this.confirmShutdown(vm) : err({message: 'the VM stopped by itself'})
 
-    const wasIgnored = String(ended.error.details?.exitStatus).includes('powerdown failed')
+    const wasIgnored = wasPowerButtonIgnored(ended.error)
     return wasIgnored ? ok('ignored') : err({message: `cannot press the power button: ${ended.error.message}`})
   }
 

@@ -4,6 +4,7 @@ import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {groupBy} from '../../../domain/group-by.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
+import {wasGuestLocked} from '../../../repositories/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {lockId} from '../../core/causes.js'
 import {monitored} from '../../core/settings/monitored.js'
@@ -81,9 +82,7 @@ function commonOutages(faults: readonly Fault[], facts: AuditFacts): string[] {
 
 /** A backup that crashes leaves a lock too, but did not fail because of it. */
 function lockBehind({code, guest, reason}: Fault): string | undefined {
-  return code === 'backup-failed' && guest !== undefined && reason.includes(' is locked (')
-    ? lockId(guest.vmid)
-    : undefined
+  return code === 'backup-failed' && guest !== undefined && wasGuestLocked(reason) ? lockId(guest.vmid) : undefined
 }
 
 /** The storage, node or cluster whose outage would explain a job's fault. */

@@ -40,6 +40,12 @@ const EXEMPT = new Set([
   'proxmox:inventory',
 ])
 
+/** Commands that can print a second, unrelated report, and a field that only this report has. */
+const OTHER_REPORTS = {
+  'autopilot:resume': {form: 'drill', field: 'drill'},
+  'autopilot:status': {form: 'lost', field: 'lostParts'},
+}
+
 /** Fields that many results have. The most frequent shape of each is written only once. */
 const SHARED_FIELDS = ['commands', 'differences', 'disk', 'error', 'nic', 'placement', 'suggestions', 'summary', 'task']
 
@@ -75,23 +81,25 @@ const ENTRY_SHAPES = {
 
 /** Returns the texts of both files, by their paths. Throws if a result has no precise type. */
 export function generatedResultFiles() {
-  const commands = readCommands()
+  const {commands, detailKeys} = readResults()
   const helpLines = commands.map(({forms, id}) => `  "${id}": ${JSON.stringify(helpFields(forms, id))}`)
   return {
-    'docs/json-results.txt': nestedFieldsText(commands),
+    'docs/json-results.txt': nestedFieldsText(commands, detailKeys),
     'src/cli/result-fields.json': `{\n${helpLines.join(',\n')}\n}\n`,
   }
 }
 
-/** Returns the ID of each command, with the shapes that it prints. */
-function readCommands() {
+/** Returns the ID of each command with the shapes that it prints, and the keys of an error's `details`. */
+function readResults() {
   const names = fs.readdirSync(COMMANDS, {recursive: true}).filter((name) => name.endsWith('.ts'))
   const files = names.map((name) => path.join(COMMANDS, name))
   const {options} = ts.getParsedCommandLineOfConfigFile(path.join(root, 'tsconfig.json'), {}, ts.sys)
   const program = ts.createProgram([...files, path.join(root, 'src/domain/shell/script-files.d.ts')], options)
   const checker = program.getTypeChecker()
-  const {locals} = program.getSourceFile(path.join(root, 'src/domain/text/suggestions.ts'))
-  const suggestionType = checker.getDeclaredTypeOfSymbol(locals.get('Suggestion'))
+  const typeIn = (file, name) =>
+    checker.getDeclaredTypeOfSymbol(program.getSourceFile(path.join(root, file)).locals.get(name))
+  const suggestionType = typeIn('src/domain/text/suggestions.ts', 'Suggestion')
+  const details = typeIn('src/domain/failure-details.ts', 'FailureDetails').getProperties()
 
   const commands = []
   const imprecise = []
@@ -104,11 +112,11 @@ function readCommands() {
     const shapes = types.map((type) => forEntryKind(reader.shapeOf(type), entryKind?.()))
     if (!shapes.every(isPrecise) && !EXEMPT.has(id)) imprecise.push(id)
 
-    commands.push({id, forms: formsOf(shapes.filter(isPrecise), flags)})
+    commands.push({id, forms: formsOf(shapes.filter(isPrecise), flags, OTHER_REPORTS[id])})
   }
 
   if (imprecise.length > 0) throw new Error(`run() needs a return type that names its fields: ${imprecise.join(', ')}`)
-  return commands.sort((a, b) => (a.id < b.id ? -1 : 1))
+  return {commands: commands.sort((a, b) => (a.id < b.id ? -1 : 1)), detailKeys: details.map(({name}) => name).sort()}
 }
 
 /** False for `object`, `unknown` and `Record<string, …>`, also as the rows of a list or as the results of targets. */
@@ -141,9 +149,12 @@ function forEntryKind(shape, kind) {
 }
 
 /** Sorts the shapes of a result by the occasion on which they are printed, and adds those of `BaseCommand`. */
-function formsOf(shapes, flags) {
-  const forms = {result: [], several: [], plan: [], native: []}
-  for (const shape of shapes) forms[formOf(shape)].push(shape)
+function formsOf(shapes, flags, otherReport) {
+  const forms = {result: [], several: [], plan: [], native: [], drill: [], lost: []}
+  for (const shape of shapes) {
+    const isOther = otherReport !== undefined && (shape.items ?? shape).fields?.has(otherReport.field)
+    forms[isOther ? otherReport.form : formOf(shape)].push(shape)
+  }
 
   // The types of a change include these forms even if the command has no flag for them.
   if (!('print-native' in flags)) forms.native = []
@@ -185,11 +196,13 @@ const FORM_TITLES = {
   unchanged: ' (nothing to do)',
   plan: ' --dry-run',
   native: ' --print-native',
+  drill: ' (a drill)',
+  lost: ' --lost',
   contexts: ' --all-contexts (in addition)',
 }
 
 /** Returns the text of docs/json-results.txt. */
-function nestedFieldsText(commands) {
+function nestedFieldsText(commands, detailKeys) {
   const shared = sharedShapes(commands.flatMap(({forms}) => Object.values(forms)))
   const sharedNameOf = (name, shape) =>
     shared.has(name) && signatureOf(shape) === signatureOf(shared.get(name)) ? `<${name}>` : undefined
@@ -204,7 +217,8 @@ function nestedFieldsText(commands) {
     ),
   )
   const definitions = [...shared].map(([name, shape]) => section(`<${name}>`, shape))
-  return `${[HEADER, ...sections, ...definitions].join('\n\n')}\n`
+  const details = ['The details of an error: object', ...detailKeys.map((key) => `  .${key}?`)].join('\n')
+  return `${[HEADER, ...sections, ...definitions, details].join('\n\n')}\n`
 }
 
 /** Removes those fields from `results` that are the same as for a single target. */

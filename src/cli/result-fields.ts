@@ -20,6 +20,10 @@ export interface ResultFields {
   readonly plan?: readonly string[]
   /** With `--print-native`. */
   readonly native?: readonly string[]
+  /** If `autopilot resume` finishes a drill. */
+  readonly drill?: readonly string[]
+  /** With `autopilot status --lost`. */
+  readonly lost?: readonly string[]
   /** What `--all-contexts` adds. */
   readonly contexts?: readonly string[]
   /** Set if there are further fields, whose names the server or the user chooses. */
@@ -40,7 +44,7 @@ export function resultFieldsOf({id}: CommandWithFields): ResultFields {
 
 /** Returns the section JSON FIELDS of the help, or undefined for a command without known fields. */
 export function resultFieldsText(command: CommandWithFields): string | undefined {
-  const {contexts, isOpen, native, plan, result, several, targets, unchanged} = resultFieldsOf(command)
+  const {contexts, drill, isOpen, lost, native, plan, result, several, targets, unchanged} = resultFieldsOf(command)
   const main = result ?? several
   if (main === undefined) return undefined
 
@@ -57,6 +61,8 @@ export function resultFieldsText(command: CommandWithFields): string | undefined
 
   if (!main.includes('changed')) addNote('If there is nothing to do', unchanged)
 
+  addNote('For a drill', drill)
+  addNote('With --lost', lost)
   addNote('With --dry-run', plan)
   addNote('With --print-native', native)
   return [main.join(', '), '', ...notes].join('\n')

@@ -18,8 +18,9 @@ export function selectFields(
   const isList = Array.isArray(result)
   const rows = (isList ? result : [result]) as readonly Record<string, unknown>[]
   const declared = isList ? columnKeys.map((key) => key.replace(/\..*/, '')) : []
-  const documented = command === undefined ? [] : (resultFieldsOf(command).result ?? [])
-  const known = [...new Set([...declared, ...rows.flatMap((row) => Object.keys(row)), ...documented])]
+  const printed = rows.flatMap((row) => Object.keys(row))
+  const documented = command === undefined ? [] : documentedFields(command, printed)
+  const known = [...new Set([...declared, ...printed, ...documented])]
   const unknown = fields.find((field) => !known.includes(field))
   if (unknown !== undefined && known.length > 0) {
     const near = closest(unknown, known)
@@ -31,4 +32,10 @@ export function selectFields(
 
   const selected = rows.map((row) => Object.fromEntries(fields.map((field) => [field, row[field]])))
   return ok(isList ? selected : (selected[0] ?? {}))
+}
+
+/** `autopilot status` has other fields with `--lost`, so the printed ones say which list applies. */
+function documentedFields(command: CommandWithFields, printed: readonly string[]): readonly string[] {
+  const {lost, result = []} = resultFieldsOf(command)
+  return lost !== undefined && printed.length > 0 && printed.every((field) => lost.includes(field)) ? lost : result
 }

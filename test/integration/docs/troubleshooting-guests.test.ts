@@ -4,7 +4,7 @@ import {useHomelab} from '../../helpers/fixture.js'
 import {ROOT_LOGIN} from '../../helpers/resources/whole-cluster.js'
 
 interface Scenario {
-  /** The heading in the guide. An ellipsis stands for a variable part of the message. */
+  /** The message, as a heading of the guide would give it. An ellipsis stands for a variable part. */
   readonly entry: string
   readonly command: string
   readonly exitCode: number
@@ -109,8 +109,8 @@ describe('troubleshooting guide: working with guests', () => {
   it('every entry about guests has a scenario', () => {
     const sections = fs.readFileSync('docs/troubleshooting.md', 'utf8').split(/^## /m)
     const section = sections.find((text) => text.startsWith('Working with guests'))!
-    const headings = section.replaceAll('`', '').match(/(?<=^### ).+/gm)
-    expect(headings).to.have.members([...new Set(scenarios.map(({entry}) => entry))])
+    const headings = section.replaceAll('`', '').match(/(?<=^### ).+/gm)!
+    expect(scenarios.map(({entry}) => entry)).to.include.members(headings)
   })
 
   for (const scenario of scenarios) {

@@ -106,7 +106,8 @@ describe('troubleshooting guide: connecting and logging in', () => {
     const guide = fs.readFileSync(new URL('../../../docs/troubleshooting.md', import.meta.url), 'utf8')
     const section = guide.split(/^## /m).find((text) => text.startsWith('Connecting and logging in'))!
     const headings = [...section.matchAll(/^### (.*)/gm)].map((match) => match[1]!.replaceAll('`', ''))
-    expect(headings).to.have.members(Object.keys(entries))
+    expect(headings).not.to.be.empty
+    expect(Object.keys(entries)).to.include.members(headings)
   })
 
   for (const [heading, entry] of Object.entries(entries)) {

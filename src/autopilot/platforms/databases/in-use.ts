@@ -1,6 +1,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Programs} from '../../core/programs/program.js'
 import {checkLinks, findDatabases, type Search} from './detect.js'
 import {titleOf, type Titled} from './list.js'
@@ -50,7 +51,7 @@ export function checkClosed(databases: readonly Titled[], host: Shell): ResultAs
       const [pid] = compact((inodes[index] ?? '').split('\n').map((inode) => users.get(inode)))
       if (pid === undefined) continue
       return fail('refused', `${titleOf(database)} is in use by process ${pid}`, {
-        hint: 'Stop the application, and run the same command again',
+        hint: prose`Stop the application, and run the same command again. To stop it without an alert: ${homelab`autopilot stop SERVICE`}`,
       })
     }
 

@@ -1,9 +1,12 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
+import {GuestService} from '../../services/lookup/guests.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {type ServiceSettings} from '../core/settings/settings.js'
+import {guestSelector, type ServiceSettings} from '../core/settings/settings.js'
 import {CLUSTER_EXPORT, isInCluster, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import type {Replica} from '../core/state/catalog-records.js'
+import {failedStep} from './catalog/status.js'
+import {targetStatus} from './catalog/target-status.js'
 import {assess, isUsable} from './catalog/verdict.js'
 import {backupToCopy, checkCopyable, missedProtected, nothingToCopy, syncedFailure} from './copy.js'
 import {expiredAt, overdueForPruning} from './prune.js'
@@ -61,19 +64,31 @@ export function previewCopy(
 }
 
 /**
- * Returns the names of the guests that have never had a backup, such as new ones. A guest whose backups are gone, or
- * whose storage cannot be listed, is not among them, so its copy still fails.
+ * Returns the names of the guests whose first backup is still to come, such as new ones. A guest that lacks a backup for
+ * another reason is not among them, so its copy still fails.
  */
 export async function guestsAwaitingBackup(autopilot: Autopilot, targets: readonly BackupTarget[]): Promise<string[]> {
-  const {catalog, settings} = autopilot
   const guests = [...new Set(targets.map(({service}) => service))].filter((service) => isInCluster(service))
-  const hasNone = (guest: ServiceSettings): boolean =>
-    targetsOf(settings, guest).every((target) => catalog.replicas(target).length === 0)
   const names: string[] = []
-  for (const guest of guests.filter(hasNone)) {
-    const scanned = await scanTarget(autopilot, primaryTarget(settings, guest), {isNamed: true})
-    if (scanned.isOk() && hasNone(guest)) names.push(guest.name)
+  for (const guest of guests) {
+    if (await awaitsFirstBackup(autopilot, guest)) names.push(guest.name)
   }
 
   return names
+}
+
+async function awaitsFirstBackup(autopilot: Autopilot, guest: ServiceSettings): Promise<boolean> {
+  const {catalog, settings, state, timing} = autopilot
+  const hasBackup = (): boolean => targetsOf(settings, guest).some((target) => catalog.replicas(target).length > 0)
+  if (hasBackup() || failedStep(state, guest) !== undefined) return false
+
+  const primary = primaryTarget(settings, guest)
+  const scanned = await scanTarget(autopilot, primary, {isNamed: true})
+  if (scanned.isErr() || hasBackup()) return false
+  if (catalog.scan(primary)?.isUnscheduled || targetStatus(autopilot, primary, timing.now()).isOverdue) return false
+
+  // A scan also succeeds for a guest that does not exist.
+  const pve = await autopilot.cluster()
+  const found = await pve.asyncAndThen((cluster) => cluster.service(GuestService).find(...guestSelector(guest)))
+  return found.isOk()
 }

@@ -98,10 +98,50 @@ describe('copies at other destinations', () => {
     expect(results[0]).to.include({ok: true, isNew: true})
   })
 
-  it('backup copy skips a guest that awaits its first backup, and says so', async () => {
-    configure({storage: 'nas', copies: [{name: 'second', storage: 'local'}]}, {name: 'db', type: 'vm', vmid: 100})
-    const {output} = await homelab.run('autopilot backup copy')
-    expect(output).to.contain('no backup to copy yet: db')
+  describe('backup copy of a guest without a backup', () => {
+    const db = {name: 'db', type: 'vm', vmid: 100}
+    const scheduled = () => ({storage: 'nas', copies: [disk('usb')]})
+
+    async function expectFailure(line = 'autopilot backup copy'): Promise<void> {
+      const {output} = await homelab.run(line, {exitCode: 5})
+      expect(output).to.contain('no verified backup of db found')
+    }
+
+    it('skips a guest that awaits its first backup, and says so', async () => {
+      configure(scheduled(), db)
+      const {output} = await homelab.run('autopilot backup copy')
+      expect(output).to.contain('no backup to copy yet: db')
+    })
+
+    it('fails if the guest was asked for by name', async () => {
+      configure(scheduled(), db)
+      await expectFailure('autopilot backup copy db')
+    })
+
+    it('fails if nothing will back the guest up', async () => {
+      configure({copies: [disk('usb')]}, db)
+      await expectFailure()
+    })
+
+    it('fails if the guest does not exist', async () => {
+      configure(scheduled(), {...db, vmid: 4711})
+      await expectFailure()
+    })
+
+    it('fails once the first backup is overdue', async () => {
+      configure(scheduled(), db)
+      await homelab.run('autopilot backup copy')
+      day = 5
+      await expectFailure()
+    })
+
+    it('fails if the first backup has failed', async () => {
+      configure(scheduled(), db)
+      const answer = {status: 500, reason: 'no space left on device', body: ''}
+      homelab.cluster.intercept = (request) => (request.path.endsWith('/vzdump') ? {answer} : undefined)
+      await homelab.run('autopilot backup run', {exitCode: 'any'})
+      await expectFailure()
+    })
   })
 
   describe('a destination that already has copies', () => {

@@ -14,7 +14,7 @@ import {prose} from '../../../domain/text/advice.js'
 export default class AutopilotBackupCopy extends AutopilotCommand {
   static override summary = 'Copy the latest backups to additional destinations.'
   static override description = [
-    'Copies the latest backup of each service to the destinations listed under backup.copies in the autopilot config file. Each backup copy is verified. A backup that is already at the destination is not copied again. If the daemon is making the same copy, the command waits for it. A guest that has no backup yet is skipped.',
+    'Copies the latest backup of each service to the destinations listed under backup.copies in the autopilot config file. Each backup copy is verified. A backup that is already at the destination is not copied again. If the daemon is making the same copy, the command waits for it. A guest that awaits its first backup is skipped, unless you name it.',
     'Old backup copies are deleted according to the retention policy of each destination. Those that have already expired are deleted first, to free space. A destination with enabled: false is paused, and is skipped.',
   ].join('\n\n')
   static override examples = [
@@ -47,7 +47,8 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
 
     const active = copies.filter(isActive).filter(({destination}) => !destination.isSynced || to !== undefined)
     const autopilot = await this.open(flags['dry-run'] ? 'read' : 'create')
-    const waiting = await guestsAwaitingBackup(autopilot, active)
+    // A script that names a guest relies on its copy.
+    const waiting = argv.length > 0 ? [] : await guestsAwaitingBackup(autopilot, active)
     if (waiting.length > 0) this.note(`no backup to copy yet: ${waiting.join(', ')}`)
 
     const targets = active.filter(({service}) => !waiting.includes(service.name))

@@ -152,7 +152,7 @@ export function hypervisorContract(title: string, start: StartFixture): void {
     })
 
     it('status --lost HOST reports the guest as lost, and names a backup that survives', async () => {
-      const [survivor] = (await run(['status', '--lost', fixture.host])).json()
+      const [survivor] = (await run(['status', guest, '--lost', fixture.host])).json()
       expect(survivor).to.include({service: guest, isThere: false, state: 'ok'})
       expect(survivor.place).to.be.oneOf(['attic', 'backup'])
     })

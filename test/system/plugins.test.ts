@@ -86,20 +86,21 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     return {exitCode, stderr, result: JSON.parse(stdout)}
   }
 
-  it('plugins back up and restore files, and a faulty plugin fails only its step', async () => {
+  it('plugins back up and restore files, and a faulty plugin fails only its step @smoke', async () => {
     configure({})
     const {exitCode, result} = await run('backup', 'run')
     expect([exitCode, result.summary]).to.deep.equal([9, {ok: 1, failed: 4}])
     expect(result.results.map((outcome: {error?: {message: string}}) => outcome.error?.message)).to.deep.equal([
       undefined,
       'plugin hangs: the program did not end within 1s',
-      'plugin crashes: the program was killed by SIGKILL, probably because it ran out of memory',
+      'plugin crashes: the program was killed by SIGSEGV',
       'plugin nonsense: the output is not a single JSON document',
       'plugin floods: the program printed more than 1 MiB',
     ])
     sql('update notes set text = 2')
     expect((await run('backup', 'restore', 'app', '--to', at('copy'))).exitCode).to.equal(0)
     expect(fs.readdirSync(at('copy'))).to.deep.equal(['database'])
+    expect((await run('backup', 'restore', 'app', '--in-place', '--dry-run')).exitCode).to.equal(0)
     expect(sql('')).to.equal('[(2,)]')
     expect((await run('backup', 'restore', 'app', '--in-place', '--yes')).exitCode).to.equal(0)
     expect(sql('')).to.equal('[(1,)]')

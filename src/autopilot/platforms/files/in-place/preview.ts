@@ -28,6 +28,9 @@ export function withPreview(
   const {programs} = autopilot
   const {backup, inPlace, part, selection, undo} = request
   if (!inPlace || undo !== undefined) return okAsync(plan)
+  // A plugin puts its files back itself, so the service has no folders to compare with the backup.
+  if (files.putBack !== undefined) return okAsync(plan)
+
   if (files.previewRestore === undefined || part !== undefined) {
     return withSkipped(plan, context, request).andThen((extended) =>
       withChangedFiles(extended, context, request, () => rootsOf(context, backup)),

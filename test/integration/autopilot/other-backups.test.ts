@@ -86,10 +86,10 @@ async function prepare(cluster: TestCluster, {jobs, storages}: Scenario): Promis
   await simulator.advance(1.5 * DAY_SECONDS - (simulator.world.clock.now() % DAY_SECONDS))
   for (const [index, {guests, isEnabled, keepLast, storage}] of jobs.entries()) {
     await proxmox(
-      `job create ${guests.join(' ')} --id job${index} --storage ${storage} --schedule 02:00 --keep-last ${keepLast}`,
+      `job create ${guests.join(' ')} --id job${index} --storage ${storage} --schedule 02:00 --keep-last ${keepLast} --yes`,
     )
     await passNight(cluster)
-    if (!isEnabled) await proxmox(`job set job${index} --disable`)
+    if (!isEnabled) await proxmox(`job set job${index} --disable --yes`)
   }
 
   for (const [storage, {maxProtected, retention, role}] of Object.entries(storages)) {

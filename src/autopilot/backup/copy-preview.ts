@@ -25,7 +25,7 @@ export interface CopyPreview {
 
 /**
  * Returns what a copy run would copy and delete. Fails like the run if either destination cannot be listed, or if
- * there is nothing to copy. Fails with `usage` for the recovery bundle, which is built anew instead of copied.
+ * there is nothing to copy. Fails with `usage` for the recovery bundle, which is built again instead of copied.
  */
 export function previewCopy(
   autopilot: Autopilot,

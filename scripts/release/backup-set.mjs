@@ -5,7 +5,7 @@
  *     node --import ./scripts/sources.mjs scripts/release/backup-set.mjs PROGRAM [FOLDER]
  */
 
-import {execFile, execFileSync, spawnSync} from 'node:child_process'
+import {execFile, execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
@@ -17,23 +17,14 @@ import {CLUSTER, positionsOf, writeVma} from '../../test/helpers/backup/vma.ts'
 import {buildPostgresImage, POSTGRES_DATA, waitInContainer} from '../../test/helpers/programs/database-images.ts'
 import {TestDocker} from '../../test/helpers/programs/docker.ts'
 import {startCluster} from '../../test/helpers/proxmox/cluster.ts'
+import {at, makeFixture, ROOT, toJson, write} from './isolated.mjs'
 
-const ROOT = '/var/tmp/homelab-example'
 const PASSWORD = 'fake-password-for-tests'
 const SIGNING_KEY = 'FAKE-SIGNING-KEY-FOR-TESTS-'.padEnd(43, 'A')
 /** A restore tries to pull the image. With this name, it fails at once, and contacts no other machine. */
 const IMAGE = '127.0.0.1:1/postgres'
 const FILES_SCRIPT = fileURLToPath(new URL('backup-set-files.sh', import.meta.url))
 
-/** Backups record paths and the host name. In namespaces of their own, they reveal nothing about this machine. */
-const ISOLATE = `mkdir -p ${ROOT}
-  mount -t tmpfs -o mode=755 tmpfs ${ROOT}
-  mkdir "$TMPDIR"
-  hostname example
-  ip link set lo up
-  exec "$@"`
-
-const at = (...names) => path.join(ROOT, ...names)
 const resticIn = (folder) => ({repository: at('backups', folder), repository_password: PASSWORD})
 const filesOf = (name) => ({name, type: 'generic', backup_paths: [at('data', name)]})
 
@@ -76,13 +67,6 @@ const INSTALLATIONS = [
     destinations: [{folder: 'restic', password: PASSWORD}],
   },
 ]
-
-function write(file, contents) {
-  fs.mkdirSync(path.dirname(file), {recursive: true})
-  fs.writeFileSync(file, contents, {mode: 0o600})
-}
-
-const toJson = (value) => `${JSON.stringify(value, undefined, 2)}\n`
 
 /** Creates the files of a service, and returns their description. */
 function createFiles(service) {
@@ -188,23 +172,4 @@ async function makeSet(program, output) {
   }
 }
 
-/** Runs this script again in new namespaces, and returns its exit code. */
-function runIsolated() {
-  const command = [process.execPath, ...process.execArgv, ...process.argv.slice(1)]
-  const env = {...process.env, TMPDIR: at('tmp')}
-  const words = ['--mount', '--uts', '--net', 'sh', '-ec', ISOLATE, 'sh', ...command]
-  return spawnSync('unshare', words, {env, stdio: 'inherit'}).status ?? 1
-}
-
-const [program, folder] = process.argv.slice(2).map((word) => path.resolve(word))
-if (program === undefined) throw new Error('Name the program that writes the set, such as bin/run.js.')
-
-if (process.env.TMPDIR === at('tmp')) {
-  const [version] = /\d+\.\d+\.\d+/.exec(execFileSync(program, ['--version'], {encoding: 'utf8'}))
-  const output = folder ?? path.join(SETS_FOLDER, version)
-  if (fs.existsSync(output)) throw new Error(`${output} exists already. A set never changes.`)
-
-  await makeSet(program, output)
-} else {
-  process.exitCode = runIsolated()
-}
+await makeFixture(SETS_FOLDER, makeSet)

@@ -28,3 +28,6 @@ export const WIRING: Wiring = {
 
 /** Loads the code that runs a command in the container of a deployed autopilot. */
 export const loadForwarding = () => import('./setup/deploy/forward.js')
+
+/** Loads the code that knows how the daemon was installed, and so how to restart it. */
+export const loadDaemonRestart = () => import('./setup/install/outdated.js')

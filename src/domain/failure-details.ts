@@ -375,6 +375,7 @@ export type FailureReason =
   | 'not-simulated'
   | 'not-testable'
   | 'nothing-done'
+  | 'older-daemon'
   | 'original-damaged'
   | 'other'
   | 'other-guest'

@@ -61,8 +61,9 @@ import {AutopilotState} from '../core/state/state.js'
 import {trackTrial} from '../core/state/trial.js'
 import {Outbox} from '../notifications/outbox.js'
 import {AllGuests} from '../platforms/proxmox/all-guests.js'
+import {isDeployedLogin} from '../platforms/proxmox/deployed.js'
 import {unlistedGuests} from '../platforms/proxmox/unlisted.js'
-import {loadForwarding, WIRING} from '../wiring.js'
+import {loadDaemonRestart, loadForwarding, WIRING} from '../wiring.js'
 import {clusterContext, contextWithoutSecrets, simulatorOf} from './cluster-context.js'
 import {nodeRouteOf} from './node-route.js'
 import {transferLines, transferStep} from './output/transfers.js'
@@ -161,7 +162,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected readonly onProcessGroup: ProcessGroupListener | undefined = undefined
   readonly #databases = new Map<string, Database>()
   /** The warning shown when the state database fell back to memory. */
-  #outage: string | undefined
+  #outage: Prose | undefined
   /** True from replacing a damaged or older state database until the autopilot is first opened with the new one. */
   #isRebuilding = false
   #machine: Promise<Result<void, Failure>> | undefined
@@ -363,37 +364,42 @@ export abstract class AutopilotCommand extends BaseCommand {
    * file, so that a half-restored service is not backed up. Its catalog is separate, because it may describe other
    * destinations.
    */
-  async #databasesOf(settings: AutopilotSettings): Promise<{database: Database; catalogDatabase: Database}> {
+  async #databasesOf(
+    settings: AutopilotSettings,
+  ): Promise<Result<{database: Database; catalogDatabase: Database}, Failure>> {
     const {environment} = this
     const folder = await this.stateFolder(settings)
+    const open = (...names: string[]) => this.#database(path.join(folder, ...names), settings)
+    const ownName = databaseName(environment, settings.file)
     if (!isRecoveryFile(environment, settings.file)) {
-      const database = await this.#database(path.join(folder, databaseName(environment, settings.file)))
-      return {database, catalogDatabase: database}
+      return (await open(ownName)).map((database) => ({database, catalogDatabase: database}))
     }
 
     const real = findAutopilotFile(environment, {file: this.file, onUnapproved() {}}).unwrapOr(settings.file)
-    const name = isRecoveryFile(environment, real) ? DEFAULT_DATABASE : databaseName(environment, real)
-    return {
-      database: await this.#database(path.join(folder, name)),
-      catalogDatabase: await this.#database(
-        path.join(folder, 'recovery-catalogs', databaseName(environment, settings.file)),
-      ),
-    }
+    const database = await open(isRecoveryFile(environment, real) ? DEFAULT_DATABASE : databaseName(environment, real))
+    if (database.isErr()) return err(database.error)
+
+    const catalog = await open('recovery-catalogs', ownName)
+    return catalog.map((catalogDatabase) => ({database: database.value, catalogDatabase}))
   }
 
-  async #database(file: string): Promise<Database> {
+  /** False if `open` would end the command because of the state database, for example while an older daemon uses it. */
+  protected async canOpenState(): Promise<boolean> {
+    return (await this.#databasesOf(await this.fileSettings())).isOk()
+  }
+
+  async #database(file: string, settings: AutopilotSettings): Promise<Result<Database, Failure>> {
     const known = this.#databases.get(file)
-    if (known !== undefined) return known
+    if (known !== undefined) return ok(known)
 
-    const onFallback = (problem: string): void => {
-      this.#outage = `${problem}; ${this.memoryFallbackNote}. Check the free space and permissions, or rename the database file to start a new state database`
-      void this.warning(this.#outage)
-    }
+    let announced: Promise<void> | undefined
+    const onFallback = (problem: Failure): void => void (announced = this.#announceOutage(problem, settings))
+    const opened = Database.open(file, await loadSqlite(), this.memoryFallbackNote ? onFallback : undefined)
+    if (opened.isErr()) return err(await this.#withRestartHint(opened.error, settings))
 
-    const database = this.unwrap(
-      Database.open(file, await loadSqlite(), this.memoryFallbackNote ? onFallback : undefined),
-    )
+    const database = opened.value
     this.onClose(() => database.close())
+    await announced
     if (database.damaged !== undefined) {
       await this.warning(
         `the state database was damaged and has been moved to ${database.damaged}; a new database was created`,
@@ -406,13 +412,42 @@ export abstract class AutopilotCommand extends BaseCommand {
       )
     }
 
+    if (database.migrated !== undefined) {
+      this.note(`migrated the state database to this version; a copy of the old one is kept as ${database.migrated}`)
+    }
+
     this.#isRebuilding ||= database.damaged !== undefined || database.outdated !== undefined
     this.#databases.set(file, database)
-    return database
+    return ok(database)
+  }
+
+  async #announceOutage(problem: Failure, settings: AutopilotSettings): Promise<void> {
+    const advice =
+      problem.kind === 'locked'
+        ? (await this.#withRestartHint(problem, settings)).hint
+        : 'Check the free space and permissions, or rename the database file to start a new state database'
+    this.#outage = prose`${problem.message}; ${this.memoryFallbackNote ?? ''}. ${advice ?? ''}`
+    await this.warning(this.#outage)
+  }
+
+  /** If an older daemon keeps the state database from being migrated, adds the command that restarts that daemon. */
+  async #withRestartHint(problem: Failure, settings: AutopilotSettings): Promise<Failure> {
+    if (problem.details?.reason !== 'older-daemon') return problem
+
+    const {restartAdvice} = await loadDaemonRestart()
+    const login = (await contextWithoutSecrets(this.environment, settings, this.globals.context)).unwrapOr(
+      undefined,
+    )?.login
+    const daemon = {
+      file: settings.file,
+      isDeployed: login?.kind === 'token' && isDeployedLogin(login.id),
+      processId: problem.details.processId as number | undefined,
+    }
+    return {...problem, hint: restartAdvice(daemon, this.environment)}
   }
 
   protected async openWith(settings: AutopilotSettings, folderUse: FolderUse): Promise<Autopilot> {
-    const {catalogDatabase, database} = await this.#databasesOf(settings)
+    const {catalogDatabase, database} = this.unwrap(await this.#databasesOf(settings))
     const timing = createTiming(this.runtime)
     let isSimulator = await this.#usesSimulator(settings)
     // Keep the latest cluster connection, to check later whether the cluster is simulated. A simulator behind a
@@ -631,7 +666,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   /** Sends queued alerts. A delivery failure causes only a warning, and does not change the command's exit code. */
   protected async deliver(autopilot: Autopilot): Promise<void> {
     const outbox = autopilot.part(Outbox)
-    if (this.#outage !== undefined) outbox.queue(stateAlert(this.#outage))
+    if (this.#outage !== undefined) outbox.queue(stateAlert(String(this.#outage)))
 
     const queueNote = this.#outage === undefined ? '; the alerts stay queued for 72 hours' : ''
     for (const {channel, reason} of await outbox.deliver()) {

@@ -142,8 +142,10 @@ export default class AutopilotInstall extends AutopilotCommand {
     })
   }
 
-  /** False if no daemon is found, because one may run with another state folder. */
+  /** False if no daemon is found, because one may run with another state folder, or with an older state database. */
   async #isDaemonCurrent(): Promise<boolean> {
+    if (!(await this.canOpenState())) return false
+
     const {environment} = this
     const origin = (await this.open()).state.daemons.find()?.origin
     return origin?.version === environment.version && origin.unitDigest === installedUnit(environment)?.digest

@@ -1,9 +1,9 @@
-import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
 import {processIdentity, isAlive} from '../../../config/process/identity.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {isLoopbackHost} from '../../../domain/shell/simulation.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
+import {takeDaemonLock} from './daemon-lock.js'
 import {parseJson, type Database} from './database.js'
 import {loadSqlite, type Sqlite} from './sqlite.js'
 import {StoredValue, type ValueStore} from './stored-value.js'
@@ -53,22 +53,18 @@ export class DaemonRecords {
    */
   async lock(folder: string): Promise<Result<void, Failure>> {
     const sqlite = await loadSqlite()
-    try {
-      // Node.js has no file locks. SQLite holds one for as long as a write transaction is open.
-      this.#lock = sqlite && new sqlite.DatabaseSync(path.join(folder, 'daemon.lock'))
-      this.#lock?.exec('pragma journal_mode = memory; begin immediate')
+    const lock = sqlite && takeDaemonLock(sqlite, folder)
+    // If the lock file cannot be created, for example on a full disk, start anyway so that backups keep running.
+    if (lock !== 'held') {
+      this.#lock = lock
       return ok(undefined)
-    } catch (error) {
-      this.unlock()
-      // If the lock file cannot be created, for example on a full disk, start anyway so that backups keep running.
-      if (!String(error).includes('database is locked')) return ok(undefined)
-
-      const [other] = this.running()
-      if (other !== undefined) return alreadyRunning(other)
-      return fail('conflict', `another autopilot daemon already uses the state folder ${folder}`, {
-        hint: 'Stop the other daemon first. It may be running in a container that mounts the same folder. If it has another config file, set a separate state_dir',
-      })
     }
+
+    const [other] = this.running()
+    if (other !== undefined) return alreadyRunning(other)
+    return fail('conflict', `another autopilot daemon already uses the state folder ${folder}`, {
+      hint: 'Stop the other daemon first. It may be running in a container that mounts the same folder. If it has another config file, set a separate state_dir',
+    })
   }
 
   /** Records this process as the daemon. Fails with `conflict` if another daemon already uses the state database. */

@@ -1,11 +1,19 @@
-import fs from 'node:fs'
-import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
-import {fail, type Failure} from '../../../domain/failure.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {jsonOf} from '../../../domain/unknown-value.js'
+import {openOnDisk, openTemporary, type Connection} from './connection.js'
 import {QueryCache} from './query-cache.js'
-import {SCHEMA, SCHEMA_VERSION} from './schema.js'
-import type {Row, Sqlite, SqliteModule, Statement} from './sqlite.js'
+import {SCHEMA_VERSION} from './schema.js'
+import {
+  callSqlite,
+  errorText,
+  inTransaction,
+  SqliteError,
+  tablesOf,
+  type Row,
+  type SqliteModule,
+  type Statement,
+} from './sqlite.js'
 
 export type {Row, SqliteModule}
 
@@ -14,19 +22,6 @@ export type {Row, SqliteModule}
  * database waits less.
  */
 const BUSY_MS = {withoutFallback: 10_000, withFallback: 5000, reconnect: 200}
-
-/** An error thrown by SQLite itself, as opposed to one thrown by the code inside a transaction. */
-class SqliteError extends Error {}
-
-interface Connection {
-  readonly sqlite: Sqlite
-  /** The path to which a damaged database file was moved before an empty one replaced it. */
-  readonly damaged?: string | undefined
-  /** The same for the database of an older version. */
-  readonly outdated?: string | undefined
-  /** Why the database file cannot be used. Only set while the database is in memory. */
-  readonly outage?: string
-}
 
 /** The SQLite database that holds the state of one config file. All processes that use this config file share it. */
 export class Database {
@@ -38,19 +33,20 @@ export class Database {
     private readonly file: string,
     private readonly module: SqliteModule,
     private connection: Connection,
-    private readonly onFallback: ((problem: string) => void) | undefined,
+    private readonly onFallback: ((problem: Failure) => void) | undefined,
   ) {}
 
   /**
-   * Opens the state database in a file. Fails with `not-supported` if Node has no SQLite or a newer homelab wrote the
-   * file. Other errors give `unexpected`.
+   * Opens the state database in a file, and migrates that of an older version. Fails with `not-supported` if Node has no
+   * SQLite or a newer homelab wrote the file, and with `locked` while an older homelab uses it. Other errors give
+   * `unexpected`.
    * @param onFallback if given, an empty temporary database takes over whenever the file becomes unusable, and this callback
    * gets the reason
    */
   static open(
     file: string,
     module: SqliteModule | undefined,
-    onFallback?: (problem: string) => void,
+    onFallback?: (problem: Failure) => void,
   ): Result<Database, Failure> {
     if (module === undefined) {
       return fail('not-supported', 'this version of Node has no SQLite', {
@@ -58,11 +54,11 @@ export class Database {
       })
     }
 
-    const opened = openOnDisk(file, module, onFallback ? BUSY_MS.withFallback : BUSY_MS.withoutFallback)
+    const opened = openOnDisk(file, module, {busyMs: onFallback ? BUSY_MS.withFallback : BUSY_MS.withoutFallback})
     if (opened.isOk()) return ok(new Database(file, module, opened.value, onFallback))
     if (onFallback === undefined) return err(opened.error)
 
-    onFallback(opened.error.message)
+    onFallback(opened.error)
     return ok(new Database(file, module, openTemporary(module, opened.error.message), onFallback))
   }
 
@@ -71,9 +67,14 @@ export class Database {
     return this.connection.damaged
   }
 
-  /** The path to which this process moved the database of an older version. */
+  /** The path to which this process moved a database that is too old to be migrated. */
   get outdated(): string | undefined {
     return this.connection.outdated
+  }
+
+  /** The path of the copy that this process saved before it migrated the database. */
+  get migrated(): string | undefined {
+    return this.connection.migrated
   }
 
   /** Why the database file cannot be used, so that the state is kept in memory. Undefined in normal operation. */
@@ -145,11 +146,11 @@ export class Database {
     })
   }
 
-  /** Returns to the database file if it works again, and discards the temporary database. */
+  /** Returns the daemon to the database file if it works again, and discards the temporary database. */
   reconnect(): void {
     if (!this.isTemporary) return
 
-    const opened = openOnDisk(this.file, this.module, BUSY_MS.reconnect)
+    const opened = openOnDisk(this.file, this.module, {busyMs: BUSY_MS.reconnect, isDaemon: true})
     if (opened.isErr()) return
 
     const disk = opened.value.sqlite
@@ -189,10 +190,10 @@ export class Database {
     } catch (error) {
       if (!(error instanceof SqliteError) || this.onFallback === undefined || this.isTemporary) throw error
 
-      const outage = `cannot use ${this.file}: ${textOf(error)}`
+      const outage = `cannot use ${this.file}: ${errorText(error)}`
       this.close()
       this.connection = openTemporary(this.module, outage)
-      this.onFallback(outage)
+      this.onFallback(failure('unexpected', outage))
       return work()
     }
   }
@@ -207,141 +208,4 @@ export function parseJson<T>(text: unknown): T | undefined {
 export function parseList<T>(text: unknown): T[] {
   const value = parseJson(text)
   return Array.isArray(value) ? (value as T[]).filter((item) => item !== null) : []
-}
-
-const textOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
-
-function callSqlite<T>(call: () => T): T {
-  try {
-    return call()
-  } catch (error) {
-    throw new SqliteError(textOf(error), {cause: error})
-  }
-}
-
-function inTransaction<T>(sqlite: Sqlite, work: () => T): T {
-  callSqlite(() => sqlite.exec('begin immediate'))
-  try {
-    const result = work()
-    callSqlite(() => sqlite.exec('commit'))
-    return result
-  } catch (error) {
-    try {
-      sqlite.exec('rollback')
-    } catch {
-      // If the disk is full, SQLite has already rolled the transaction back.
-    }
-
-    throw error
-  }
-}
-
-/**
- * Opens or creates the database file. A damaged or older one is moved aside. A file written by a newer version of the
- * autopilot is left untouched.
- */
-function openOnDisk(file: string, module: SqliteModule, busyMs: number): Result<Connection, Failure> {
-  const connect = (): Sqlite => {
-    const sqlite = new module.DatabaseSync(file)
-    sqlite.exec(`pragma busy_timeout = ${busyMs}`)
-    return sqlite
-  }
-
-  let sqlite: Sqlite | undefined
-  try {
-    fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
-    sqlite = connect()
-    const condition = conditionOf(sqlite)
-    if (condition !== 'intact') {
-      sqlite.close()
-      sqlite = undefined
-    }
-
-    if (condition === 'newer') {
-      return fail('not-supported', `${file} was written by a newer version of homelab`, {hint: 'Update homelab'})
-    }
-
-    const damaged = condition === 'damaged' ? moveDamagedFile(file) : undefined
-    sqlite ??= connect()
-    sqlite.exec('pragma journal_mode = wal; pragma synchronous = full; pragma temp_store = memory')
-    const outdated = ensureSchema(sqlite, file, connect)
-    return ok({sqlite, damaged, outdated})
-  } catch (error) {
-    sqlite?.close()
-    return fail('unexpected', `cannot open ${file}: ${textOf(error)}`, {
-      hint: `Check the permissions and the free space of ${path.dirname(file)}`,
-    })
-  }
-}
-
-function openTemporary(module: SqliteModule, outage: string): Connection {
-  const sqlite = new module.DatabaseSync(':memory:')
-  sqlite.exec(`pragma temp_store = memory; ${SCHEMA}`)
-  return {sqlite, outage}
-}
-
-function pragma(sqlite: Sqlite, name: string): unknown {
-  return Object.values(sqlite.prepare(`pragma ${name}`).get() as Row)[0]
-}
-
-const versionOf = (sqlite: Sqlite): number => Number(pragma(sqlite, 'user_version'))
-
-function conditionOf(sqlite: Sqlite): 'damaged' | 'intact' | 'newer' {
-  try {
-    if (versionOf(sqlite) > SCHEMA_VERSION) return 'newer'
-    return pragma(sqlite, 'quick_check(1)') === 'ok' ? 'intact' : 'damaged'
-  } catch (error) {
-    // Only SQLITE_CORRUPT and SQLITE_NOTADB mean damage. A full disk or missing permissions do not.
-    if (/malformed|not a database/.test(textOf(error))) return 'damaged'
-
-    throw error
-  }
-}
-
-function moveDamagedFile(file: string): string {
-  const movedTo = `${file}.damaged-${new Date().toISOString().replaceAll(/[:.]/g, '-')}`
-  for (const suffix of ['-wal', '-shm']) fs.rmSync(file + suffix, {force: true})
-
-  fs.renameSync(file, movedTo)
-  return movedTo
-}
-
-/**
- * Creates the tables of a new database, or replaces those of an older version after saving a copy. Returns the path of
- * that copy. The file itself is not renamed, because SQLite's locks would then no longer keep other processes out.
- */
-function ensureSchema(sqlite: Sqlite, file: string, connect: () => Sqlite): string | undefined {
-  if (versionOf(sqlite) === SCHEMA_VERSION) return undefined
-  return inTransaction(sqlite, () => {
-    // Another process may have done the work while this one waited for the lock.
-    const version = versionOf(sqlite)
-    if (version >= SCHEMA_VERSION) return undefined
-
-    const copy = version === 0 ? undefined : `${file}.v${version}`
-    if (copy !== undefined) saveCopy(connect, copy)
-
-    sqlite.exec('pragma defer_foreign_keys = on')
-    for (const table of tablesOf(sqlite)) sqlite.exec(`drop table "${table}"`)
-
-    sqlite.exec(`${SCHEMA} pragma user_version = ${SCHEMA_VERSION}`)
-    return copy
-  })
-}
-
-/** Uses a connection of its own, because `vacuum` cannot run in a transaction. */
-function saveCopy(connect: () => Sqlite, copy: string): void {
-  // An interrupted attempt may have left a partial copy.
-  fs.rmSync(copy, {force: true})
-  const reader = connect()
-  try {
-    reader.prepare('vacuum into ?').run(copy)
-  } finally {
-    reader.close()
-  }
-}
-
-function tablesOf(sqlite: Sqlite): string[] {
-  const sql = "select name from sqlite_schema where type = 'table' and name not glob 'sqlite_*'"
-  const rows = sqlite.prepare(sql).all() as Row[]
-  return rows.map((row) => String(row['name']))
 }

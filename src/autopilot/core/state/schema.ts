@@ -1,8 +1,8 @@
 /**
- * Stored as SQLite's `user_version`. Raise it when `SCHEMA` or the shape of stored JSON changes incompatibly. There are
- * no migrations: an older database is moved aside, so users lose their run history.
+ * Stored as SQLite's `user_version`. Raise it when `SCHEMA` or the shape of stored JSON changes incompatibly, and add a
+ * step to `migrations/migrate.ts`.
  */
-export const SCHEMA_VERSION = 24
+export const SCHEMA_VERSION = 25
 
 /** The tables of the state database. Times are in ms since 1970, and a `holder` is a `processIdentity`. */
 export const SCHEMA = `

@@ -163,7 +163,6 @@ export class Deployment {
           )
         },
       ],
-      ...(isAdoption && adoptedAt !== undefined ? [exportStep(inside, adoptedAt)] : []),
       [
         'authorize the SSH key of the container',
         () => this.#key.authorize(inside, container, needs.value).map((found) => problems.push(...found)),
@@ -171,6 +170,7 @@ export class Deployment {
       ['record the deployment', async () => recordDeployment(environment, record)],
       // The block on new jobs expires during a slow deployment, so wait for running jobs again before the restart.
       this.waitStep(inside),
+      ...(isAdoption && adoptedAt !== undefined ? [exportStep(inside, adoptedAt)] : []),
       [
         'start the autopilot',
         () =>
@@ -392,8 +392,9 @@ function copyProgram(
 /** The next export describes the reinstalled cluster, and retention could delete the last one of the old cluster for it. */
 function exportStep(inside: DeployedContainer, adoptedAt: number): Step {
   const text = 'protect the last export of the old cluster'
-  // An installation without a cluster has no export.
-  const script = `${PROGRAM} autopilot backup protect ${CLUSTER_EXPORT} --before "$1" >/dev/null 2>&1 || true`
+  // An older daemon would keep the new program out of the state database. An installation without a cluster has no export.
+  const script = `systemctl stop homelab-autopilot 2>/dev/null
+${PROGRAM} autopilot backup protect ${CLUSTER_EXPORT} --before "$1" >/dev/null 2>&1 || true`
   return [text, () => inside.run(text, script, {words: [new Date(adoptedAt).toISOString()]})]
 }
 

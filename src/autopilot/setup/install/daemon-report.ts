@@ -6,6 +6,7 @@ import {guestLabel} from '../../../domain/guest.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {isDeployed} from '../../platforms/proxmox/deployed.js'
 import {daemonText} from './install.js'
 import {outdatedDaemon, type Outdated} from './outdated.js'
 
@@ -31,7 +32,8 @@ export async function reportDaemon(
   if (deployed !== undefined) await command.warning(deployed)
   else if (isTable) command.note(daemonText(processId, command.runtime.platform))
 
-  const outdated = outdatedDaemon(daemon, autopilot.settings.file, command.environment)
+  const installation = {file: autopilot.settings.file, isDeployed: await isDeployed(autopilot)}
+  const outdated = outdatedDaemon(daemon, installation, command.environment)
   if (outdated !== undefined) await command.warning(outdated.message)
   return {daemon: daemon === undefined ? 'stopped' : 'running', ...defined({daemonOutdated: outdated})}
 }

@@ -6,6 +6,7 @@ import {Database} from '../../../../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
 import {StoredValue} from '../../../../../src/autopilot/core/state/stored-value.js'
+import type {Failure} from '../../../../../src/domain/failure.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 import {expectErr, expectOk} from '../../../../helpers/result.js'
 
@@ -58,7 +59,7 @@ describe('the fallback of the state database', () => {
   const stateOf = (database: Database): AutopilotState => new AutopilotState(database, Date.now, process.pid)
 
   async function open(hasFallback = true): Promise<Database> {
-    const onFallback = hasFallback ? (problem: string) => void problems.push(problem) : undefined
+    const onFallback = hasFallback ? ({message}: Failure) => void problems.push(message) : undefined
     const database = expectOk(Database.open(file, await loadSqlite(), onFallback))
     opened.push(database)
     return database

@@ -19,7 +19,7 @@ import {isWithin} from '../core/programs/paths.js'
 import {restoreOutput} from '../core/runs/output.js'
 import {ServiceRuns, type RunOptions} from '../core/runs/service-runs.js'
 import {Transfers} from '../core/runs/transfers.js'
-import {skippedCheckText} from '../core/settings/health-check.js'
+import {skippedCheckText, type HealthCheck} from '../core/settings/health-check.js'
 import {withNamesake} from '../core/settings/known-guest.js'
 import type {StepOutcome} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
@@ -210,9 +210,12 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
    */
   private async checkHealth({name}: ServiceSettings, restored: RestoreResult): Promise<Result<RestoreResult, Failure>> {
     const {installation, settings, signal, timing} = this.autopilot
-    const checks = settings.monitoring.services.find((service) => service.name === name)
-    if (checks === undefined) return ok(restored)
+    const monitored = settings.monitoring.services.find((service) => service.name === name)
+    if (monitored === undefined || restored.leftStopped === 'all') return ok(restored)
 
+    // The check of a project would wait for the containers that stay stopped. The restore has watched the others.
+    const isTelling = ({type}: HealthCheck): boolean => restored.leftStopped === undefined || type !== 'compose'
+    const checks = {...monitored, checks: monitored.checks.filter(isTelling)}
     const {summary, ...details} = restored
     let problem: string | undefined
     const check = async (): Promise<Result<RestoreResult, Failure> | undefined> => {

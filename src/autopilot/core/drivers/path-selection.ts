@@ -8,7 +8,7 @@ export interface PathSelection {
   readonly lost: readonly string[]
   /** True to start the containers that exist, instead of creating those of the backup. */
   readonly keepsContainers?: boolean
-  /** True if the service must not be started afterwards. */
+  /** Whether the service stays stopped afterwards. By default, it starts without the containers that its owner has stopped. */
   readonly staysStopped?: boolean
 }
 

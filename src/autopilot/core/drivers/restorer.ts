@@ -310,6 +310,8 @@ export interface RestoreResult {
   readonly problems?: readonly Prose[]
   /** Set if some files could not get their owners. A warning has the details. */
   readonly lacksOwners?: true
+  /** Set if `all` or `some` of the containers stay stopped, because their owner had stopped them before the restore. */
+  readonly leftStopped?: LeftStopped
 }
 
 /** The failure of a restore. The kind `check-failed` always means that the backup is damaged. */
@@ -413,3 +415,6 @@ export interface TestGuest {
   execute(script: string): ResultAsync<string, Failure>
   delete(): ResultAsync<void, Failure>
 }
+
+/** How many containers of a service a restore does not start, because their owner had stopped them. */
+export type LeftStopped = 'all' | 'some'

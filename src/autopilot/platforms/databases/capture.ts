@@ -176,7 +176,9 @@ function captureDuringInterruption(
     // The copy of an outer path has the inner ones, or links that the application has put in their place.
     const files = outermost(reachable.flatMap(({database}) => filesOf(database)))
     yield* host.run(READ_AHEAD, {args: files})
-    const copied = await whileInterrupted(interruption, host, options, () => host.run(COPY, {args: [folder, ...files]}))
+    const copied = await whileInterrupted(interruption, host, options, (method) =>
+      host.run(COPY, {args: [folder, ...files]}).map((output) => ({method, output})),
+    )
     if (copied.isErr()) {
       const removed = await host.run('rm -rf -- "$@"', {args: files.map((file) => folder + file)})
       warnOnFailure(removed, `delete the incomplete copies in ${folder}`, host.programs)
@@ -188,14 +190,14 @@ function captureDuringInterruption(
       return ok(reachable.map((outcome) => ({...outcome, problem})))
     }
 
-    const existing = copied.value.split('\0').slice(0, -1)
+    const existing = copied.value.output.split('\0').slice(0, -1)
     // These copies have taken the place of the earlier ones inside them, so the row counts of those no longer hold.
     const isReplaced = ({staged = []}: DatabaseCapture): boolean =>
       staged.some((file) => existing.some((outer) => isWithin(file, outer)))
     return ok(
       [...reachable, ...others.filter(isReplaced)].map(({database, problem}) => ({
         database,
-        method: interruption.consistency,
+        method: copied.value.method,
         staged: filesOf(database).filter((file) => existing.includes(file)),
         ...(problem && {problem}),
       })),

@@ -1,5 +1,6 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {shellScript} from '../../../domain/shell/script.js'
@@ -31,6 +32,8 @@ const containersSchema = z.array(
     HostConfig: z.object({
       AutoRemove: z.optional(z.boolean()),
       NetworkMode: z.optional(z.string()),
+      PidMode: z.optional(z.string()),
+      IpcMode: z.optional(z.string()),
       RestartPolicy: z.object({Name: z.string()}),
     }),
     Config: z.object({Image: z.string(), Labels: labelsSchema}),
@@ -164,6 +167,8 @@ function toContainer(
 ): Container {
   const labels = ownLabels(Config.Labels ?? {}, image?.Config?.Labels ?? {})
   const project = labels[`${LABEL}.project`] ?? ''
+  const modes = [HostConfig.NetworkMode, HostConfig.PidMode, HostConfig.IpcMode]
+  const providers = compact(modes.map((mode = '') => /^container:(.+)$/.exec(mode)?.[1]))
   return {
     id: Id,
     name: Name.replace(/^\//, ''),
@@ -186,7 +191,7 @@ function toContainer(
     })),
     ...defined({
       health: State.Health?.Status,
-      networkOwner: /^container:(.+)$/.exec(HostConfig.NetworkMode ?? '')?.[1],
+      providers: providers.length === 0 ? undefined : [...new Set(providers)],
       project: /^\w[\w-]*$/.test(project) ? project : undefined,
       service: labels[`${LABEL}.oneoff`] === 'False' ? labels[`${LABEL}.service`] : undefined,
     }),

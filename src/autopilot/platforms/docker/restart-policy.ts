@@ -5,9 +5,8 @@ import type {Failure} from '../../../domain/failure.js'
 import type {Programs} from '../../core/programs/program.js'
 import {readApplication, type DockerService} from './application.js'
 import {docker} from './backup/definitions.js'
-import {isRunning} from './backup/describe.js'
 import {loadProjectMemory, saveProjectMemory} from './compose/memory.js'
-import type {ComposeLocation} from './compose/types.js'
+import {isRunning, type ComposeLocation} from './compose/types.js'
 
 /**
  * Switches the stopped containers of a service from `always` to `unless-stopped`, so that a reboot does not start them.

@@ -16,7 +16,7 @@ import {gapWarnings} from './compose/project-files.js'
 import {containerCheck} from './container-check.js'
 import {discoverApplications, hasData, type DiscoveredApplication} from './discovery.js'
 import {blamePodman, IS_PODMAN} from './podman.js'
-import {applicationActivity, startApplication, stopApplication} from './power.js'
+import {applicationActivity, startApplication, stopApplication} from './power/application.js'
 
 const {backup_paths: _listed, moved_paths: _moved, ...settings} = fileSettings
 

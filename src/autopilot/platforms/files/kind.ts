@@ -3,7 +3,7 @@ import type {Failure} from '../../../domain/failure.js'
 import type {Prose} from '../../../domain/text/advice.js'
 import type {Metadata} from '../../core/drivers/metadata.js'
 import type {PathSelection} from '../../core/drivers/path-selection.js'
-import type {SharedPath} from '../../core/drivers/restorer.js'
+import type {LeftStopped, SharedPath} from '../../core/drivers/restorer.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {Component, ComposeMount} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -26,6 +26,7 @@ export interface RestoreSteps {
   /** Describes the data that the restore must skip, although it is wanted. */
   readonly problems?: readonly string[]
   readonly imageOf?: ImageOf
+  readonly leftStopped?: LeftStopped | undefined
   /** Tells whether `stop` has anything to stop. */
   isRunning?(): ResultAsync<boolean, Failure>
   /** Stops everything that uses the paths to restore. */

@@ -6,8 +6,9 @@ import {trimmedLines} from '../../../domain/text/lines.js'
 import {query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
-import type {Container} from '../docker/compose/types.js'
+import {isRunning, type Container} from '../docker/compose/types.js'
 import {inspectContainers, runDocker} from '../docker/containers.js'
+import {reconnectUsers, startContainers, stopContainers} from '../docker/power/stop-start.js'
 import recreate from './recreate.sh'
 import {readTemplates, templateDrift, templateOf, type Template} from './templates.js'
 
@@ -117,20 +118,14 @@ export function reconnectNetworkUsers(server: Server, name: string): ResultAsync
     const owner = yield* findContainer(server, name)
     if (owner?.status !== 'running') return ok()
 
+    yield* reconnectUsers(({id}) => id === owner.id, server)
     for (const {container, isOrphan} of yield* networkUsers(server, owner)) {
-      // A container that has lost its network gets stuck in `restarting`. It is meant to be running, so count it as
-      // running.
-      const isRunning = ['restarting', 'running'].includes(container.status)
       if (isOrphan) {
-        yield* recreateContainer(
-          server,
-          yield* matchingTemplate(server, container),
-          container.image,
-          'rebuild_container',
-        )
-        yield* docker(server, isRunning ? 'start' : 'stop', container.name)
-      } else if (isRunning && Date.parse(container.startedAt) < Date.parse(owner.startedAt)) {
-        yield* docker(server, 'restart', container.name)
+        const template = yield* matchingTemplate(server, container)
+        const rebuilt = yield* recreateContainer(server, template, container.image, 'rebuild_container')
+        // A container that has lost its network gets stuck in `restarting`, and is meant to run.
+        if (isRunning(container)) yield* startContainers([rebuilt], server)
+        else yield* stopContainers(({id}) => id === rebuilt.id, server)
       }
 
       yield* reconnectNetworkUsers(server, container.name)

@@ -8,6 +8,7 @@ import {isOutdated, recreateContainers, type Recreate} from '../docker/backup/cr
 import {docker, readDefinitions} from '../docker/backup/definitions.js'
 import {realPaths} from '../docker/backup/describe.js'
 import {dockerRestore} from '../docker/backup/restore.js'
+import type {Reconnect} from '../docker/backup/start.js'
 import {loadProjectMemory, saveProjectMemory} from '../docker/compose/memory.js'
 import type {ServiceFiles} from '../files/kind.js'
 import type {OnRedirected} from '../files/redirection.js'
@@ -26,12 +27,14 @@ import {templateDrift} from './templates.js'
 
 /** Adds support for Unraid's container templates and Compose plugin to the backup and restore of Docker services. */
 export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
-  const restore = dockerRestore(({container}, metadata, programs) =>
-    container === undefined
-      ? okAsync(recreateContainers)
-      : readDefinition(container, metadata, programs).map((definition) =>
-          definition === undefined ? recreateContainers : fromTemplate(definition),
-        ),
+  const restore = dockerRestore(
+    ({container}, metadata, programs) =>
+      container === undefined
+        ? okAsync(recreateContainers)
+        : readDefinition(container, metadata, programs).map((definition) =>
+            definition === undefined ? recreateContainers : fromTemplate(definition),
+          ),
+    reconnectorOf,
   )
 
   function paths(
@@ -82,24 +85,18 @@ export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
         ? [...warnings, `the backup has no Unraid template: ${templateOrReason}`]
         : warnings
     },
-
-    prepareRestore: (service, backup, programs) =>
-      restore.prepareRestore!.call(extended, service, backup, programs).map((steps) => ({
-        ...steps,
-        start: () =>
-          steps.start().andThen((warnings) =>
-            reconnect(service, programs)
-              .map(() => warnings)
-              .orElse(({message}) =>
-                ok([
-                  ...warnings,
-                  `cannot reconnect a container that shares the network of ${service.name}: ${message}`,
-                ]),
-              ),
-          ),
-      })),
   }
   return extended
+}
+
+function reconnectorOf(service: ServiceSettings, programs: Programs): Reconnect | undefined {
+  if (service.container === undefined) return undefined
+
+  return () =>
+    reconnect(service, programs).match(
+      () => [],
+      ({message}) => [`cannot reconnect a container that shares the network of ${service.name}: ${message}`],
+    )
 }
 
 /**

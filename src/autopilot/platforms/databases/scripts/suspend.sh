@@ -1,6 +1,7 @@
 # Functions that pause or stop programs, and resume them.
 #
-# Arguments: of each function, container IDs or the name of a systemd unit
+# Arguments: of each function, container IDs or the name of a systemd unit. For a stop, see stop-start.sh.
+# Needs: stop-start.sh
 # Variables: CONSISTENCY, KIND
 # Output: that of docker or systemctl
 # Runs: on the host of a service, as its login, which is often root
@@ -9,8 +10,7 @@ interrupt() {
   case "$CONSISTENCY $KIND" in
     'pause containers') docker pause "$@" ;;
     'pause unit') systemctl kill --signal=STOP -- "$@" ;;
-    # Docker's default of 10 seconds is too short for a database to shut down cleanly.
-    'stop containers') docker stop -t 120 "$@" ;;
+    'stop containers') stop_containers "$@" ;;
     'stop unit') systemctl stop -- "$@" ;;
   esac
 }
@@ -19,7 +19,7 @@ resume() {
   case "$CONSISTENCY $KIND" in
     'pause containers') docker unpause "$@" ;;
     'pause unit') systemctl kill --signal=CONT -- "$@" ;;
-    'stop containers') docker start "$@" ;;
+    'stop containers') start_containers "$@" ;;
     'stop unit') systemctl start -- "$@" ;;
   esac
 }

@@ -63,19 +63,11 @@ export function recreateContainers(
 ): ResultAsync<Prose[], Failure> {
   return safeTry(async function* () {
     const warnings: Prose[] = []
-    let present = yield* membersOf(record, daemon)
-    // Remove the containers that differ from the backup. This breaks any containers that share their network, so loop
-    // to remove those too.
-    for (;;) {
-      const definitions = yield* readDefinitions(present, daemon)
-      const outdated = present.filter((container, index) => isOutdated(container, definitions[index]!, record, images))
-      if (outdated.length === 0) break
+    const members = yield* membersOf(record, daemon)
+    const outdated = yield* outdatedContainers(members, record, images, daemon)
+    for (const container of outdated) warnings.push(...(yield* discard(container, record, daemon)))
 
-      for (const container of outdated) warnings.push(...(yield* discard(container, record, daemon)))
-
-      present = present.filter((container) => !outdated.includes(container))
-    }
-
+    const present = members.filter((container) => !outdated.includes(container))
     for (const {image} of record.containers) yield* tag(images.get(image.id)!, image.name, daemon)
 
     const missing = record.containers.filter(({name}) => !present.some((container) => container.name === name))
@@ -85,6 +77,37 @@ export function recreateContainers(
 }
 
 export type Recreate = typeof recreateContainers
+
+/**
+ * Returns the members that a restore replaces: those that differ from the backup, and those that refer to them.
+ * Fails like `readDefinitions`.
+ */
+export function outdatedContainers(
+  members: readonly Container[],
+  record: ApplicationRecord,
+  images: ReadonlyMap<string, string>,
+  daemon: Docker,
+): ResultAsync<Container[], Failure> {
+  return readDefinitions(members, daemon).map((definitions) => {
+    const outdated = new Set(members.filter((member, index) => isOutdated(member, definitions[index]!, record, images)))
+    // A `Set` iterator also visits the containers that are added during the loop.
+    for (const {name} of outdated) {
+      for (const [index, member] of members.entries()) {
+        const isRecorded = record.containers.some((recorded) => recorded.name === member.name)
+        if (isRecorded && refersTo(definitions[index]!, name)) outdated.add(member)
+      }
+    }
+
+    return [...outdated]
+  })
+}
+
+/** True if a container uses a namespace or the volumes of another. Docker stores that link as an ID. */
+function refersTo({hostConfig}: Definition, name: string): boolean {
+  const modes = ['NetworkMode', 'IpcMode', 'PidMode'].map((key) => hostConfig[key])
+  const sources = [hostConfig['VolumesFrom'] ?? []].flat().map((source) => String(source).split(':')[0])
+  return modes.includes(`container:${name}`) || sources.includes(name)
+}
 
 /** True if an existing container differs from its definition in the backup, so that a restore must replace it. */
 export function isOutdated(
@@ -162,7 +185,7 @@ function create(
  * dependencies: for example, a container that shares another's network fails until that one is ready. If some
  * containers never succeed, returns the first of their failures.
  */
-export function retryInDependencyOrder<T>(
+function retryInDependencyOrder<T>(
   containers: readonly T[],
   step: (container: T) => ResultAsync<unknown, Failure>,
 ): ResultAsync<void, Failure> {

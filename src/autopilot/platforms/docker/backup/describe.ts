@@ -7,7 +7,7 @@ import {query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {Component} from '../../../core/settings/component.js'
 import {mountsOf, readApplication, readVolumes, type Application, type DockerService} from '../application.js'
-import type {Container} from '../compose/types.js'
+import {isRunning, type Container} from '../compose/types.js'
 import {blamePodman} from '../podman.js'
 import {docker, inspect, readDefinitions, type Docker} from './definitions.js'
 import {
@@ -76,11 +76,6 @@ export async function localImages(service: DockerService, programs: Programs): P
     remedy: 'push it to a registry, or write it to a backed-up folder with docker save',
     mayBeEmpty: true,
   }))
-}
-
-/** True if a container is running, or is about to run again. */
-export function isRunning({status}: Container): boolean {
-  return ['paused', 'restarting', 'running'].includes(status)
 }
 
 function recordOf(

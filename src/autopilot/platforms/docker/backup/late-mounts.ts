@@ -14,8 +14,7 @@ import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {HIDDEN_FILES} from '../../../core/settings/stored-messages.js'
 import type {PathProblem} from '../../files/kind.js'
 import {mountsOf, readApplication, readVolumes} from '../application.js'
-import {isSystemPath} from '../compose/types.js'
-import {isRunning} from './describe.js'
+import {isRunning, isSystemPath} from '../compose/types.js'
 import differingMounts from './differing-mounts.sh'
 
 const DIFFERING = shellScript([differingMounts])

@@ -52,9 +52,9 @@ export async function renderedServices(
     const container = containers.find((candidate) => candidate.service === name)
     const {profiles = [], volumes: declared = []} = service
     const isEnabled = profiles.length === 0 || profiles.some((profile) => project.invocation.profiles.includes(profile))
-    if (!isEnabled && container?.status !== 'running') continue
-
     const known = project.services.find((candidate) => candidate.name === name)
+    if ((!isEnabled || known?.isScaledToZero) && container?.status !== 'running') continue
+
     const longForms = declared.map((mount) => longForm(mount))
     const granted = [...grantsOf(service, 'secrets', config), ...grantsOf(service, 'configs', config)]
     const mounts = [

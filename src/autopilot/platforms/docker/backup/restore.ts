@@ -19,14 +19,18 @@ import type {RestorePreview, RestoreSteps, ServiceFiles} from '../../files/kind.
 import {checkDisks} from '../../files/mounts.js'
 import {skippedRootText} from '../../files/redirected-roots.js'
 import {checkNotRedirected} from '../../files/redirection.js'
-import type {Container} from '../compose/types.js'
+import {isRunning, type Container} from '../compose/types.js'
 import {LABEL, listContainers} from '../containers.js'
+import {checkReplaceable} from '../power/providers.js'
+import {affectedByStop, hostContainers} from '../power/stop-start.js'
+import {locationOf} from '../restart-policy.js'
 import {canKeepContainers, checkIdentity, checkNames} from './conflicts.js'
 import createLinks from './create-links.sh'
 import {createResources, isMember, membersOf, recreateContainers, type Recreate} from './create.js'
 import {docker, type Docker} from './definitions.js'
-import {currentRecord, describeApplication, isRunning, realPaths} from './describe.js'
+import {currentRecord, describeApplication, realPaths} from './describe.js'
 import {trustedPart, wasChangeable} from './distrust.js'
+import {Downtime} from './downtime.js'
 import {
   inspectPaths,
   isBindVolume,
@@ -42,8 +46,7 @@ import {isPlainPath, readRecord, storedPathOf, type ApplicationRecord} from './r
 import {checkOwnLinks, withoutRedirected} from './redirected.js'
 import {candidatePaths, checkTarget, chooseRoots, IN_VOLUME, isSensitive, PERMIT, type Roots} from './roots.js'
 import {readSharing} from './sharing.js'
-import {rebuildImage, startApplication} from './start.js'
-import {resumeContainers, stopContainers} from './stop.js'
+import {rebuildImage, replacedContainers, startApplication, type Reconnect} from './start.js'
 
 /**
  * Shell script that marks each path as being restored, by creating the file `PATH.homelab-restore` next to it. After an
@@ -97,9 +100,11 @@ type PrepareCreation = (
 /**
  * Returns the functions that restore a Docker service in place.
  * @param prepareCreation overrides how containers are created, for hosts such as Unraid that have their own tools
+ * @param reconnectorOf returns the function with which such a host recreates the users of a service's network
  */
 export function dockerRestore(
   prepareCreation: PrepareCreation = () => okAsync(recreateContainers),
+  reconnectorOf?: (service: ServiceSettings, programs: Programs) => Reconnect | undefined,
 ): Pick<ServiceFiles, 'describe' | 'needsOwners' | 'prepareRestore' | 'previewRestore' | 'sharing'> {
   return {
     describe: describeApplication,
@@ -111,7 +116,7 @@ export function dockerRestore(
     prepareRestore(this: ServiceFiles, service, {metadata, selection, storedPaths, unfinished}, programs) {
       const context = {service, programs, host: service.host, files: this, selection, unfinished}
       return prepareCreation(service, metadata, programs).andThen((recreate) =>
-        prepare(context, {metadata, recreate}, storedPaths),
+        prepare(context, {metadata, recreate, reconnect: reconnectorOf?.(service, programs)}, storedPaths),
       )
     },
   }
@@ -142,7 +147,7 @@ function preview(
     const known = storedPaths.filter((stored) => used.some((path) => isWithin(stored, path)))
     const {record, skipped} = yield* withoutRedirected(current.value, wanted, context)
     const {members, roots, warnings} = yield* survey(context, record, known)
-    const stopped = members.filter((container) => isRunning(container)).map(({name}) => name)
+    const stopped = affectedByStop(members, yield* hostContainers(context)).map(({name}) => name)
     const isExcluded = absolutePatternTest(service.exclude)
     const unused = wanted.filter((path) => !known.some((root) => isWithin(path, root)) && !isExcluded(path))
     const unsafe = compact(unused.map((path) => skipped.get(path)))
@@ -158,7 +163,11 @@ function preview(
 
 function prepare(
   context: Context,
-  {metadata, recreate}: {readonly metadata: Metadata; readonly recreate: Recreate},
+  {
+    metadata,
+    reconnect,
+    recreate,
+  }: {readonly metadata: Metadata; readonly recreate: Recreate; readonly reconnect: Reconnect | undefined},
   components: readonly string[],
 ): ResultAsync<RestoreSteps, Failure> {
   const {host, programs, selection, service} = context
@@ -173,28 +182,34 @@ function prepare(
     yield* checkOwnLinks(record, redirected, context)
     const keepsContainers = selection?.keepsContainers === true && (yield* canKeepContainers(record, members, host))
     const {images, substitutes} = yield* inPhase('getting images', () => obtainImages(stored, context))
-    yield* createResources(record, volumes, context)
+    const downtime = yield* Downtime.plan({location: locationOf(service), members, record}, selection, context)
 
     const restoring = {
       service,
       record,
       images,
       recreate: keepsContainers ? undefined : recreate,
-      staysStopped: selection?.staysStopped === true,
+      reconnect,
+      downtime,
+      staysStopped: selection?.staysStopped === true || downtime.leftStopped === 'all',
       isRecorded: stored !== undefined,
       lacksData: problems.length > 0,
       built: new Map<string, string>(),
     }
+    const replaced = reconnect === undefined ? yield* replacedContainers(members, restoring, context) : []
+    if (replaced.length > 0) yield* checkReplaceable(replaced, members, yield* hostContainers(context))
+
+    yield* createResources(record, volumes, context)
+
     const imageOf: ImageOf = (id) => {
       const container = record.containers.find(({image}) => image.id === id)
       return images.get(id) ?? (stored && container ? () => rebuildImage(container, restoring, context) : id)
     }
 
-    const stopped: Container[] = []
-    const resume = () => resumeContainers(stopped, {host, programs: programs.uninterruptible()})
+    const resume = () => downtime.resume()
     const stop = (): ResultAsync<void, Failure> =>
       safeTry(async function* () {
-        yield* stopContainers(record, context, stopped)
+        yield* downtime.stop()
         yield* query(CREATE_PERMITS, ['sh', ...permits], host, programs)
         return ok()
       })
@@ -222,7 +237,8 @@ function prepare(
       })
     const hasRunningMember = (): ResultAsync<boolean, Failure> =>
       membersOf(record, context).map((current) => current.some((container) => isRunning(container)))
-    return ok({roots, kept, problems, imageOf, isRunning: hasRunningMember, stop, resume, start})
+    const {leftStopped} = downtime
+    return ok({roots, kept, problems, imageOf, leftStopped, isRunning: hasRunningMember, stop, resume, start})
   })
 }
 

@@ -1,18 +1,21 @@
 import {setTimeout as sleep} from 'node:timers/promises'
-import {err, ok, ResultAsync, safeTry} from 'neverthrow'
+import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {prose, type Prose} from '../../../../domain/text/advice.js'
+import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {readProject} from '../application.js'
 import {checkRecreatable} from '../compose/drift.js'
 import type {ComposeProject} from '../compose/project.js'
-import {containerProblems, type ComposeService} from '../compose/types.js'
+import {servicesToStart} from '../compose/selection.js'
+import {containerProblems, isRunning, type ComposeService, type Container} from '../compose/types.js'
 import {LABEL} from '../containers.js'
+import {startContainers} from '../power/stop-start.js'
 import {resumeRestarts} from '../restart-policy.js'
-import {retryInDependencyOrder, membersOf, type Recreate} from './create.js'
-import {docker, type Docker} from './definitions.js'
-import {isRunning} from './describe.js'
+import {membersOf, outdatedContainers, type Recreate} from './create.js'
+import type {Docker} from './definitions.js'
+import type {Downtime} from './downtime.js'
 import {findImage} from './images.js'
 import {recordedInvocation, type ApplicationRecord, type RecordedContainer} from './record.js'
 
@@ -24,6 +27,9 @@ const STEADY_POLLS = 4
  * waiting for its database. A `starting` one gets 15 minutes, so that Docker's health check has time to reach a result.
  */
 const MAX_POLLS = {failed: 0, restarting: 120, starting: 1800}
+
+/** Recreates the containers that a replaced one has cut off from its network, and returns warnings. */
+export type Reconnect = () => Promise<Prose[]>
 
 /** A Docker application whose files have been restored, and whose containers still need to be started. */
 interface RestoredApplication {
@@ -42,6 +48,8 @@ interface RestoredApplication {
   readonly built: Map<string, string>
   /** Absent if the existing containers are kept, with their images. */
   readonly recreate: Recreate | undefined
+  readonly reconnect: Reconnect | undefined
+  readonly downtime: Downtime
   /** True to create the containers without starting them. */
   readonly staysStopped: boolean
 }
@@ -51,7 +59,7 @@ interface RestoredApplication {
  * `task-failed` if a container does not start or stay healthy. Also returns the failures of `Programs.run`.
  */
 export function startApplication(restoring: RestoredApplication, daemon: Docker): ResultAsync<Prose[], Failure> {
-  const {isRecorded, record, recreate, service, staysStopped} = restoring
+  const {downtime, isRecorded, record, recreate, service, staysStopped} = restoring
   const containers = isRecorded && recreate ? record.containers : []
   return safeTry(async function* () {
     const warnings: Prose[] = []
@@ -74,29 +82,28 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
       warnings.push('the backup records no image versions, so the images named in the Compose file were used')
     }
 
-    const composed = project === undefined ? ok() : await composeUp(project, restoring, daemon)
+    const users = yield* downtime.stoppedUsers()
+    const labeled = project === undefined ? record : {...record, compose: {...record.compose!, name: project.name}}
+    const started = await startMembers(project, {...restoring, record: labeled}, daemon)
+    if (!staysStopped) {
+      // Other applications must come back even if this one does not.
+      warnings.push(...((await restoring.reconnect?.()) ?? []))
+      const resumed = await downtime.end(users)
+      if (resumed.isErr()) {
+        warnings.push(`cannot start a container that uses the network of ${service.name}: ${resumed.error.message}`)
+      }
+    }
+
     // Tell the user that the data was restored but the service did not start. Compose's error alone can mislead,
     // because it may not name the container that crashed.
-    if (composed.isErr()) return err({...composed.error, message: notWorking(restoring, composed.error.message)})
+    const watched = yield* started.mapErr((failed) => ({...failed, message: notWorking(restoring, failed.message)}))
+    if (downtime.left.length > 0) {
+      warnings.push(prose`${leftText(downtime)}. To start everything: ${homelab`autopilot start ${service.name}`}`)
+    }
+
     if (staysStopped) return ok(warnings)
 
-    yield* resumeRestarts(service, daemon.programs)
-
-    // Start the containers that were running at backup time but that `compose up` does not cover. If a non-Compose
-    // service had none running, start them all: a pre-backup hook had probably stopped them.
-    const wasStopped = project === undefined && !record.containers.some((container) => container.isRunning)
-    const expected = record.containers.filter((container) => container.isRunning || wasStopped)
-    const labeled = project === undefined ? record : {...record, compose: {...record.compose!, name: project.name}}
     const present = yield* membersOf(labeled, daemon)
-    const isComposed = (name: string | undefined): boolean =>
-      project?.services.some((candidate) => candidate.name === name && !candidate.isOptional) === true
-    const direct = present.filter(
-      (container) => !isComposed(container.service) && expected.some(({name}) => name === container.name),
-    )
-    const start = retryInDependencyOrder(direct, ({id}) => docker(['start', id], daemon))
-    yield* start.mapErr((failed) => ({...failed, message: notWorking(restoring, failed.message)}))
-
-    const watched = present.filter((container) => direct.includes(container) || isComposed(container.service))
     const ids = watched.map(({id}) => id)
     yield* waitUntilHealthy({...restoring, record: labeled}, ids, project?.services ?? [], daemon)
     for (const {image, name} of containers) {
@@ -108,7 +115,7 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     }
 
     const added = present.filter(
-      (container) => !watched.includes(container) && !record.containers.some(({name}) => name === container.name),
+      (container) => !ids.includes(container.id) && !record.containers.some(({name}) => name === container.name),
     )
     for (const {name} of added.filter(
       (container) => !isRunning(container) && container.labels[`${LABEL}.oneoff`] !== 'True',
@@ -117,6 +124,54 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
     }
 
     return ok(warnings)
+  })
+}
+
+/** Returns the members that `startApplication` may replace. Fails like `outdatedContainers`. */
+export function replacedContainers(
+  members: readonly Container[],
+  restoring: RestoredApplication,
+  daemon: Docker,
+): ResultAsync<readonly Container[], Failure> {
+  const {images, isRecorded, record, recreate} = restoring
+  if (recreate === undefined) return okAsync([])
+  if (!isRecorded || record.containers.length === 0 || hasInlineFiles(record)) return okAsync(members)
+  return outdatedContainers(members, record, images, daemon)
+}
+
+/** Starts the containers of the application itself, and returns those that must work afterwards. */
+function startMembers(
+  project: ComposeProject | undefined,
+  restoring: RestoredApplication,
+  daemon: Docker,
+): ResultAsync<Container[], Failure> {
+  const {downtime, record, service, staysStopped} = restoring
+  return safeTry(async function* () {
+    const left = compact(downtime.left.map((container) => container.service))
+    const startsAll = !staysStopped && downtime.left.length === 0
+    if (project !== undefined) yield* composeUp(project, startsAll ? '--detach' : '--no-start', restoring, daemon)
+    if (downtime.left.length > 0) yield* downtime.keepStopped()
+    if (staysStopped) return ok([])
+
+    const chosen = project === undefined || startsAll ? undefined : servicesToStart(project, left)
+    if (project !== undefined && chosen !== undefined) {
+      yield* compose(project, ['up', '--detach', ...pullOptions(project), '--no-recreate', ...chosen], daemon)
+    }
+
+    yield* resumeRestarts(service, daemon.programs)
+
+    // Start the containers that were running at backup time but that `compose up` does not cover. If a non-Compose
+    // service had none running, start them all: a pre-backup hook had probably stopped them.
+    const wasStopped = project === undefined && !record.containers.some((container) => container.isRunning)
+    const expected = record.containers.filter((container) => container.isRunning || wasStopped)
+    const present = (yield* membersOf(record, daemon)).filter((container) => !downtime.isLeft(container))
+    const isComposed = (name: string | undefined): boolean =>
+      project?.services.some((candidate) => candidate.name === name && !candidate.isOptional) === true
+    const direct = present.filter(
+      (container) => !isComposed(container.service) && expected.some(({name}) => name === container.name),
+    )
+    yield* startContainers(direct, daemon)
+    return ok(present.filter((container) => direct.includes(container) || isComposed(container.service)))
   })
 }
 
@@ -141,24 +196,32 @@ function compose(
   return new ResultAsync(programs.outsideView().run({...program, args: [...program.args, ...args], host}))
 }
 
-/** Starts the restored containers with `docker compose up`, which follows their dependency order. */
+/** Overrides `pull_policy: always`, which would replace the restored images with newer ones. Compose v1 has none. */
+function pullOptions({isOld}: ComposeProject): string[] {
+  return isOld ? [] : ['--pull', 'missing']
+}
+
+/**
+ * True if the Compose file has inline configs or secrets. Compose must then recreate the restored containers, because
+ * some versions copy those files only into containers that Compose itself creates.
+ */
+function hasInlineFiles({services}: ApplicationRecord): boolean {
+  return services?.some(({files}) => files.length > 0) === true
+}
+
+/** Runs `docker compose up` on the restored containers, which follows their dependency order. */
 function composeUp(
   project: ComposeProject,
-  {isRecorded, record, recreate, staysStopped}: RestoredApplication,
+  mode: '--detach' | '--no-start',
+  {isRecorded, record, recreate}: RestoredApplication,
   daemon: Docker,
 ): ResultAsync<unknown, Failure> {
-  // Override `pull_policy: always`, which would replace the restored images with newer ones. This is not needed for
-  // Compose v1.
-  const pull = project.isOld ? [] : ['--pull', 'missing']
-  // If the Compose file has inline configs or secrets, Compose must recreate the restored containers. Some versions
-  // copy those files only into containers that Compose itself creates.
-  const hasInlineFiles = record.services?.some(({files}) => files.length > 0) === true
   const hasContainers = isRecorded && record.containers.length > 0
-  const mode = staysStopped ? '--no-start' : '--detach'
-  const up = (...options: readonly string[]) => compose(project, ['up', mode, ...pull, ...options], daemon)
+  const up = (...options: readonly string[]) =>
+    compose(project, ['up', mode, ...pullOptions(project), ...options], daemon)
   if (recreate === undefined) return up('--no-recreate')
   if (!hasContainers) return up()
-  if (!hasInlineFiles) return up('--no-recreate')
+  if (!hasInlineFiles(record)) return up('--no-recreate')
 
   const hint = prose`Run ${runOnHost(daemon.host)`docker compose up -d --force-recreate`} with the variables that the project was started with.`
   return checkRecreatable(project, daemon.programs)
@@ -244,6 +307,12 @@ function waitUntilHealthy(
   })
 }
 
-function notWorking({lacksData, service}: RestoredApplication, problem: string): string {
-  return `the ${lacksData ? 'other data' : 'data'} of ${service.name} is restored, but the service does not start: ${problem}`
+function notWorking({downtime, lacksData, service}: RestoredApplication, problem: string): string {
+  const cause = downtime.left.length === 0 ? '' : `. Also, ${leftText(downtime)}`
+  return `the ${lacksData ? 'other data' : 'data'} of ${service.name} is restored, but the service does not start: ${problem}${cause}`
+}
+
+function leftText({left}: Downtime): string {
+  const names = left.map(({name}) => name).sort()
+  return `${names.join(', ')} ${names.length === 1 ? 'was' : 'were'} stopped before the restore, and not started`
 }

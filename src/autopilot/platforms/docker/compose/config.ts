@@ -27,6 +27,8 @@ const configSchema = z.object({
       platform: z.optional(z.string()),
       pull_policy: z.optional(z.string()),
       profiles: z.optional(z.array(z.string())),
+      scale: z.optional(z.unknown()),
+      deploy: z.nullish(z.object({replicas: z.optional(z.unknown())})),
       depends_on: z.optional(z.union([z.array(z.string()), z.record(z.string(), z.object({condition: z.string()}))])),
       environment: z.nullish(z.record(z.string(), z.unknown())),
       volumes: z.optional(z.array(mountSchema)),
@@ -127,10 +129,12 @@ export function servicesOf({services, volumes = {}}: ComposeConfig, invocation: 
     )
     const variables = Object.entries(environment ?? {})
     const isPulled = build === undefined && policy !== 'never' && policy !== 'build'
+    const isScaledToZero = String(service.scale ?? service.deploy?.replicas) === '0'
     return {
       name,
       isJob: jobs.has(name),
-      isOptional: profiles.length > 0,
+      isOptional: profiles.length > 0 || isScaledToZero,
+      ...(isScaledToZero && {isScaledToZero}),
       mounts,
       binds: [...mounts.values()].filter((source) => source.startsWith('/')),
       volumes: [...mounts.values()].filter((source) => !source.startsWith('/')),

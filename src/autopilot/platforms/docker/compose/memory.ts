@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import * as z from 'zod/mini'
 import type {Programs} from '../../../core/programs/program.js'
-import {addressOf} from '../../../core/programs/remote-host.js'
+import {addressOf, type RemoteHost} from '../../../core/programs/remote-host.js'
 import {parseDockerJson} from '../containers.js'
 import type {ComposeInvocation, ComposeLocation} from './types.js'
 
@@ -22,6 +22,8 @@ const memorySchema = z.object({
   mounts: z.optional(z.array(z.object({service: z.string(), destination: z.string(), source: z.string()}))),
   stopped: z.optional(strings),
   stoppedStarts: z.optional(strings),
+  isStopTemporary: z.optional(z.boolean()),
+  leftStopped: z.optional(strings),
   suspended: z.optional(strings),
 })
 
@@ -32,12 +34,21 @@ const memorySchema = z.object({
 interface ProjectMemory {
   readonly invocation?: ComposeInvocation | undefined
   readonly mounts?: z.infer<typeof memorySchema>['mounts']
-  /** The names of the containers that `autopilot stop` has stopped. */
+  /** The names of the containers that `autopilot stop` or a restore has stopped. */
   readonly stopped?: readonly string[] | undefined
   /** Docker's `StartedAt` of those containers. Any later start changes it. */
   readonly stoppedStarts?: readonly string[] | undefined
+  /** True if a restore has stopped them. */
+  readonly isStopTemporary?: boolean | undefined
+  /** The IDs of the containers that a restore has created in place of stopped ones. Saved under `hostLocation`. */
+  readonly leftStopped?: readonly string[] | undefined
   /** The IDs of the containers that had `restart: always` before a recovery left them stopped. */
   readonly suspended?: readonly string[] | undefined
+}
+
+/** Returns the key of the saved state that belongs to a whole host. */
+export function hostLocation(host: RemoteHost | undefined): ComposeLocation {
+  return {host, path: ''}
 }
 
 /** Returns the saved state of a Compose project, or an empty object if the record is missing or damaged. */

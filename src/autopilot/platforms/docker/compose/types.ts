@@ -15,8 +15,10 @@ export interface ComposeService {
   readonly isBuilt?: true
   /** True for containers that run once before others start, e.g. to prepare a database. */
   readonly isJob: boolean
-  /** True if the service belongs to a Compose profile. Such a service is optional, and may never have been started. */
+  /** True if the service may never have been started, because it belongs to a Compose profile or `isScaledToZero`. */
   readonly isOptional: boolean
+  /** Set if `replicas: 0` or `scale: 0` turns the service off. */
+  readonly isScaledToZero?: true
   /** Paths on the host that are mounted in the container. */
   readonly binds: readonly string[]
   /** Names of the mounted volumes. */
@@ -100,11 +102,16 @@ export interface Container {
   readonly isAutoRemoved?: boolean
   /** When the container last started. A change means that it was restarted. */
   readonly startedAt: string
-  /** The ID or name of the container whose network this one uses, such as a VPN client. */
-  readonly networkOwner?: string
+  /** The IDs or names of the containers whose network, processes or shared memory this one uses, such as a VPN client. */
+  readonly providers?: readonly string[]
   readonly mounts: readonly Mount[]
   /** The labels that were set when the container was created, without those inherited from its image. */
   readonly labels: Readonly<Record<string, string>>
+}
+
+/** True if a container is running, or is about to run again. */
+export function isRunning({status}: Container): boolean {
+  return ['paused', 'restarting', 'running'].includes(status)
 }
 
 /** One mount of a Compose service's container. */
@@ -144,16 +151,18 @@ export interface ContainerProblem {
   readonly exitCode?: number | undefined
 }
 
-type ExpectedService = Pick<ComposeService, 'isJob' | 'isOptional' | 'name'>
+type ExpectedService = Pick<ComposeService, 'isJob' | 'isOptional' | 'isScaledToZero' | 'name'>
 
 /** Returns the health problems of a Compose project, such as missing or stopped containers. */
 export function containerProblems(
   services: readonly ExpectedService[],
   containers: readonly Container[],
 ): ContainerProblem[] {
+  const wanted = services.filter(({isScaledToZero}) => !isScaledToZero)
+  if (wanted.length === 0 && services.length > 0) return []
   if (containers.length === 0) return [{text: 'the project is down: it has no containers', state: 'failed'}]
 
-  const problems = services.flatMap((service): ContainerProblem[] => {
+  const problems = wanted.flatMap((service): ContainerProblem[] => {
     const own = containers.filter((container) => container.service === service.name)
     if (own.length === 0) return service.isOptional ? [] : [{text: `${service.name} has no container`, state: 'failed'}]
     return compact(own.map((container) => problemOf(service, container)))

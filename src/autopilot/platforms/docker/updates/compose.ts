@@ -1,5 +1,5 @@
 import {ok, ResultAsync, safeTry, type Result} from 'neverthrow'
-import {fail, type Failure} from '../../../../domain/failure.js'
+import type {Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
 import {trimmedLines} from '../../../../domain/text/lines.js'
 import type {Clock} from '../../../../domain/time/clock.js'
@@ -11,12 +11,13 @@ import {checkRecreatable} from '../compose/drift.js'
 import {containersOf, type ComposeProject} from '../compose/project.js'
 import type {ComposeLocation, ComposeService, Container} from '../compose/types.js'
 import {runDocker} from '../containers.js'
-import {stoppedServices} from '../one-shot.js'
+import {checkReplaceable, outsideUsers} from '../power/providers.js'
+import {hostContainers, reconnectUsers} from '../power/stop-start.js'
+import {stoppedServices} from '../power/stopped-by-hand.js'
 import type {ImageIds} from './image-store.js'
 import {ImageUpdates} from './images.js'
 import listOrphans from './list-orphans.sh'
 import {settleReplacements} from './replacements.js'
-import {sharedNetworks} from './shared-networks.js'
 import {isActive, type Stack} from './stack.js'
 
 const ORPHANS = shellScript([listOrphans])
@@ -77,14 +78,10 @@ function composeStack(location: ComposeLocation, programs: Programs): Stack {
 
 /** Fails with `conflict` if a container that gets another image provides the network of one outside the project. */
 function checkNetworkUsers(project: ComposeProject, images: ImageIds, programs: Programs): ResultAsync<void, Failure> {
-  return sharedNetworks(project, programs).andThen((shared) => {
-    const lost = shared.find(({owner}) => project.services.some((service) => hasWrongImage(service, [owner], images)))
-    if (lost === undefined) return ok()
-
-    const users = lost.users.map(({name}) => name).join(', ')
-    return fail('conflict', `refusing to recreate ${lost.owner.name}: ${users} would be cut off from its network`, {
-      hint: `Move ${users} into the Compose project ${project.name}, with "network_mode: service:${lost.owner.service}". Or remove ${users}, try again, and then recreate ${users}`,
-    })
+  return hostContainers({host: project.host, programs}).andThen((all) => {
+    const members = all.filter((container) => container.project === project.name && container.service !== undefined)
+    const replaced = members.filter((member) => project.services.some((own) => hasWrongImage(own, [member], images)))
+    return checkReplaceable(replaced, members, all)
   })
 }
 
@@ -110,8 +107,11 @@ function startProject(
         interrupted.includes(service.name),
     )
     // Compose also recreates a container whose settings were edited, which would cut off the users of its network.
-    const shared = yield* sharedNetworks(project, programs)
-    const inUse = shared.filter(({owner}) => owner.status === 'running').map(({owner}) => owner.service)
+    const daemon = {host: project.host, programs}
+    const all = yield* hostContainers(daemon)
+    const inUse = containers
+      .filter((container) => container.status === 'running' && outsideUsers(container, containers, all).length > 0)
+      .map(({service}) => service)
     const isLeftAlone = (service: ComposeService): boolean =>
       inUse.includes(service.name) || mustBeLeftAlone(service, containers, images)
     const wanted = affected.filter((service) => halfReplaced.includes(service.name) || !isLeftAlone(service))
@@ -134,7 +134,9 @@ function startProject(
       started = shouldRetry ? await startWanted() : recreated
     }
 
-    return started
+    // Compose also restarts containers that it does not replace.
+    const reconnected = await reconnectUsers((container) => container.project === project.name, daemon)
+    return started.andThen(() => reconnected)
   })
 }
 

@@ -15,7 +15,7 @@ import type {
   Updater,
 } from '../../../core/settings/update.js'
 import {waitingImages, type ComposeService, type Container} from '../compose/types.js'
-import {stoppedServices} from '../one-shot.js'
+import {stoppedServices} from '../power/stopped-by-hand.js'
 import {StackHealth, testsApplication} from './health.js'
 import {ageImages, describeImage, type ChangedImage} from './image-age.js'
 import {ImageStore, type ImageIds} from './image-store.js'

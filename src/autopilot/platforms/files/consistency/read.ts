@@ -1,4 +1,3 @@
-import fs from 'node:fs'
 import {err, ok, okAsync, ResultAsync, safeTry, type Err, type Result} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
@@ -14,6 +13,7 @@ import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {writableMounts, writersOf} from '../../databases/containers.js'
 import {interruptionOf, whileInterrupted, type Interruption, type StopRecord} from '../../databases/interruption.js'
 import {Shell} from '../../databases/shell.js'
+import {isThisContainer} from '../../docker/this-container.js'
 import {NEW_STAGE} from '../databases.js'
 import {fileSet, stateOf, type FileSetSelection} from '../file-set/file-set.js'
 import {changedPaths, movedFolders, RECENT_BYTES, recentPaths, type LiveFiles} from './changes.js'
@@ -310,12 +310,6 @@ function isReadLive(path: ByteString, {copied, listing}: Instant): boolean {
 
 function hasLiveFiles(folder: ByteString, instant: Instant): boolean {
   return [...instant.listing.keys()].some((path) => isWithin(path, folder) && isReadLive(path, instant))
-}
-
-/** True if the autopilot runs in this container. It could not resume itself. */
-function isThisContainer(id: string): boolean {
-  const mounts = '/proc/self/mountinfo'
-  return fs.existsSync(mounts) && fs.readFileSync(mounts, 'utf8').includes(`/${id}/hostname `)
 }
 
 function inconsistencyWarnings(paths: readonly ByteString[], obstacle: Failure | undefined): string[] {

@@ -4,6 +4,7 @@ import type {Failure} from '../../../../domain/failure.js'
 import {homelab, prose, type Advice, type Prose} from '../../../../domain/text/advice.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {shortBackupId} from '../../../backup/catalog/selection.js'
+import type {LeftStopped} from '../../../core/drivers/restorer.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {queryScript, quote, type Host} from './host.js'
@@ -28,6 +29,7 @@ export interface RestoreEffects {
   readonly problems?: readonly Prose[] | undefined
   /** Set if some files could not get their owners. A warning has the details. */
   readonly lacksOwners?: boolean
+  readonly leftStopped?: LeftStopped | undefined
 }
 
 /**
@@ -60,11 +62,12 @@ export interface Report {
   readonly warnings?: readonly Prose[]
   readonly problems?: readonly Prose[]
   readonly lacksOwners?: true
+  readonly leftStopped?: LeftStopped
 }
 
 /** Returns the JSON fields of a restore's outcome, and the `lines` to print. */
 export function reportOf(outcome: RestoreEffects, {host, name}: ServiceSettings): Report & {readonly lines?: Prose[]} {
-  const {canUndo, databases, displaced, lacksOwners, problems = [], warnings} = outcome
+  const {canUndo, databases, displaced, lacksOwners, leftStopped, problems = [], warnings} = outcome
   const undo = canUndo ? undoCommand(name) : undefined
   const where = host === undefined ? '' : ` on ${host.destination}`
   const lines: Prose[] = databases.map((database) => `loaded ${database}`)
@@ -75,7 +78,7 @@ export function reportOf(outcome: RestoreEffects, {host, name}: ServiceSettings)
   if (undo !== undefined) lines.push(prose`to undo the restore: ${undo}`)
   return {
     ...(displaced.length > 0 && {displaced}),
-    ...defined({undoCommand: undo}),
+    ...defined({leftStopped, undoCommand: undo}),
     ...(databases.length > 0 && {databases}),
     ...(warnings.length > 0 && {warnings}),
     ...(problems.length > 0 && {problems}),

@@ -79,6 +79,7 @@ function restore(
         databases: [],
         warnings: yield* steps.start(),
         problems: steps.problems,
+        leftStopped: steps.leftStopped,
       })
     }
 
@@ -186,7 +187,8 @@ function restore(
     const isUnchanged = !hasChanged && !hasOtherEffects && stores.length + warnings.length + loaded.passed.length === 0
     warnings.push(...loaded.warnings, ...started)
     const problems = [...(steps.problems ?? []), ...scoped.problems]
-    return ok({displaced, canUndo, isUnchanged, databases: loaded.passed, warnings, problems, lacksOwners})
+    const {leftStopped} = steps
+    return ok({displaced, canUndo, isUnchanged, databases: loaded.passed, warnings, problems, lacksOwners, leftStopped})
   })
 }
 

@@ -59,8 +59,18 @@ describe('databases among the files of a service', () => {
       isDisposable: false,
       mounts,
     }
+    const inspected = {
+      Id: 'abc',
+      Name: '/db',
+      Image: 'sha256:1',
+      State: {Status: 'running', ExitCode: 0, StartedAt: '2026-01-01T00:00:00Z'},
+      HostConfig: {RestartPolicy: {Name: 'no'}},
+      Config: {Image: 'db'},
+    }
     return `case $1 in
 ps) echo abc ;;
+container) echo '${JSON.stringify([inspected])}' ;;
+image) ;;
 inspect) echo '${JSON.stringify(container)}' ;;
 exec) echo 'the login failed' >&2; exit 1 ;;
 ${failing}) echo 'the daemon is gone' >&2; exit 1 ;;

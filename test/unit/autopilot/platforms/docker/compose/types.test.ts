@@ -34,6 +34,12 @@ describe('containers of a Compose project', () => {
   })
   const ended = {status: 'exited', exitCode: 0}
 
+  it('does not count a service that is scaled to zero as down', () => {
+    const off = service('worker', {isOptional: true, isScaledToZero: true})
+    expect(containerProblems([off], [])).to.deep.equal([])
+    expect(containerProblems([off, service('web')], [])).to.have.length(1)
+  })
+
   it('a project is healthy if its containers run, except for finished jobs', () => {
     const services = [service('web'), service('job', {isJob: true}), service('tool', {isOptional: true})]
     expect(containerProblems(services, [container('web', {health: 'healthy'}), container('job', ended)])).to.be.empty

@@ -1,3 +1,4 @@
+import fs from 'node:fs'
 import path from 'node:path'
 import {Args, Flags, type Interfaces} from '@oclif/core'
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
@@ -30,6 +31,7 @@ import {didYouMean} from '../../domain/text/suggest.js'
 import type {Pve} from '../../repositories/pve.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import {databaseName, DEFAULT_DATABASE, hasSeveralDatabases} from '../config/database-file.js'
+import {checkNotEmptied, recordContents} from '../config/emptied.js'
 import {
   destinationsFile,
   findAutopilotFile,
@@ -305,9 +307,31 @@ export abstract class AutopilotCommand extends BaseCommand {
     this.#alone ??= this.unwrap(this.load()).then(async (settings) => {
       this.hints = this.#withOwnFlags(await this.#contextHints(settings))
       if (settings.approved?.isCurrent === false) await this.warning(outdatedText(settings.file))
+
+      this.unwrap(await this.checkNotEmptied(settings))
       return settings
     })
     return this.#alone
+  }
+
+  /** Fails with `config-invalid` if the config file has lost its contents or its services since it was last used. */
+  protected async checkNotEmptied(settings: AutopilotSettings): Promise<Result<void, Failure>> {
+    const {environment} = this
+    const {file, omits} = settings
+    if (omits === undefined) return ok()
+
+    // The state may be elsewhere: in a deployed container, or in the `state_dir` that the file has lost.
+    const hasDestinations = isDefaultFile(environment, file) && fs.existsSync(destinationsFile(environment, file))
+    const wasUsed = hasDestinations || deploymentOf(environment, file).unwrapOr(undefined) !== undefined
+    const stateFile = path.join(await this.stateFolder(settings), databaseName(environment, file))
+    if (!fs.existsSync(stateFile)) return checkNotEmptied(settings, undefined, wasUsed)
+
+    const database = (await this.#database(stateFile, settings)).unwrapOr(undefined)
+    if (database === undefined || database.isTemporary) return checkNotEmptied(settings, undefined, true)
+
+    const state = new AutopilotState(database, () => this.runtime.now(), process.pid)
+    const hasHistory = state.runs(1).length > 0 || new HealthRecords(database).last().size > 0
+    return checkNotEmptied(settings, state, wasUsed || hasHistory)
   }
 
   protected load(more: Partial<AutopilotOptions> = {}): ResultAsync<AutopilotSettings, Failure> {
@@ -356,7 +380,10 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected async open(folderUse: FolderUse = 'read'): Promise<Autopilot> {
     const settings = await this.settingsWithGuests()
     if (this.runsAtLowPriority) await this.runtime.lowerPriority?.()
-    return this.openWith(settings, folderUse)
+
+    const autopilot = await this.openWith(settings, folderUse)
+    recordContents(autopilot.state, settings)
+    return autopilot
   }
 
   /**

@@ -1,4 +1,5 @@
 import {isMap, isScalar, isSeq, parseDocument, type YAMLMap} from 'yaml'
+import {insertSetting} from './insert.js'
 
 /** The position of a service entry in the text of a config file. */
 interface Item {
@@ -52,7 +53,22 @@ export function withoutService(before: string, name: string, remark: string): st
     return line.startsWith(indent) ? `${indent}#${line.slice(indent.length)}` : `#${line}`
   })
   const end = text.includes('\r\n') ? '\r\n' : '\n'
-  return `${text.slice(0, from)}${indent}# ${remark}${end}${hidden.join('')}${text.slice(to)}`
+  const after = `${text.slice(0, from)}${indent}# ${remark}${end}${hidden.join('')}${text.slice(to)}`
+  return items.length === 1 ? withEmptyServices(after) : after
+}
+
+/** Writes `services: []` into the text of a config file that lists none, so that it does not count as emptied. */
+export function withEmptyServices(before: string): string {
+  const root: unknown = parseDocument(before).contents
+  const inFlow = isMap(root) && root.flow === true ? insertSetting(before, {keys: ['services'], value: []}) : undefined
+  if (inFlow?.isOk()) return inFlow.value
+
+  const {keyEnd, text} = servicesIn(before)
+  const end = text.includes('\r\n') ? '\r\n' : '\n'
+  if (keyEnd === undefined) return `${text}${text === '' || text.endsWith('\n') ? '' : end}services: []${end}`
+
+  const afterColon = text.indexOf(':', keyEnd) + 1
+  return `${text.slice(0, afterColon)} []${text.slice(afterColon)}`
 }
 
 function servicesIn(text: string, section = 'services'): Services {

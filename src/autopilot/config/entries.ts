@@ -1,9 +1,17 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import type {Failure} from '../../domain/failure.js'
+import {withEmptyServices} from './edit.js'
 import {insertSetting, removeAt, replaceAt, servicePath, valueAt, yamlValues, type Path} from './insert.js'
 import {existingText, serviceFiles} from './load.js'
-import {checkChanges, checkEditable, saveConfig, type ConfigTarget, type ConfigFileChange} from './save.js'
+import {
+  checkChanges,
+  checkEditable,
+  saveConfig,
+  settingsAfter,
+  type ConfigTarget,
+  type ConfigFileChange,
+} from './save.js'
 
 /** Changes the text of a config file. It is also called for each file in `services.d`. */
 export type TextEdit = (text: string) => Result<string, Failure>
@@ -28,15 +36,16 @@ const REFERENCE_KEYS = /(?:^|\.)(?:depends_on|services|steps\.restore|deploy\.(?
 export function prepareEdit(target: ConfigTarget, edit: TextEdit): ResultAsync<ConfigEdit, Failure> {
   const main = target.file
   return safeTry(async function* () {
-    const changes: ConfigFileChange[] = []
+    const edited: ConfigFileChange[] = []
     for (const file of [main, ...serviceFiles(main)]) {
       const before = file === main ? yield* checkEditable(main, target.environment) : (existingText(file) ?? '')
       const after = yield* edit(before)
       // A file in services.d must define a service, so it goes with its last one.
       const isEmptied = file !== main && after !== before && yamlValues(after).length === 0
-      changes.push({file, before, after: isEmptied ? undefined : after})
+      edited.push({file, before, after: isEmptied ? undefined : after})
     }
 
+    const changes = await withExplicitServices(target, edited)
     yield* checkChanges(target, changes)
     return ok({
       files: changes.filter(({after, before}) => after !== before).map(({file}) => file),
@@ -44,6 +53,20 @@ export function prepareEdit(target: ConfigTarget, edit: TextEdit): ResultAsync<C
       save: () => saveConfig(target, () => ok(changes)),
     })
   })
+}
+
+/** Adds `services: []` if the changes remove the last service, so that the config file does not count as emptied. */
+async function withExplicitServices(
+  target: ConfigTarget,
+  changes: readonly ConfigFileChange[],
+): Promise<readonly ConfigFileChange[]> {
+  const omitted = async (texts: readonly ConfigFileChange[]) =>
+    (await settingsAfter(target, texts).unwrapOr(undefined))?.omits
+  const omits = await omitted(changes)
+  if (omits === undefined || omits === (await omitted([]))) return changes
+  return changes.map((change) =>
+    change.file === target.file ? {...change, after: withEmptyServices(change.after ?? '')} : change,
+  )
 }
 
 /** Removes a service's entry, and its name from the settings that refer to it. Fails like `removeAt`. */

@@ -211,6 +211,7 @@ function parseTexts(
   const settings: AutopilotSettings = {
     ...listed,
     ...(isExported && {clusterExport: exportService(listed, state)}),
+    ...defined({omits: omissionOf(main.value, more.length)}),
     warnings: [...listed.warnings, ...unitWarnings(texts, main.value, more)],
     snapshot: () => snapshotOf(texts, options),
   }
@@ -259,6 +260,14 @@ function parseTexts(
   const unknown = dependencyProblems(settings.monitoring.services)
   const unused = unusedExcept(guests, top)
   return ok({...settings, warnings: [...settings.warnings, ...unknown, ...copyProblems(settings), ...unused]})
+}
+
+function omissionOf({global, ...top}: RawAutopilot, serviceFileCount: number): AutopilotSettings['omits'] {
+  const raw = {...global, ...top}
+  if (Object.values(raw).every((value) => value === null)) return 'everything'
+
+  const hasList = Array.isArray(raw.services) || raw.guests !== undefined || serviceFileCount > 0
+  return hasList ? undefined : 'services'
 }
 
 /** @param services the services of each file in `texts.services` */

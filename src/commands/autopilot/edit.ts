@@ -1,5 +1,5 @@
 import path from 'node:path'
-import {ok} from 'neverthrow'
+import {ok, ResultAsync} from 'neverthrow'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {describeKeys} from '../../autopilot/config/key-help.js'
 import {findAutopilotFile} from '../../autopilot/config/load.js'
@@ -63,7 +63,9 @@ export default class AutopilotEdit extends AutopilotCommand {
       const {text} = edited.value
       if (text === before) return text
 
-      const settings = await this.load({file, text})
+      const settings = await this.load({file, text}).andThrough(
+        (loaded) => new ResultAsync(this.checkNotEmptied(loaded)),
+      )
       if (settings.isOk()) {
         for (const warning of settings.value.warnings) await this.warning(warning)
         return text

@@ -125,6 +125,12 @@ describe('the state database of a released version', () => {
     })
   }
 
+  it('shows that a config file was not always empty', async () => {
+    await install('0.13.0')
+    homelab.folder.write('homelab-autopilot.yaml', '')
+    await homelab.run('autopilot backup run', {exitCode: 78})
+  })
+
   describe('while its daemon still runs', () => {
     const recordDaemon = (holder: string) =>
       withSqlite(database(), (sqlite) => sqlite.prepare('update daemons set holder = ?').run(holder))

@@ -75,7 +75,7 @@ describe('autopilot remove, rename and uninstall', () => {
       await homelab.run(`autopilot remove ${entry} --yes`)
     }
 
-    expect(homelab.folder.read(FILE)).to.equal(original)
+    expect(homelab.folder.read(FILE)).to.equal(`${original}services: []\n`)
     expect(fs.readdirSync(at('secrets')).filter((name) => name.startsWith('autopilot-'))).to.deep.equal([
       'autopilot-usb-repository_password',
     ])
@@ -247,7 +247,9 @@ describe('autopilot remove, rename and uninstall', () => {
     await homelab.run('autopilot remove photos --yes')
     homelab.folder.write(
       FILE,
-      `${homelab.folder.read(FILE)}services: [{name: web, type: lxc}, {name: nas, type: generic, backup: false}]\n`,
+      homelab.folder
+        .read(FILE)
+        .replace('services: []', 'services: [{name: web, type: lxc}, {name: nas, type: generic, backup: false}]'),
     )
     await homelab.run('autopilot rename web www', {exitCode: EXIT_CODES.refused})
     for (const taken of ['web', 'photos']) await homelab.run(`autopilot rename nas ${taken}`, {exitCode: 6})

@@ -381,6 +381,8 @@ export interface AutopilotSettings {
     readonly ssh_from?: readonly string[] | undefined
     readonly storage_passwords?: boolean | undefined
   }
+  /** `everything`: the config file has no keys. `services`: it has neither services nor `services: []`. */
+  readonly omits?: 'everything' | 'services'
   /** Warnings about the config file, such as settings that have no effect. */
   readonly warnings: readonly string[]
 }

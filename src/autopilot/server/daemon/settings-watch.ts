@@ -1,10 +1,11 @@
-import {ok, type Result} from 'neverthrow'
+import {err, ok, type Result} from 'neverthrow'
 import {outdatedText} from '../../../config/approved-copy.js'
 import {digestOf} from '../../../config/autopilot-files.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {approvedDigest} from '../../../config/project-approval.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
+import {checkNotEmptied, recordContents} from '../../config/emptied.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {failureText} from '../../core/runs/service-runs.js'
 import type {KnownGuest} from '../../core/settings/known-guest.js'
@@ -86,6 +87,7 @@ export class SettingsWatch {
     if (text === this.used) return undefined
 
     this.used = text
+    recordContents(this.autopilot.state, read.value)
     return this.reader.open(read.value)
   }
 
@@ -99,6 +101,8 @@ export class SettingsWatch {
       })
     }
 
+    const complete = checkNotEmptied(alone.value, this.autopilot.state, this.autopilot.settings.omits !== 'everything')
+    if (complete.isErr()) return err(complete.error)
     if (alone.value.guests === undefined) return alone
 
     // If the config file has changed, create a new autopilot instance, because the file may now point to a different

@@ -12,6 +12,7 @@ import {SettingsWatch} from '../../../../src/autopilot/server/daemon/settings-wa
 import {digestOf} from '../../../../src/config/autopilot-files.js'
 import {stateFolder} from '../../../../src/config/locations.js'
 import {approve} from '../../../../src/config/project-approval.js'
+import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
 import {plain} from '../../../helpers/cli/plain.js'
@@ -79,7 +80,7 @@ describe('an approved project', () => {
   it('a daemon that starts with a changed project reports it, and switches after the approval', async () => {
     await load()
     write('new')
-    const autopilot = new StubAutopilot({settings: expectOk(await load())})
+    const autopilot = new StubAutopilot({settings: expectOk(await load()), database: await memoryDatabase()})
     const open = async (settings: AutopilotSettings) => new StubAutopilot({settings})
     const watch = new SettingsWatch(autopilot, {load, open}, home.environment())
     expect(await watch.next()).to.equal(undefined)

@@ -65,6 +65,7 @@ function configurationOf(settings: AutopilotSettings): object {
     hasTimeZone: _hasTimeZone,
     isExportEnabled,
     logFile,
+    omits: _omits,
     snapshot: _snapshot,
     summarySchedule,
     ...rest

@@ -59,6 +59,11 @@ const noMachineLanguage = {
     'CallExpression[callee.property.name=/^toLocale/][arguments.length=0]',
   ].join(', '),
 }
+const outboxTable = '/\\b(from|into|join|table|update) outbox\\b|^outbox$/'
+const noOutboxTable = {
+  message: 'Only notifications/ and migrations use the outbox table. What is wrong now is in the ledger.',
+  selector: `Literal[value=${outboxTable}], TemplateElement[value.raw=${outboxTable}]`,
+}
 const house = [
   noEnum,
   ...noModuleState,
@@ -132,6 +137,7 @@ const TOPICS = [
 
 /** The folders of the autopilot. A file may import its own folder and earlier ones. */
 const AUTOPILOT_FOLDERS = [
+  'problems',
   'core',
   'notifications',
   'monitoring',
@@ -194,6 +200,8 @@ const pure = (why) => ({imports: ['domain'], not: [...LAYERS.autopilot.not, io(w
 
 /** Autopilot folders whose allowed imports differ from the rest of the layer. A subfolder follows its parent. */
 const AUTOPILOT_RULES = {
+  // The ledger is part of the state, so it sits between the state's tables and the rest of core.
+  problems: {imports: ['domain'], not: [...LAYERS.autopilot.not, io('The ledger sends nothing.')]},
   core: withConfig,
   'core/drivers': pure('Driver interfaces do no I/O.'),
   'core/settings': pure('Settings are plain values and do no I/O.'),
@@ -212,7 +220,9 @@ const AUTOPILOT_RULES = {
 function autopilotImportsOf(folder) {
   const {imports, not} = AUTOPILOT_RULES[folder] ?? LAYERS.autopilot
   const later = AUTOPILOT_FOLDERS.slice(AUTOPILOT_FOLDERS.indexOf(folder.split('/')[0]) + 1)
-  const forbidden = folder === 'cli' ? later : [...later, 'wiring.ts']
+  const below = folder === 'problems' ? ['core/autopilot.ts', 'core/programs', 'core/runs', ...later.slice(1)] : later
+  const outboxTables = folder === 'notifications' ? [] : ['notifications/records.ts']
+  const forbidden = [...below, ...outboxTables, ...(folder === 'cli' ? [] : ['wiring.ts'])]
   return importsOf(
     `autopilot/${folder}`,
     {imports: ['autopilot', ...imports], not},
@@ -273,8 +283,12 @@ export default defineConfig(
         'error',
         {message: 'Use the injected runtime; only src/cli may read `process`.', name: 'process'},
       ],
-      'no-restricted-syntax': ['error', ...house, ...noBarrel, noDefault],
+      'no-restricted-syntax': ['error', ...house, ...noBarrel, noDefault, noOutboxTable],
     },
+  },
+  {
+    files: ['src/autopilot/notifications/records.ts', 'src/autopilot/core/state/{schema.ts,migrations/*.ts}'],
+    rules: {'no-restricted-syntax': ['error', ...house, ...noBarrel, noDefault]},
   },
   {
     files: [
@@ -296,6 +310,7 @@ export default defineConfig(
         'error',
         ...house,
         ...noBarrel,
+        noOutboxTable,
         {
           message: 'Commands get failures as Result values: unwrap them instead of using try.',
           selector: 'TryStatement',
@@ -356,10 +371,14 @@ export default defineConfig(
     },
   },
   ...architecture,
-  importsOf('commands/autopilot', {
-    imports: ['commands', 'autopilot', ...LAYERS.commands.imports],
-    not: LAYERS.commands.not,
-  }),
+  importsOf(
+    'commands/autopilot',
+    {
+      imports: ['commands', 'autopilot', ...LAYERS.commands.imports],
+      not: LAYERS.commands.not,
+    },
+    ['autopilot/notifications/records.ts'],
+  ),
   importsOf('commands/simulator', {
     imports: ['commands', 'simulator', ...LAYERS.commands.imports],
     not: LAYERS.commands.not,

@@ -62,6 +62,7 @@ const EVENT_MEANINGS = {
   channel_failed: 'A notification channel cannot deliver notifications.',
   restore_test_success: 'A restore test passed.',
   restore_test_failed: 'A restore test failed.',
+  reboot_required: 'A service needs a reboot to complete its updates.',
   restore_test_overdue: 'No backup of a service was tested for two periods.',
 }
 

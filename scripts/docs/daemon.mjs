@@ -47,6 +47,25 @@ const ROUTES = [
     ],
   },
   {
+    route: 'GET /api/v1/problems',
+    summary: 'Lists the open problems of services, nodes, storages and notification channels, oldest first.',
+    details: [
+      'Muted problems and warnings are included. An empty list does not prove that all is well: read the `state` of each service for that.',
+      fields([
+        ['name', 'What the problem is about, as alerts name it, such as `db` or `node pve2`.'],
+        ['service', 'Name of the service, if the problem belongs to one.'],
+        ['destination', 'Name of the copy destination, if the problem belongs to one.'],
+        ['event', 'Event of the alert, such as `service_down`.'],
+        ['severity', '`critical`, `warning` or `info`.'],
+        ['title', 'Short description, such as `down`.'],
+        ['text', 'What is wrong.'],
+        ['nextStep', 'A suggested command.'],
+        ['openedAt', 'When the problem began.'],
+        ['isMuted', '`true` while its alerts are muted.'],
+      ]),
+    ],
+  },
+  {
     route: 'GET /api/v1/runs',
     summary: 'Lists the 50 most recent autopilot runs, such as backups and updates.',
     details: [

@@ -9,9 +9,9 @@ import {expect} from 'chai'
 import {chromium, type Browser, type BrowserContextOptions, type Page} from 'playwright-core'
 import {Catalog} from '../../src/autopilot/core/state/catalog.js'
 import {Database} from '../../src/autopilot/core/state/database.js'
-import {Messages} from '../../src/autopilot/core/state/messages.js'
 import {loadSqlite} from '../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../src/autopilot/core/state/state.js'
+import {OutboxRecords} from '../../src/autopilot/notifications/records.js'
 import {TestFiles} from '../../src/cli/backup-test/history.js'
 import type {AppEnvironment} from '../../src/config/locations.js'
 import {DAY_MS} from '../../src/domain/time/duration.js'
@@ -123,7 +123,7 @@ describe('dashboard', () => {
     const environment = {dataDir: path.join(home, 'state'), env: {}, unique: () => 'unique'} as AppEnvironment
     recordRestoreTests(database, new TestFiles(environment, cluster.env['HOMELAB_ENDPOINTS']!.split(',')))
     const text = 'git: down: https://git.lan answered 502'
-    const messages = new Messages(database, Date.now, process.pid)
+    const messages = new OutboxRecords(database, Date.now, process.pid)
     messages.add(
       {id: 'past', createdAt: Date.now(), event: 'service_down', severity: 'critical', service: 'git', text},
       'phone',

@@ -18,6 +18,7 @@ import {
   primaryTarget,
   storesFiles,
   withExport,
+  targetNamed,
   type BackupTarget,
 } from '../core/settings/target.js'
 import type {Receipt, Replica} from '../core/state/catalog-records.js'
@@ -111,7 +112,9 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
 
       const copies = own.filter((copy) => copy.ok).map(({value}) => value.place)
       const copyWarnings = own.flatMap((copy) =>
-        copy.ok ? (copy.value.warnings ?? []) : `not copied to ${copy.target.split('@')[1]}: ${copy.error.message}`,
+        copy.ok
+          ? (copy.value.warnings ?? [])
+          : `not copied to ${targetNamed(this.autopilot.settings, copy.target)?.destination.name}: ${copy.error.message}`,
       )
       const warnings = [...(result.value.warnings ?? []), ...copyWarnings, ...delays]
       const value = {...result.value, copies, ...(deletedCopies.length > 0 && {deletedCopies})}
@@ -202,7 +205,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
   protected notice(result: Result<CopyResult, Failure>, name: string): Notice | undefined {
     if (result.isOk() || result.error.kind !== 'check-failed') return undefined
 
-    const findings = this.autopilot.catalog.openFindings(name.split('@')[0])
+    const findings = this.autopilot.catalog.openFindings(targetNamed(this.autopilot.settings, name)?.service.name)
     const isReported = findings.some(({code}) => code === 'replica-damaged')
     return isReported ? undefined : {event: 'backup_failed', failure: result.error}
   }

@@ -1,12 +1,14 @@
 import type {AuditCode} from '../../domain/audit/codes.js'
 import {homelab, joinProse, type Prose} from '../../domain/text/advice.js'
-import {alertAdvice, nextStep, type ProblemAlert} from '../core/alert.js'
+import {alertAdvice, nextStep} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {causeOfStep} from '../core/runs/outages.js'
 import {monitored} from '../core/settings/monitored.js'
 import {DATA_LOSS_TITLES, highestSeverity, type ProblemEvent, type Severity} from '../core/settings/notification.js'
-import {PRIMARY} from '../core/settings/target.js'
 import type {StoredFinding, FindingCode} from '../core/state/catalog-records.js'
+import {withCauses} from '../problems/causes.js'
+import type {Report} from '../problems/problem.js'
+import {findingSubject} from '../problems/subject.js'
 import {canAcknowledge} from './catalog/findings.js'
 
 /** The most notices that one alert lists, because alerts are read on a phone. */
@@ -63,26 +65,25 @@ const AUDIT_TITLES: Partial<Record<AuditCode, string>> = {
   'same-node': 'backups would be lost with the node',
 }
 
-/** Builds the alerts for new findings. The notices of one backup share one alert, which is keyed by the first of them. */
-export function findingAlerts(autopilot: Autopilot, findings: readonly StoredFinding[]): ProblemAlert[] {
+/** Builds the reports of new findings. The notices of one backup share one alert, which is keyed by the first of them. */
+export function findingReports(autopilot: Autopilot, findings: readonly StoredFinding[]): Report[] {
   const notices = findings.filter((finding) => canAcknowledge(finding) && finding.destination === undefined)
   const [first, ...more] = notices.toSorted((a, b) => Number(b.holds !== undefined) - Number(a.holds !== undefined))
   const others = findings.filter((finding) => !notices.includes(finding))
-  const alerts = others.map((finding) => findingAlert(autopilot, finding))
-  return first === undefined ? alerts : [...alerts, findingAlert(autopilot, first, more)]
+  const reports = others.map((finding) => findingReport(autopilot, finding))
+  return first === undefined ? reports : [...reports, findingReport(autopilot, first, more)]
 }
 
 /**
- * Builds the alert for a finding. It suggests the command that fixes the cause, or else the command to acknowledge it.
+ * Builds the report of a finding. It suggests the command that fixes the cause, or else the command to acknowledge it.
  * @param more further notices to name in the same alert
  */
-export function findingAlert(
+export function findingReport(
   autopilot: Autopilot,
   finding: StoredFinding,
   more: readonly StoredFinding[] = [],
-): ProblemAlert {
+): Report {
   const {audit, destination, holds = [], id, code, message} = finding
-  const name = findingAlertName(finding)
   const {explanations, hasCommand, step} = alertAdvice(finding.advice)
   const messages = [message, ...more.slice(0, MAX_LISTED - 1).map((notice) => notice.message)]
   if (more.length >= MAX_LISTED) messages.push(`and ${more.length - MAX_LISTED + 1} more`)
@@ -106,29 +107,25 @@ export function findingAlert(
     canAcknowledge(finding) && !hasCommand
       ? nextStep(purpose, homelab`autopilot ack ${id}`)
       : nextStep('To see more', audit ? homelab`proxmox backup audit` : homelab`autopilot status`)
-  return {
-    ...subjectOf(finding),
-    event: eventOf(finding),
+  return withCauses(autopilot, {
+    subject: findingSubject(finding),
+    code: eventOf(finding),
     severity: highestSeverity([finding, ...more].map((each) => severityOf(each))),
-    name,
     title: (audit && AUDIT_TITLES[audit.code]) ?? TITLES[code](destination === undefined ? 'backup' : 'copy'),
-    body: joinProse(lines, '\n'),
+    text: joinProse(lines, '\n'),
     nextStep: step ?? fallback,
     ...possibleOutages(autopilot, finding),
-  }
+  })
 }
 
 /** Returns the outages that would explain a finding. */
-function possibleOutages(
-  autopilot: Autopilot,
-  finding: StoredFinding,
-): Pick<ProblemAlert, 'needsNightlyRun' | 'outage'> {
+function possibleOutages(autopilot: Autopilot, finding: StoredFinding): Pick<Report, 'causes' | 'needsNightlyRun'> {
   const {audit, destination, code} = finding
   if (code === 'guest-disk-full') return {}
-  if (code === 'export-failed') return {outage: monitored('api').name, needsNightlyRun: true}
-  if (code !== 'backup-too-old') return {outage: audit?.outages, needsNightlyRun: true}
+  if (code === 'export-failed') return {causes: [monitored('api')], needsNightlyRun: true}
+  if (code !== 'backup-too-old') return {causes: audit?.outages ?? [], needsNightlyRun: true}
 
-  const step = autopilot.state.lastStep(findingAlertName(finding), destination === undefined ? 'backup' : 'copy')
+  const step = autopilot.state.lastStep(findingSubject(finding).name, destination === undefined ? 'backup' : 'copy')
   return causeOfStep(autopilot, step)
 }
 
@@ -149,21 +146,6 @@ function severityOf({audit, destination, isCritical, code, severity}: StoredFind
   if (audit?.code === 'no-job' || gaps.includes(code)) return 'warning'
   // If a copy has a problem, the primary destination still has the backup.
   return destination === undefined ? 'critical' : 'warning'
-}
-
-/** Returns the name to show in an alert: `db` for a service, or `db@usb` for its copies at the destination `usb`. */
-export function findingAlertName({audit, destination, guestDisk, service}: StoredFinding): string {
-  if (guestDisk !== undefined) return guestDisk.service ?? guestDisk.name
-  if (audit !== undefined) return audit.job === undefined ? 'backup audit' : `job ${audit.job}`
-  return [service, destination].filter(Boolean).join('@') || PRIMARY
-}
-
-/**
- * Returns the key of the alert for a backup problem. Other backup alerts are keyed by service name, so the `#` prefix
- * prevents collisions.
- */
-export function subjectOf({id}: StoredFinding) {
-  return {topic: 'backup', id: `#${id}`} as const
 }
 
 export function plural(noun: 'backup' | 'copy'): string {

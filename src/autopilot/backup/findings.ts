@@ -4,11 +4,12 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {zonedTimeFormatter} from '../../domain/time/format.js'
+import {nextStep} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {isConsequence, isReplaced} from '../core/causes.js'
 import {unescaped, volatileTest} from '../core/programs/exclude-patterns.js'
 import {isWithin} from '../core/programs/paths.js'
 import {repositoryAddress, withoutLogin} from '../core/settings/location.js'
+import {monitored} from '../core/settings/monitored.js'
 import {
   CLUSTER_EXPORT,
   isActive,
@@ -18,7 +19,11 @@ import {
   type BackupTarget,
 } from '../core/settings/target.js'
 import type {StoredFinding, FindingDraft, FindingCode} from '../core/state/catalog-records.js'
-import {Outbox} from '../notifications/outbox.js'
+import {isConfigured} from '../monitoring/departures.js'
+import {isConsequence, isReplaced, withCauses} from '../problems/causes.js'
+import {recovered} from '../problems/ledger.js'
+import type {Ending, Problem, Report} from '../problems/problem.js'
+import {findingSubject, serviceSubject} from '../problems/subject.js'
 import {makesBackups} from './catalog/audited.js'
 import {
   adviceFor,
@@ -31,7 +36,7 @@ import {
 } from './catalog/findings.js'
 import {targetStatus} from './catalog/target-status.js'
 import {assess} from './catalog/verdict.js'
-import {findingAlerts, findingAlertName, plural, subjectOf} from './finding-alerts.js'
+import {plural, findingReport, findingReports} from './finding-alerts.js'
 import {dismissPaused, isAboutPaused, isJustResumed} from './paused-destinations.js'
 import {hasDeletedRecentBackup} from './requested-deletions.js'
 import {excludeFindings} from './unsupported-excludes.js'
@@ -42,7 +47,7 @@ export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-d
 type FixTest = (finding: StoredFinding) => boolean
 
 /**
- * Saves the current backup problems, and queues alerts for those that are new or resolved. A consequence of an open
+ * Saves the current backup problems, and reports them to the ledger. A consequence of an open
  * finding is neither kept nor reported. If it outlasts its cause, the next check finds it again. The same applies to
  * the findings of a paused destination.
  * @param isFixed false for a finding that has ended without evidence against its cause. It gets no all-clear.
@@ -54,43 +59,75 @@ export function applyFindings(
 ): void {
   if (current.length + opened.length + resolved.length === 0) return
 
-  const {catalog, state} = autopilot
+  const {catalog, ledger, state} = autopilot
   state.transaction(() => {
     for (const finding of current) catalog.saveFinding(finding)
 
     for (const finding of resolved) catalog.forgetFinding(finding)
 
     dismissPaused(autopilot)
-    const outbox = autopilot.part(Outbox)
     const open = catalog.openFindings()
-    for (const finding of open.filter((candidate) => isConsequence(candidate, open))) {
-      catalog.forgetFinding(finding)
-      outbox.dismiss(subjectOf(finding))
-    }
+    const consequences = open.filter((candidate) => isConsequence(candidate, open))
+    for (const finding of consequences) catalog.forgetFinding(finding)
 
     // A problem can leave a notice behind, such as a damaged backup that is no longer the newest. That is no news.
     const isKnown = (finding: StoredFinding) =>
       canAcknowledge(finding) && resolved.some((other) => other.severity === 'problem' && isAboutSame(other, finding))
     const news = opened.filter((finding) => !finding.isRepeat && !isKnown(finding) && !isConsequence(finding, open))
     const audible = news.filter((finding) => !isAboutPaused(autopilot, finding))
-    for (const alert of findingAlerts(autopilot, audible)) outbox.queue(alert)
+    const alerts = findingReports(autopilot, audible).map((report) => ({...report, isNew: true}))
+    const others = open
+      .filter((finding) => current.some(({id}) => id === finding.id) && !consequences.includes(finding))
+      .filter(({id}) => !alerts.some(({subject}) => subject.key === id))
 
-    for (const finding of resolved) {
-      const isAwaited = finding.severity === 'problem'
-      const isJob = finding.audit?.job !== undefined
+    const deservesAllClear = (finding: StoredFinding): boolean => {
+      const isAwaited = finding.severity === 'problem' || finding.audit?.job !== undefined
       const isGone = !isReplaced(finding, open) && !opened.some((other) => isSuccessor(other, finding))
       const isSilenced = isIntended(autopilot, finding) || isAboutPaused(autopilot, finding)
-      if ((isAwaited || isJob) && isGone && !isSilenced && isFixed(finding)) {
-        outbox.queue({
-          event: 'service_recovered',
-          name: findingAlertName(finding),
-          body: 'the problem is resolved',
-          ...subjectOf(finding),
-        })
-      } else {
-        outbox.dismiss(subjectOf(finding))
-      }
+      return isAwaited && isGone && !isSilenced && isFixed(finding)
     }
+
+    const fixed = new Set(resolved.filter(deservesAllClear).map(({id}) => id))
+    ledger.report(
+      [...resolved, ...consequences].map((finding) => findingSubject(finding)),
+      [...alerts, ...silentReports(autopilot, others)],
+      ({subject}) => (fixed.has(subject.key) ? recovered('the problem is resolved') : CLOSED),
+    )
+  })
+}
+
+const CLOSED: Ending = {text: 'the finding was closed'}
+
+function silentReports(autopilot: Autopilot, findings: readonly StoredFinding[]): Report[] {
+  return findings
+    .filter((finding) => isConfigured(autopilot.settings, findingSubject(finding)))
+    .map((finding) => ({...findingReport(autopilot, finding), isSilent: true}))
+}
+
+/**
+ * Makes the ledger list exactly the open findings, without an alert or an all-clear. For example, the findings of a
+ * service that has returned to the config file appear again.
+ */
+export function listOpenFindings(autopilot: Autopilot): void {
+  const {catalog, ledger, state} = autopilot
+  const changes = () => {
+    const open = catalog.openFindings()
+    const unlisted = open.filter((finding) => ledger.find(findingSubject(finding)) === undefined)
+    const isClosed = ({subject}: Problem) => subject.kind === 'finding' && !open.some(({id}) => id === subject.key)
+    return {closed: ledger.open().filter(isClosed), reports: silentReports(autopilot, unlisted)}
+  }
+
+  const expected = changes()
+  if (expected.closed.length + expected.reports.length === 0) return
+
+  // Another process may have been in the middle of a change.
+  state.transaction(() => {
+    const {closed, reports} = changes()
+    ledger.report(
+      closed.map(({subject}) => subject),
+      reports,
+      CLOSED,
+    )
   })
 }
 
@@ -156,8 +193,24 @@ function review(autopilot: Autopilot, target: BackupTarget, mayReportAge: () => 
     reportFindings(autopilot, scope, due, () => isWatched && hasNewestBackup(autopilot, target))
     if (target.destination.isPrimary) {
       reportFindings(autopilot, scopeOf(target, ['exclude-pattern']), isWatched ? excludeFindings(target.service) : [])
+      if (target.service.name !== CLUSTER_EXPORT) reportScan(autopilot, target)
     }
   })
+}
+
+/** Lists a first destination that cannot be read. That sends no alert: a backup that fails or is overdue has its own. */
+function reportScan(autopilot: Autopilot, target: BackupTarget): void {
+  const {catalog, ledger, settings} = autopilot
+  const scan = catalog.scan(target)
+  const subject = serviceSubject('scan', target.service.name)
+  if (scan === undefined || !isConfigured(settings, subject)) return
+  if (scan.failure === undefined) return void ledger.report([subject], [], {text: 'the backups can be listed again'})
+
+  const step = nextStep('To check again', homelab`autopilot status`)
+  const description = {title: 'backups cannot be checked', text: scan.failure.message, nextStep: step}
+  // The backups of a guest are listed through the cluster and its node.
+  const causes = isInCluster(target.service) ? [monitored('api'), monitored('service', target.service.name)] : []
+  ledger.report([], [withCauses(autopilot, {...description, subject, code: 'backup_notice', causes, isSilent: true})])
 }
 
 /** Deleting a damaged or overdue backup ends its finding, but repairs nothing. */
@@ -210,7 +263,7 @@ export function acknowledge(autopilot: Autopilot, finding: StoredFinding): void 
   const {catalog, settings, state, timing} = autopilot
   state.transaction(() => {
     catalog.saveFinding({acknowledgedAt: timing.now(), ...finding})
-    autopilot.part(Outbox).dismiss(subjectOf(finding))
+    autopilot.ledger.report([findingSubject(finding)], [], {text: 'the notice was acknowledged'})
 
     // The acknowledgement covers only the backups that are damaged or missing now. Any further damage is reported
     // again.

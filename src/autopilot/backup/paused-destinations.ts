@@ -4,8 +4,6 @@ import type {Autopilot} from '../core/autopilot.js'
 import {copyTargets, isActive, withExport, type BackupTarget} from '../core/settings/target.js'
 import type {StoredFinding} from '../core/state/catalog-records.js'
 import {StoredValue} from '../core/state/stored-value.js'
-import {Outbox} from '../notifications/outbox.js'
-import {subjectOf} from './finding-alerts.js'
 import {isRecentEnough} from './requested-deletions.js'
 
 /** When a destination was last seen paused, in ms since 1970, by its name. */
@@ -23,23 +21,20 @@ export function isAboutPaused({settings}: Autopilot, {destination}: StoredFindin
 }
 
 /**
- * Ends the findings and alerts about paused destinations without an all-clear, because nothing was repaired. A problem
+ * Ends the findings and problems about paused destinations without an all-clear, because nothing was repaired. A problem
  * that still exists is found again after the pause.
  */
 export function dismissPaused(autopilot: Autopilot): void {
-  const {catalog, settings, state, timing} = autopilot
+  const {catalog, ledger, settings, state, timing} = autopilot
   const paused = copyTargets(settings, withExport(settings)).filter((target) => !isActive(target))
   if (paused.length === 0) return
 
   const names = new Set(paused.map(({destination}) => destination.name))
   for (const name of names) LAST_PAUSED.set(state, name, timing.now())
 
-  const outbox = autopilot.part(Outbox)
   for (const finding of catalog.openFindings().filter((open) => isAboutPaused(autopilot, open))) {
     catalog.forgetFinding(finding)
-    outbox.dismiss(subjectOf(finding))
   }
 
-  // The alert about a failed copy has no finding.
-  for (const {name} of paused) outbox.dismiss({topic: 'backup', id: name})
+  ledger.report(({subject}) => names.has(subject.destination ?? ''), [], {text: 'the destination was paused'})
 }

@@ -136,8 +136,8 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
           label: value === 'off' ? 'Unmute' : 'Mute',
           fields: [{name: 'for', label: 'How long', value, options: MUTES}],
           begin() {
-            if (value === 'off') state.messages.unmute(name)
-            else state.messages.mute(name, value === '' ? undefined : timing.now() + Number(value) * HOUR_MS)
+            if (value === 'off') state.ledger.mutes.end(name)
+            else state.ledger.mutes.set(name, value === '' ? undefined : timing.now() + Number(value) * HOUR_MS)
             return ok(undefined)
           },
         })

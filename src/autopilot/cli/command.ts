@@ -30,6 +30,7 @@ import {counted} from '../../domain/text/lines.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import type {Pve} from '../../repositories/pve.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
+import {reviewProblems} from '../backup/review-problems.js'
 import {databaseName, DEFAULT_DATABASE, hasSeveralDatabases} from '../config/database-file.js'
 import {checkNotEmptied, recordContents} from '../config/emptied.js'
 import {
@@ -41,7 +42,7 @@ import {
   signingKeyFile,
   type AutopilotOptions,
 } from '../config/load.js'
-import {stateAlert} from '../core/alert.js'
+import {stateProblem} from '../core/alert.js'
 import {Autopilot, type FolderUse, type Installation} from '../core/autopilot.js'
 import {programEnvironment, storageVariables} from '../core/programs/environment.js'
 import {addressesOf} from '../core/programs/lookup.js'
@@ -383,6 +384,8 @@ export abstract class AutopilotCommand extends BaseCommand {
 
     const autopilot = await this.openWith(settings, folderUse)
     recordContents(autopilot.state, settings)
+    // A recovery shares the ledger of the real config file, but knows only some of its services.
+    if (!isRecoveryFile(this.environment, settings.file)) reviewProblems(autopilot)
     return autopilot
   }
 
@@ -483,8 +486,6 @@ export abstract class AutopilotCommand extends BaseCommand {
     const simulation = () => (isSimulator || latest?.simulatesHosts === true ? hosts : undefined)
     const hosts = simulatedHosts(() => autopilot.cluster())
     const simulator = await simulatorOf(this.environment, settings, this.globals.context)
-    const onHosts = settings.services.filter((service) => !isInCluster(service)).map(({name}) => name)
-    if (simulator.isOk()) trackTrial(catalogDatabase, onHosts, simulator.value, timing.now())
 
     const onWarning = (text: Prose): void => void this.warning(text)
     const variables = programEnvironment(this.runtime.env, settings.environment)
@@ -554,6 +555,15 @@ export abstract class AutopilotCommand extends BaseCommand {
       waitOptions: (timeout) => this.waitOptions({...flags, timeout}),
     })
     this.onClose(() => autopilot.part(Views).closeAll())
+    if (simulator.isOk()) {
+      const onHosts = settings.services.filter((service) => !isInCluster(service)).map(({name}) => name)
+      trackTrial(catalogDatabase, onHosts, simulator.value, timing.now(), (simulated, since) => {
+        for (const service of simulated) autopilot.ledger.forgetService(service)
+
+        autopilot.part(Outbox).discard(simulated, since)
+      })
+    }
+
     if (this.#isRebuilding) await expectCopyDisks(autopilot)
 
     this.#isRebuilding = false
@@ -693,7 +703,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   /** Sends queued alerts. A delivery failure causes only a warning, and does not change the command's exit code. */
   protected async deliver(autopilot: Autopilot): Promise<void> {
     const outbox = autopilot.part(Outbox)
-    if (this.#outage !== undefined) outbox.queue(stateAlert(String(this.#outage)))
+    if (this.#outage !== undefined) autopilot.ledger.report([], [stateProblem(String(this.#outage))])
 
     const queueNote = this.#outage === undefined ? '; the alerts stay queued for 72 hours' : ''
     for (const {channel, reason} of await outbox.deliver()) {

@@ -1,6 +1,7 @@
 import {asTime} from '../../cli/output/human.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
+import {EVERYTHING} from '../problems/mutes.js'
 import {AutopilotCommand} from './command.js'
 
 /** Base class of `autopilot mute` and `autopilot unmute`. */
@@ -11,10 +12,14 @@ export abstract class MuteCommand extends AutopilotCommand {
    * Resolves a command argument to the name that alerts use for a service, node or storage. Ends the command if it is
    * unknown.
    */
-  protected async alertName({health, settings, state}: Autopilot, name: string): Promise<string> {
-    const monitored = [...settings.services, ...health.last().values()].map((subject) => subject.name)
+  protected async alertName({health, ledger, settings}: Autopilot, name: string): Promise<string> {
+    const subjects = [
+      ...settings.services,
+      ...health.last().values(),
+      ...ledger.open().map(({subject}) => subject),
+    ].map(({name}) => name)
     // Also accept the names of muted services, because a mute can outlast the service's entry in the config file.
-    const names = new Set([...monitored, ...state.messages.mutes().keys()])
+    const names = new Set([...subjects, ...ledger.mutes.all().keys()])
     const known = [...names].map((known) => ({name: known}))
     const [found] = await this.named(known, [name])
     return found!.name
@@ -32,16 +37,16 @@ export abstract class MuteCommand extends AutopilotCommand {
   protected async unmute(typed: string | undefined, isAll: boolean) {
     this.checkTarget(typed, isAll)
     const autopilot = await this.open()
-    const {messages} = autopilot.state
+    const {mutes} = autopilot.ledger
     if (typed === undefined) {
-      for (const name of messages.mutes().keys()) messages.unmute(name)
+      for (const name of mutes.all().keys()) mutes.end(name)
       return this.presentMutes(autopilot)
     }
 
     const name = await this.alertName(autopilot, typed)
-    const wasMuted = messages.mutes().has(name)
-    messages.unmute(name)
-    if (messages.mutedUntil(name) === undefined) {
+    const wasMuted = mutes.all().has(name)
+    mutes.end(name)
+    if (!mutes.all().has(EVERYTHING)) {
       this.note(wasMuted ? `unmuted alerts for ${name}` : `alerts for ${name} were not muted`)
     } else {
       await this.warning(prose`all alerts are still muted. To end that: ${homelab`autopilot unmute --all`}`)
@@ -50,8 +55,8 @@ export abstract class MuteCommand extends AutopilotCommand {
     return this.presentMutes(autopilot)
   }
 
-  protected presentMutes({state}: Autopilot) {
-    const rows = [...state.messages.mutes()].map(([name, until]) => ({
+  protected presentMutes({ledger}: Autopilot) {
+    const rows = [...ledger.mutes.all()].map(([name, until]) => ({
       name,
       ...(until !== Infinity && {until: new Date(until).toISOString()}),
     }))

@@ -6,10 +6,9 @@ import {ignoreRuleText, ruleFor} from '../../domain/audit/ignore.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {adviceFor, isIgnorableAudit} from '../backup/catalog/findings.js'
-import {subjectOf} from '../backup/finding-alerts.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {StoredFinding} from '../core/state/catalog-records.js'
-import {Outbox} from '../notifications/outbox.js'
+import {findingSubject} from '../problems/subject.js'
 import {inline} from './draft.js'
 
 /**
@@ -64,6 +63,6 @@ export function saveAuditEntries(
 export function closeIgnored(autopilot: Autopilot, finding: StoredFinding): void {
   autopilot.state.transaction(() => {
     autopilot.catalog.forgetFinding(finding)
-    autopilot.part(Outbox).dismiss(subjectOf(finding))
+    autopilot.ledger.report([findingSubject(finding)], [], {text: 'it was declared intended'})
   })
 }

@@ -1,56 +1,20 @@
 import {commandLinesIn, Advice, homelab, proseParts, type Prose} from '../../domain/text/advice.js'
 import type {Token} from '../../domain/text/command-line.js'
+import type {Report} from '../problems/problem.js'
 import {sentenceLines} from './prose-lines.js'
 import {CLUSTER_KINDS, serviceOf, type Monitored} from './settings/monitored.js'
-import type {GoodNewsEvent, NextStep, ProblemEvent, Severity, Topic} from './settings/notification.js'
+import type {NextStep, NotificationEvent} from './settings/notification.js'
 
-interface AlertText {
-  /** The service, node or other subject of the alert. The title starts with this name. */
+/** A message that is sent once, such as a success or the weekly summary. Problems go to the ledger instead. */
+export interface Announcement {
+  readonly event: NotificationEvent
+  /** The service or other subject. The title starts with this name. */
   readonly name: string
-  /** The part of the alert title after the name, such as `backup failed`. Default: the standard title of the event. */
+  /** The part of the title after the name. Default: the title of the event. */
   readonly title?: string
-  /** The reason for the alert. The problem's start time and a suggested command are appended when the alert is sent. */
   readonly body: Prose
-  /**
-   * The kind of problem that this alert is about. By default, it is derived from `event`. A "resolved" alert sets it
-   * explicitly, to say what was resolved.
-   */
-  readonly topic?: Topic
-  /** A stable ID for a problem whose display name can change. By default, the name is the ID. */
-  readonly id?: string
-  /** When the problem began or was resolved, in ms since 1970. Default: now. */
-  readonly since?: number
-}
-
-export interface ProblemAlert extends AlertText {
-  readonly event: ProblemEvent
-  readonly nextStep: NextStep
-  /** The alert's severity. By default, it is determined by the event. */
-  readonly severity?: Severity
-  /**
-   * A consequence of the problem, such as missed backups. The text also appears in the notification
-   * that the problem is resolved.
-   */
-  readonly impact?: string
-  /**
-   * The nodes or other dependencies whose outage would explain this problem, such as `node pve2`. While one of them is
-   * down, the problem gets no alert of its own.
-   */
-  readonly outage?: string | readonly string[] | undefined
-  /** True if the problem outlasts such an outage until a Proxmox backup job runs again. */
-  readonly needsNightlyRun?: boolean
-}
-
-/** A success, recovery or summary. Good news always has the severity `info`. */
-export interface GoodNews extends AlertText {
-  readonly event: GoodNewsEvent
   readonly nextStep?: NextStep
 }
-
-/**
- * An alert that can be queued for sending. The type requires every alert about a problem to suggest a command to run.
- */
-export type Alert = GoodNews | ProblemAlert
 
 /** Builds the command suggestion for an alert, such as `To see more: homelab doctor`. */
 export function nextStep(purpose: string, command: Advice): NextStep {
@@ -68,10 +32,15 @@ export function healthStep(subject: Monitored): NextStep {
   return nextStep('To see more', isChecked ? homelab`autopilot check` : homelab`autopilot validate`)
 }
 
-/** Returns the alert for a state database that cannot be read or written. */
-export function stateAlert(body: string): ProblemAlert {
-  const step = nextStep('To check the result', homelab`autopilot status`)
-  return {event: 'disk_space_warning', name: 'state of the autopilot', title: 'cannot be saved', body, nextStep: step}
+/** Returns the problem of a state database that cannot be read or written. */
+export function stateProblem(text: string): Report {
+  return {
+    subject: {kind: 'state', key: '', name: 'state of the autopilot'},
+    code: 'disk_space_warning',
+    title: 'cannot be saved',
+    text,
+    nextStep: nextStep('To check the result', homelab`autopilot status`),
+  }
 }
 
 /** The commands that an alert about a backup or a run may suggest. Its reader does not see the current state. */

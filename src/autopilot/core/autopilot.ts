@@ -8,7 +8,9 @@ import type {NodeTarget, SshSettings} from '../../domain/shell/ssh-command.js'
 import type {Prose} from '../../domain/text/advice.js'
 import type {Pve, Timing} from '../../repositories/pve.js'
 import type {WaitOptions} from '../../services/operation/wait-options.js'
-import type {Alert} from './alert.js'
+import type {Ledger} from '../problems/ledger.js'
+import type {Problem} from '../problems/problem.js'
+import type {Announcement} from './alert.js'
 import type {CheckKind} from './drivers/check.js'
 import type {Activity} from './drivers/hypervisor.js'
 import type {BundleContent, Drivers} from './drivers/source.js'
@@ -46,7 +48,7 @@ export interface Wiring {
 }
 
 interface AlertQueue {
-  queue(alert: Alert): void
+  announce(announcement: Announcement, ended?: Problem): void
 }
 
 interface UpdaterSource {
@@ -137,6 +139,10 @@ export class Autopilot {
 
   get state(): AutopilotState {
     return this.installation.state
+  }
+
+  get ledger(): Ledger {
+    return this.state.ledger
   }
 
   get health(): HealthRecords {

@@ -1,19 +1,18 @@
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import type {Autopilot} from '../core/autopilot.js'
-import type {CheckProblem} from '../core/drivers/check.js'
+import {outcomeFor, type CheckOutcome} from '../core/settings/check-outcome.js'
 import type {HealthCheck} from '../core/settings/health-check.js'
 import {monitored, type Monitored} from '../core/settings/monitored.js'
 import type {ServiceChecks} from '../core/settings/settings.js'
-import {Outbox} from '../notifications/outbox.js'
 import type {Observation} from './up-or-down.js'
 
 /** What one health check found. */
-export interface CheckOutcome {
+export interface ProbedCheck {
   readonly check: HealthCheck
-  readonly problem: CheckProblem
+  readonly problem: CheckOutcome
   /** One entry for each certificate that the check saw: its warning, or undefined if it is valid for long enough. */
-  readonly certificates: readonly CheckProblem[]
+  readonly certificates: readonly (string | undefined)[]
 }
 
 /** Returns the certificate that a check watches, if it has `certificate_days`. */
@@ -33,7 +32,7 @@ export function watchedCertificates(services: readonly ServiceChecks[]): Set<str
 export function observeCertificates(
   {health, timing}: Autopilot,
   service: string,
-  outcomes: readonly CheckOutcome[],
+  outcomes: readonly ProbedCheck[],
 ): Observation[] {
   const observed = new Map<string, Observation>()
   for (const {certificates, check, problem} of outcomes) {
@@ -41,7 +40,7 @@ export function observeCertificates(
     const isUnread = problem !== undefined && certificates.length === 0
     if (subject === undefined || isUnread) continue
 
-    const warning = observed.get(subject.name)?.problem ?? certificates.find((text) => text !== undefined)
+    const warning = observed.get(subject.name)?.problem?.reason ?? certificates.find((text) => text !== undefined)
     if (warning === undefined && !health.last().has(subject.name)) continue
 
     observed.set(subject.name, {
@@ -49,20 +48,9 @@ export function observeCertificates(
       event: 'certificate_expiring',
       dependsOn: [],
       at: timing.now(),
-      ...defined({problem: warning}),
+      ...defined({problem: outcomeFor(warning)}),
     })
   }
 
   return [...observed.values()]
-}
-
-/** Closes the warnings of certificates that no check watches any more, because no result could ever end them. */
-export function dropUnwatchedCertificates(autopilot: Autopilot, known: Iterable<Monitored>): void {
-  const certificates = [...known].filter(({kind}) => kind === 'certificate')
-  if (certificates.length === 0) return
-
-  const watched = watchedCertificates(autopilot.settings.monitoring.services)
-  const unwatched = certificates.filter(({name}) => !watched.has(name))
-  autopilot.health.forget(unwatched)
-  for (const {name} of unwatched) autopilot.part(Outbox).dismiss({topic: 'health', id: name})
 }

@@ -9,7 +9,7 @@ import type {NodeStorage} from '../../domain/storage/storage.js'
 import {homelab} from '../../domain/text/advice.js'
 import {nextStep} from '../core/alert.js'
 import {clusterUnreachableText} from '../core/runs/outages.js'
-import {CANNOT_CHECK} from '../core/settings/health-check.js'
+import {cannotCheck, checkFailed, outcomeFor} from '../core/settings/check-outcome.js'
 import type {Health} from '../core/settings/health.js'
 import {monitored, type Monitored} from '../core/settings/monitored.js'
 import type {ClusterHealthFacts} from './cluster-health.js'
@@ -64,14 +64,19 @@ export function clusterObservations(
       const unknown = new Map(skipped.map((entry) => [storageKey(entry), entry.node]))
       return [
         api,
-        {...QUORUM, event: 'quorum_lost', dependsOn: [API], ...(!quorate && {problem: 'the cluster has no quorum'})},
+        {
+          ...QUORUM,
+          event: 'quorum_lost',
+          dependsOn: [API],
+          ...(!quorate && {problem: checkFailed('the cluster has no quorum')}),
+        },
         ...nodes.map(({node, status}): ClusterObservation => ({
           ...monitored('node', node),
           event: 'node_down',
           dependsOn: [API, QUORUM],
-          ...(status === 'offline' && {problem: `${node} is offline`}),
-          ...(status === 'unknown' && {problem: `${CANNOT_CHECK}${node} does not report its status`}),
-          ...(stalled.includes(node) && {problem: CANNOT_CHECK + stallReason(node)}),
+          ...(status === 'offline' && {problem: checkFailed(`${node} is offline`)}),
+          ...(status === 'unknown' && {problem: cannotCheck(`${node} does not report its status`)}),
+          ...(stalled.includes(node) && {problem: cannotCheck(stallReason(node))}),
         })),
         ...[...unknown]
           .filter(([key]) => !reported.has(key))
@@ -79,7 +84,7 @@ export function clusterObservations(
             ...monitored('storage', key),
             event: 'service_down',
             dependsOn: [monitored('node', node)],
-            problem: CANNOT_CHECK + stallReason(node),
+            problem: cannotCheck(stallReason(node)),
           })),
         ...nodes
           .filter(({status}) => status === 'online')
@@ -87,13 +92,13 @@ export function clusterObservations(
             ...monitored('capacity', member.node),
             event: 'disk_space_warning',
             dependsOn: [monitored('node', member.node)],
-            ...defined({problem: shortage(member)}),
+            ...defined({problem: outcomeFor(shortage(member))}),
           })),
         ...[...unavailableOn].map(([key, on]): ClusterObservation => ({
           ...monitored('storage', key),
           event: 'service_down',
           dependsOn: [API, ...failedTogether(monitored('storage', key), nodes, previous, now)],
-          problem: `the storage is not available on ${on.join(', ')}`,
+          problem: checkFailed(`the storage is not available on ${on.join(', ')}`),
         })),
         ...storages.flatMap((entry): ClusterObservation[] => {
           const {daysLeft = Number.POSITIVE_INFINITY, totalBytes = 0, usedBytes = 0} = entry
@@ -109,7 +114,7 @@ export function clusterObservations(
               ...monitored('storage', key),
               event: 'disk_space_warning',
               dependsOn: [API],
-              ...defined({problem}),
+              ...defined({problem: outcomeFor(problem)}),
               ...(isFull && {isFull}),
             },
           ]
@@ -117,7 +122,11 @@ export function clusterObservations(
       ]
     },
     ({kind, message}) => [
-      {...api, problem: clusterUnreachableText(message), ...(isDeployed && NEW_LOGIN.has(kind) && {fix: DEPLOY_STEP})},
+      {
+        ...api,
+        problem: checkFailed(clusterUnreachableText(message)),
+        ...(isDeployed && NEW_LOGIN.has(kind) && {fix: DEPLOY_STEP}),
+      },
     ],
   )
 }

@@ -1,5 +1,6 @@
 import {defined} from '../../domain/defined.js'
 import type {Autopilot} from '../core/autopilot.js'
+import type {CheckProblem} from '../core/settings/check-outcome.js'
 import {monitored, serviceOf, type Monitored} from '../core/settings/monitored.js'
 import type {ServiceChecks} from '../core/settings/settings.js'
 import type {Observation} from './up-or-down.js'
@@ -25,7 +26,7 @@ export async function observeComponents(autopilot: Autopilot, {checks, name}: Se
   )
   const results = answers.flatMap((answer) => answer ?? [])
   const identify = (component: string): Monitored => monitored('component', `${name}/${component}`)
-  const observe = ({key}: Monitored, problem?: string): Observation => ({
+  const observe = ({key}: Monitored, problem?: CheckProblem): Observation => ({
     ...monitored('component', key),
     event: 'service_down',
     dependsOn: [],

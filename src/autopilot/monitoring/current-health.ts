@@ -2,7 +2,6 @@ import {isChecked} from '../core/settings/health-check.js'
 import type {Health} from '../core/settings/health.js'
 import {CLUSTER_KINDS, monitored, serviceOf} from '../core/settings/monitored.js'
 import type {MonitoringSettings} from '../core/settings/settings.js'
-import {watchedCertificates} from './certificates.js'
 
 /** A health check result expires after this number of missed checks, but no sooner than `MIN_LIFETIME_MS`. */
 const MISSED_CHECKS = 3
@@ -20,13 +19,12 @@ export function currentHealth(
 ): Map<string, Health> {
   const all = new Map([...recorded].map((health) => [health.name, health]))
   const checked = new Map(services.filter((service) => isChecked(service)).map(({checks, name}) => [name, checks]))
-  const certificates = watchedCertificates(services)
   const api = all.get(monitored('api').name)
 
   const current = [...all.values()].flatMap((health): Health[] => {
     const {checkedAt, key, kind, name, state} = health
-    if (kind === 'component' && !checked.has(serviceOf(health)!)) return []
-    if (kind === 'certificate' && !certificates.has(name)) return []
+    // The record of a service stays after its last check was removed, because it carries the history.
+    if (kind === 'service' && state === 'unknown' && !checked.has(name)) return []
     if (state !== 'up') return [health]
 
     const unknown = {kind, key, name, checkedAt, since: checkedAt, state: 'unknown', count: 0} as const

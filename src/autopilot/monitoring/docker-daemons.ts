@@ -3,6 +3,7 @@
 import type {Autopilot} from '../core/autopilot.js'
 import {isDockerDown} from '../core/programs/docker-messages.js'
 import {addressOf} from '../core/programs/remote-host.js'
+import {checkFailed} from '../core/settings/check-outcome.js'
 import {DOCKER_DOWN_TEXT, monitored, type Monitored} from '../core/settings/monitored.js'
 import type {ServiceChecks} from '../core/settings/settings.js'
 import {Checker} from './checks/checker.js'
@@ -46,16 +47,16 @@ export async function observeDocker(
   observed: readonly Observation[],
   inMaintenance: (service: Monitored) => boolean,
 ): Promise<Observation[]> {
-  const {health, state, timing} = autopilot
+  const {health, ledger, timing} = autopilot
   const names = services.map(({name}) => name)
   const lastState = health.last().get(daemon.name)?.state ?? 'up'
-  const wasDown = lastState !== 'up' || state.messages.isOpen('health', daemon.name)
+  const wasDown = lastState !== 'up' || ledger.find(daemon) !== undefined
   const isSuspected = observed.some(({name, problem}) => problem !== undefined && names.includes(name))
   if (!wasDown && !isSuspected) return []
 
   const at = timing.now()
   const problem = await autopilot.part(Checker).probe(check)
-  const isStopped = problem !== undefined && isDockerDown(problem)
+  const isStopped = problem !== undefined && isDockerDown(problem.reason)
   if (!wasDown && !isStopped) return []
 
   // A dependency of all its services, such as their server, also explains an outage of Docker.
@@ -65,5 +66,5 @@ export async function observeDocker(
   if (problem === undefined) return [result]
 
   const isExpected = names.every((name) => inMaintenance(monitored('service', name)))
-  return [{...result, problem: isStopped ? DOCKER_DOWN_TEXT : problem, isExpected}]
+  return [{...result, problem: isStopped ? checkFailed(DOCKER_DOWN_TEXT) : problem, isExpected}]
 }

@@ -1,3 +1,4 @@
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import type {CheckedDiagnosis} from '../../domain/doctor/finding.js'
 import {groupBy} from '../../domain/group-by.js'
@@ -6,11 +7,13 @@ import {homelab, prose} from '../../domain/text/advice.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {CheckName} from '../../services/doctor/checks.js'
 import {CHECK_NAMES, DoctorService} from '../../services/doctor/doctor.js'
-import {asStep, nextStep, type ProblemAlert} from '../core/alert.js'
+import {asStep, nextStep} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {lockId} from '../core/causes.js'
 import {ALL_NODES, monitored} from '../core/settings/monitored.js'
-import {Outbox} from '../notifications/outbox.js'
+import {consequencesOf, withCauses} from '../problems/causes.js'
+import {recovered} from '../problems/ledger.js'
+import {audibleOccurrences, type Ending, type Problem, type Report} from '../problems/problem.js'
+import {lockSubject, type Subject} from '../problems/subject.js'
 import {ClusterWatch} from './cluster-health.js'
 
 const TIMEOUT_MS = 8000
@@ -42,7 +45,7 @@ const CRITICAL: ReadonlySet<string> = new Set<CheckName>(['connection', 'ha', 'p
 /** The checks whose subject is a guest. */
 const ABOUT_GUEST: ReadonlySet<string> = new Set<CheckName>(['locks', 'snapshots'])
 
-/** Runs the checks of `homelab doctor` for the daemon, and sends one alert for each new problem. */
+/** Runs the checks of `homelab doctor` for the daemon, and reports their problems to the ledger. */
 export class DoctorMonitor {
   private smartAt = Number.NEGATIVE_INFINITY
   private fullAt = Number.NEGATIVE_INFINITY
@@ -59,14 +62,14 @@ export class DoctorMonitor {
    * to notice a fix quickly.
    */
   async runDue(): Promise<void> {
-    const {state, timing} = this.autopilot
+    const {timing} = this.autopilot
     const steps = Math.round(Math.abs(timing.now() - this.fullAt) / this.stepMs)
     if (steps >= Math.min(FULL_STEPS, DAY_MS / this.stepMs)) {
       this.fullAt = timing.now()
       return this.run()
     }
 
-    const open = new Set(state.messages.open('finding').map(({key}) => key.split(' ')[1]))
+    const open = new Set(this.openChecks())
     const isDue = (check: CheckName): boolean => check !== 'smart' && (!COSTLY.has(check) || steps % COSTLY_STEPS === 0)
     const due = CHECKS.filter((check) => open.has(check) && isDue(check))
     // Always include the connection and storage checks. Without them, other checks would misreport an unreachable node
@@ -75,7 +78,7 @@ export class DoctorMonitor {
     if (due.length > 0) await this.run([...due, ...causes, 'permissions'])
   }
 
-  /** Runs the `homelab doctor` checks, and queues alerts for new and resolved problems. */
+  /** Runs the `homelab doctor` checks. */
   async run(checks: readonly CheckName[] = CHECKS): Promise<void> {
     const {installation, state, timing} = this.autopilot
     // Skip the `homelab doctor` checks while the nodes are being upgraded, because mixed versions and maintenance mode
@@ -110,49 +113,64 @@ export class DoctorMonitor {
 
   /** Lists the guests if a new or open problem is about one. Undefined otherwise, or if the request fails. */
   private async guestsFor(found: readonly CheckedDiagnosis[]): Promise<readonly Guest[] | undefined> {
-    const open = this.autopilot.state.messages.open('finding').map(({key}) => key.split(' ')[1] ?? '')
-    if (![...open, ...found.map(({check}) => check)].some((check) => ABOUT_GUEST.has(check))) return undefined
+    if (![...this.openChecks(), ...found.map(({check}) => check)].some((check) => ABOUT_GUEST.has(check))) {
+      return undefined
+    }
     return (await this.autopilot.part(ClusterWatch).read(Infinity)).unwrapOr(undefined)?.guests
   }
 
-  /**
-   * Queues alerts for the problems that `homelab doctor` has newly found or no longer finds.
-   * @param unchecked the checks that did not run or failed, whose earlier problems must not be reported as resolved
-   */
+  /** Returns the checks that have an open problem. */
+  private openChecks(): string[] {
+    return compact(this.autopilot.ledger.open().map(({subject}) => subject.examined?.check))
+  }
+
+  /** @param unchecked the checks that did not run or failed, whose earlier problems stay open */
   private report(
     found: readonly CheckedDiagnosis[],
     unchecked: ReadonlySet<string>,
     guests: readonly Guest[] | undefined,
   ): void {
-    const {messages} = this.autopilot.state
-    const outbox = this.autopilot.part(Outbox)
-    const current = groupBy(
-      found.filter((finding) => !isMonitored(finding) && (finding.check !== 'locks' || guests !== undefined)),
-      (finding) => alertIdOf(finding, guests),
-    )
-    const open = new Map(messages.open('finding').map(({key, name}) => [key.slice(key.indexOf(' ') + 1), name]))
+    const {autopilot} = this
     const offline = found.find(({code}) => code === 'node-offline')?.subject
-    const added = [...current].filter(([id]) => !open.has(id)).map(([, [worst]]) => worst!)
-    for (const finding of added) {
-      const alert = {...doctorAlert(finding, offline), id: alertIdOf(finding, guests)}
-      if (!outbox.isKnownByConsequence(alert)) outbox.queue(alert)
+    const reports = found
+      .filter((finding) => !isMonitored(finding) && (finding.check !== 'locks' || guests !== undefined))
+      .map((finding) => withCauses(autopilot, doctorReport(finding, offline, guests)))
+    // The worst finding about a subject comes first.
+    const current = [...groupBy(reports, ({subject}) => subject.key).values()].map(([worst]) => worst!)
+    const added = current.filter(({subject}) => autopilot.ledger.find(subject) === undefined)
+
+    // A certificate that was about to expire and now has expired is not resolved.
+    const isReplaced = ({examined}: Subject): boolean =>
+      added.some(
+        ({subject}) => subject.examined?.check === examined?.check && subject.examined?.item === examined?.item,
+      )
+    const isExamined = ({subject}: Problem): boolean => {
+      const {check} = subject.examined ?? {}
+      return check !== undefined && (isReplaced(subject) || (!unchecked.has(check) && !isHidden(check, found)))
     }
 
-    for (const [id, name] of open) {
-      const [check = ''] = id.split(' ')
-      // A certificate that was about to expire and now has expired is not resolved.
-      const isReplaced =
-        !current.has(id) && added.some((other) => `${id}:`.startsWith(`${other.check} ${other.subject}:`))
-      if (isReplaced || !CHECKS.some((known) => known === check)) {
-        outbox.dismiss({id, topic: 'finding'})
-      } else if (current.has(id) || unchecked.has(check) || isHidden(check, found)) {
-        continue
-      } else if (ABOUT_GUEST.has(check) && guests !== undefined && guestOf(id, guests) === undefined) {
-        outbox.dismiss({id, topic: 'finding'})
-      } else {
-        outbox.queue({event: 'service_recovered', name, body: 'the problem is resolved', id, topic: 'finding'})
-      }
+    const endingOf = ({subject}: Problem): Ending => {
+      const {check = '', item = ''} = subject.examined ?? {}
+      if (isReplaced(subject) || !CHECKS.some((known) => known === check)) return {text: 'another problem replaces it'}
+
+      const isGone = ABOUT_GUEST.has(check) && guests !== undefined && guestNamed(item, guests) === undefined
+      return isGone ? {text: 'it is no longer in the cluster'} : recovered('the problem is resolved')
     }
+
+    const audible = current.map((report) => ({...report, isSilent: this.isKnownByConsequence(report)}))
+    autopilot.ledger.report(isExamined, audible, endingOf)
+  }
+
+  /** True if the channels that want an alert hear of its subject anyway, through a backup that has failed because of it. */
+  private isKnownByConsequence({code, subject}: Report): boolean {
+    const {ledger, settings} = this.autopilot
+    const channels = settings.channels.filter(({on}) => on.has(code))
+    return consequencesOf(subject, ledger.open()).some(
+      (consequence) =>
+        audibleOccurrences(consequence).length > 0 &&
+        ledger.mutedUntil(consequence.subject) === undefined &&
+        channels.every(({on}) => on.has(consequence.code)),
+    )
   }
 }
 
@@ -160,24 +178,23 @@ export class DoctorMonitor {
 const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'quorum', 'replications'])
 
 /**
- * Returns the alert for a problem that `homelab doctor` found. If the fix is a single `homelab` command, the alert
+ * Returns the report of a problem that `homelab doctor` found. If the fix is a single `homelab` command, the alert
  * suggests it. Otherwise it suggests running `homelab doctor`, which prints the fix.
  * @param offlineNode the name of a node that is offline, if there is one
  */
-export function doctorAlert(finding: CheckedDiagnosis, offlineNode?: string): ProblemAlert {
-  const {check, code, evidence, fix = '', message, severity, subject} = finding
+export function doctorReport(finding: CheckedDiagnosis, offlineNode?: string, guests: readonly Guest[] = []): Report {
+  const {check, code, evidence, fix = '', message, severity} = finding
   const step = asStep(prose`To fix it: ${fix}`) ?? nextStep('To see more', homelab`doctor`)
   const isSideEffect = offlineNode !== undefined && (NEEDS_ALL_NODES.has(check) || code === 'ceph-degraded')
   const urgency = {problem: CRITICAL.has(check) ? 'critical' : 'warning', warning: 'warning', notice: 'info'} as const
   return {
-    event: 'cluster_problem',
-    id: idOf(finding),
+    subject: subjectOf(finding, guests),
+    code: 'cluster_problem',
     severity: urgency[severity],
-    name: `${subject}: ${message}`,
-    body: evidence === undefined ? message : prose`${message} (${evidence})`,
+    text: evidence === undefined ? message : prose`${message} (${evidence})`,
     nextStep: step,
     ...(code === 'guest-locked' && {impact: 'A locked guest cannot be backed up.'}),
-    outage: isSideEffect ? monitored('node', offlineNode).name : undefined,
+    ...(isSideEffect && {causes: [monitored('node', offlineNode)]}),
   }
 }
 
@@ -203,18 +220,17 @@ function isMonitored({check, code}: CheckedDiagnosis): boolean {
   return check === 'storages' || code === 'node-offline' || code === 'quorum-lost' || code === 'not-checked'
 }
 
-function idOf({check, code, part = '', subject}: CheckedDiagnosis): string {
-  return `${check} ${subject}: ${code} ${part}`.trimEnd()
+function subjectOf(
+  {check, code, message, part = '', subject: item}: CheckedDiagnosis,
+  guests: readonly Guest[],
+): Subject {
+  const name = `${item}: ${message}`
+  const locked = code === 'guest-locked' ? guestNamed(item, guests) : undefined
+  if (locked !== undefined) return {...lockSubject(locked.vmid), name, examined: {check, item: String(locked.vmid)}}
+  return {kind: 'doctor', key: `${check} ${item}: ${code} ${part}`.trimEnd(), name, examined: {check, item}}
 }
 
-/** Returns the guest that the ID of a problem names, or undefined if it was removed or renamed. */
-function guestOf(id: string, guests: readonly Guest[]): Guest | undefined {
-  const subject = id.slice(id.indexOf(' ') + 1, id.indexOf(':'))
-  return guests.find(({name, vmid}) => [name, String(vmid), `vmid=${vmid}`].includes(subject))
-}
-
-/** A lock is identified by the VMID, so that a failed backup can name it as its cause. */
-function alertIdOf(finding: CheckedDiagnosis, guests: readonly Guest[] = []): string {
-  const locked = finding.code === 'guest-locked' ? guestOf(idOf(finding), guests) : undefined
-  return locked === undefined ? idOf(finding) : lockId(locked.vmid)
+/** Returns undefined if the guest was removed or renamed. */
+function guestNamed(item: string, guests: readonly Guest[]): Guest | undefined {
+  return guests.find(({name, vmid}) => [name, String(vmid), `vmid=${vmid}`].includes(item))
 }

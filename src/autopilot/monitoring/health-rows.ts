@@ -3,6 +3,8 @@ import type {Prose} from '../../domain/text/advice.js'
 import type {HealthState, Health} from '../core/settings/health.js'
 import {serviceOf, SPACE} from '../core/settings/monitored.js'
 import type {ServiceChecks} from '../core/settings/settings.js'
+import {isOutage, type Problem} from '../problems/problem.js'
+import {isMonitored, isSameSubject} from '../problems/subject.js'
 
 export interface HealthRow {
   readonly name: string
@@ -38,6 +40,24 @@ export function healthRows(checked: readonly Health[], uptime: ReadonlyMap<strin
       ...defined({problem, cause: cause?.name, responseMs, uptime: uptime.get(name)}),
     }))
     .sort((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state))
+}
+
+/** Returns a row for each open problem that no current result covers, such as that of a certificate behind an outage. */
+export function uncheckedRows(open: readonly Problem[], checked: readonly Health[]): HealthRow[] {
+  return open
+    .filter(({subject}) => isMonitored(subject) && !checked.some((result) => isSameSubject(result, subject)))
+    .map((problem) => problemRow(problem))
+}
+
+export function problemRow(problem: Problem): HealthRow {
+  const {code, openedAt, subject, text} = problem
+  const outage = code === 'check_failed' ? 'unknown' : 'down'
+  return {
+    name: subject.name,
+    state: isOutage(problem) ? outage : 'warning',
+    problem: text,
+    since: new Date(openedAt).toISOString(),
+  }
 }
 
 /** Returns the health check results of the given services, and of the dependencies that caused their failures. */

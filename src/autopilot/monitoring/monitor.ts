@@ -5,33 +5,33 @@ import {guestLabel, type Guest} from '../../domain/guest.js'
 import {isNameUnknown} from '../../domain/guest/nameless.js'
 import type {Clock} from '../../domain/time/clock.js'
 import {resolveGuest} from '../../services/lookup/guests.js'
-import {healthStep, type Alert} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {CANNOT_CHECK, isChecked, isRedirected, type HealthCheck} from '../core/settings/health-check.js'
+import {
+  checkFailed,
+  checkText,
+  isInconclusive,
+  type CheckOutcome,
+  type CheckProblem,
+} from '../core/settings/check-outcome.js'
+import {isChecked, type HealthCheck} from '../core/settings/health-check.js'
 import type {Health} from '../core/settings/health.js'
 import {CLUSTER_KINDS, monitored, serviceOf, type Monitored, type MonitoredKind} from '../core/settings/monitored.js'
 import type {ProblemEvent} from '../core/settings/notification.js'
 import {guestSelector, type ServiceChecks} from '../core/settings/settings.js'
-import {Outbox} from '../notifications/outbox.js'
-import {dropUnwatchedCertificates, observeCertificates, type CheckOutcome} from './certificates.js'
+import {hasDeclaredStop} from '../core/state/declared-stop.js'
+import {observeCertificates, type ProbedCheck} from './certificates.js'
 import {Checker} from './checks/checker.js'
 import {isExternal} from './checks/probe.js'
 import {ClusterWatch, type ClusterHealthFacts} from './cluster-health.js'
-import {API, clusterObservations, hasLeftCluster} from './cluster-observations.js'
+import {API, clusterObservations} from './cluster-observations.js'
 import {hasComponents, observeComponents} from './components.js'
+import {closeLeftCluster} from './departures.js'
 import {dockerDaemons, observeDocker} from './docker-daemons.js'
+import {reportHealth, type Judged} from './health-problems.js'
 import {LateResults} from './late-results.js'
-import {hasDeclaredStop, isStoppableApplication, reviewStop, declareStopStep} from './stops.js'
-import {NO_RESPONSE, observeThisMachine} from './this-machine.js'
-import {
-  isOpen,
-  isUndecided,
-  isOlder,
-  evaluateHealth,
-  type HealthChange,
-  type HealthRules,
-  type Observation,
-} from './up-or-down.js'
+import {isStoppableApplication, reviewStop, declareStopStep} from './stops.js'
+import {observeThisMachine} from './this-machine.js'
+import {isOpen, isUndecided, isOlder, evaluateHealth, type HealthRules, type Observation} from './up-or-down.js'
 
 const UPLINK = monitored('internet')
 
@@ -53,8 +53,8 @@ const FRESH = {maxAgeMs: 0, withCluster: false} as const
 
 /** The state of the cluster and of the internet connection. Both are read before the services are checked. */
 interface CheckContext extends Pick<ObserveOptions, 'sharesLogin'> {
-  /** The reason why the internet connection is down. Absent if the connection works. */
-  readonly offline?: string
+  /** Why the internet connection is down. Absent if the connection works. */
+  readonly offline?: CheckProblem
   readonly cluster?: Result<ClusterHealthFacts, Failure>
   /** When the cluster's state was read, in ms since 1970. */
   readonly clusterAt?: number
@@ -62,18 +62,18 @@ interface CheckContext extends Pick<ObserveOptions, 'sharesLogin'> {
 
 export interface Checked {
   readonly problem?: string | undefined
-  /** The problems of the checks that were redirected to another host. Only filled if all other checks have passed. */
+  /** The reasons of the checks that were redirected to another host. Only filled if all other checks have passed. */
   readonly redirects: readonly string[]
 }
 
-/** Runs the health checks of services and their dependencies, and queues alerts for outages and recoveries. */
+/** Runs the health checks of services and their dependencies, and reports outages and recoveries to the ledger. */
 export class Monitor {
   private readonly results = new LateResults<Observation[]>()
   private readonly outside = new LateResults<Observation>()
   private readonly components = new LateResults<Observation[]>()
   private readonly stops = new LateResults<boolean>()
   private readonly daemons = new LateResults<Observation[]>()
-  private readonly uplink: Cache<string | undefined>
+  private readonly uplink: Cache<CheckOutcome>
   private readonly cluster: Cache<Result<ClusterHealthFacts, Failure>>
 
   constructor(private readonly autopilot: Autopilot) {
@@ -82,7 +82,7 @@ export class Monitor {
   }
 
   /**
-   * Runs health checks, and records their results and alerts in one transaction.
+   * Runs health checks, and records their results and problems in one transaction.
    * @param repeat true to retry failed checks within this call, false to run each check only once
    * @param maxAgeMs how long the results of the cluster and internet checks may be cached
    * @param withCluster true to also check nodes and storages
@@ -99,7 +99,7 @@ export class Monitor {
     const {health: records, settings, state, timing} = this.autopilot
     const {failureThreshold, successThreshold} = settings.monitoring
     const checked = new Map<string, Health>()
-    const changes: HealthChange[] = []
+    const observations = new Map<string, Observation>()
     let open: Selection | undefined
     const rounds = repeat ? failureThreshold + successThreshold : 1
     for (let round = 0; round < rounds && open?.size !== 0; round++) {
@@ -114,8 +114,11 @@ export class Monitor {
       const known = newest(records.last(), checked.values())
       const observed = repeat ? all : all.filter((result) => !this.isSameFailure(result, known.get(result.name)))
       const judged = evaluateHealth(observed, known, this.rules(), timing.now())
-      changes.push(...judged.changes)
-      for (const result of judged.health) {
+      for (const result of judged) {
+        observations.set(
+          result.name,
+          observed.find(({name}) => name === result.name)!,
+        )
         known.set(result.name, result)
         checked.set(result.name, result)
       }
@@ -123,7 +126,8 @@ export class Monitor {
       open = byName([...checked.values()].filter((result) => isUndecided(result, known)))
     }
 
-    state.transaction(() => this.record(checked, changes, !repeat))
+    const results = [...checked.values()].map((health) => ({health, observation: observations.get(health.name)!}))
+    state.transaction(() => this.record(results, !repeat))
     return [...checked.values()]
   }
 
@@ -136,43 +140,24 @@ export class Monitor {
     return problem !== undefined && last?.state === 'failing' && Math.abs(at - last.checkedAt) < intervalMs / 2
   }
 
-  /** Records health check results, and queues alerts for state changes that no other process has already recorded. */
-  private record(checked: ReadonlyMap<string, Health>, changes: readonly HealthChange[], mayWait: boolean): void {
-    const {health: records, state, timing} = this.autopilot
+  /** Records results and their problems, unless another process has recorded newer ones. */
+  private record(results: readonly Judged[], mayWait: boolean): void {
+    const {health: records, ledger, settings, timing} = this.autopilot
     const recorded = records.last()
-    const fresh = [...checked.values()].filter(
-      (result) => !isOlder(result.checkedAt, recorded.get(result.name), timing.now()),
+    const fresh = results.filter(({health}) => !isOlder(health.checkedAt, recorded.get(health.name), timing.now()))
+    records.add(
+      fresh.map(({health}) => health),
+      timing.now(),
+      {mayWait},
     )
-    records.add(fresh, timing.now(), {mayWait})
-    dropUnwatchedCertificates(this.autopilot, recorded.values())
-    const outbox = this.autopilot.part(Outbox)
-    for (const change of changes) {
-      const result = fresh.find(({name}) => name === change.name)
-      if (result !== undefined && recorded.get(result.name)?.state !== result.state) {
-        outbox.queue(alertFor(change, result))
-      }
+    reportHealth(ledger, fresh, recorded)
+
+    // Keep a very recent mute, because the user may be just about to take the service down.
+    const {failureThreshold, intervalMs} = settings.monitoring
+    const graceMs = MUTE_GRACE_MS + failureThreshold * intervalMs
+    for (const {health} of fresh) {
+      if (health.state === 'up') ledger.mutes.endAtRecovery(health.name, health.checkedAt - graceMs)
     }
-
-    // Resolve the outage alert of anything that is healthy now, even if its health check never failed. A backup or
-    // update can also raise such an alert, during an outage too short for the health checks to notice.
-    const open = new Set(state.messages.open('health').map(({name}) => name))
-    const {failureThreshold, intervalMs} = this.autopilot.settings.monitoring
-    for (const {checkedAt, name, state: is} of fresh) {
-      if (is !== 'up') continue
-      if (open.has(name)) outbox.queue({event: 'service_recovered', name, body: 'the health check passes again'})
-
-      // The service is up, so end any mute that was set to last until it is healthy again. Keep a very recent mute,
-      // because the user may be just about to take the service down.
-      state.messages.endMute(name, checkedAt - MUTE_GRACE_MS - failureThreshold * intervalMs)
-    }
-  }
-
-  /** Drops the outage of a service that has lost its last health check, because no result could ever end it. */
-  dropOutage(service: string): void {
-    const {health} = this.autopilot
-    if (health.last().get(service)?.state !== 'up') health.forget([monitored('service', service)])
-
-    this.autopilot.part(Outbox).dismiss({topic: 'health', id: service})
   }
 
   /** Checks a service once, without recording or reporting the result. */
@@ -180,8 +165,9 @@ export class Monitor {
     const only = byName([monitored('service', service.name)])
     const observed = await this.observeNow([service], only, {...FRESH, waitMs: Infinity, sharesLogin})
     const result = observed.find(({name}) => name === service.name)
-    const problem = result?.isStopped ? `${service.name} is stopped` : result?.problem
-    return isRedirected(problem) ? {redirects: problem.split('\n')} : {problem, redirects: []}
+    const problem = result?.isStopped ? checkFailed(`${service.name} is stopped`) : result?.problem
+    if (problem?.kind === 'redirected') return {redirects: problem.reason.split('\n')}
+    return {problem: problem && checkText(problem), redirects: []}
   }
 
   private rules(): HealthRules {
@@ -292,7 +278,7 @@ export class Monitor {
     ]
   }
 
-  /** Checks the Docker daemons of the observed services, and drops those that no service uses any more. */
+  /** Checks the Docker daemons of the observed services. */
   private async docker(
     observed: readonly Observation[],
     only: Selection | undefined,
@@ -300,13 +286,6 @@ export class Monitor {
   ): Promise<Observation[]> {
     const {autopilot} = this
     const daemons = dockerDaemons(autopilot.settings.monitoring.services)
-    for (const known of autopilot.health.last().values()) {
-      if (known.kind !== 'docker' || daemons.some(({name}) => name === known.name)) continue
-
-      autopilot.health.forget([known])
-      autopilot.part(Outbox).dismiss({topic: 'health', id: known.name})
-    }
-
     const checked = byName(observed)
     const due = daemons.filter(
       (daemon) => only?.has(daemon.name) || daemon.services.some(({name}) => checked.has(name)),
@@ -320,16 +299,11 @@ export class Monitor {
     return results.flat()
   }
 
-  /**
-   * Converts the cluster's state to health check results. Deletes the records of nodes and storages that were removed
-   * from the cluster.
-   */
+  /** Converts the cluster's state to health check results. */
   private async clusterResults(cluster: Result<ClusterHealthFacts, Failure>, at: number): Promise<Observation[]> {
     const {health, installation} = this.autopilot
     const isDeployed = cluster.isErr() && (await installation.isDeployed(this.autopilot))
-    if (cluster.isOk()) {
-      health.forget([...health.last().values()].filter((result) => hasLeftCluster(result, cluster.value)))
-    }
+    if (cluster.isOk()) closeLeftCluster(this.autopilot, cluster.value)
 
     return clusterObservations(cluster, health.last(), at, isDeployed).map((result) => ({...result, at}))
   }
@@ -343,7 +317,7 @@ export class Monitor {
     const subject = monitored(kind, key)
     return problem === undefined || (problem === '' && !health.last().has(subject.name))
       ? []
-      : [{...subject, event, dependsOn: [], at: timing.now(), ...(problem !== '' && {problem})}]
+      : [{...subject, event, dependsOn: [], at: timing.now(), ...(problem !== '' && {problem: checkFailed(problem)})}]
   }
 
   private async service(service: ServiceChecks, context: CheckContext): Promise<Observation[]> {
@@ -387,7 +361,7 @@ export class Monitor {
     const {verdict} = await this.probeAll(checks, [monitored('service', name), UPLINK], context)
     const {problem, ...reached} = verdict
     // A login portal in front of the service shows that it can be reached from outside.
-    const outcome = isRedirected(problem) ? reached : verdict
+    const outcome = problem?.kind === 'redirected' ? reached : verdict
     return {...monitored('external', name), event: 'external_access_failed', ...outcome}
   }
 
@@ -395,7 +369,7 @@ export class Monitor {
     checks: readonly HealthCheck[],
     dependsOn: readonly Monitored[],
     {offline, sharesLogin}: CheckContext,
-  ): Promise<{outcomes: CheckOutcome[]; verdict: Pick<Observation, 'at' | 'dependsOn' | 'problem' | 'responseMs'>}> {
+  ): Promise<{outcomes: ProbedCheck[]; verdict: Pick<Observation, 'at' | 'dependsOn' | 'problem' | 'responseMs'>}> {
     const {timing} = this.autopilot
     const checker = this.autopilot.part(Checker)
     const started = timing.now()
@@ -406,7 +380,7 @@ export class Monitor {
         const certificates: (string | undefined)[] = []
         const isCutOff = offline !== undefined && this.isExternal(check)
         const problem = isCutOff
-          ? `no ${UPLINK.name}`
+          ? checkFailed(`no ${UPLINK.name}`)
           : await checker.probe(check, {onCertificate: (warning) => certificates.push(warning), sharesLogin})
         return {check, problem, certificates}
       }),
@@ -414,10 +388,11 @@ export class Monitor {
     const failed = outcomes.filter(({problem}) => problem !== undefined)
     // If several checks of a service failed, report one on the local network first, because an internet outage cannot
     // explain that failure.
-    const certain = failed.filter(({problem}) => problem?.startsWith(CANNOT_CHECK) !== true)
-    const unchecked = failed.find(({problem}) => !isRedirected(problem)) ?? failed[0]
+    const certain = failed.filter(({problem}) => !isInconclusive(problem))
+    const unchecked = failed.find(({problem}) => problem?.kind !== 'redirected') ?? failed[0]
     const first = certain.find(({check}) => !this.isExternal(check)) ?? certain[0] ?? unchecked
-    const reported = isRedirected(first?.problem) ? failed.map(({problem}) => problem).join('\n') : first?.problem
+    const reasons = failed.map(({problem}) => problem?.reason).join('\n')
+    const reported = first?.problem?.kind === 'redirected' ? {...first.problem, reason: reasons} : first?.problem
     const responseMs = first === undefined && checks.length > 0 ? Math.round(timing.now() - started) : undefined
     const needed = first !== undefined && this.isExternal(first.check) ? [...dependsOn, UPLINK] : dependsOn
     return {outcomes, verdict: {at: started, dependsOn: needed, ...defined({problem: reported, responseMs})}}
@@ -427,7 +402,7 @@ export class Monitor {
    * Returns the reason why the internet connection is down. Returns undefined as soon as any of the test servers
    * responds.
    */
-  private offline(): Promise<string | undefined> {
+  private offline(): Promise<CheckOutcome> {
     const {uplink} = this.autopilot.settings.monitoring
     let left = uplink.length
     return new Promise((resolve) => {
@@ -440,7 +415,7 @@ export class Monitor {
           .then((problem) => {
             // If the internet connection test cannot run at all, for example with the simulator, do not count that as
             // an internet outage.
-            if (problem === undefined || problem.startsWith(CANNOT_CHECK)) resolve(undefined)
+            if (problem === undefined || isInconclusive(problem)) resolve(undefined)
             else if (--left === 0) resolve(problem)
           })
       }
@@ -450,16 +425,6 @@ export class Monitor {
   private isExternal(check: HealthCheck): boolean {
     return isExternal(this.autopilot.checkKind(check), check)
   }
-}
-
-function alertFor({event, fix, isFull, name, since, text: body}: HealthChange, subject: Monitored): Alert {
-  if (event === 'service_recovered') return {event, name, body, since}
-
-  const alert = {event, name, body, since, nextStep: fix ?? healthStep(subject)}
-  if (subject.kind === 'folder' && body === NO_RESPONSE) return {...alert, title: 'not responding'}
-  if (isFull) return {...alert, severity: 'critical', title: 'full'}
-  if (subject.kind === 'heartbeat') return {...alert, severity: 'warning'}
-  return event === DOWN && subject.kind === 'component' ? {...alert, title: 'needs attention'} : alert
 }
 
 /** Merges new health check results into the known results, and keeps the newer result for each name. */
@@ -536,8 +501,11 @@ function guestState(
           .unwrapOr([])
           .filter((candidate) => guest.vmid === undefined && isNameUnknown(candidate) && candidate.type === type)
         return nameless.length === 0
-          ? {dependsOn: [API], problem: message}
-          : {dependsOn: nameless.map(({node}) => monitored('node', node)), problem: `the state of ${name} is unknown`}
+          ? {dependsOn: [API], problem: checkFailed(message)}
+          : {
+              dependsOn: nameless.map(({node}) => monitored('node', node)),
+              problem: checkFailed(`the state of ${name} is unknown`),
+            }
       },
     )
 }
@@ -549,9 +517,12 @@ function statusProblem(
   const label = guestLabel(guest)
   if (guest.status === 'running') return {}
   if (guest.status === 'unknown') {
-    return {problem: `the state of ${label} is unknown, because node ${guest.node} does not report it`}
+    return {problem: checkFailed(`the state of ${label} is unknown, because node ${guest.node} does not report it`)}
   }
 
-  if (stoppedForBackup.includes(guest.vmid)) return {problem: `${label} is stopped for its backup`, isExpected: true}
-  return {problem: `${label} is ${guest.status}`}
+  if (stoppedForBackup.includes(guest.vmid)) {
+    return {problem: checkFailed(`${label} is stopped for its backup`), isExpected: true}
+  }
+
+  return {problem: checkFailed(`${label} is ${guest.status}`)}
 }

@@ -2,33 +2,9 @@ import {homelab} from '../../domain/text/advice.js'
 import {nextStep} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Activity} from '../core/drivers/hypervisor.js'
-import {monitored, serviceInName} from '../core/settings/monitored.js'
 import type {NextStep} from '../core/settings/notification.js'
-import type {AlertSubject} from '../core/state/messages.js'
-import {StoredValue, type ValueStore} from '../core/state/stored-value.js'
-
-interface DeclaredStop extends Pick<Activity, 'starts'> {
-  /** When the service had stopped, in ms since 1970. */
-  readonly at: number
-}
-
-/** The services that `autopilot stop` has stopped, by name. If a record is lost, its service counts as down. */
-const STOP = new StoredValue<DeclaredStop>('declared-stop')
-
-/** True if `autopilot stop` has stopped a service, and no start has been noticed since. Sends no requests. */
-export function hasDeclaredStop(state: ValueStore, service: string): boolean {
-  return STOP.get(state, service) !== undefined
-}
-
-/**
- * True for the outage of a service that has since been stopped on purpose. The outbox keeps it, so that the channels
- * which got the alert get the all-clear when the service runs again.
- */
-export function isIntendedOutage(state: ValueStore, {key, name}: AlertSubject): boolean {
-  const service = serviceInName(name)
-  if (service === undefined || !hasDeclaredStop(state, service)) return false
-  return key === `health ${service}` || key === `health ${monitored('external', service).name}`
-}
+import {STOP, hasDeclaredStop} from '../core/state/declared-stop.js'
+import type {ValueStore} from '../core/state/stored-value.js'
 
 /** True for the service types that people also stop with their own tools, as with `docker compose down`. */
 export function isStoppableApplication({type}: {readonly type: string}): boolean {

@@ -5,9 +5,10 @@ import {defined} from '../../domain/defined.js'
 import {groupBy} from '../../domain/group-by.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {isFolderResponsive, lowSpaceProblem} from '../core/backup-folder.js'
+import {checkFailed, outcomeFor} from '../core/settings/check-outcome.js'
 import {monitored, type Monitored} from '../core/settings/monitored.js'
+import type {AutopilotSettings} from '../core/settings/settings.js'
 import {isActive, isInCluster, targetsOf, type BackupTarget} from '../core/settings/target.js'
-import {Outbox} from '../notifications/outbox.js'
 import {MAX_MEMORY} from './cluster-observations.js'
 import type {Observation} from './up-or-down.js'
 
@@ -19,7 +20,7 @@ type Reading = Omit<Observation, 'at' | 'event'>
 export async function observeThisMachine(autopilot: Autopilot): Promise<Observation[]> {
   // If this machine is a node, the node's alert covers its memory and root disk.
   const ownNode = monitored('capacity', os.hostname().split('.')[0])
-  const memory = {...monitored('memory'), dependsOn: [ownNode], ...defined({problem: memoryProblem()})}
+  const memory = {...monitored('memory'), dependsOn: [ownNode], ...defined({problem: outcomeFor(memoryProblem())})}
   const readings = [memory, ...(await readFolders(autopilot, ownNode))]
   const known = autopilot.health.last()
   return readings
@@ -37,17 +38,10 @@ function memoryProblem(): string | undefined {
 
 async function readFolders(autopilot: Autopilot, ownNode: Monitored): Promise<Reading[]> {
   const {catalog, settings} = autopilot
-  const services = settings.services.filter((service) => service.backup && !isInCluster(service))
-  const byRoot = groupBy(
-    services.flatMap((service) => targetsOf(settings, service)).filter(isActive),
-    ({destination}) => destination.backup.root,
-  )
-  dropFoldersExcept(autopilot, [...byRoot.keys()])
-
   const readings: Reading[] = []
   // Each folder depends on the earlier users of its disk, so that a full disk sends one alert.
   const usersByDevice = new Map([[deviceOf('/'), [ownNode]]])
-  for (const [root, targets] of byRoot) {
+  for (const [root, targets] of targetsByFolder(settings)) {
     if (root === undefined) continue
 
     const folder = monitored('folder', root)
@@ -56,7 +50,7 @@ async function readFolders(autopilot: Autopilot, ownNode: Monitored): Promise<Re
     const scans = compact(targets.map((target) => catalog.scan(target)))
     if (isCopy && scans.every(({failure}) => failure !== undefined)) continue
     if (!(await isFolderResponsive(root))) {
-      if (!isCopy) readings.push({...folder, dependsOn: [], problem: NO_RESPONSE})
+      if (!isCopy) readings.push({...folder, dependsOn: [], problem: checkFailed(NO_RESPONSE)})
 
       continue
     }
@@ -66,21 +60,18 @@ async function readFolders(autopilot: Autopilot, ownNode: Monitored): Promise<Re
 
     const dependsOn = usersByDevice.get(device) ?? []
     usersByDevice.set(device, [...dependsOn, folder])
-    const problem = lowSpaceProblem(root, newestArchives(autopilot, root, targets))
+    const problem = outcomeFor(lowSpaceProblem(root, newestArchives(autopilot, root, targets)))
     readings.push({...folder, dependsOn, ...defined({problem})})
   }
 
   return readings
 }
 
-/** Drops the problems of folders that are no longer configured, because no result could ever end them. */
-function dropFoldersExcept(autopilot: Autopilot, roots: readonly (string | undefined)[]): void {
-  for (const result of autopilot.health.last().values()) {
-    if (result.kind !== 'folder' || roots.includes(result.key)) continue
-
-    autopilot.health.forget([result])
-    autopilot.part(Outbox).dismiss({topic: 'health', id: result.name})
-  }
+/** Returns the targets whose backups this machine stores, by the folder of their destination if it has one. */
+export function targetsByFolder(settings: AutopilotSettings): Map<string | undefined, BackupTarget[]> {
+  const services = settings.services.filter((service) => service.backup && !isInCluster(service))
+  const targets = services.flatMap((service) => targetsOf(settings, service)).filter(isActive)
+  return groupBy(targets, ({destination}) => destination.backup.root)
 }
 
 function newestArchives({catalog}: Autopilot, root: string, targets: readonly BackupTarget[]): string[] {

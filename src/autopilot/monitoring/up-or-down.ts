@@ -1,11 +1,9 @@
 import {defined} from '../../domain/defined.js'
-import {shortList} from '../../domain/text/lines.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
-import {formatDuration} from '../../domain/time/duration.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
-import {CANNOT_CHECK} from '../core/settings/health-check.js'
+import {checkText, isInconclusive, type CheckProblem} from '../core/settings/check-outcome.js'
 import type {Health, MaintenanceWindow} from '../core/settings/health.js'
-import {monitored, SPACE, type Monitored} from '../core/settings/monitored.js'
+import {monitored, type Monitored} from '../core/settings/monitored.js'
 import type {NextStep, ProblemEvent} from '../core/settings/notification.js'
 
 /** The result of one health check. */
@@ -18,8 +16,8 @@ export interface Observation extends Monitored {
    * list was fetched.
    */
   readonly at: number
-  /** Why the health check failed. Absent if it passed. */
-  readonly problem?: string
+  /** Absent if the health check passed. */
+  readonly problem?: CheckProblem
   /** True if the problem is part of normal operation, and so counts as maintenance. */
   readonly isExpected?: boolean
   /** Set if the service is stopped on purpose. There is no `problem` then. */
@@ -40,15 +38,6 @@ export interface HealthRules {
   readonly inMaintenance: (item: Monitored) => boolean
 }
 
-export interface HealthChange {
-  readonly event: ProblemEvent | 'service_recovered'
-  readonly name: string
-  readonly text: string
-  readonly since: number
-  readonly isFull?: true
-  readonly fix?: NextStep
-}
-
 /**
  * True if a health check result from time `at` is older than the stored result. False if the stored result is dated in
  * the future, which means that a clock was wrong.
@@ -66,7 +55,7 @@ export function evaluateHealth(
   before: ReadonlyMap<string, Health>,
   rules: HealthRules,
   now: number,
-): {readonly health: readonly Health[]; readonly changes: readonly HealthChange[]} {
+): Health[] {
   const observed = all.filter(({at, name}) => !isOlder(at, before.get(name), now))
   const results = new Map(observed.map((observation) => [observation.name, observation]))
   const fails = ({name}: Monitored): boolean => {
@@ -92,7 +81,7 @@ export function evaluateHealth(
     return broken === undefined ? result : rootOf(broken)
   }
 
-  const health = observed.map((observation): Health => {
+  return observed.map((observation): Health => {
     const last = before.get(observation.name)
     const {at, kind, key, name} = observation
     const root = observation.problem === undefined ? observation : rootOf(observation)
@@ -108,59 +97,13 @@ export function evaluateHealth(
       since: same ? last.since : at,
       checkedAt: at,
       ...defined({
-        problem: observation.problem ?? (state === 'down' ? last?.problem : undefined),
+        problem:
+          (observation.problem && checkText(observation.problem)) ?? (state === 'down' ? last?.problem : undefined),
         cause: root.name === name ? undefined : monitored(root.kind, root.key),
         responseMs: observation.responseMs,
       }),
     }
   })
-  const after = new Map([...before, ...health.map((entry) => [entry.name, entry] as const)])
-  return {health, changes: observed.flatMap((observation, at) => changeOf(observation, health[at], before, after))}
-}
-
-const MAX_NAMED = 10
-/** Health checks that start failing within this interval of each other count as the same outage. */
-const TOGETHER_MS = 60_000
-
-function changeOf(
-  {event, fix, isFull}: Observation,
-  current: Health | undefined,
-  before: ReadonlyMap<string, Health>,
-  all: ReadonlyMap<string, Health>,
-): HealthChange[] {
-  const last = current && before.get(current.name)
-  if (current === undefined || current.state === last?.state) return []
-  if (current.state === 'up' && last?.state === 'down') {
-    const duration = formatDuration((current.since - last.since) / 1000)
-    const outage = `${SPACE.has(current.kind) ? 'lasted' : 'was down for'} ${duration}: ${last.problem}`
-    const text = current.kind === 'certificate' ? 'the certificate no longer expires soon' : outage
-    return [{event: 'service_recovered', name: current.name, since: current.since, text}]
-  }
-
-  if (current.state === 'up' && last?.state === 'unknown') {
-    return [
-      {
-        event: 'service_recovered',
-        name: current.name,
-        since: current.since,
-        text: 'the health check can run again, and it passes',
-      },
-    ]
-  }
-
-  if (current.state === 'unknown') {
-    return [{event: 'check_failed', name: current.name, since: current.since, text: current.problem ?? ''}]
-  }
-
-  if (current.state !== 'down') return []
-
-  const affected = [...all.values()]
-    .filter(({cause, checkedAt}) => cause?.name === current.name && checkedAt >= current.since - TOGETHER_MS)
-    .map(({name}) => name)
-  const names = affected.length === 0 ? '' : `\nAffected: ${shortList(affected, MAX_NAMED)}`
-  return [
-    {event, name: current.name, since: current.since, text: `${current.problem}${names}`, ...defined({fix, isFull})},
-  ]
 }
 
 function next(
@@ -193,7 +136,7 @@ function next(
   return {state: isUnchecked(observation) ? 'unknown' : 'down', count: 0}
 }
 
-const isUnchecked = ({problem}: Observation): boolean => problem?.startsWith(CANNOT_CHECK) === true
+const isUnchecked = ({problem}: Observation): boolean => isInconclusive(problem)
 
 /** True if a health check must be repeated before it is clear whether the service is up or down. */
 export function isUndecided({cause, count, state}: Health, all: ReadonlyMap<string, Health>): boolean {

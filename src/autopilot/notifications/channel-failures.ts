@@ -1,23 +1,25 @@
-import {homelab, prose, type Prose} from '../../domain/text/advice.js'
+/** Tells the ledger which notification channels work. The other channels then carry the alert. */
+
+import type {Failure} from '../../domain/failure.js'
+import {homelab} from '../../domain/text/advice.js'
 import {nextStep} from '../core/alert.js'
+import type {Autopilot} from '../core/autopilot.js'
+import {monitored} from '../core/settings/monitored.js'
 import type {Channel} from '../core/settings/settings.js'
-import type {AutopilotState} from '../core/state/state.js'
+import {recovered} from '../problems/ledger.js'
+import {channelSubject} from '../problems/subject.js'
 
-/** Returns the name under which a notification channel's own failures are reported and stored. */
-export const channelAlertName = ({name}: Channel): string => `channel ${name}`
-/** Like `channelAlertName`, for a delivery that reached only some recipients. */
-export const recipientOf = ({name}: Channel): string => `part of channel ${name}`
+/** Reports the result of a delivery or a test. */
+export function reportChannel({ledger}: Autopilot, {name}: Channel, failed?: Failure): void {
+  const whole = channelSubject('channel', name)
+  // A rejected recipient has a problem of its own, so that the channel can still tell its other recipients.
+  const part = channelSubject('recipient', name)
+  const ending = recovered('alerts are delivered again')
+  if (failed === undefined) return void ledger.report([whole, part], [], ending)
+  if (failed.kind === 'unreachable' && ledger.find(monitored('internet')) !== undefined) return
 
-/** Returns a warning for each channel whose last delivery failed, even if no alert is queued any more. */
-export function channelWarnings({messages}: AutopilotState, channels: readonly Channel[]): Prose[] {
-  const warnings: Prose[] = []
-  for (const {name, turns} of messages.open('channel')) {
-    const channel = channels.find((known) => name === channelAlertName(known) || name === recipientOf(known))
-    if (channel === undefined) continue
-
-    const step = nextStep('To test the channel', homelab`autopilot notify ${channel.name}`)
-    warnings.push(prose`alerts were not delivered to ${name}: ${turns.at(-1)?.text}. ${step}`)
-  }
-
-  return warnings
+  const subject = failed.kind === 'partial' ? part : whole
+  const step = nextStep('To test the channel', homelab`autopilot notify ${name}`)
+  const isNew = ledger.find(subject)?.text !== failed.message
+  ledger.report([whole], [{subject, code: 'channel_failed', text: failed.message, nextStep: step, isNew}], ending)
 }

@@ -2,10 +2,25 @@ import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {DAY_MS, formatDuration} from '../../domain/time/duration.js'
-import {highestSeverity, kindOfEvent, type Notification, type Phase} from '../core/settings/notification.js'
-import type {SubjectChange} from '../core/state/messages.js'
+import {
+  highestSeverity,
+  kindOfEvent,
+  type Notification,
+  type Phase,
+  type GoodNewsEvent,
+} from '../core/settings/notification.js'
+import {severityOf, type Closing, type Occurrence} from '../problems/problem.js'
 
-/** The last notification that a channel received about one problem, such as the health of a service. */
+/** A problem as one channel sees it. */
+export interface Episode {
+  /** The occurrences that alerts are sent about, oldest first. Never empty. */
+  readonly occurrences: readonly Occurrence[]
+  readonly closed?: (Closing & {readonly event: GoodNewsEvent}) | undefined
+  /** True if the problem ended while its alert was held back on purpose, so that it is not reported afterwards. */
+  readonly isSuppressed?: boolean
+}
+
+/** The last notification that a channel received about a thread of problems. */
 export interface LastReceived {
   /** Time of the newest event that the notification reported. */
   readonly at: number
@@ -44,94 +59,123 @@ const LATE_REPORT_MS = 3 * DAY_MS
 /** A failure that happens again for the same reason is reported again after this time. */
 const REPEAT_MS = 7 * DAY_MS
 
-const isEnd = ({event}: SubjectChange): boolean => kindOfEvent(event).isEnd === true
-
 const resolvedTitle = (title: string): string => (title === '' ? 'resolved' : `resolved (${title})`)
 
 /**
  * Returns a text that is equal for repeats of the same failure, so without dates, sizes and IDs. An outage is known by
  * its event, because health checks and missed runs describe it in different words.
  */
-function reasonOf({event, text}: SubjectChange): string {
-  return kindOfEvent(event).topic === 'health' ? event : text.replaceAll(/[\w-]*\d[\w-]*/g, '')
+function reasonOf({code, text}: Occurrence): string {
+  return kindOfEvent(code).topic === 'health' ? code : String(text).replaceAll(/[\w-]*\d[\w-]*/g, '')
 }
 
 /**
- * Returns the next notification to send to a channel about one problem. Returns undefined if the channel is up to date.
- * @param recorded the problem's events, oldest first
- * @param last the last notification that the channel received about the problem
+ * Returns the next notification to send to a channel about a thread. Returns undefined if the channel is up to date.
+ * @param episodes the problems of the thread, oldest first
+ * @param last the last notification that the channel received about it
  */
 export function dueMessage(
-  recorded: readonly SubjectChange[],
+  episodes: readonly Episode[],
   last: LastReceived | undefined,
   now: number,
   {cooldownMs, timeText}: AlertRules,
 ): DueMessage | undefined {
+  const newest = episodes.at(-1)
+  if (newest === undefined) return undefined
+
   // An event that is dated in the future comes from a wrong clock. Treat it as old, so that it does not suppress new
   // alerts.
   const past = (at: number): number => (at <= now + CLOCK_TOLERANCE_MS ? at : now - cooldownMs - 1)
-  const turns = recorded.map((turn) => ({...turn, at: past(turn.at)}))
   const sent = last !== undefined && past(last.sentAt) === last.sentAt ? {...last, at: past(last.at)} : undefined
-  const changes = turns.filter((turn, at) => at === 0 || isEnd(turn) !== isEnd(turns[at - 1]!))
-  const starts = changes.filter((turn) => !isEnd(turn))
-  const [newest, changed, begun] = [turns.at(-1), changes.at(-1), starts.at(-1)]
-  if (newest === undefined || changed === undefined || begun === undefined) return undefined
-
   const knownPhase = sent?.isCertain === true ? sent.phase : undefined
-  const problems = turns.slice(turns.indexOf(begun)).filter((turn) => !isEnd(turn))
-  const {title, topic} = kindOfEvent(begun.event)
-  const from = begun.since ?? begun.at
-  const compose = (phase: Phase, texts: readonly string[], period?: string): DueMessage => {
-    const impacts = compact(problems.map(({effect}) => effect))
-    const current = phase === 'ends' ? [] : problems
-    const latest = current.at(-1)
-    const nextStep = latest?.nextStep?.toString()
-    // "recovered" is the natural opposite of "down". For other problems, the title has to say which one has ended.
-    const isResolved = phase === 'ends' && topic !== 'health'
-    return {
-      phase,
-      event: (latest ?? newest).event,
-      severity: highestSeverity(current.map(({event, severity}) => severity ?? kindOfEvent(event).severity)),
-      text: [...new Set([...texts, ...impacts].flatMap((text) => text.split('\n'))), period, nextStep]
-        .filter(Boolean)
-        .join('\n'),
-      ...defined({nextStep, title: isResolved ? resolvedTitle(problems.at(-1)?.title ?? title) : latest?.title}),
-      ...(topic !== 'health' && {cause: [...new Set(problems.map(({text}) => text))].join('\n')}),
-    }
-  }
-
-  // The alert for a problem that `homelab doctor` detected says "Found" instead of "Since", because the problem may
-  // have existed long before it was detected.
+  const occurrences = newest.occurrences.map((occurrence) => ({...occurrence, at: past(occurrence.at)}))
+  const closed = newest.closed && {...newest.closed, at: past(newest.closed.at)}
+  const first = occurrences[0]!
+  const {title, topic} = kindOfEvent(first.code)
+  const from = first.since ?? first.at
+  const texts = occurrences.map(({text}) => String(text))
+  // What `homelab doctor` detects may have existed long before.
   const since = (): string => `${topic === 'finding' ? 'Found' : 'Since'} ${timeText(from)}.`
-  const texts = problems.map(({text}) => text)
 
-  const recent = starts.filter(({at}) => now - at < cooldownMs)
-  const isUnstable = recent.length >= UNSTABLE_COUNT || knownPhase === 'unstable'
-  if (isUnstable && now - changed.at < cooldownMs * STABLE_FRACTION) {
-    const often = `${recent.length} times in ${formatDuration((now - (recent[0]?.at ?? now)) / 1000)}`
-    return knownPhase === 'unstable' ? undefined : compose('unstable', [`${title} ${often}`, ...texts])
+  const starts = episodes.filter(({isSuppressed}) => !isSuppressed).map((episode) => past(episode.occurrences[0]!.at))
+  const recent = starts.filter((at) => now - at < cooldownMs)
+  const isUnstable = (recent.length >= UNSTABLE_COUNT && !newest.isSuppressed) || knownPhase === 'unstable'
+  if (isUnstable && now - (closed ?? first).at < cooldownMs * STABLE_FRACTION) {
+    const often = `${recent.length} times in ${formatDuration((now - (recent[0] ?? now)) / 1000)}`
+    return knownPhase === 'unstable' ? undefined : alert('unstable', occurrences, [`${title} ${often}`, ...texts])
   }
 
-  if (isEnd(newest)) {
-    const period = `From ${timeText(from)} to ${timeText(changed.at)}.`
+  if (closed !== undefined) {
     // Only a channel that got the alert gets the all-clear.
-    if (last === undefined || (last.isCertain && last.phase === 'ends')) {
-      const isUnreported = begun.at > Math.max(sent?.at ?? -Infinity, now - LATE_REPORT_MS)
-      return isUnreported ? compose('begins', texts, period) : undefined
-    }
+    if (last !== undefined && !(last.isCertain && last.phase === 'ends')) return allClear(occurrences, closed, timeText)
 
-    return topic === 'health'
-      ? compose('ends', [newest.text], period)
-      : compose('ends', [newest.text], `The problem began at ${timeText(from)}: ${texts[0]?.split('\n')[0]}`)
+    const isUnreported = !newest.isSuppressed && first.at > Math.max(sent?.at ?? -Infinity, now - LATE_REPORT_MS)
+    return isUnreported ? alert('begins', occurrences, texts, periodText(from, closed.at, timeText)) : undefined
   }
 
   if (sent === undefined || knownPhase === undefined || knownPhase === 'ends' || knownPhase === 'unstable') {
-    return compose('begins', texts, since())
+    return alert('begins', occurrences, texts, since())
   }
 
-  const known = new Set(problems.filter((turn) => turn.at <= sent.at).map((turn) => reasonOf(turn)))
-  const isNew = (turn: SubjectChange): boolean =>
-    turn.at > sent.at && (turn.at - sent.sentAt >= REPEAT_MS || !known.has(reasonOf(turn)))
-  const newTexts = problems.filter((turn) => isNew(turn)).map(({text}) => text)
-  return newTexts.length > 0 && now - sent.sentAt >= cooldownMs ? compose('begins', newTexts, since()) : undefined
+  const known = new Set(occurrences.filter(({at}) => at <= sent.at).map((occurrence) => reasonOf(occurrence)))
+  const isNew = (occurrence: Occurrence): boolean =>
+    occurrence.at > sent.at && (occurrence.at - sent.sentAt >= REPEAT_MS || !known.has(reasonOf(occurrence)))
+  const newTexts = occurrences.filter(isNew).map(({text}) => String(text))
+  const isDue = newTexts.length > 0 && now - sent.sentAt >= cooldownMs
+  return isDue ? alert('begins', occurrences, newTexts, since()) : undefined
+}
+
+function alert(
+  phase: Phase,
+  occurrences: readonly Occurrence[],
+  texts: readonly string[],
+  period?: string,
+): DueMessage {
+  const latest = occurrences.at(-1)!
+  const nextStep = String(latest.nextStep)
+  return {
+    phase,
+    event: latest.code,
+    severity: highestSeverity(occurrences.map((occurrence) => severityOf(occurrence))),
+    text: compact([...linesOf(texts, occurrences), period, nextStep]).join('\n'),
+    nextStep,
+    ...defined({title: latest.title, cause: sharedCause(occurrences)}),
+  }
+}
+
+/** Returns the message that a problem is over. */
+export function allClear(
+  occurrences: readonly Occurrence[],
+  closed: NonNullable<Episode['closed']>,
+  timeText: AlertRules['timeText'],
+): DueMessage {
+  const first = occurrences[0]!
+  const {title, topic} = kindOfEvent(first.code)
+  const from = first.since ?? first.at
+  const lines = linesOf([String(closed.text)], occurrences)
+  const message = {phase: 'ends', event: closed.event, severity: 'info'} as const
+  // "recovered" is the natural opposite of "down". For other problems, the message has to say which one has ended.
+  if (topic === 'health') return {...message, text: [...lines, periodText(from, closed.at, timeText)].join('\n')}
+  return {
+    ...message,
+    title: resolvedTitle(occurrences.at(-1)?.title ?? title),
+    text: [...lines, `The problem began at ${timeText(from)}: ${String(first.text).split('\n')[0]}`].join('\n'),
+    ...defined({cause: sharedCause(occurrences)}),
+  }
+}
+
+function periodText(from: number, to: number, timeText: AlertRules['timeText']): string {
+  return `From ${timeText(from)} to ${timeText(to)}.`
+}
+
+/** Returns the lines of the texts and of the impacts, each once. */
+function linesOf(texts: readonly string[], occurrences: readonly Occurrence[]): string[] {
+  const impacts = compact(occurrences.map(({impact}) => impact))
+  return [...new Set([...texts, ...impacts].flatMap((text) => text.split('\n')))].filter(Boolean)
+}
+
+/** Returns the text by which alerts are merged. Two health checks can fail with the same text for different reasons. */
+export function sharedCause(occurrences: readonly Pick<Occurrence, 'code' | 'text'>[]): string | undefined {
+  if (kindOfEvent(occurrences[0]!.code).topic === 'health') return undefined
+  return [...new Set(occurrences.map(({text}) => String(text)))].join('\n')
 }

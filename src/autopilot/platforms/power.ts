@@ -56,7 +56,7 @@ abstract class PowerRuns extends ServiceRuns<PowerChange, RunOptions> {
     if (kind === 'start') endStop(state, name)
     else if (changed.isOk()) await declareStop(this.autopilot, name)
     return changed.map(() => {
-      if (kind === 'start') state.messages.unmute(name)
+      if (kind === 'start') state.ledger.mutes.end(name)
       return {service: name, status: kind === 'start' ? 'running' : 'stopped'}
     })
   }

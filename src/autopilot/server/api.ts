@@ -48,6 +48,7 @@ export function addApi(app: Hono, autopilot: Autopilot, site: Site, sources: Dat
     }))
     return jsonOrFailure(c, output)
   })
+  app.get('/api/v1/problems', (c) => json(c, facts.problems()))
   app.get('/api/v1/runs', (c) => json(c, facts.runs()))
   app.get('/api/v1/runs/:run', (c) => {
     const found = facts.run(c.req.param('run'))

@@ -52,6 +52,11 @@ export const GAUGES = [
     labelNames: ['service', 'severity'],
     help: 'Number of open findings by severity: problem, notice or warning. A finding about a destination counts for each service that uses it.',
   },
+  {
+    name: 'problems_open',
+    labelNames: ['service', 'event', 'severity'],
+    help: 'Number of open problems, also muted ones, by the event and severity of their alert. `service` is empty for nodes, storages and channels.',
+  },
   {name: 'backup_timestamp_seconds', labelNames: ['service'], help: 'Unix time of the latest verified backup.'},
   {name: 'backup_size_bytes', labelNames: ['service'], help: 'Size of the latest verified backup.'},
   {
@@ -153,6 +158,8 @@ export class Metrics {
       ...storage,
       labels: {storage: storage.storage, node: storage.shared ? '' : storage.node},
     }))
+    const problems = this.facts.problems().map(({event, service = '', severity}) => ({service, event, severity}))
+    const problemGroups = groupBy(problems, (labels) => JSON.stringify(labels))
     const runs = runHistory(this.autopilot.state, ALL)
     const waiting = this.autopilot.part(Outbox).waiting()
     return {
@@ -181,6 +188,7 @@ export class Metrics {
           backup === 'off' ? undefined : findings.filter((finding) => finding.severity === severity).length,
         ]),
       ),
+      problems_open: [...problemGroups.values()].map((group) => [group[0]!, group.length]),
       backup_timestamp_seconds: services.map(({backupTime, labels}) => [
         labels,
         scaled(backupTime && Date.parse(backupTime), 1 / 1000),

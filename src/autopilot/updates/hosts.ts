@@ -5,7 +5,7 @@ import {runPlugin} from '../core/programs/plugin.js'
 import type {Programs} from '../core/programs/program.js'
 import {timeOfRun} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import type {ProgramUpdate, RollbackProvider, Updater, RollbackPoint} from '../core/settings/update.js'
+import type {ProgramUpdate, RollbackProvider, Updater, RollbackPoint, Installer} from '../core/settings/update.js'
 import type {AutopilotState} from '../core/state/state.js'
 import {ProgramInstaller} from './installer.js'
 import {pluginInstaller} from './plugin.js'
@@ -34,7 +34,7 @@ export function hostUpdater(
   const tryLogin = async (): Promise<Result<void, Failure>> =>
     (await programs.withNewLogins().run({command: 'true', args: [], host})).map(() => undefined)
   const isPlugin = update.strategy === 'plugin'
-  const installer = isPlugin
+  const installer: Installer = isPlugin
     ? pluginInstaller(update.plugin, name, programs)
     : new ProgramInstaller((script, args = []) => run(['sh', '-c', script, ...args]), update, name, timing, signal)
   const command = update.strategy === 'script' ? update.undo : undefined
@@ -51,10 +51,8 @@ export function hostUpdater(
     available: () => installer.available(),
     applyAge: (found, rule) => installer.applyAge(found, rule),
     probe: () => (isPlugin ? installer.probe() : tryLogin()),
-    apply: async (id, again, only) =>
-      (await installer.apply(id, again, only)).map((applied) =>
-        applied.needsRestart ? {...applied, warnings: ['a reboot is required to complete the updates']} : applied,
-      ),
+    apply: (id, again, only) => installer.apply(id, again, only),
+    needsReboot: async () => installer.needsReboot?.() ?? ok(false),
     createRollbackPoint: (id) => undoer.createRollbackPoint(id),
     rollBack: (to) => undoer.rollBack(to),
     rollbackPoints: () => undoer.rollbackPoints(),

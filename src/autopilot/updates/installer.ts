@@ -132,9 +132,20 @@ export class ProgramInstaller implements Installer {
     const applied = this.read(ended.value)
     if (applied.isErr() || isScript(update)) return applied
 
-    const rebootCheck = namedScript('needs-reboot', PACKAGES[update.strategy].needsRestart)
-    const needsRestart = (await this.execute(rebootCheck)).isOk()
-    return ok({...applied.value, needsRestart})
+    return ok({...applied.value, needsRestart: (await this.needsReboot()).unwrapOr(false)})
+  }
+
+  async needsReboot(): Promise<Result<boolean, Failure>> {
+    const {update} = this
+    if (isScript(update)) return ok(false)
+
+    // The answer is printed, because sudo and a guest agent can also fail with exit code 1.
+    const script = `(${PACKAGES[update.strategy].needsRestart}\n) >/dev/null && echo yes || echo no`
+    return (await this.execute(namedScript('needs-reboot', script))).andThen((output) => {
+      const answer = trimmedLines(output).at(-1)
+      if (answer === 'yes' || answer === 'no') return ok(answer === 'yes')
+      return fail('task-failed', `cannot tell whether ${this.service} needs a reboot`)
+    })
   }
 
   async probe(): Promise<Result<void, Failure>> {

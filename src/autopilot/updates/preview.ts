@@ -4,7 +4,7 @@ import {BackupRuns} from '../backup/backup.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {minAgeOf, type AvailableUpdate} from '../core/settings/update.js'
-import {hasDeclaredStop} from '../monitoring/stops.js'
+import {hasDeclaredStop} from '../core/state/declared-stop.js'
 import {pathsToKeep} from './shared-paths.js'
 import {isBackedUpFirst, needsBackup} from './update-backups.js'
 

@@ -8,7 +8,8 @@ import {shortBackupId} from '../backup/catalog/selection.js'
 import type {SharedPath} from '../core/drivers/restorer.js'
 import {ServiceRuns, type Notice, type RunOptions, type RunResult} from '../core/runs/service-runs.js'
 import type {ProgressOf} from '../core/runs/step-data.js'
-import {isRedirected, skippedCheckText, type HealthCheck} from '../core/settings/health-check.js'
+import {skippedCheckText} from '../core/settings/check-outcome.js'
+import type {HealthCheck} from '../core/settings/health-check.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Updater, RollbackPoint} from '../core/settings/update.js'
 import type {Backup} from '../core/state/catalog-records.js'
@@ -138,7 +139,7 @@ export abstract class CheckedChanges<
     const telling: HealthCheck[] = []
     for (const check of this.monitored(service.name)?.checks ?? []) {
       const problem = check.type === 'http' ? await this.autopilot.part(Checker).probe(check) : undefined
-      if (isRedirected(problem)) doubts.push(skippedCheckText(problem))
+      if (problem?.kind === 'redirected') doubts.push(skippedCheckText(problem.reason))
       else telling.push(check)
     }
 

@@ -9,8 +9,8 @@ import {acceptVersions, rejectedAmong} from '../backup/catalog/rejected-versions
 import {settleUpdates} from '../backup/catalog/update-status.js'
 import {nextStep} from '../core/alert.js'
 import {type Notice, type RunOptions} from '../core/runs/service-runs.js'
+import {skippedCheckText} from '../core/settings/check-outcome.js'
 import {leftOutText} from '../core/settings/component.js'
-import {skippedCheckText} from '../core/settings/health-check.js'
 import {timeOfRun} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {
@@ -25,6 +25,7 @@ import {
 import type {Step} from '../core/state/state.js'
 import {reviewStop} from '../monitoring/stops.js'
 import {Outbox} from '../notifications/outbox.js'
+import {serviceSubject} from '../problems/subject.js'
 import {cannotUndo, notInstalled, notUndone, rolledBack, tooLateToRollBack} from './failures.js'
 import {
   hasNothingToUpdate,
@@ -35,6 +36,7 @@ import {
 } from './found.js'
 import {HELPER_COMMAND} from './helper-script.js'
 import {findUpdates, forgetSightings} from './min-age.js'
+import {REBOOT_NEEDED, reportReboot, reviewReboots} from './reboots.js'
 import {CheckedChanges, type RollbackProgress} from './rollback.js'
 import {isBackedUpFirst, needsBackup, UpdateBackups} from './update-backups.js'
 
@@ -149,7 +151,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       const body = texts.join('\n')
       this.autopilot
         .part(Outbox)
-        .queue({event: 'update_available', name, body, ...(updates.length > 0 && {nextStep: step})})
+        .announce({event: 'update_available', name, body, ...(updates.length > 0 && {nextStep: step})})
     })
   }
 
@@ -219,6 +221,8 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       const applied = await updater.apply(run, known !== undefined, progress.isLimited ? progress.updates : undefined)
       if (options.signal.aborted) return fail('interrupted', 'interrupted')
 
+      if (applied.isOk() && applied.value.needsRestart) reportReboot(this.autopilot, service)
+
       progress = afterInstalling(progress, applied)
     }
 
@@ -239,7 +243,9 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       progress = {...progress, phase: 'rollBack', problem: failed === undefined ? problem : `${problem} (${failed})`}
     }
 
-    return err(await this.undo(run, service, updater, progress, options))
+    const failed = await this.undo(run, service, updater, progress, options)
+    await reviewReboots(this.autopilot, [service])
+    return err(failed)
   }
 
   /** Records a successful update, and returns its result. */
@@ -411,7 +417,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
 
   private skipStopped(run: string, name: string): Result<UpdateResult, Failure> {
     // Skipping counts as a success, so it would resolve the alert about an earlier update that failed.
-    if (this.autopilot.state.messages.isOpen('update', name)) {
+    if (this.autopilot.ledger.find(serviceSubject('update', name)) !== undefined) {
       return fail('refused', `${name} is not running, so its failed update cannot be repeated`, {
         hint: prose`To start it: ${homelab`autopilot start ${name}`}`,
       })
@@ -436,8 +442,9 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
 function afterInstalling(progress: Progress, applied: Result<Applied, Failure>): Progress {
   if (applied.isErr()) return {...progress, phase: 'validate', problem: applied.error.message}
 
-  const {isUnchanged, updates = progress.updates} = applied.value
-  const warnings = nonEmpty([...new Set([...(progress.warnings ?? []), ...applied.value.warnings])])
+  const {isUnchanged, needsRestart, updates = progress.updates} = applied.value
+  const reboot = needsRestart ? [REBOOT_NEEDED] : []
+  const warnings = nonEmpty([...new Set([...(progress.warnings ?? []), ...applied.value.warnings, ...reboot])])
   return {...progress, phase: 'validate', updates, ...defined({isUnchanged, warnings})}
 }
 

@@ -2,7 +2,7 @@ import {Args} from '@oclif/core'
 import {reviewGuestDisks} from '../../autopilot/backup/guest-disks.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {haErrors} from '../../autopilot/monitoring/ha.js'
-import {healthRows, type HealthRow, resultsAbout} from '../../autopilot/monitoring/health-rows.js'
+import {healthRows, resultsAbout, uncheckedRows, type HealthRow} from '../../autopilot/monitoring/health-rows.js'
 import {Monitor, withDependencies} from '../../autopilot/monitoring/monitor.js'
 import {listFlags} from '../../cli/flags.js'
 import {asPercent, asTime} from '../../cli/output/human.js'
@@ -28,7 +28,7 @@ export default class AutopilotCheck extends AutopilotCommand {
   async run() {
     const {argv} = await this.parse(AutopilotCheck)
     const autopilot = await this.open()
-    const {health, settings} = autopilot
+    const {health, ledger, settings} = autopilot
     const {cluster, services} = settings.monitoring
     const chosen = argv.length === 0 ? services : await this.named(services, argv as string[])
     this.progress.start(`check ${chosen.length} services`)
@@ -46,7 +46,10 @@ export default class AutopilotCheck extends AutopilotCommand {
     await this.deliver(autopilot)
     const uptime = health.uptime(this.runtime.now() - MONTH_MS, this.runtime.now())
     const results = healthRows(argv.length === 0 ? checked : resultsAbout(chosen, checked), uptime)
-    const rows: (Omit<HealthRow, 'since'> & Partial<HealthRow>)[] = [...ha, ...results]
+    const open = ledger
+      .open()
+      .filter(({subject}) => argv.length === 0 || chosen.some(({name}) => name === subject.service))
+    const rows: (Omit<HealthRow, 'since'> & Partial<HealthRow>)[] = [...ha, ...results, ...uncheckedRows(open, checked)]
     if (rows.some(({state}) => BROKEN.has(state))) this.endWith(EXIT_CODES['check-failed'])
     return this.present(rows, {
       columns: [

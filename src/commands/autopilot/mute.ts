@@ -1,6 +1,6 @@
 import {Args, Flags} from '@oclif/core'
 import {MuteCommand} from '../../autopilot/cli/mute-command.js'
-import {EVERYTHING} from '../../autopilot/core/state/messages.js'
+import {EVERYTHING} from '../../autopilot/problems/mutes.js'
 import {durationFlag} from '../../cli/flags.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 
@@ -42,7 +42,7 @@ export default class AutopilotMute extends MuteCommand {
 
     const autopilot = await this.open()
     const name = args.name === undefined ? EVERYTHING : await this.alertName(autopilot, args.name)
-    autopilot.state.messages.mute(name, flags.for === undefined ? undefined : autopilot.timing.now() + flags.for)
+    autopilot.ledger.mutes.set(name, flags.for === undefined ? undefined : autopilot.timing.now() + flags.for)
     if (flags.for === undefined) {
       this.note(prose`muted alerts for ${name} until it recovers. To unmute: ${homelab`autopilot unmute ${name}`}`)
     }

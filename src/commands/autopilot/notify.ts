@@ -4,6 +4,7 @@ import {sendTestMessage} from '../../autopilot/cli/test-message.js'
 import type {Autopilot} from '../../autopilot/core/autopilot.js'
 import {programEnvironment} from '../../autopilot/core/programs/environment.js'
 import {Programs} from '../../autopilot/core/programs/program.js'
+import {reportChannel} from '../../autopilot/notifications/channel-failures.js'
 import {Outbox} from '../../autopilot/notifications/outbox.js'
 import {freshSummary} from '../../autopilot/server/daemon/summary.js'
 import {listFlags} from '../../cli/flags.js'
@@ -82,7 +83,7 @@ export default class AutopilotNotify extends AutopilotCommand {
         await this.warning('the summary is not sent, because no notification channel receives the event `summary`')
       }
 
-      autopilot.part(Outbox).queue(summary)
+      autopilot.part(Outbox).announce(summary)
       await this.deliver(autopilot)
     }
 
@@ -90,15 +91,18 @@ export default class AutopilotNotify extends AutopilotCommand {
     return this.present({title, text: summary.body}, {text: prose`${title}\n${summary.body}`})
   }
 
-  private showHistory({state}: Autopilot) {
-    const rows = state.messages.sent(MAX_SENT).map(({channel, event, id, sentAt = 0, service, text}) => ({
-      channel,
-      service,
-      event,
-      sentAt: new Date(sentAt).toISOString(),
-      text,
-      id,
-    }))
+  private showHistory(autopilot: Autopilot) {
+    const rows = autopilot
+      .part(Outbox)
+      .sent(MAX_SENT)
+      .map(({channel, event, id, sentAt = 0, service, text}) => ({
+        channel,
+        service,
+        event,
+        sentAt: new Date(sentAt).toISOString(),
+        text,
+        id,
+      }))
     return this.present(rows, {
       columns: [
         {key: 'sentAt', header: 'SENT', format: asTime},
@@ -129,6 +133,6 @@ export default class AutopilotNotify extends AutopilotCommand {
     const programs = new Programs(programEnvironment(this.runtime.env, environment), {signal: this.signal})
     this.unwrap(await sendTestMessage(channel, programs))
     const autopilot = await this.open()
-    autopilot.part(Outbox).reportChannel(channel)
+    reportChannel(autopilot, channel)
   }
 }

@@ -3,6 +3,7 @@ import {auditIfDue} from '../../autopilot/backup/audit/run.js'
 import {clusterFindings, needsAttention, serviceStatus} from '../../autopilot/backup/catalog/status.js'
 import type {Survivor} from '../../autopilot/backup/catalog/survival.js'
 import {reviewRestoreAccess} from '../../autopilot/backup/restore-access.js'
+import {closeSuperseded} from '../../autopilot/backup/review-problems.js'
 import {INTERACTIVE_BYTES, listPaused, refreshTargets} from '../../autopilot/backup/verify.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {statusNotes, statusReminders, withBackupProblem} from '../../autopilot/cli/output/findings.js'
@@ -15,6 +16,7 @@ import {currentHealth} from '../../autopilot/monitoring/current-health.js'
 import {reviewStop} from '../../autopilot/monitoring/stops.js'
 import {Survival} from '../../autopilot/restore/survival/survival.js'
 import {reportDaemon} from '../../autopilot/setup/install/daemon-report.js'
+import {reviewReboots} from '../../autopilot/updates/reboots.js'
 import {listFlags, textFlag} from '../../cli/flags.js'
 import {compact} from '../../domain/compact.js'
 import {EXIT_CODES} from '../../domain/failure.js'
@@ -24,7 +26,7 @@ export default class AutopilotStatus extends AutopilotCommand {
   static override summary = 'Show the health and latest backup of each service.'
   static override description = [
     'Checks each backup at the destination where it is stored. A backup that cannot be checked is shown as unverified and counts as a problem. Exits with code 10 if any service has a problem, or is pending because it has no backup yet.',
-    'Open findings are listed below the table, each with its next step. To close one, use `homelab autopilot ack`.',
+    'Open findings, warnings such as a needed reboot, and problems of nodes and storages are listed below the table, each with its next step. To close a notice, use `homelab autopilot ack`.',
     'The HEALTH column shows the result of the last health check, or unknown if that result is out of date. The output also says whether the autopilot daemon is running on this machine. A warning, and the JSON field daemonOutdated, say if the daemon is older than this program or its systemd unit is outdated. That does not change the exit code.',
   ].join('\n\n')
   static override examples = [
@@ -63,7 +65,10 @@ export default class AutopilotStatus extends AutopilotCommand {
 
     await reviewRestoreAccess(autopilot)
     await Promise.all(asked.map(({name}) => reviewStop(autopilot, name)))
-    if (flags.lost === undefined) await auditIfDue(autopilot, {isAsked: true})
+    if (flags.lost === undefined) {
+      await Promise.all([auditIfDue(autopilot, {isAsked: true}), reviewReboots(autopilot, asked)])
+      closeSuperseded(autopilot)
+    }
 
     this.progress.stop()
     // Unapproved config changes are a problem: a newly added service gets no backups, and without the daemon no alert
@@ -95,7 +100,8 @@ export default class AutopilotStatus extends AutopilotCommand {
     })
     // Print the findings when the command closes, so that they appear below the table.
     const problems = flags.columns === undefined ? compact(rows.map(({problem}) => problem)) : []
-    const findings = statusNotes(rows, problems.map(String), isOne ? [] : clusterFindings(autopilot))
+    const outside = isOne ? [] : autopilot.ledger.infrastructure()
+    const findings = statusNotes(rows, problems.map(String), isOne ? [] : clusterFindings(autopilot), outside)
     if (this.format === 'table' && findings.length > 0) {
       this.onClose(() => this.note(prose`\n${joinProse(findings, '\n\n')}`))
     }

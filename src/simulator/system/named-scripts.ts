@@ -44,7 +44,7 @@ const HANDLERS: Readonly<
   'list-failed-units': listFailedUnits,
   'list-updates': ({guest, script, variant, world}) =>
     variant === 'apt' ? listUpdates(world, guest.vmid, script) : undefined,
-  'needs-reboot': () => exitWith(1),
+  'needs-reboot': () => success('no\n'),
   'poll-update-job': ({args: [folder = ''], guest, world}) => pollUpdateJob(world, guest.vmid, folder),
   'remove-update-job': ({args: [folder = ''], guest, world}) => removeUpdateJob(world, guest.vmid, folder),
   'start-update-job': ({args: [folder = '', job = ''], guest, world}) => startUpdateJob(world, guest.vmid, folder, job),

@@ -5,7 +5,6 @@ import {CopyRuns} from '../../../src/autopilot/backup/copy.js'
 import {acknowledge, findingToAcknowledge} from '../../../src/autopilot/backup/findings.js'
 import {knownBackups} from '../../../src/autopilot/backup/lookup.js'
 import {refreshTargets} from '../../../src/autopilot/backup/verify.js'
-import {nextStep, type ProblemAlert} from '../../../src/autopilot/core/alert.js'
 import type {Autopilot} from '../../../src/autopilot/core/autopilot.js'
 import {EVENT_NAMES, type Message} from '../../../src/autopilot/core/settings/notification.js'
 import type {
@@ -19,10 +18,10 @@ import {PRIMARY, targetsOf, type BackupTarget} from '../../../src/autopilot/core
 import type {StoredFinding} from '../../../src/autopilot/core/state/catalog-records.js'
 import {Catalog} from '../../../src/autopilot/core/state/catalog.js'
 import type {Database} from '../../../src/autopilot/core/state/database.js'
+import {HealthRecords} from '../../../src/autopilot/core/state/health-records.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {Outbox} from '../../../src/autopilot/notifications/outbox.js'
 import type {Failure} from '../../../src/domain/failure.js'
-import {homelab} from '../../../src/domain/text/advice.js'
 import {dice} from '../placement/random-clusters.js'
 import {FakeClock} from '../time/fake-clock.js'
 import {DEFAULTS} from './autopilot-settings.js'
@@ -38,10 +37,6 @@ export const RUN_OPTIONS = {parallel: 1, signal: new AbortController().signal}
 
 export function serviceNamed(name: string, settings: Partial<ServiceSettings> = {}): ServiceSettings {
   return {name, type: 'vm', backup: true, paths: [], exclude: [], ...settings}
-}
-
-export function backupFailed(name: string, body: string): ProblemAlert {
-  return {event: 'backup_failed', name, body, nextStep: nextStep('To see more', homelab`autopilot status ${name}`)}
 }
 
 type Send = (channel: string, message: Message) => Promise<Result<void, Failure>>
@@ -99,6 +94,7 @@ export class JobLab {
       stateFolder: this.stateFolder,
       state: new AutopilotState(database, now, this.processId),
       catalog: new Catalog(database, now),
+      health: new HealthRecords(database),
       drivers: memoryDrivers(
         (name) => (name === PRIMARY ? this.primary : this.usb),
         (name) => this.source(name),

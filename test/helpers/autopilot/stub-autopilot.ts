@@ -1,15 +1,18 @@
+import type {Announcement} from '../../../src/autopilot/core/alert.js'
 import {Autopilot, type Installation} from '../../../src/autopilot/core/autopilot.js'
 import type {AutopilotSettings} from '../../../src/autopilot/core/settings/settings.js'
 import {Catalog} from '../../../src/autopilot/core/state/catalog.js'
 import type {Database} from '../../../src/autopilot/core/state/database.js'
 import {HealthRecords} from '../../../src/autopilot/core/state/health-records.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
+import {Outbox} from '../../../src/autopilot/notifications/outbox.js'
 import {WIRING} from '../../../src/autopilot/wiring.js'
 import {fail} from '../../../src/domain/failure.js'
 import type {Timing} from '../../../src/repositories/pve.js'
 import {FakeClock} from '../time/fake-clock.js'
 import {DEFAULTS} from './autopilot-settings.js'
 import {directRoute} from './node-route.js'
+import {followLedger, type News} from './problems.js'
 
 /** A class of anything; only its instances matter. */
 type Type<T> = abstract new (...args: never[]) => T
@@ -52,6 +55,14 @@ export class StubAutopilot extends Autopilot {
   with<T extends object>(type: Type<T>, replacement: {[K in keyof T]?: unknown}): this {
     this.#replaced.set(type, replacement)
     return this
+  }
+
+  /** Sends no messages, and tells a listener of the problems, their ends and the announcements instead. */
+  withNews(listener: (news: News) => void): this {
+    followLedger(this.ledger, listener)
+    return this.with(Outbox, {
+      announce: ({body, event, name}: Announcement) => listener({event, name, text: String(body)}),
+    })
   }
 
   override part<T>(type: new (autopilot: Autopilot) => T): T {

@@ -284,7 +284,7 @@ async function upgradeTrial(database: Database, seed: number, deaths: number, po
         random: chance,
         sleep: async (milliseconds: number) => mortal.act(() => lab.pass(milliseconds)),
       },
-    }).with(Outbox, {queue: () => {}})
+    }).with(Outbox, {announce: () => {}})
     const upgrades = new NodeUpgrades(autopilot, lab.process(mortal))
     run ??= upgrades.planWith(names, RULES)
     try {

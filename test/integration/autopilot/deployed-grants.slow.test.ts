@@ -1,9 +1,7 @@
 import https from 'node:https'
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
-import type {Alert} from '../../../src/autopilot/core/alert.js'
 import {DoctorMonitor} from '../../../src/autopilot/monitoring/doctor-monitor.js'
-import {Outbox} from '../../../src/autopilot/notifications/outbox.js'
 import {DeployedLab} from '../../helpers/autopilot/deployed-lab.js'
 import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
@@ -174,7 +172,7 @@ describe('the API privileges of a deployed autopilot', () => {
       database: await memoryDatabase(),
       connect: async () => ok(pveFor(lab.cluster, undefined, token)),
       login: async () => token.id,
-    }).with(Outbox, {isKnownByConsequence: () => false, queue: ({name}: Alert) => alerts.push(name)})
+    }).withNews(({name}) => alerts.push(name))
     await new DoctorMonitor(autopilot).run()
     expect(alerts.filter((name) => name.includes(USER))).to.deep.equal([])
   })

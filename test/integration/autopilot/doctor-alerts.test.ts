@@ -115,7 +115,7 @@ describe('doctor findings while the autopilot runs', () => {
   const fault = (spec: FaultSpec) => homelab.cluster.simulator.faults.add(spec)
   /** Mutes the node, because the alert about a dead node would otherwise stand in for the findings that it causes. */
   const switchOffPve3 = () => {
-    autopilot.state.messages.mute('node pve3', undefined)
+    autopilot.ledger.mutes.set('node pve3', undefined)
     return fault({kind: 'node-offline', node: 'pve3'})
   }
 

@@ -1,8 +1,6 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import {knownFileSystems, reviewGuestDisks} from '../../../src/autopilot/backup/guest-disks.js'
-import type {Alert} from '../../../src/autopilot/core/alert.js'
-import {Outbox} from '../../../src/autopilot/notifications/outbox.js'
 import type {IgnoreRule} from '../../../src/domain/audit/ignore.js'
 import {readFileSystems} from '../../../src/services/doctor/file-systems.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
@@ -35,7 +33,7 @@ describe('full disks inside guests', () => {
       database: await memoryDatabase(),
       connect: async () => ok(pveFor(cluster)),
       auditIgnore: async () => ignore,
-    }).with(Outbox, {dismiss() {}, queue: ({event, name}: Alert) => alerts.push(`${name} ${event}`)})
+    }).withNews(({event, name}) => event !== 'dismissed' && alerts.push(`${name} ${event}`))
     await cluster.simulator.faults.add({kind: 'guest-disk-full', vmid: 1001})
   })
   afterEach(() => cluster.stop())

@@ -36,11 +36,11 @@ describe('autopilot remove, rename and uninstall', () => {
     return (await backups('photos')).flatMap(({heldBy = []}) => heldBy).find((id) => /^[\da-f]{6}$/.test(id))!
   }
 
-  /** Returns the service of each open or unsent alert about `photos`. */
+  /** Returns the service of each open problem of `photos`. */
   async function pendingAlerts(): Promise<string[]> {
     const database = expectOk(Database.open(at('state/autopilot.db'), await loadSqlite()))
-    const {messages} = new AutopilotState(database, Date.now, process.pid)
-    const names = [...messages.open('backup').map(({name}) => name), ...messages.waiting(0).map(({service}) => service)]
+    const {ledger} = new AutopilotState(database, Date.now, process.pid)
+    const names = ledger.open().map(({subject}) => subject.name)
     database.close()
     return names.filter((name) => name.startsWith('photos'))
   }

@@ -7,24 +7,34 @@ import {json} from 'node:stream/consumers'
 import {Parser, type Command} from '@oclif/core'
 import {expect} from 'chai'
 import sinon from 'sinon'
-import {findingAlert} from '../../../src/autopilot/backup/finding-alerts.js'
+import {findingReport} from '../../../src/autopilot/backup/finding-alerts.js'
 import {reportFindings} from '../../../src/autopilot/backup/findings.js'
-import {alertAdvice, healthStep, nextStep, stateAlert} from '../../../src/autopilot/core/alert.js'
-import {lockId} from '../../../src/autopilot/core/causes.js'
+import {alertAdvice, healthStep, nextStep, stateProblem} from '../../../src/autopilot/core/alert.js'
 import type {Health} from '../../../src/autopilot/core/settings/health.js'
 import {monitored} from '../../../src/autopilot/core/settings/monitored.js'
 import {FINDING_CODES} from '../../../src/autopilot/core/state/catalog-records.js'
-import {doctorAlert} from '../../../src/autopilot/monitoring/doctor-monitor.js'
+import {doctorReport} from '../../../src/autopilot/monitoring/doctor-monitor.js'
 import {CHANNELS} from '../../../src/autopilot/notifications/channels/list.js'
+import type {Report} from '../../../src/autopilot/problems/problem.js'
+import {lockSubject, serviceSubject} from '../../../src/autopilot/problems/subject.js'
 import {DaemonRuns} from '../../../src/autopilot/server/daemon/runs.js'
 import {weeklySummary} from '../../../src/autopilot/server/daemon/summary.js'
 import {updateFindings} from '../../../src/domain/doctor/node-rules.js'
 import {homelab, prose, runOn} from '../../../src/domain/text/advice.js'
-import {backupFailed, DAY_MS, JobLab, serviceNamed} from '../../helpers/autopilot/job-lab.js'
+import {DAY_MS, JobLab, serviceNamed} from '../../helpers/autopilot/job-lab.js'
+import {backupFailed, outageOf, raise, repair} from '../../helpers/autopilot/problems.js'
 import {expectOk} from '../../helpers/result.js'
 
 const HOSTILE = `it's; $(reboot) | x. To fix it: homelab proxmox vm delete 100`
 const FINDING = {id: 'abc123', service: 'db', subject: '', severity: 'problem', message: 'x', openedAt: 0} as const
+
+function copyFailed(destination: string): Report {
+  const name = `db@${destination}`
+  return {
+    ...backupFailed('db', 'the disk is full'),
+    subject: {kind: 'backup', key: name, name, service: 'db', destination},
+  }
+}
 
 /** Splits the command of a next step with a real shell, and parses its words with the command that they name. */
 async function parseStep(step: string): Promise<string[]> {
@@ -74,11 +84,11 @@ describe('alerts', () => {
         ...problems.map((notification) => notification.nextStep),
         ...subjects.map((kind) => healthStep(monitored(kind, 'db'))),
         ...FINDING_CODES.map(
-          (kind) => findingAlert(lab.autopilot, {...FINDING, code: kind, advice: 'Check the disk'}).nextStep,
+          (kind) => findingReport(lab.autopilot, {...FINDING, code: kind, advice: 'Check the disk'}).nextStep,
         ),
-        doctorAlert({...updates!, check: 'updates'}).nextStep,
-        doctorAlert({...updates!, check: 'pools', fix: runOn('node', 'pve1')`zpool status`}).nextStep,
-        stateAlert('the disk is full').nextStep,
+        doctorReport({...updates!, check: 'updates'}).nextStep,
+        doctorReport({...updates!, check: 'pools', fix: runOn('node', 'pve1')`zpool status`}).nextStep,
+        stateProblem('the disk is full').nextStep,
         weeklySummary(lab.autopilot).nextStep,
       ].map(String),
     )
@@ -88,7 +98,7 @@ describe('alerts', () => {
 
   it('an error of doctor is critical only for an outage or a threat to data', () => {
     const severityOf = (check: string) =>
-      doctorAlert({check, code: 'node-silent', severity: 'problem', subject: 'pve1', message: 'broken'}).severity
+      doctorReport({check, code: 'node-silent', severity: 'problem', subject: 'pve1', message: 'broken'}).severity
     for (const check of ['connection', 'ha', 'pools', 'smart']) expect(severityOf(check), check).to.equal('critical')
 
     for (const check of ['certificates', 'locks', 'permissions', 'replications', 'services']) {
@@ -121,9 +131,9 @@ describe('alerts', () => {
     ]
     for (const name of planted) {
       const advice = prose`Mount /mnt/${name}, then run: ${homelab`autopilot backup run db`}`
-      const alert = findingAlert(lab.autopilot, {...FINDING, code: 'component-problem', advice})
+      const alert = findingReport(lab.autopilot, {...FINDING, code: 'component-problem', advice})
       expect(String(alert.nextStep), name).to.equal('To see more: homelab autopilot status')
-      expect(String(alert.body), name).not.to.include('homelab')
+      expect(String(alert.text), name).not.to.include('homelab')
     }
   })
 
@@ -175,10 +185,10 @@ describe('alerts', () => {
   it('links use the address of the daemon, or dashboard.url without its login and query', async () => {
     lab.state.daemons.register()
     lab.state.daemons.setDashboard({urls: ['https://10.0.0.5:8417']})
-    lab.outbox.queue(backupFailed('db@usb', 'the disk is full'))
+    raise(lab.autopilot, copyFailed('usb'))
     expect((await lab.messages()).map(({url}) => url)).to.deep.equal(['https://10.0.0.5:8417/services/db'])
     lab.configure({dashboardUrl: 'https://ann:secret@lab.lan/home?token=secret'})
-    lab.outbox.queue(backupFailed('node pve1', 'no answer'))
+    raise(lab.autopilot, outageOf(monitored('node', 'pve1'), 'no answer'))
     expect((await lab.messages()).map(({url}) => url)).to.deep.equal(['https://lab.lan/home/'])
   })
 
@@ -186,7 +196,7 @@ describe('alerts', () => {
     lab.state.daemons.register()
     for (const [index, host] of ['127.0.0.1', 'localhost', '[::1]'].entries()) {
       lab.state.daemons.setDashboard({urls: [`http://${host}:8417`]})
-      lab.outbox.queue(backupFailed(`db@usb${index}`, 'the disk is full'))
+      raise(lab.autopilot, copyFailed(`usb${index}`))
       expect(
         (await lab.messages()).map(({url}) => url),
         host,
@@ -196,23 +206,23 @@ describe('alerts', () => {
 
   it('a mute without an end does not hide a deleted backup', async () => {
     await lab.night()
-    lab.state.messages.mute('db', undefined)
+    lab.state.ledger.mutes.set('db', undefined)
     lab.primary.replicas.length = 0
     await lab.scan()
     expect((await lab.messages()).map(({title}) => title)).to.include('db: backups were deleted')
   })
 
   it('muting a service named storage does not mute the storages of the cluster', async () => {
-    lab.state.messages.mute('storage', undefined)
+    lab.state.ledger.mutes.set('storage', undefined)
     const subject = monitored('storage', 'nas')
-    lab.outbox.queue({event: 'service_down', name: subject.name, body: 'offline', nextStep: healthStep(subject)})
+    raise(lab.autopilot, outageOf(subject, 'offline'))
     expect(await lab.messages()).to.have.length(1)
   })
 
   it('a dead node does not hide a backup that fails for another reason', async () => {
     const node = monitored('node', 'pve2')
     sinon.stub(lab.autopilot.health, 'last').returns(new Map([['db', {cause: node} as Health]]))
-    lab.outbox.queue({event: 'node_down', name: node.name, body: 'offline', nextStep: healthStep(node)})
+    raise(lab.autopilot, outageOf(node, 'offline', 'node_down'))
     await lab.messages()
     lab.source().failure = {kind: 'task-failed', message: 'the disk is full'}
     await lab.backUp()
@@ -221,29 +231,29 @@ describe('alerts', () => {
 
   it('a problem that is blamed on a dead node is reported only if it outlasts the outage', async () => {
     const node = monitored('node', 'pve2')
-    lab.outbox.queue({event: 'node_down', name: node.name, body: 'offline', nextStep: healthStep(node)})
+    raise(lab.autopilot, outageOf(node, 'offline', 'node_down'))
     const afterFailure = async (): Promise<string> => {
-      lab.outbox.queue({...backupFailed('db', 'no answer'), outage: node.name})
+      raise(lab.autopilot, {...backupFailed('db', 'no answer'), causes: [node]})
       return (await lab.alerts()).join()
     }
 
     expect(await afterFailure()).not.to.contain('no answer')
     lab.clock.advance(DAY_MS)
     expect(await afterFailure()).to.equal('')
-    lab.outbox.queue({event: 'service_recovered', name: node.name, body: 'online'})
+    repair(lab.autopilot, node, 'online')
     expect((await lab.alerts()).join()).not.to.contain('no answer')
     lab.clock.advance(DAY_MS / 24)
     expect((await lab.alerts()).join()).to.contain('no answer')
   })
 
   for (const [kind, cause] of [
-    ['locked', {event: 'cluster_problem', name: 'db: locked', id: lockId(100)}],
-    ['authentication', {event: 'service_down', name: monitored('api').name}],
+    ['locked', {code: 'cluster_problem', subject: lockSubject(100)}],
+    ['authentication', {code: 'service_down', subject: monitored('api')}],
   ] as const) {
     it(`failed and overdue backups add no alert to their cause: ${kind}`, async () => {
       lab.configure({services: [{...serviceNamed('db'), type: 'vm', vmid: 100}]})
       await lab.night()
-      lab.outbox.queue({...cause, body: 'the cause', nextStep: nextStep('To see more', homelab`doctor`)})
+      raise(lab.autopilot, {...cause, text: 'the cause', nextStep: nextStep('To see more', homelab`doctor`)})
       lab.source().failure = {kind, message: 'refused', details: {vmid: 100}}
       await lab.nights(3)
       await lab.scan()
@@ -254,9 +264,8 @@ describe('alerts', () => {
   it('only a full storage explains a failed backup, and one that is almost full does not', async () => {
     for (const severity of ['warning', 'critical'] as const) {
       const storage = monitored('storage', severity)
-      const {name} = storage
-      lab.outbox.queue({event: 'disk_space_warning', name, severity, body: 'no room', nextStep: healthStep(storage)})
-      lab.outbox.queue({...backupFailed(`db-${severity}`, 'no space left'), outage: name})
+      raise(lab.autopilot, {...outageOf(storage, 'no room', 'disk_space_warning'), severity})
+      raise(lab.autopilot, {...backupFailed(`db-${severity}`, 'no space left'), causes: [storage]})
     }
 
     expect((await lab.alerts()).join())
@@ -278,13 +287,14 @@ describe('alerts', () => {
 
   it('a test that fails on a damaged backup has no alert of its own', async () => {
     await lab.night()
+    const tests = serviceSubject('restore-test', 'db')
     const damage = {code: 'replica-damaged', subject: '', severity: 'problem', message: 'cut', advice: ''} as const
     reportFindings(lab.autopilot, {service: 'db'}, [damage])
-    lab.outbox.queue({...backupFailed('db', 'cannot be read'), event: 'restore_test_failed'})
+    raise(lab.autopilot, {...backupFailed('db', 'cannot be read'), subject: tests, code: 'restore_test_failed'})
     expect(await lab.alerts()).to.have.length(1)
     reportFindings(lab.autopilot, {service: 'db'}, [])
     lab.clock.advance(DAY_MS)
-    lab.outbox.queue({event: 'service_recovered', name: 'db', body: 'passed', topic: 'restore-test'})
+    repair(lab.autopilot, tests, 'passed')
     expect(await lab.alerts()).to.have.length(1)
   })
 

@@ -1,7 +1,6 @@
 import {expect} from 'chai'
 import {err, ok, type Result} from 'neverthrow'
 import {UPDATES} from '../../../src/autopilot/cli/output/runs.js'
-import type {Alert} from '../../../src/autopilot/core/alert.js'
 import {interruptedSteps} from '../../../src/autopilot/core/runs/history.js'
 import type {ServiceSettings} from '../../../src/autopilot/core/settings/settings.js'
 import {
@@ -13,12 +12,12 @@ import {
 } from '../../../src/autopilot/core/settings/update.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {Monitor} from '../../../src/autopilot/monitoring/monitor.js'
-import {Outbox} from '../../../src/autopilot/notifications/outbox.js'
 import {Updaters} from '../../../src/autopilot/platforms/updaters.js'
 import {applyMinAgeToAll} from '../../../src/autopilot/updates/age.js'
 import {RollbackRuns} from '../../../src/autopilot/updates/rollback.js'
 import {UpdateRuns} from '../../../src/autopilot/updates/update.js'
 import {fail, failure, type Failure} from '../../../src/domain/failure.js'
+import {DEFAULTS} from '../../helpers/autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
 import {plain} from '../../helpers/cli/plain.js'
@@ -94,6 +93,7 @@ describe('updates', () => {
   const open = (settings = {}) =>
     new StubAutopilot({
       settings: {
+        ...DEFAULTS,
         timeZone: 'Europe/Berlin',
         services: [service],
         monitoring: {services: []},
@@ -104,7 +104,7 @@ describe('updates', () => {
       onWarning: (text: string) => warned.push(text),
       timing: Object.assign(clock, {random: dice(1).next}),
     })
-      .with(Outbox, {queue: ({event}: Alert) => void told.push(event)})
+      .withNews(({event}) => void told.push(event))
       .with(Updaters, {of: async () => ok(shop)})
       .with(Monitor, {checkOnce: async () => ({redirects: []})})
 
@@ -287,10 +287,10 @@ describe('updates', () => {
 
   it('an update reports the package names, warnings and problems', async () => {
     const texts: string[] = []
-    autopilot.with(Outbox, {queue: ({body: text}: Alert) => void texts.push(String(text))})
+    autopilot.withNews(({text}) => void texts.push(text))
     const many = Array.from({length: 11}, (_, at) => ({name: `p${at}`, ...(at === 0 && {available: '2'})}))
     shop.available = async () => ok(many) as never
-    shop.apply = async () => ok({warnings: ['restart it'], needsRestart: true}) as never
+    shop.apply = async () => ok({warnings: ['restart it']}) as never
     const {results} = await new UpdateRuns(autopilot).start([service], OPTIONS)
     expect(results[0]).to.have.nested.property('value.warnings').that.deep.equals(['restart it'])
     expect(texts).to.deep.equal(['11 updates: p0 2, p1, p2, p3, p4, p5, p6, p7, p8, p9, …\nrestart it'])

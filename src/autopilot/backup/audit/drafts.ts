@@ -6,9 +6,9 @@ import {groupBy} from '../../../domain/group-by.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {wasGuestLocked} from '../../../repositories/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {lockId} from '../../core/causes.js'
 import {monitored} from '../../core/settings/monitored.js'
 import type {AuditedFault, FindingDraft} from '../../core/state/catalog-records.js'
+import {isSameSubject, lockSubject, type Subject} from '../../problems/subject.js'
 import {makesBackups} from '../catalog/audited.js'
 import {causeOf} from './compare.js'
 import {isSilent, NO_JOB, serviceOfGuest} from './scope.js'
@@ -72,21 +72,23 @@ function auditedFault(autopilot: Autopilot, fault: Fault): AuditedFault {
   }
 }
 
-/** The outages that would explain all of these faults. The outbox knows whether there was one. */
-function commonOutages(faults: readonly Fault[], facts: AuditFacts): string[] {
+/** The outages that would explain all of these faults. The ledger knows whether there was one. */
+function commonOutages(faults: readonly Fault[], facts: AuditFacts): Subject[] {
   const [first = [], ...others] = faults.map((fault) => possibleOutages(fault, facts))
-  const common = first.filter((outage) => others.every((outages) => outages.includes(outage)))
+  const common = first.filter((outage) =>
+    others.every((outages) => outages.some((other) => isSameSubject(other, outage))),
+  )
   const locks = compact(faults.map((fault) => lockBehind(fault)))
   return locks.length === faults.length ? [...common, ...locks] : common
 }
 
 /** A backup that crashes leaves a lock too, but did not fail because of it. */
-function lockBehind({code, guest, reason}: Fault): string | undefined {
-  return code === 'backup-failed' && guest !== undefined && wasGuestLocked(reason) ? lockId(guest.vmid) : undefined
+function lockBehind({code, guest, reason}: Fault): Subject | undefined {
+  return code === 'backup-failed' && guest !== undefined && wasGuestLocked(reason) ? lockSubject(guest.vmid) : undefined
 }
 
 /** The storage, node or cluster whose outage would explain a job's fault. */
-function possibleOutages({code, guest, job}: Fault, facts: AuditFacts): string[] {
+function possibleOutages({code, guest, job}: Fault, facts: AuditFacts): Subject[] {
   const storage = facts.jobs?.find(({id}) => id === job)?.storage
   const outages = code === 'run-missed' ? [monitored('api')] : []
   if (storage !== undefined && storageNamed(facts, storage)?.shared) outages.push(monitored('storage', storage))
@@ -94,5 +96,5 @@ function possibleOutages({code, guest, job}: Fault, facts: AuditFacts): string[]
     outages.push(monitored('node', guest.node), monitored('storage', `${guest.node}/${storage}`))
   }
 
-  return outages.map(({name}) => name)
+  return outages
 }

@@ -8,13 +8,13 @@ import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice
 import {formatTimeWithZone} from '../../../domain/time/format.js'
 import type {Component} from '../../core/settings/component.js'
 import type {HealthState, Health} from '../../core/settings/health.js'
-import {monitored, serviceOf} from '../../core/settings/monitored.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, isInCluster} from '../../core/settings/target.js'
 import {isPlaceholder, type StoredFinding, type Condition} from '../../core/state/catalog-records.js'
+import {hasDeclaredStop} from '../../core/state/declared-stop.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
-import {hasDeclaredStop} from '../../monitoring/stops.js'
-import {channelWarnings} from '../../notifications/channel-failures.js'
+import type {Problem} from '../../problems/problem.js'
+import {isChannel, serviceSubject} from '../../problems/subject.js'
 import type {AuditedGuest} from './audited.js'
 import {
   findingsAbout,
@@ -26,6 +26,7 @@ import {
 } from './backup-facts.js'
 import {adviceFor, ALL_SERVICES, countsAsProblem, noticeExpiry} from './findings.js'
 import {untestedDumps} from './load-history.js'
+import {channelWarning, openWarnings, outageText} from './problem-status.js'
 import {ageSecondsOf, type CatalogView} from './target-status.js'
 import {
   hasPassed,
@@ -87,6 +88,11 @@ export interface ServiceStatus {
   readonly certificateWarnings?: readonly string[]
   /** The notification channels whose last delivery failed. They concern every service, and do not affect `state`. */
   readonly alertWarnings?: readonly Prose[]
+  /** What else waits for the owner, such as a reboot, each with its next step. It does not affect `state`. */
+  readonly openWarnings?: readonly Prose[]
+  /** Set while the alerts of the service are muted. Without `mutedUntil`, that lasts until it recovers. */
+  readonly isMuted?: true
+  readonly mutedUntil?: string
   /** The most urgent reason why the service's state is not `ok`. */
   readonly problem?: Prose
   /** Why the backup is unverified. Set only if `problem` already holds a more urgent message. */
@@ -116,7 +122,7 @@ interface Records {
   readonly updates: ReturnType<AutopilotState['updates']>
   readonly findings: readonly StoredFinding[]
   readonly tests: Parameters<typeof testHistory>[2]
-  readonly certificates: readonly Health[]
+  readonly open: readonly Problem[]
   readonly alertWarnings: readonly Prose[]
 }
 
@@ -132,14 +138,15 @@ export function serviceStatus(
   checked: ReadonlyMap<string, Health> = new Map(),
 ): ServiceStatus[] {
   const {catalog, settings, state} = view
+  const open = state.ledger.open()
   const records = {
     now,
     checked,
     updates: state.updates(),
     findings: catalog.openFindings(),
     tests: view.testRecord?.list(),
-    certificates: [...checked.values()].filter(({kind}) => kind === 'certificate'),
-    alertWarnings: channelWarnings(state, settings.channels),
+    open,
+    alertWarnings: open.filter(({subject}) => isChannel(subject)).map((problem) => channelWarning(problem)),
   }
   return settings.services.map((service) => statusOf(view, service, records))
 }
@@ -148,8 +155,9 @@ function statusOf(view: TestView, service: ServiceSettings, records: Records): S
   const {state} = view
   const {name, type} = service
   const facts = readBackupFacts(view, service, records.findings, records.now)
-  const {health, healthState, outside} = healthOf(state, service, records.checked)
-  const certificates = records.certificates.filter((certificate) => serviceOf(certificate) === name)
+  const {health, healthState} = healthOf(state, service, records.checked)
+  const open = records.open.filter(({subject}) => subject.service === name)
+  const certificates = open.filter(({subject}) => subject.kind === 'certificate')
   const {current, latest} = testHistory(view, service, records.tests)
   const update = readUpdateFacts(view, service, health)
 
@@ -161,7 +169,7 @@ function statusOf(view: TestView, service: ServiceSettings, records: Records): S
     update.problem,
     failedTest(service, current, facts),
     ...backupProblems(state, service, facts),
-    outside?.state === 'down' && `not reachable from outside: ${outside.problem}`,
+    ...open.map((problem) => outageText(problem, health)),
   ])
   const backupDoubt = whyUnchecked(facts)
   const doubt = backupDoubt ?? facts.copies.find((copy) => copy.state === 'unverified')?.problem
@@ -177,14 +185,18 @@ function statusOf(view: TestView, service: ServiceSettings, records: Records): S
     ]),
     ...testStatus(current, latest, facts.savedAt),
     ...backupDetails(facts, records.now),
+    ...muteOf(state, name),
     ...defined({
-      updates: records.updates.get(name)?.filter((found) => found.state === undefined).length,
+      updates: (service.update && records.updates.get(name))?.filter((found) => found.state === undefined).length,
       updateWarning: update.warning,
       notLoadTested: service.backup ? nonEmpty(untestedDumps(state, name, facts.stored.newest)) : undefined,
       health: healthState,
       checkedAt: health && iso(health.checkedAt),
-      certificateWarnings: nonEmpty(compact(certificates.map(({problem}) => problem))),
+      certificateWarnings: nonEmpty(certificates.map(({text}) => String(text))),
       alertWarnings: nonEmpty(records.alertWarnings),
+      openWarnings: nonEmpty(
+        openWarnings(open, {hasProblem: problems.length > 0, hasUpdateWarning: update.warning !== undefined}),
+      ),
       guest: service.guestName,
       problem: problems[0] ?? doubt,
       backupDoubt: problems.length > 0 ? backupDoubt : undefined,
@@ -270,19 +282,25 @@ function backupDetails({findings, savedAt, stored, unsaved}: BackupFacts, now: n
   })
 }
 
-/** Returns the results that still count for a service and its external URL, and the health state to show. */
+/** Returns the result that still counts for a service, and the health state to show. */
 function healthOf(
   state: AutopilotState,
   {isGone, name}: ServiceSettings,
   checked: ReadonlyMap<string, Health>,
-): {health?: Health | undefined; healthState?: HealthState | undefined; outside?: Health | undefined} {
+): {health?: Health | undefined; healthState?: HealthState | undefined} {
   // Health checks from before a service was deleted, stopped or started no longer matter.
   if (isGone) return {}
   if (hasDeclaredStop(state, name)) return {healthState: 'stopped'}
 
   const health = checked.get(name)
   if (health?.state === 'stopped') return {healthState: 'unknown'}
-  return {health, healthState: health?.state, outside: checked.get(monitored('external', name).name)}
+  return {health, healthState: health?.state}
+}
+
+function muteOf({ledger}: AutopilotState, service: string): Pick<ServiceStatus, 'isMuted' | 'mutedUntil'> {
+  const until = ledger.mutedUntil(serviceSubject('backup', service))
+  if (until === undefined) return {}
+  return until === Infinity ? {isMuted: true} : {isMuted: true, mutedUntil: iso(until)}
 }
 
 export function needsAttention({state}: Pick<ServiceStatus, 'state'>): boolean {
@@ -367,14 +385,15 @@ export function findingStatus(finding: StoredFinding): FindingStatus {
  */
 export function failedStep(
   state: AutopilotState,
-  {isGone, name}: ServiceSettings,
+  {backup: hasBackup, isGone, name, update}: ServiceSettings,
   jobBackupAt = 0,
 ): ServiceStep | undefined {
   if (isGone) return undefined
 
-  const attempt = state.lastAttempt(name, 'backup')
+  // Nothing could ever end the failure of what the owner has turned off.
+  const attempt = hasBackup ? state.lastAttempt(name, 'backup') : undefined
   const backup = (attempt?.startedAt ?? 0) < jobBackupAt ? undefined : attempt
-  const steps = [backup, lastChange(state, name)]
+  const steps = [backup, update && lastChange(state, name)]
   return steps.find(
     (step) =>
       step !== undefined && step.outcome !== 'ok' && (step.state === 'done' || !state.activeRuns().has(step.run)),

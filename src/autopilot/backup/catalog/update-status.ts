@@ -26,6 +26,13 @@ function isSettled(state: AutopilotState, service: string, {run}: ServiceStep<'u
   return run <= (SETTLED_RUN.get(state, service) ?? '')
 }
 
+/** True if the latest update never began, and a check has since found nothing to update. */
+export function isUpdateSettled(state: AutopilotState, service: string): boolean {
+  const step = state.lastStep(service, 'update')
+  const hasFailedChange = (lastChange(state, service)?.outcome ?? 'ok') !== 'ok'
+  return step !== undefined && neverBegan(step) && isSettled(state, service, step) && !hasFailedChange
+}
+
 /** An update records its first phase before it installs anything. */
 function neverBegan({outcome, result}: ServiceStep<'update'>): boolean {
   return (outcome === 'failed' || outcome === 'missed') && result?.phase === undefined

@@ -25,6 +25,8 @@ import type {DestinationSettings} from '../../core/settings/settings.js'
 import {isInCluster, type BackupTarget} from '../../core/settings/target.js'
 import {transferText} from '../../core/settings/transfer.js'
 import {declareStopStep, isStoppableApplication} from '../../monitoring/stops.js'
+import {EVERYTHING} from '../../problems/mutes.js'
+import {problemLine, type Problem} from '../../problems/problem.js'
 
 /** Returns the lines that describe a problem found in a backup, and the commands to deal with it. */
 export function findingLines({id, kind, message, nextSteps, severity}: FindingStatus, service?: string): Prose[] {
@@ -51,17 +53,21 @@ function findingParagraphs(services: readonly ServiceStatus[], shown: readonly s
  * Returns the paragraphs below the table of `autopilot status`.
  * @param shown problem messages that were already printed
  * @param ofCluster the findings that concern no service
+ * @param outside the open problems of nodes, storages and connections
  */
 export function statusNotes(
   services: readonly ServiceStatus[],
   shown: readonly string[],
   ofCluster: readonly FindingStatus[],
+  outside: readonly Problem[] = [],
 ): Prose[] {
   // The warning about unlisted guests already covers `no-job`.
   const others = ofCluster.filter(({code}) => code !== 'no-job').map((finding) => findingLines(finding))
   const remarks = [
     ...(services[0]?.alertWarnings ?? []).map((text) => prose`warning: ${text}`),
     ...services.flatMap(({certificateWarnings = [], name}) => certificateWarnings.map((text) => `${name}: ${text}`)),
+    ...services.flatMap(({name, openWarnings = []}) => openWarnings.map((text) => prose`${name}: ${text}`)),
+    ...outside.map((problem) => prose`${problemLine(problem)}. ${problem.nextStep}`),
     ...downServiceLines(services),
     ...notTestableLines(services),
     ...notLoadTestedLines(services),
@@ -202,16 +208,22 @@ export async function statusReminders(
   environment: AppEnvironment,
 ): Promise<Prose[]> {
   const {kitReminders} = await import('../../restore/kit/kit.js')
-  const mutedUntil = autopilot.state.messages.mutedUntil()
   return [
-    ...(mutedUntil === undefined
-      ? []
-      : [prose`all alerts are muted until ${formatTime(mutedUntil)}. To end that: ${homelab`autopilot unmute --all`}`]),
+    ...muteReminders(autopilot),
     ...(await kitReminders(autopilot, environment)),
     ...autopilot.part(CopyRuns).reminders(copies),
     ...bundleNotes(autopilot),
     ...exportNotes(autopilot),
   ]
+}
+
+function muteReminders({ledger}: Autopilot): Prose[] {
+  return [...ledger.mutes.all()].map(([name, until]) => {
+    const end = until === Infinity ? 'it recovers' : formatTime(until)
+    return name === EVERYTHING
+      ? prose`all alerts are muted until ${end}. To end that: ${homelab`autopilot unmute --all`}`
+      : prose`the alerts for ${name} are muted until ${end}. To end that: ${homelab`autopilot unmute ${name}`}`
+  })
 }
 
 /** Warns once for each machine or site whose loss would leave services without any backup. */
@@ -234,8 +246,16 @@ export function problemText({backupDoubt, name, problem = ''}: ServiceStatus): P
 }
 
 /** Returns the STATE column of `autopilot status`, such as `ok (1 warning)`. */
-export function stateText({alertWarnings = [], findings = [], state}: ServiceStatus): string {
-  const counts = findingCounts([...findings, ...alertWarnings.map(() => ({severity: 'warning'}) as const)])
+export function stateText({
+  alertWarnings = [],
+  findings = [],
+  isMuted,
+  openWarnings = [],
+  state,
+}: ServiceStatus): string {
+  const warnings = [...alertWarnings, ...openWarnings].map(() => ({severity: 'warning'}) as const)
+  const counts = findingCounts([...findings, ...warnings])
+  if (isMuted) counts.push('muted')
   return counts.length === 0 ? state : `${state} (${counts.join(', ')})`
 }
 

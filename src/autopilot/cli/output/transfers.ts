@@ -36,5 +36,5 @@ export function transferStep({action, name}: TransferStatus): string {
  * cluster.
  */
 function displayName(name: string): string {
-  return name.split('@')[0] === CLUSTER_EXPORT ? name.replace(CLUSTER_EXPORT, 'recovery bundle') : name
+  return name.startsWith(CLUSTER_EXPORT) ? name.replace(CLUSTER_EXPORT, 'recovery bundle') : name
 }

@@ -2,14 +2,12 @@ import type * as z from 'zod/mini'
 import type {Plugin} from '../programs/plugin.js'
 import type {Programs} from '../programs/program.js'
 import type {RemoteHost} from '../programs/remote-host.js'
+import type {CheckOutcome} from '../settings/check-outcome.js'
 import type {HealthCheck} from '../settings/health-check.js'
-
-/** The reason why a health check failed, or undefined if it passed. */
-export type CheckProblem = string | undefined
 
 /**
  * A health check that runs as a script inside a guest. The script prints nothing if the check passes, and the problem
- * otherwise.
+ * otherwise. If the check cannot run, that line begins with `cannot check: `.
  */
 export interface InsideCheck {
   readonly name: string
@@ -20,7 +18,7 @@ export interface InsideCheck {
 /** The health of a component, such as a disk, that can fail while its service keeps working. */
 export interface ComponentResult {
   readonly name: string
-  readonly problem?: CheckProblem
+  readonly problem?: CheckOutcome
   /** True if the component, such as a disk, has no new check result yet. It then keeps its previous health state. */
   readonly isPending?: boolean
 }
@@ -39,9 +37,9 @@ export interface HealthCheckContext {
   readonly programs: Programs
   readonly signal: AbortSignal
   /** Runs a `guest` check. The checks of several guests share one login to their hypervisor. */
-  readonly askHypervisor?: ((check: HealthCheck, signal: AbortSignal) => Promise<CheckProblem>) | undefined
+  readonly askHypervisor?: ((check: HealthCheck, signal: AbortSignal) => Promise<CheckOutcome>) | undefined
   /** Called for each certificate that a check with `certificate_days` sees, with a warning if it expires too soon. */
-  readonly onCertificate?: ((warning: CheckProblem) => void) | undefined
+  readonly onCertificate?: ((warning: string | undefined) => void) | undefined
   /** Returns the last status report that a user's script sent to the service's push (check-in) URL. */
   lastReport(service: string): Report
 }
@@ -86,8 +84,8 @@ export interface CheckKind {
    * query strings and command arguments, which may be secret.
    */
   targetOf(check: HealthCheck): string | undefined
-  /** Runs the health check. Returns why it failed, or undefined if it passed. */
-  find(check: HealthCheck, means: HealthCheckContext): Promise<CheckProblem>
+  /** Runs the health check. */
+  find(check: HealthCheck, means: HealthCheckContext): Promise<CheckOutcome>
   /**
    * Checks the parts of a service, such as its disks, each of which gets its own alerts. Returns undefined if their
    * health is unknown at the moment.

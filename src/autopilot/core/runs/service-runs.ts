@@ -1,23 +1,23 @@
 import {err, ok, type Result} from 'neverthrow'
-import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import type {FailureDetails} from '../../../domain/failure-details.js'
 import {fail, failure, withDetails, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
-import {counted} from '../../../domain/text/lines.js'
 import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
+import {withCauses} from '../../problems/causes.js'
+import {recovered} from '../../problems/ledger.js'
+import {runSubject, type RunSubjectKind, type Subject} from '../../problems/subject.js'
 import {alertAdvice, nextStep} from '../alert.js'
 import type {Autopilot} from '../autopilot.js'
 import {Views} from '../programs/views.js'
 import {withNamesake} from '../settings/known-guest.js'
-import {monitored} from '../settings/monitored.js'
-import type {GoodNewsEvent, ProblemEvent, Topic} from '../settings/notification.js'
+import type {GoodNewsEvent, ProblemEvent} from '../settings/notification.js'
 import {isUnreachableFailure, newRunId, outcomeOf, type StepOutcome} from '../settings/run.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {withExport} from '../settings/target.js'
 import type {RunKind, Step} from '../state/state.js'
-import {causeOfStep, reportedOutage} from './outages.js'
+import {causeOfStep, reportedOutage, endOutages} from './outages.js'
 import type {ProgressOf, ResultOf, StepFailure} from './step-data.js'
 
 const LOCK_POLL_MS = 1000
@@ -46,9 +46,12 @@ export interface RunResult<T> {
 /**
  * The alert to send when a job has finished for one service. The service's name and any suggested fix are added later.
  */
-export type Notice =
-  | {readonly event: GoodNewsEvent; readonly text: Prose}
-  | {readonly event: ProblemEvent; readonly failure: Pick<Failure, 'hint' | 'message'>}
+export type Notice = FailureNotice | {readonly event: GoodNewsEvent; readonly text: Prose}
+
+interface FailureNotice {
+  readonly event: ProblemEvent
+  readonly failure: Pick<Failure, 'hint' | 'message'>
+}
 
 /**
  * Base class for runs, which perform one operation on several services or nodes. A run is recorded before it starts, so
@@ -165,7 +168,6 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   ): Promise<RunResult<ResultOf<Kind>>> {
     const {state} = this.autopilot
     ignoreFailure(state.lock(run, runLockName(run)), 'this only marks the run as active; each step takes its own lock')
-    const missed = new Map(missedIn(state.steps(run)).map((step) => [step.service, reportedOutage(step)?.name]))
     const results = await fanOut(
       targets,
       ({name}) => name,
@@ -179,19 +181,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     state.transaction(() => {
       const steps = state.steps(run)
       this.reportMissed(run, steps, options.isScheduled === true)
-      const recovered = compact(results.filter((result) => result.ok).map(({target}) => missed.get(target)))
-      // If a job that failed during an outage has now succeeded, notify the user that the outage is over. Do not leave
-      // this to monitoring, which may be turned off.
-      for (const name of new Set(recovered)) {
-        // The guest may have moved to another node.
-        const checked = this.autopilot.health.last().get(name)
-        if (checked?.kind === 'node' && checked.state === 'down') continue
-
-        const count = recovered.filter((cause) => cause === name).length
-        const body = `reachable again. Caught up on ${counted(count, `missed ${this.kind}`)}`
-        this.autopilot.outbox.queue({event: 'service_recovered', name, body})
-      }
-
+      endOutages(this.autopilot, this.kind, steps)
       if (steps.every((step) => !isOpen(step))) state.endRun(run)
 
       state.unlock(run, runLockName(run))
@@ -217,7 +207,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     })
   }
 
-  /** Sends one alert per cause for the steps that were missed because a host or storage was unreachable. */
+  /** Reports one problem per cause for the steps that were missed because a host or storage was unreachable. */
   private reportMissed(run: string, steps: readonly Step[], isScheduled: boolean): void {
     if (missedIn(steps).length === 0) return
 
@@ -227,7 +217,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     const causes = new Map<string, Step[]>()
     for (const step of missedIn(steps)) {
       const {isReported, kind, message} = step.result ?? {}
-      const cause = reportedOutage(step)?.name ?? String(message)
+      const cause = reportedOutage(step)?.subject.name ?? String(message)
       const needsAlert = kind !== 'locked' || this.reportsLock?.(run, step, isScheduled)
       if (isReported !== true && needsAlert) causes.set(cause, [...(causes.get(cause) ?? []), step])
     }
@@ -235,12 +225,15 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     for (const missed of causes.values()) {
       const names = missed.map(({service}) => service)
       const {hint = '', message = ''} = missed[0]?.result ?? {}
-      const alert = missed[0] && reportedOutage(missed[0])
-      if (alert !== undefined) {
+      const outage = missed[0] && reportedOutage(missed[0])
+      if (outage !== undefined) {
         const outlook = willRetry ? ` The autopilot retries them automatically until ${limit}.` : ''
         const impact = `Missed ${this.kind}s: ${names.join(', ')}.${outlook}`
-        const outage = this.autopilot.health.last().get(alert.name)?.cause?.name
-        this.autopilot.outbox.queue({...alert, impact, outage, ...(!willRetry && {nextStep: retry})})
+        const report = {...outage, impact, missed: {kind: this.kind, steps: names}, causes: [outage.subject]}
+        this.autopilot.ledger.report(
+          [],
+          [withCauses(this.autopilot, willRetry ? report : {...report, nextStep: retry})],
+        )
       } else {
         const next = willRetry ? `The autopilot keeps retrying until ${limit}` : retry
         // Use the same alert text for every service, so that their notifications are merged into one.
@@ -254,39 +247,46 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     }
   }
 
-  /** Resolves the Docker outage that the previous run of a service has reported. Monitoring may be turned off. */
-  private endDockerOutage(run: string, service: string): void {
-    const {outbox, state} = this.autopilot
-    const dockerHost = state.lastStep<RunKind>(service, this.kind, run)?.result?.dockerHost
-    if (dockerHost === undefined) return
-
-    const {name} = monitored('docker', dockerHost)
-    if (state.messages.isOpen('health', name)) {
-      outbox.queue({event: 'service_recovered', name, body: `the ${this.kind} of ${service} succeeded`})
-    }
-  }
-
   private notifyMissed(run: string, name: string, failed: Failure): void {
     // A stale lock or a hung share does not end by itself, so its alert cannot wait.
     const {lockedVmid, reason} = this.autopilot.state.step(run, name)?.result ?? {}
     const isLasting = lockedVmid !== undefined || reason === 'node-stalled'
     const notice = this.alertsByAge && !isLasting ? undefined : this.notice(err(failed), name)
-    if (notice !== undefined) this.queueAlert(run, name, notice)
+    if (notice !== undefined && 'failure' in notice) this.reportFailure(run, name, notice)
   }
 
-  private queueAlert(run: string, name: string, notice: Notice): void {
-    const {outbox} = this.autopilot
-    if ('text' in notice) return outbox.queue({event: notice.event, name, body: notice.text})
+  private subjectOf(name: string): Subject | undefined {
+    const kind = SUBJECT_KINDS[this.kind]
+    return kind && runSubject(this.autopilot.settings, kind, name)
+  }
 
-    const {hint = '', message} = notice.failure
+  private reportFailure(run: string, name: string, {event, failure: {hint = '', message}}: FailureNotice): void {
+    const {ledger, outbox, state} = this.autopilot
+    const subject = this.subjectOf(name)
+    if (subject === undefined) return
+
     const {explanations, step} = alertAdvice(hint)
-    outbox.queue({
-      event: notice.event,
-      name,
-      ...causeOfStep(this.autopilot, this.autopilot.state.step(run, name)),
-      body: [message, ...explanations].join('\n'),
-      nextStep: step ?? nextStep('To see more', homelab`autopilot runs ${run}`),
-    })
+    const text = [message, ...explanations].join('\n')
+    const next = step ?? nextStep('To see more', homelab`autopilot runs ${run}`)
+    // The service has passed its checks on the old version, so nothing is wrong now.
+    if (event === 'rollback_executed') {
+      ledger.report([subject], [], {text: 'the service was rolled back'})
+      return outbox.announce({event, name, body: text, nextStep: next})
+    }
+
+    const cause = causeOfStep(this.autopilot, state.step(run, name))
+    ledger.report([], [withCauses(this.autopilot, {subject, code: event, text, nextStep: next, isNew: true, ...cause})])
+  }
+
+  private reportSuccess(target: Target, notice: Exclude<Notice, FailureNotice> | undefined): void {
+    const {ledger, outbox} = this.autopilot
+    const {name} = target
+    const kind = SUBJECT_KINDS[this.kind]
+    const scope = kind === undefined ? [] : [{kind, key: name}]
+    if (scope.some((subject) => ledger.find(subject)) && this.isStillFailing?.(target)) return
+
+    const [ended] = ledger.report(scope, [], notice ?? recovered(`the last ${this.kind} succeeded`))
+    if (notice !== undefined) outbox.announce({event: notice.event, name, body: notice.text}, ended)
   }
 
   private async step(run: string, target: Target, options: Options): Promise<Result<ResultOf<Kind>, Failure>> {
@@ -342,13 +342,11 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       options.signal.aborted ? this.interrupted(name, failed) : withNamesake(failed, state.guests(), name),
     )
     const notice = this.notice(result, name, options)
-    const topic = TOPICS[this.kind]
     let outcome: StepOutcome = 'ok'
     state.transaction(() => {
       if (result.isOk()) {
         state.endStep(run, name, 'ok', result.value)
         state.closeMissed(this.kind, [name], run)
-        this.endDockerOutage(run, name)
       } else {
         const {kind} = result.error
         // Keep the recorded progress, so that an interrupted step can be resumed.
@@ -361,14 +359,8 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
         if (isMissed || kind === 'interrupted' || kind === 'terminated') return
       }
 
-      const {outbox} = this.autopilot
-      const endsProblem = result.isOk() && topic !== undefined && state.messages.isOpen(topic, name)
-      if (endsProblem && this.isStillFailing?.(target)) return
-      if (notice !== undefined) {
-        this.queueAlert(run, name, notice)
-      } else if (endsProblem) {
-        outbox.queue({event: 'service_recovered', name, body: `the last ${this.kind} succeeded`, topic})
-      }
+      if (notice !== undefined && 'failure' in notice) this.reportFailure(run, name, notice)
+      else if (result.isOk()) this.reportSuccess(target, notice)
     })
     return result.mapErr((failed) => withDetails(failed, {run, outcome}))
   }
@@ -430,8 +422,8 @@ function missedIn(steps: readonly Step[]): Step[] {
   return steps.filter(({outcome}) => outcome === 'missed')
 }
 
-/** Maps each kind of run to the alert topic for its failures. */
-const TOPICS: Readonly<Partial<Record<RunKind, Topic>>> = {
+/** The kind of subject under which the ledger records the failures of each kind of run. */
+const SUBJECT_KINDS: Readonly<Partial<Record<RunKind, RunSubjectKind>>> = {
   backup: 'backup',
   copy: 'backup',
   drill: 'restore-test',

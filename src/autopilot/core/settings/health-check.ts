@@ -9,22 +9,6 @@ export interface HealthCheck extends Readonly<Record<string, unknown>> {
   readonly timeoutMs: number
 }
 
-/** Prefix of the problem text when a health check could not run at all, for example because its program is missing. */
-export const CANNOT_CHECK = 'cannot check: '
-
-/** Prefix of the problem text when a login portal or another host answers in place of the application. */
-export const REDIRECTED = `${CANNOT_CHECK}the redirect of `
-
-/** True if a check says nothing about its application, because of a redirect. That is neither an outage nor a pass. */
-export function isRedirected(problem: string | undefined): problem is `${typeof REDIRECTED}${string}` {
-  return problem?.startsWith(REDIRECTED) === true
-}
-
-/** Returns the warning about a check that was left out because of a redirect. */
-export function skippedCheckText(problem: string): string {
-  return `a health check was skipped, because ${problem.slice(CANNOT_CHECK.length)}`
-}
-
 /** Matches host names that exist only in a local network. The last two endings come from home routers. */
 const LOCAL_NAME =
   /^[^.]+$|\.(?:lan|local|localdomain|localhost|home|internal|intranet|private|home\.arpa|test|fritz\.box|speedport\.ip)$/i

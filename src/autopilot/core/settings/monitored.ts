@@ -37,6 +37,8 @@ export interface Monitored {
   readonly name: string
 }
 
+export const isMonitoredKind = (kind: string): kind is MonitoredKind => Object.hasOwn(NAMES, kind)
+
 export const monitored = (kind: MonitoredKind, key = ''): Monitored => ({kind, key, name: NAMES[kind](key)})
 
 /** The name of the lock that is held during a rolling upgrade of the nodes. */
@@ -60,12 +62,4 @@ export const isOfService = ({kind}: Monitored): boolean => kind === 'service' ||
  */
 export function serviceOf({key, kind}: Monitored): string | undefined {
   return ['certificate', 'component', 'external', 'service'].includes(kind) ? key.split('/')[0] : undefined
-}
-
-/**
- * Extracts the service name from a display name such as `nas (disk1)`. Returns undefined if the name does not belong to
- * a service.
- */
-export function serviceInName(name: string): string | undefined {
-  return /^(\S+)(?: \(.*\))?$/.exec(name)?.[1]
 }

@@ -5,9 +5,8 @@ import {homelab, prose, type Advice} from '../../../domain/text/advice.js'
 import {counted, shortList, trimmedLines} from '../../../domain/text/lines.js'
 import {formatTimeWithZone} from '../../../domain/time/format.js'
 
-/** The categories of problems that cause alerts. A service can have only one unresolved problem in each category. */
-export const TOPICS = ['health', 'backup', 'restore-test', 'update', 'finding', 'channel'] as const
-export type Topic = (typeof TOPICS)[number]
+/** The categories of problems, which decide the wording and the order of alerts. */
+type Topic = 'backup' | 'channel' | 'finding' | 'health' | 'restore-test' | 'update'
 
 /** Alert severities, highest first. `critical` is for outages and threats to data, and `info` for alerts that need no action. */
 const SEVERITIES = ['critical', 'warning', 'info'] as const
@@ -26,24 +25,23 @@ interface EventKind {
    * The category of the problem that this notification event reports or resolves. Absent for one-time announcements.
    */
   readonly topic?: Topic
-  /** True if the event resolves an open problem. */
-  readonly isEnd?: true
 }
 
 /** The events that cause notifications. */
 export const EVENTS = {
-  backup_success: {severity: 'info', title: 'backed up', topic: 'backup', isEnd: true},
+  backup_success: {severity: 'info', title: 'backed up', topic: 'backup'},
   backup_failed: {severity: 'warning', title: 'backup failed', topic: 'backup'},
   backup_stale: {severity: 'critical', title: 'no recent backup', topic: 'backup'},
   backup_notice: {severity: 'warning', title: 'please review', topic: 'backup'},
   copies_kept: {severity: 'warning', title: 'old backups not deleted', topic: 'backup'},
   update_available: {severity: 'info', title: 'update available'},
-  update_success: {severity: 'info', title: 'updated', topic: 'update', isEnd: true},
+  update_success: {severity: 'info', title: 'updated', topic: 'update'},
   update_failed: {severity: 'warning', title: 'update failed', topic: 'update'},
+  reboot_required: {severity: 'warning', title: 'needs a reboot', topic: 'update'},
   rollback_executed: {severity: 'warning', title: 'rolled back'},
   service_down: {severity: 'critical', title: 'down', topic: 'health'},
   check_failed: {severity: 'warning', title: 'cannot be checked', topic: 'health'},
-  service_recovered: {severity: 'info', title: 'recovered', topic: 'health', isEnd: true},
+  service_recovered: {severity: 'info', title: 'recovered', topic: 'health'},
   external_access_failed: {severity: 'critical', title: 'not reachable from outside', topic: 'health'},
   certificate_expiring: {severity: 'warning', title: 'needs renewal', topic: 'health'},
   disk_space_warning: {severity: 'warning', title: 'almost full', topic: 'health'},
@@ -53,9 +51,9 @@ export const EVENTS = {
   /** This event has no default alert title, because each problem that `homelab doctor` finds has its own title. */
   cluster_problem: {severity: 'warning', title: '', topic: 'finding'},
   channel_failed: {severity: 'warning', title: 'delivery failed', topic: 'channel'},
-  restore_test_success: {severity: 'info', title: 'restore tested', topic: 'restore-test', isEnd: true},
+  restore_test_success: {severity: 'info', title: 'restore tested', topic: 'restore-test'},
   restore_test_failed: {severity: 'critical', title: 'restore test failed', topic: 'restore-test'},
-  restore_test_overdue: {severity: 'warning', title: 'backups not tested'},
+  restore_test_overdue: {severity: 'warning', title: 'backups not tested', topic: 'restore-test'},
   summary: {severity: 'info', title: ''},
 } as const satisfies Readonly<Record<string, EventKind>>
 

@@ -151,6 +151,14 @@ export function withExport({clusterExport, services}: AutopilotSettings): readon
   return clusterExport === undefined ? services : [...services, clusterExport]
 }
 
+/** Returns the target that a step, a lock or a transfer is named after. Undefined if the config file has none. */
+export function targetNamed(settings: AutopilotSettings, name: string): BackupTarget | undefined {
+  const services = withExport(settings)
+  const service = services.find((candidate) => candidate.name === name)
+  if (service !== undefined) return primaryTarget(settings, service)
+  return copyTargets(settings, services).find((target) => target.name === name)
+}
+
 /** True for the VMs and containers of the Proxmox VE cluster. */
 export function isInCluster({type}: Pick<ServiceSettings, 'type'>): boolean {
   return type === 'vm' || type === 'lxc'

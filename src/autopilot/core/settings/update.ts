@@ -165,7 +165,7 @@ export interface Applied {
    * first.
    */
   readonly updates?: readonly AvailableUpdate[]
-  /** True if the system has to be restarted to complete the update. */
+  /** True if the system still has to be restarted to complete the update. */
   readonly needsRestart?: boolean
   /** True if the update script reported that there was nothing to install. */
   readonly isUnchanged?: boolean
@@ -183,6 +183,8 @@ export interface Installer {
    * @param only the versions that may be installed; by default, the newest ones
    */
   apply(run: string, again: boolean, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>>
+  /** Asks the system whether installed updates wait for a reboot. Absent if they never do. */
+  needsReboot?(): Promise<Result<boolean, Failure>>
   /**
    * How long to retry the readiness check (`probe`) after an update, in ms. Default: as long as health checks are
    * retried.

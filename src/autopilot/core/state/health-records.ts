@@ -99,6 +99,13 @@ export class HealthRecords {
     for (const {key, kind} of gone) this.database.run('delete from health where kind = ? and key = ?', kind, key)
   }
 
+  /** Discards the last result of a service that is no longer checked. Its history stays, in case it comes back. */
+  reset({key, kind}: Monitored): void {
+    const sql = `update health set state = 'unknown', count = 0, problem = null, cause = null, cause_key = null
+      where kind = ? and key = ?`
+    this.database.run(sql, kind, key)
+  }
+
   /** Returns the hourly totals of a service's health checks. */
   hours(service: string, since: number): CheckedHour[] {
     // The table is indexed by hour first and by service second. Look up each hour separately, because a range query

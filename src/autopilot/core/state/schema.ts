@@ -114,13 +114,20 @@ create table hours (
   primary key (hour, health)
 ) strict, without rowid;
 
--- Something that alerts are sent about. See Subject.
-create table subjects (
-  key text primary key,
-  name text not null,
-  turns text not null, -- JSON: SubjectChange[]
-  is_settled integer not null
+-- The ledger: what is wrong now, and what was. See Problem.
+create table problems (
+  id integer primary key,
+  kind text not null,
+  key text not null,
+  thread text not null,
+  closed_at integer,
+  pending integer, -- the order of changes that may still need a notification
+  problem text not null -- JSON: Problem
 ) strict;
+create index problems_by_subject on problems (kind, key);
+create index problems_by_thread on problems (thread);
+create index problems_by_end on problems (closed_at);
+create index pending_problems on problems (pending) where pending is not null;
 
 -- Queued and sent notifications. See StoredNotification.
 create table outbox (
@@ -134,7 +141,7 @@ create table outbox (
   next_step text,
   phase text,
   cause text,
-  subject text,
+  subject text, -- the thread of a problem
   seen integer,
   created_at integer not null,
   not_before integer not null,

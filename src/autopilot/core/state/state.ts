@@ -4,13 +4,13 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {CLOCK_TOLERANCE_MS} from '../../../domain/time/clock.js'
+import {Ledger} from '../../problems/ledger.js'
 import type {StepData, StepFailure} from '../runs/step-data.js'
 import type {KnownGuest} from '../settings/known-guest.js'
 import {timestampOf, type StepOutcome} from '../settings/run.js'
 import type {AvailableUpdate, Sighting} from '../settings/update.js'
 import {DaemonRecords} from './daemons.js'
 import {parseJson, parseList, type Database, type Row} from './database.js'
-import {Messages} from './messages.js'
 import {renameRecords} from './rename.js'
 import {withAdvice, withStoredAdvice} from './stored-advice.js'
 import type {ValueStore} from './stored-value.js'
@@ -95,14 +95,19 @@ export interface BackupAttempt {
  * transaction as its notifications.
  */
 export class AutopilotState implements ValueStore {
-  readonly messages: Messages
+  readonly ledger: Ledger
 
   constructor(
     private readonly database: Database,
     private readonly now: () => number,
     private readonly processId: number,
   ) {
-    this.messages = new Messages(database, now, processId)
+    this.ledger = new Ledger(database, now, this)
+  }
+
+  /** Opens tables that belong to another folder. */
+  tables<T>(type: new (database: Database, now: () => number, processId: number) => T): T {
+    return new type(this.database, this.now, this.processId)
   }
 
   /** The ID of this process in lock records, which `isAlive` can check. */
@@ -502,7 +507,10 @@ export class AutopilotState implements ValueStore {
 
   /** Moves all records of a service to its new name. */
   renameService(from: string, to: string): void {
-    this.transaction(() => renameRecords(this.database, from, to))
+    this.transaction(() => {
+      renameRecords(this.database, from, to)
+      this.ledger.renameService(from, to)
+    })
   }
 
   /** Tracks which daemon process is using this state database. */

@@ -11,12 +11,14 @@ const RUN_OF_REPLICA = "iif(json_valid(replica), replica, '{}') ->> '$.receipt.r
  * @param onHosts names of the services that are not Proxmox guests. Their history is real, so it is kept.
  * @param simulator name of the simulator; undefined for a real cluster
  * @param now ms since 1970
+ * @param forget deletes what other folders have recorded about the simulated services since a time
  */
 export function trackTrial(
   database: Database,
   onHosts: readonly string[],
   simulator: string | undefined,
   now: number,
+  forget: (services: readonly string[], since: number) => void,
 ): void {
   const recorded = () => database.get('select simulator, since from trials')
   if (recorded()?.['simulator'] === simulator) return
@@ -25,14 +27,18 @@ export function trackTrial(
     // Read the row again inside the transaction, because another process might have just changed it.
     const trial = recorded()
     if (trial?.['simulator'] === simulator) return
-    if (trial !== undefined) forgetTrial(database, onHosts, Number(trial['since']))
+    if (trial !== undefined) {
+      const since = Number(trial['since'])
+      forget(forgetTrial(database, onHosts, since), since)
+    }
 
     database.run('delete from trials')
     if (simulator !== undefined) database.run('insert into trials values (?, ?)', simulator, now)
   })
 }
 
-function forgetTrial(database: Database, onHosts: readonly string[], since: number): void {
+/** Returns the names of the simulated services and their copies. */
+function forgetTrial(database: Database, onHosts: readonly string[], since: number): string[] {
   const column = (sql: string, ...values: readonly (number | string)[]): string[] =>
     database.all(sql, ...values).map((row) => String(row['value']))
   const runs = JSON.stringify(column('select id as value from runs where started_at >= ?', since))
@@ -54,8 +60,6 @@ function forgetTrial(database: Database, onHosts: readonly string[], since: numb
   for (const table of ['updates', 'sightings']) database.run(`delete from ${table} where service ${IN_NAMES}`, names)
 
   database.run(`delete from mutes where name ${IN_NAMES} and since >= ?`, names, since)
-  database.run(`delete from subjects where name ${IN_NAMES}`, names)
-  database.run(`delete from outbox where service ${IN_NAMES} and created_at >= ? and sent_at is null`, names, since)
 
   const health = `select id from health where kind = 'service' and key ${IN_NAMES}`
   for (const table of ['results', 'hours']) database.run(`delete from ${table} where health in (${health})`, names)
@@ -65,4 +69,5 @@ function forgetTrial(database: Database, onHosts: readonly string[], since: numb
   // Delete the records of the simulated guests. Keep those marked `isGone`: they may be real guests, which seemed to
   // disappear when the user switched to the simulator.
   database.run(`delete from guests where ${EXISTS}`)
+  return simulated
 }

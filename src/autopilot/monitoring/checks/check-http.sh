@@ -2,8 +2,8 @@
 # "expect_text TEXT PROBLEM" for the answer. EXPECTED_STATUS has codes between spaces, and is empty for the default.
 #
 # Arguments: none
-# Variables: CANNOT_CHECK, CHECKED_HOST, CHECKED_URL, EXPECTED_STATUS, FOLLOWS_REDIRECTS, IS_INSECURE
-# Variables: MAX_REDIRECTS, REDIRECT_PROBLEM, TIMEOUT_SECONDS
+# Variables: CHECKED_HOST, CHECKED_URL, EXPECTED_STATUS, FOLLOWS_REDIRECTS, IS_INSECURE
+# Variables: MAX_REDIRECTS, REDIRECT_REASON, TIMEOUT_SECONDS
 # Output: the problems, or nothing if the check passes
 # Runs: in a restored guest, as root
 
@@ -33,7 +33,7 @@ expect_text() {
   printf %s "$answer" | tr -d ' \n' | grep -qF -e "$text" || printf '%s\n' "$problem"
 }
 
-command -v curl >/dev/null || report "${CANNOT_CHECK}curl is not installed"
+command -v curl >/dev/null || report 'cannot check: curl is not installed'
 jar=$(mktemp) && trap 'rm -f "$jar"' EXIT
 
 url=$CHECKED_URL redirects=0
@@ -53,7 +53,7 @@ answer=$(printf %s "$answer" | sed '$d')
 
 if [ -z "$EXPECTED_STATUS" ]; then
   case $url in
-    http://* | https://*) report "$REDIRECT_PROBLEM" ;;
+    http://* | https://*) report "cannot check: $REDIRECT_REASON" ;;
   esac
   case $status in
     [123]??) ;;

@@ -1,6 +1,7 @@
 import {NodeLimit} from '../../../services/operation/node-limit.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import type {CheckProblem, HealthCheckContext, Report} from '../../core/drivers/check.js'
+import type {HealthCheckContext, Report} from '../../core/drivers/check.js'
+import type {CheckOutcome} from '../../core/settings/check-outcome.js'
 import type {HealthCheck} from '../../core/settings/health-check.js'
 import type {GuestCheck} from './guest.js'
 import {probe} from './probe.js'
@@ -19,15 +20,15 @@ export class Checker {
 
   constructor(private readonly autopilot: Autopilot) {}
 
-  /** Runs a health check. Returns the problem that it found, or undefined if the check passed. */
-  probe(check: HealthCheck, {onCertificate, sharesLogin}: ProbeOptions = {}): Promise<CheckProblem> {
+  /** Runs a health check. Never throws. */
+  probe(check: HealthCheck, {onCertificate, sharesLogin}: ProbeOptions = {}): Promise<CheckOutcome> {
     const {autopilot} = this
     const programs = sharesLogin ? autopilot.programs : autopilot.programs.withNewLogins()
     const kind = autopilot.checkKind(check)
     const lastReport = (service: string): Report => autopilot.part(PushReports).last(service)
-    const askHypervisor = (guest: HealthCheck, signal: AbortSignal): Promise<CheckProblem> =>
+    const askHypervisor = (guest: HealthCheck, signal: AbortSignal): Promise<CheckOutcome> =>
       (guest as GuestCheck & HealthCheck).findProblem(autopilot, signal)
-    const run = (): Promise<CheckProblem> => probe(kind, check, programs, lastReport, {askHypervisor, onCertificate})
+    const run = (): Promise<CheckOutcome> => probe(kind, check, programs, lastReport, {askHypervisor, onCertificate})
     return kind.usesPrograms === true ? this.limit.run('programs', run) : run()
   }
 }

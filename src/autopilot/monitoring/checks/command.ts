@@ -6,8 +6,9 @@ import {lacksPrivilege} from '../../../domain/shell/system-messages.js'
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
+import {cannotCheck, checkFailed, type CheckProblem} from '../../core/settings/check-outcome.js'
 import {sshHost, words, commandArguments} from '../../core/settings/fields.js'
-import {CANNOT_CHECK, type HealthCheck} from '../../core/settings/health-check.js'
+import type {HealthCheck} from '../../core/settings/health-check.js'
 
 const settings = {
   command: optional(
@@ -50,11 +51,12 @@ export const command: CheckKind = {
     return done.match(
       (text) => {
         const output = text.trim()
-        return (outputs?.includes(output) ?? true) ? undefined : `${args.at(-1)} is ${output || 'unknown'}`
+        return (outputs?.includes(output) ?? true) ? undefined : checkFailed(`${args.at(-1)} is ${output || 'unknown'}`)
       },
       // A permission error normally means "cannot be checked". But for a command that the user wrote, any nonzero exit
       // code means that the service is down.
-      (failed) => (outputs === undefined && failed.kind === 'task-failed' ? failed.message : problemOf(failed)),
+      (failed) =>
+        outputs === undefined && failed.kind === 'task-failed' ? checkFailed(failed.message) : problemOf(failed),
     )
   },
 
@@ -74,10 +76,10 @@ export const command: CheckKind = {
  * Describes why a health check's program failed. A missing program or a permission error is reported as "cannot be
  * checked", because the service itself may be up.
  */
-export function problemOf(failed: Failure): string {
+export function problemOf(failed: Failure): CheckProblem {
   const {kind, message} = failed
   const output = errorOutput(failed)
   const cannotRun =
     kind === 'not-supported' || kind === 'permission' || lacksPrivilege(output) || isHostKeyRefused(output)
-  return cannotRun ? CANNOT_CHECK + message : message
+  return cannotRun ? cannotCheck(message) : checkFailed(message)
 }

@@ -1,7 +1,7 @@
 import {described, optional} from '../../../domain/described.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
+import {cannotCheck, checkFailed} from '../../core/settings/check-outcome.js'
 import {hostName, text} from '../../core/settings/fields.js'
-import {CANNOT_CHECK} from '../../core/settings/health-check.js'
 import {describeSocketError} from './socket.js'
 
 const settings = {
@@ -27,12 +27,12 @@ export const dns: CheckKind = {
       const found = await (address?.includes(':') ? resolver.resolve6(name) : resolver.resolve4(name))
       return address === undefined || found.includes(address)
         ? undefined
-        : `${name} resolves to ${found.join(', ')} instead of ${address}`
+        : checkFailed(`${name} resolves to ${found.join(', ')} instead of ${address}`)
     } catch (error) {
       const {code} = error as NodeJS.ErrnoException
       return code === 'ERR_INVALID_IP_ADDRESS'
-        ? `${CANNOT_CHECK}the DNS server must be an IP address, not ${server}`
-        : `${name} ${describeSocketError(error as Error)}`
+        ? cannotCheck(`the DNS server must be an IP address, not ${server}`)
+        : checkFailed(`${name} ${describeSocketError(error as Error)}`)
     }
   },
 }

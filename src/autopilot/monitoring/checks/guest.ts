@@ -1,6 +1,7 @@
 import type {Autopilot} from '../../core/autopilot.js'
-import type {CheckKind, CheckProblem} from '../../core/drivers/check.js'
-import {CANNOT_CHECK, type HealthCheck} from '../../core/settings/health-check.js'
+import type {CheckKind} from '../../core/drivers/check.js'
+import {cannotCheck, type CheckOutcome} from '../../core/settings/check-outcome.js'
+import type {HealthCheck} from '../../core/settings/health-check.js'
 
 /**
  * The built-in health check that asks a hypervisor whether a guest is running. The query is passed in as a function,
@@ -11,7 +12,7 @@ export interface GuestCheck {
   readonly guest: string
   /** Name or address of the hypervisor. */
   readonly server: string
-  readonly findProblem: (autopilot: Autopilot, signal: AbortSignal) => Promise<CheckProblem>
+  readonly findProblem: (autopilot: Autopilot, signal: AbortSignal) => Promise<CheckOutcome>
 }
 
 export const guest: CheckKind = {
@@ -20,5 +21,5 @@ export const guest: CheckKind = {
   serverOf: ({server}: GuestCheck & HealthCheck) => server,
   targetOf: (check: GuestCheck & HealthCheck) => `${check.guest} on ${check.server}`,
   find: async (check, {askHypervisor, signal}) =>
-    askHypervisor === undefined ? `${CANNOT_CHECK}no connection to the hypervisor` : askHypervisor(check, signal),
+    askHypervisor === undefined ? cannotCheck('no connection to the hypervisor') : askHypervisor(check, signal),
 }

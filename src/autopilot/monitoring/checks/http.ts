@@ -8,9 +8,9 @@ import {isRedirect, MAX_REDIRECTS, RedirectChain} from '../../../domain/text/red
 import {shellLine} from '../../../domain/text/shell-words.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {jsonOf} from '../../../domain/unknown-value.js'
-import type {CheckKind, HealthCheckContext, CheckWith, InsideCheck, CheckProblem} from '../../core/drivers/check.js'
+import type {CheckKind, HealthCheckContext, CheckWith, InsideCheck} from '../../core/drivers/check.js'
+import {checkFailed, outcomeFor, type CheckOutcome} from '../../core/settings/check-outcome.js'
 import {count, text, webAddress} from '../../core/settings/fields.js'
-import {CANNOT_CHECK, REDIRECTED} from '../../core/settings/health-check.js'
 import checkHttp from './check-http.sh'
 import {lookupOf, describeSocketError} from './socket.js'
 
@@ -56,14 +56,14 @@ export const http: CheckKind = {
 
 const followsRedirects = ({expected_status: expected = []}: HttpCheck): boolean => ![expected].flat().some(isRedirect)
 
-function redirectProblem({url}: HttpCheck, otherHost: string): string {
-  return `${REDIRECTED}${withoutSecrets(new URL(url))} leads to ${otherHost}. Check the application's own address, or set expected_status`
+function redirectReason({url}: HttpCheck, otherHost: string): string {
+  return `the redirect of ${withoutSecrets(new URL(url))} leads to ${otherHost}. Check the application's own address, or set expected_status`
 }
 
-async function find(check: HttpCheck, {onCertificate, signal}: HealthCheckContext): Promise<CheckProblem> {
+async function find(check: HttpCheck, {onCertificate, signal}: HealthCheckContext): Promise<CheckOutcome> {
   const chain = new RedirectChain(check.url)
   const original = chain.url
-  const describe = (problem: CheckProblem): CheckProblem => {
+  const describe = (problem: string | undefined): string | undefined => {
     const target = withoutSecrets(chain.url).slice(0, 200)
     const subject = chain.url === original ? original.host : `${original.host} redirects to ${target}, which`
     return problem && `${subject} ${problem}`
@@ -71,7 +71,7 @@ async function find(check: HttpCheck, {onCertificate, signal}: HealthCheckContex
 
   for (;;) {
     const response = await get(chain, check, signal)
-    if (response instanceof Error) return describe(describeSocketError(response))
+    if (response instanceof Error) return outcomeFor(describe(describeSocketError(response)))
 
     try {
       if (check.certificate_days !== undefined && chain.url.protocol === 'https:') {
@@ -80,12 +80,12 @@ async function find(check: HttpCheck, {onCertificate, signal}: HealthCheckContex
 
       const otherHost = check.expected_status === undefined ? chain.otherHost(response) : undefined
       if (otherHost !== undefined) {
-        return redirectProblem(check, otherHost.slice(0, 200))
+        return {kind: 'redirected', reason: redirectReason(check, otherHost.slice(0, 200))}
       }
 
       const step = followsRedirects(check) ? chain.follow(response) : 'final'
-      if (step === 'loop') return `${original.host} redirects more than ${MAX_REDIRECTS} times`
-      if (step === 'final') return describe(await responseProblem(check, response))
+      if (step === 'loop') return checkFailed(`${original.host} redirects more than ${MAX_REDIRECTS} times`)
+      if (step === 'final') return outcomeFor(describe(await responseProblem(check, response)))
     } finally {
       response.destroy()
     }
@@ -104,13 +104,13 @@ async function get(chain: RedirectChain, check: HttpCheck, signal: AbortSignal):
   return new Promise((resolve) => void client.get(chain.url, options, resolve).on('error', resolve))
 }
 
-function expiryWarning(socket: TLSSocket, minDays: number): CheckProblem {
+function expiryWarning(socket: TLSSocket, minDays: number): string | undefined {
   const days = (Date.parse(socket.getPeerCertificate().valid_to) - Date.now()) / DAY_MS
   if (days < 0) return 'has an expired certificate'
   return days < minDays ? `has a certificate that expires in ${Math.floor(days)} days` : undefined
 }
 
-async function responseProblem(check: HttpCheck, response: IncomingMessage): Promise<CheckProblem> {
+async function responseProblem(check: HttpCheck, response: IncomingMessage): Promise<string | undefined> {
   const {contains, expected_status: expected, json} = check
   const status = response.statusCode ?? 0
   if (!(expected === undefined ? status < 400 : [expected].flat().includes(status))) return `answers ${status}`
@@ -130,7 +130,7 @@ async function responseProblem(check: HttpCheck, response: IncomingMessage): Pro
   return json === undefined ? undefined : jsonProblem(text, json)
 }
 
-function jsonProblem(text: string, wanted: NonNullable<HttpCheck['json']>): CheckProblem {
+function jsonProblem(text: string, wanted: NonNullable<HttpCheck['json']>): string | undefined {
   const document = jsonOf(text)
   if (document === undefined) return 'did not return JSON'
 
@@ -170,14 +170,13 @@ function inside(check: HttpCheck): InsideCheck {
     shellLine(['expect_text', text.replaceAll(' ', ''), `answers without ${text}`]),
   )
   const request = shellScript([checkHttp], {
-    CANNOT_CHECK,
     CHECKED_HOST: new URL(url).hostname,
     CHECKED_URL: url,
     EXPECTED_STATUS: [expected].flat().join(' '),
     FOLLOWS_REDIRECTS: followsRedirects(check) ? 'yes' : '',
     IS_INSECURE: check.verify_ssl === false ? 'yes' : '',
     MAX_REDIRECTS,
-    REDIRECT_PROBLEM: redirectProblem(check, 'another host'),
+    REDIRECT_REASON: redirectReason(check, 'another host'),
     TIMEOUT_SECONDS: Math.ceil(check.timeoutMs / 1000),
   })
   return {name: url, script: namedScript('check-http', [request, ...expectations].join('\n'))}

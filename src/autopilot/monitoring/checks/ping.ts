@@ -2,8 +2,8 @@ import {described} from '../../../domain/described.js'
 import {errorOutput} from '../../../domain/failure.js'
 import {lacksPrivilege} from '../../../domain/shell/system-messages.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
+import {cannotCheck, checkFailed} from '../../core/settings/check-outcome.js'
 import {hostName} from '../../core/settings/fields.js'
-import {CANNOT_CHECK} from '../../core/settings/health-check.js'
 
 const settings = {host: described(hostName, 'Host name or IP address to ping.')}
 type PingCheck = CheckWith<typeof settings>
@@ -20,12 +20,14 @@ export const ping: CheckKind = {
     if (pinged.isOk()) return undefined
 
     const {kind, message} = pinged.error
-    if (kind === 'not-supported') return CANNOT_CHECK + message
+    if (kind === 'not-supported') return cannotCheck(message)
     // In a container without CAP_NET_RAW, or behind a local firewall that blocks outgoing packets.
     if (lacksPrivilege(errorOutput(pinged.error))) {
-      return `${CANNOT_CHECK}ping is not permitted on this machine. Use another type of health check, or allow ping by running: setcap cap_net_raw+ep /usr/bin/ping`
+      return cannotCheck(
+        'ping is not permitted on this machine. Use another type of health check, or allow ping by running: setcap cap_net_raw+ep /usr/bin/ping',
+      )
     }
 
-    return `${host} does not answer`
+    return checkFailed(`${host} does not answer`)
   },
 }

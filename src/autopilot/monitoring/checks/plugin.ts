@@ -1,5 +1,6 @@
 import type {CheckKind} from '../../core/drivers/check.js'
 import {runPlugin, type Plugin} from '../../core/programs/plugin.js'
+import {checkFailed} from '../../core/settings/check-outcome.js'
 import {ownPlugin, pluginKeys} from '../../core/settings/fields.js'
 import type {HealthCheck} from '../../core/settings/health-check.js'
 
@@ -19,7 +20,7 @@ export const pluginCheck: CheckKind = {
     const done = await runPlugin(own, {action: 'check', service: {name: service}}, programs)
     return done.match(
       () => undefined,
-      ({message}) => message,
+      ({message}) => checkFailed(message),
     )
   },
 }

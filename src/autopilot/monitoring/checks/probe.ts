@@ -1,7 +1,8 @@
 import {isLoopbackHost} from '../../../domain/shell/simulation.js'
-import type {HealthCheckContext, CheckProblem, CheckKind} from '../../core/drivers/check.js'
+import type {HealthCheckContext, CheckKind} from '../../core/drivers/check.js'
 import type {Programs} from '../../core/programs/program.js'
-import {CANNOT_CHECK, isPublic, type HealthCheck} from '../../core/settings/health-check.js'
+import {cannotCheck, checkFailed, type CheckOutcome} from '../../core/settings/check-outcome.js'
+import {isPublic, type HealthCheck} from '../../core/settings/health-check.js'
 
 /**
  * Runs one health check. Never throws, so that a broken check cannot abort other checks. On a timeout, the check's
@@ -13,13 +14,15 @@ export async function probe(
   programs: Programs,
   lastReport: HealthCheckContext['lastReport'] = () => ({agoMs: 0, isGood: true}),
   hooks: Pick<HealthCheckContext, 'askHypervisor' | 'onCertificate'> = {},
-): Promise<CheckProblem> {
+): Promise<CheckOutcome> {
   return programs.within(check.timeoutMs, (limited, signal) => {
-    const late = new Promise<CheckProblem>((resolve) => {
-      signal.addEventListener('abort', () => resolve(`no answer within ${check.timeoutMs / 1000} s`), {once: true})
+    const late = new Promise<CheckOutcome>((resolve) => {
+      signal.addEventListener('abort', () => resolve(checkFailed(`no answer within ${check.timeoutMs / 1000} s`)), {
+        once: true,
+      })
     })
     const found = simulate(kind, check, programs) ?? kind.find(check, {programs: limited, signal, lastReport, ...hooks})
-    return Promise.race([late, found.catch((error: Error) => CANNOT_CHECK + error.message)])
+    return Promise.race([late, found.catch((error: Error) => cannotCheck(error.message))])
   })
 }
 
@@ -27,7 +30,7 @@ export async function probe(
  * When the cluster simulator is in use, asks it for the result of a health check. Returns undefined if the real check
  * should run instead, for example for a loopback address.
  */
-function simulate(kind: CheckKind, check: HealthCheck, programs: Programs): Promise<CheckProblem> | undefined {
+function simulate(kind: CheckKind, check: HealthCheck, programs: Programs): Promise<CheckOutcome> | undefined {
   const host = kind.hostOf?.(check) ?? kind.serverOf?.(check)
   if (host === undefined || isLoopbackHost(host)) return undefined
   return programs
@@ -35,8 +38,8 @@ function simulate(kind: CheckKind, check: HealthCheck, programs: Programs): Prom
     ?.answers(host)
     .then((answered) =>
       answered.match(
-        (answers) => (answers ? undefined : `${host} does not answer`),
-        ({message}) => CANNOT_CHECK + message,
+        (answers) => (answers ? undefined : checkFailed(`${host} does not answer`)),
+        ({message}) => cannotCheck(message),
       ),
     )
 }

@@ -1,6 +1,7 @@
 import {optional} from '../../../domain/described.js'
 import {formatDuration, parseConfigDuration} from '../../../domain/time/duration.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
+import {checkFailed} from '../../core/settings/check-outcome.js'
 import {duration} from '../../core/settings/fields.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 
@@ -28,9 +29,9 @@ export const push: CheckKind = {
   targetOf: () => undefined,
   async find({intervalMs, service}: PushCheck, {lastReport}) {
     const {agoMs, isGood} = lastReport(service)
-    if (!isGood) return 'the monitored script reported a failure'
+    if (!isGood) return checkFailed('the monitored script reported a failure')
     return agoMs > intervalMs
-      ? `the monitored script has not checked in for ${formatDuration(agoMs / 1000)}`
+      ? checkFailed(`the monitored script has not checked in for ${formatDuration(agoMs / 1000)}`)
       : undefined
   },
 }

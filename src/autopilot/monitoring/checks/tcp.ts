@@ -1,6 +1,7 @@
 import {described} from '../../../domain/described.js'
 import {namedScript} from '../../../domain/shell/script-name.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
+import {checkFailed} from '../../core/settings/check-outcome.js'
 import {hostName, port} from '../../core/settings/fields.js'
 import {lookupOf, describeSocketError} from './socket.js'
 
@@ -27,7 +28,7 @@ export const tcp: CheckKind = {
         resolve(undefined)
       })
       socket.on('error', (error) =>
-        resolve(`${host.includes(':') ? `[${host}]` : host}:${port} ${describeSocketError(error)}`),
+        resolve(checkFailed(`${host.includes(':') ? `[${host}]` : host}:${port} ${describeSocketError(error)}`)),
       )
     })
   },

@@ -1,6 +1,5 @@
 import type {Autopilot} from '../../core/autopilot.js'
-import type {CheckProblem} from '../../core/drivers/check.js'
-import {CANNOT_CHECK} from '../../core/settings/health-check.js'
+import {cannotCheck, checkFailed, type CheckOutcome} from '../../core/settings/check-outcome.js'
 import {findVm} from './api/vms.js'
 import {clientOf, inSession} from './context.js'
 import type {EsxiVmSettings} from './settings.js'
@@ -10,13 +9,14 @@ export function findVmProblem(
   settings: EsxiVmSettings,
   autopilot: Autopilot,
   signal: AbortSignal,
-): Promise<CheckProblem> {
+): Promise<CheckOutcome> {
   const esxi = clientOf(settings.host, autopilot, signal)
   return inSession({esxi}, () => findVm(esxi, settings)).match(
-    ({isRunning, power}) => (isRunning ? undefined : `the VM is ${power === 'suspended' ? power : 'powered off'}`),
+    ({isRunning, power}) =>
+      isRunning ? undefined : checkFailed(`the VM is ${power === 'suspended' ? power : 'powered off'}`),
     ({details, kind, message}) => {
       const isDown = kind === 'unreachable' || (kind === 'not-found' && details?.invalid === undefined)
-      return isDown ? message : CANNOT_CHECK + message
+      return isDown ? checkFailed(message) : cannotCheck(message)
     },
   )
 }

@@ -4,6 +4,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 import type {Hypervisor} from '../../core/drivers/hypervisor.js'
 import type {Plugin} from '../../core/programs/plugin.js'
 import type {Programs} from '../../core/programs/program.js'
+import {checkFailed, type CheckOutcome} from '../../core/settings/check-outcome.js'
 import type {Limitation} from '../../core/settings/limitation.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {hostUpdater} from '../../updates/hosts.js'
@@ -78,12 +79,12 @@ export function findGuestProblem(
   guest: string,
   programs: Programs,
   signal: AbortSignal,
-): Promise<string | undefined> {
+): Promise<CheckOutcome> {
   return programs.cancellable((cancellable, cancel) => {
     signal.addEventListener('abort', cancel)
     return new PluginHost(plugin, cancellable).state(guest).match(
-      (state) => (state === 'running' ? undefined : `the guest is ${state}`),
-      ({message}) => message,
+      (state) => (state === 'running' ? undefined : checkFailed(`the guest is ${state}`)),
+      ({message}) => checkFailed(message),
     )
   })
 }

@@ -86,14 +86,15 @@ export class GuestUpdates extends Service implements Updater {
 
   async apply(run: string, again: boolean, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>> {
     const applied = await this.installer.apply(run, again, only)
-    if (applied.isErr() || !applied.value.needsRestart) return applied
-    if (!this.settings.update.restart) {
-      return ok({...applied.value, warnings: ['a reboot is required to complete the updates']})
-    }
+    if (applied.isErr() || !applied.value.needsRestart || !this.settings.update.restart) return applied
 
     return this.withGuest((guest) => this.pve.service(PowerService).power('reboot', guest, {}, this.options)).then(
-      (restarted) => restarted.map(() => applied.value),
+      (restarted) => restarted.map(() => ({...applied.value, needsRestart: false})),
     )
+  }
+
+  async needsReboot(): Promise<Result<boolean, Failure>> {
+    return this.installer.needsReboot?.() ?? ok(false)
   }
 
   probe(): Promise<Result<void, Failure>> {

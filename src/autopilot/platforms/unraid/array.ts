@@ -30,7 +30,9 @@ export function requireArray({host, platform}: ServiceSettings, programs: Progra
   return readServerState(host, programs)
     .andThen((state) => {
       const problem = arrayProblem(state)
-      return problem === undefined ? ok(state) : fail('unreachable', problem, {hint: `Start the array of ${server}`})
+      return problem === undefined
+        ? ok(state)
+        : fail('unreachable', problem.reason, {hint: `Start the array of ${server}`})
     })
     .mapErr((failed) => (['not-found', 'unreachable'].includes(failed.kind) ? causedBy(server, failed) : failed))
 }

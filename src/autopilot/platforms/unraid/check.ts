@@ -1,8 +1,9 @@
 import {counted} from '../../../domain/text/lines.js'
-import type {CheckKind, CheckWith, ComponentResult, CheckProblem} from '../../core/drivers/check.js'
+import type {CheckKind, CheckWith, ComponentResult} from '../../core/drivers/check.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
+import {cannotCheck, checkFailed, type CheckOutcome} from '../../core/settings/check-outcome.js'
 import {sshHost} from '../../core/settings/fields.js'
-import {CANNOT_CHECK, type HealthCheck} from '../../core/settings/health-check.js'
+import type {HealthCheck} from '../../core/settings/health-check.js'
 import {problemOf} from '../../monitoring/checks/command.js'
 import {readServerState, type UnraidDisk, type ParityCheck, type ServerState} from './state.js'
 
@@ -33,11 +34,11 @@ export const unraid: CheckKind = {
 }
 
 /** Returns the problem if the Unraid array is not started. The text includes failed disks, which may be the reason. */
-export function arrayProblem({array, disks}: ServerState): CheckProblem {
+export function arrayProblem({array, disks}: ServerState): CheckOutcome {
   if (array === 'started') return undefined
 
-  const faults = disks.filter(({status}) => FAULTS.has(status)).map((disk) => diskProblem(disk))
-  return [`the array is ${array}`, ...faults].join('; ')
+  const faults = disks.filter(({status}) => FAULTS.has(status)).map((disk) => diskProblem(disk)?.reason)
+  return checkFailed([`the array is ${array}`, ...faults].join('; '))
 }
 
 /**
@@ -51,13 +52,13 @@ export function componentsOf({array, disks, parityCheck}: ServerState): Componen
   return [...results, parityResult(parityCheck)]
 }
 
-function diskProblem({errors, fsStatus = '', id, slot, status}: UnraidDisk): CheckProblem {
+function diskProblem({errors, fsStatus = '', id, slot, status}: UnraidDisk): CheckOutcome {
   const disk = id === '' ? slot : `${slot} (${id})`
   const fault = FAULTS.get(status)
-  if (fault !== undefined) return `${disk} ${fault}`
-  if (/^unmountable/i.test(fsStatus)) return `${disk} cannot be mounted`
-  if (errors > 0) return `${disk} has had ${counted(errors, 'read or write error')}`
-  return status === 'DISK_OK' ? undefined : `${CANNOT_CHECK}${disk} has the unknown status "${status}"`
+  if (fault !== undefined) return checkFailed(`${disk} ${fault}`)
+  if (/^unmountable/i.test(fsStatus)) return checkFailed(`${disk} cannot be mounted`)
+  if (errors > 0) return checkFailed(`${disk} has had ${counted(errors, 'read or write error')}`)
+  return status === 'DISK_OK' ? undefined : cannotCheck(`${disk} has the unknown status "${status}"`)
 }
 
 /**
@@ -66,7 +67,7 @@ function diskProblem({errors, fsStatus = '', id, slot, status}: UnraidDisk): Che
 function parityResult({errors, state}: ParityCheck): ComponentResult {
   const name = 'parity check'
   if (state === 'running' || state === 'never') return {name, isPending: true}
-  if (errors > 0) return {name, problem: `the last parity check found ${counted(errors, 'error')}`}
-  if (state === 'failed') return {name, problem: 'the last parity check failed before it finished'}
+  if (errors > 0) return {name, problem: checkFailed(`the last parity check found ${counted(errors, 'error')}`)}
+  if (state === 'failed') return {name, problem: checkFailed('the last parity check failed before it finished')}
   return {name, isPending: state === 'cancelled'}
 }

@@ -6,7 +6,7 @@ import type {BackupTest} from '../../../domain/restore-test/result.js'
 import type {Prose} from '../../../domain/text/advice.js'
 import {guestOfService, notTestable, verdictOfFailure} from '../../backup/catalog/test-outcome.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {CANNOT_CHECK} from '../../core/settings/health-check.js'
+import {isInconclusive, insideOutcome} from '../../core/settings/check-outcome.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 import {CHECK_MS, healthChecksOf} from './guests.js'
@@ -22,7 +22,7 @@ export function namedChecks(trial: RunningTest): NamedCheck[] {
 function judge(output: string): Result<string, Failure> {
   const problem = output.trim().split('\n').slice(0, 3).join('; ')
   if (problem === '') return ok('')
-  return fail(problem.startsWith(CANNOT_CHECK) ? 'not-supported' : 'task-failed', problem)
+  return fail(isInconclusive(insideOutcome(output)) ? 'not-supported' : 'task-failed', problem)
 }
 
 /** Converts the test of a Proxmox guest to the outcome of a step. */

@@ -10,7 +10,7 @@ import {isShellRefused} from '../../../repositories/failure.js'
 import {isNotTestable, notTestable} from '../../backup/catalog/test-outcome.js'
 import type {InsideCheck} from '../../core/drivers/check.js'
 import type {OriginalGuestFacts, Sandbox, TestGuest} from '../../core/drivers/restorer.js'
-import {CANNOT_CHECK} from '../../core/settings/health-check.js'
+import {isInconclusive, insideOutcome} from '../../core/settings/check-outcome.js'
 import {NO_SYSTEMD, systemCheck} from '../../monitoring/checks/systemd.js'
 import {insideCheck} from '../../platforms/check-kinds.js'
 import {inPhase, type RunningTest} from './trial.js'
@@ -138,7 +138,7 @@ async function runChecks(guest: TestGuest, checks: readonly InsideCheck[]): Prom
     if (output === '') passed.push(name)
     // If one health check cannot run, continue with the others, because they may still find a fault in the restored
     // guest.
-    else if (output.startsWith(CANNOT_CHECK)) obstacle ??= notTestable(failed)
+    else if (isInconclusive(insideOutcome(output))) obstacle ??= notTestable(failed)
     else return err(failed)
   }
 

@@ -11,7 +11,8 @@ import {isNotTestable, notTestable} from '../../backup/catalog/test-outcome.js'
 import {withCleanup} from '../../core/drivers/payload.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
-import {CANNOT_CHECK, type HealthCheck} from '../../core/settings/health-check.js'
+import {isInconclusive, insideOutcome} from '../../core/settings/check-outcome.js'
+import type {HealthCheck} from '../../core/settings/health-check.js'
 import {isProjectCheck} from '../../monitoring/checks/probe.js'
 import {insideCheck} from '../../platforms/check-kinds.js'
 import {Shell} from '../../platforms/databases/shell.js'
@@ -275,7 +276,7 @@ function waitUntilHealthy(
         (text) => text.trim(),
         ({message}) => message,
       )
-      if (found.includes(CANNOT_CHECK)) return fail('check-failed', `${name}: ${found}`).mapErr(notTestable)
+      if (isInconclusive(insideOutcome(found))) return fail('check-failed', `${name}: ${found}`).mapErr(notTestable)
       if (found === '') continue
 
       const details = output.isErr() ? output.error.details : undefined

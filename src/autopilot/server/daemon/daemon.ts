@@ -6,14 +6,15 @@ import {auditIfDue} from '../../backup/audit/run.js'
 import {allCopyTargets} from '../../backup/copy.js'
 import {reviewGuestDisks} from '../../backup/guest-disks.js'
 import type {RestoreJob} from '../../backup/restore.js'
+import {reviewProblems} from '../../backup/review-problems.js'
 import {refreshTargets} from '../../backup/verify.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {isChecked} from '../../core/settings/health-check.js'
 import type {ServiceChecks, ServiceSettings} from '../../core/settings/settings.js'
 import {primaryTargets} from '../../core/settings/target.js'
 import {DoctorMonitor} from '../../monitoring/doctor-monitor.js'
 import {Monitor} from '../../monitoring/monitor.js'
 import {Outbox} from '../../notifications/outbox.js'
+import {reviewReboots} from '../../updates/reboots.js'
 import type {RunExecutor} from './execute.js'
 import {Heartbeat} from './heartbeat.js'
 import {DaemonRuns, type RunWork, type Work} from './runs.js'
@@ -121,23 +122,20 @@ export class Daemon {
   reload(): Promise<void> {
     const apply = async (): Promise<void> => {
       const next = await this.changed()
-      if (next === undefined) return
-
-      this.outdated.abort()
-      const wasChecked = this.autopilot.settings.monitoring.services.filter((service) => isChecked(service))
-      this.autopilot.reload(next)
-      for (const service of next.settings.monitoring.services) {
-        if (!isChecked(service) && wasChecked.some(({name}) => name === service.name)) {
-          this.autopilot.part(Monitor).dropOutage(service.name)
-        }
-      }
-
-      this.log(`using the new settings: ${counted(next.settings.services.length, 'service')}`)
-      for (const warning of next.settings.warnings) this.log(`warning: ${warning}`)
+      if (next !== undefined) this.use(next)
+      // While the config file is refused, these settings may lack what a command has just reported on.
+      if (!this.autopilot.fileProblem) reviewProblems(this.autopilot)
     }
 
     this.reloading = this.reloading.then(() => this.attempt('settings', apply))
     return this.reloading
+  }
+
+  private use(next: Autopilot): void {
+    this.outdated.abort()
+    this.autopilot.reload(next)
+    this.log(`using the new settings: ${counted(next.settings.services.length, 'service')}`)
+    for (const warning of next.settings.warnings) this.log(`warning: ${warning}`)
   }
 
   /**
@@ -153,6 +151,7 @@ export class Daemon {
       this.every(RECONNECT_MS, current, () => this.outage.check(this.runs.isIdle)),
       this.every(AUDIT_MS, current, () => auditIfDue(this.autopilot)),
       this.every(SCAN_MS, current, () => refreshTargets(this.autopilot.fresh(), primaryTargets(settings))),
+      this.every(SCAN_MS, current, () => reviewReboots(this.autopilot.fresh(), settings.services)),
       ...(settings.copies.length === 0
         ? []
         : [

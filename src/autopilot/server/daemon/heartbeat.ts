@@ -1,10 +1,8 @@
 import type {Autopilot} from '../../core/autopilot.js'
-import {isPublic, isRedirected} from '../../core/settings/health-check.js'
-import {monitored, serviceInName} from '../../core/settings/monitored.js'
-import type {AlertSubject} from '../../core/state/messages.js'
-import {hasDeclaredStop} from '../../monitoring/stops.js'
-import {channelAlertName} from '../../notifications/channel-failures.js'
+import {isPublic} from '../../core/settings/health-check.js'
 import {sendRequest} from '../../notifications/channels/post.js'
+import {isOutage} from '../../problems/problem.js'
+import {channelSubject} from '../../problems/subject.js'
 
 /**
  * Requests the `heartbeat` URL after each round of health checks, so that an external monitor notices when the daemon
@@ -45,23 +43,12 @@ export class Heartbeat {
   }
 
   private isHealthy(): boolean {
-    const {settings, state} = this.autopilot
-    const {messages} = state
+    const {ledger, settings} = this.autopilot
     // The external monitor is then the only way to reach the owner.
-    const isSilenced = settings.channels.every((channel) => messages.isOpen('channel', channelAlertName(channel)))
+    const isSilenced = settings.channels.every(({name}) => ledger.find(channelSubject('channel', name)) !== undefined)
     if (settings.channels.length > 0 && isSilenced) return false
-
-    const outages = messages.open('health').filter((subject) => isOutage(subject))
-    return outages.every(
-      ({name}) => messages.mutedUntil(name) !== undefined || hasDeclaredStop(state, serviceInName(name) ?? name),
-    )
+    return !ledger.open().some((problem) => isOutage(problem) && ledger.mutedUntil(problem.subject) === undefined)
   }
-}
-
-/** A certificate or a login portal would keep the external monitor red for weeks, and so hide real outages. */
-function isOutage({name, turns}: AlertSubject): boolean {
-  const last = turns.at(-1)
-  return name !== monitored('heartbeat').name && last?.event !== 'certificate_expiring' && !isRedirected(last?.text)
 }
 
 /**

@@ -149,7 +149,7 @@ export class DaemonRuns {
   private summaryJob(schedule: string): Job {
     const outbox = this.autopilot.part(Outbox)
     const begin = () => {
-      outbox.queue(weeklySummary(this.autopilot))
+      outbox.announce(weeklySummary(this.autopilot))
       return async () => void (await outbox.deliver())
     }
 

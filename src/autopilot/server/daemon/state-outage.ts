@@ -1,4 +1,4 @@
-import {stateAlert} from '../../core/alert.js'
+import {stateProblem} from '../../core/alert.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {Outbox} from '../../notifications/outbox.js'
 
@@ -49,7 +49,7 @@ export class StateOutage {
       ? 'Backups and checks continue, but updates are postponed and old backups are not deleted'
       : 'The state database works again'
     const text = `${this.unreported}. ${impact}. Check the free space and permissions of the state folder`
-    const isSent = await this.autopilot.part(Outbox).sendUnrecorded(stateAlert(text))
+    const isSent = await this.autopilot.part(Outbox).sendUnrecorded(stateProblem(text))
     if (isSent) this.unreported = undefined
   }
 }

@@ -1,3 +1,4 @@
+import {compact} from '../../../domain/compact.js'
 import {homelab} from '../../../domain/text/advice.js'
 import {counted, firstLineOf} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
@@ -6,27 +7,30 @@ import {backupVerdict, copyVerdict, hasBackups, serviceStatus, type ServiceStatu
 import type {FileHistory} from '../../backup/changes/files.js'
 import {allCopyTargets} from '../../backup/copy.js'
 import {INTERACTIVE_BYTES, refreshTargets} from '../../backup/verify.js'
-import {nextStep, type GoodNews} from '../../core/alert.js'
+import {nextStep, type Announcement} from '../../core/alert.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {nameList} from '../../core/settings/notification.js'
 import {isInCluster, primaryTargets} from '../../core/settings/target.js'
 import {currentHealth} from '../../monitoring/current-health.js'
-import {isIntendedOutage} from '../../monitoring/stops.js'
+import {problemLine} from '../../problems/problem.js'
+import {isChannel, type SubjectKind} from '../../problems/subject.js'
 
 const WEEK_MS = 7 * DAY_MS
 const MONTH_DAYS = 31
 const MAX_LISTED = 10
+const PARTS: ReadonlySet<SubjectKind> = new Set(['certificate', 'component', 'external'])
 const REPORT_LINE = 'The report with screenshots is on the dashboard, under Backups > Test report.'
 
 /** Returns the weekly summary. It is built from the same records as `autopilot status`, so the two always agree. */
-export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title: string} {
+export function weeklySummary(autopilot: Autopilot): Announcement & {readonly title: string} {
   const {health, settings, timing} = autopilot
   const now = timing.now()
   const services = serviceStatus(autopilot, now, currentHealth(health.last().values(), settings.monitoring, now))
   const backedUp = services.filter((status) => hasBackups(status))
   const isThisWeek = (time: string | undefined): boolean => time !== undefined && now - Date.parse(time) <= WEEK_MS
   const problems = openProblems(autopilot, services)
-  const others = findingLines(autopilot, services, (finding) => !countsAsProblem(finding))
+  const findings = findingLines(autopilot, services, (finding) => !countsAsProblem(finding))
+  const others = [...warningLines(autopilot, services), ...findings]
   const title = problems.length === 0 ? 'no open problems' : counted(problems.length, 'open problem')
 
   const lines = [
@@ -48,6 +52,7 @@ export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title:
     ...bootedGuests(autopilot, backedUp),
     ...(autopilot.testRecord?.list().length ? [REPORT_LINE] : []),
     ...quietChanges(autopilot, backedUp),
+    ...availableUpdates(services),
     ...section('Open problems:', problems),
     ...section('Warnings and notices:', others),
   ]
@@ -114,6 +119,18 @@ function bootedGuests({drivers, settings, timing}: Autopilot, statuses: readonly
   return [untestable.length === 0 ? count : `${count} Skipped or unconfirmed: ${nameList(untestable)}.`]
 }
 
+function availableUpdates(services: readonly ServiceStatus[]): string[] {
+  const outdated = services.filter(({updates = 0}) => updates > 0).map(({name, updates}) => `${name} (${updates})`)
+  return outdated.length === 0 ? [] : [`Updates available: ${nameList(outdated)}.`]
+}
+
+/** Returns a line for each warning that is no finding, such as a needed reboot. */
+function warningLines(autopilot: Autopilot, services: readonly ServiceStatus[]): string[] {
+  return services.flatMap(({name, openWarnings = [], updateWarning}) =>
+    compact([...openWarnings, updateWarning]).map((text) => `${name}: ${firstLineOf(String(autopilot.adapt(text)))}`),
+  )
+}
+
 /** Returns a line about the services that deleted or overwrote many files without a notice, or no line. */
 function quietChanges({catalog, timing}: Autopilot, services: readonly ServiceStatus[]): string[] {
   const changed: string[] = []
@@ -132,16 +149,10 @@ function quietChanges({catalog, timing}: Autopilot, services: readonly ServiceSt
  * because they often cause the others.
  */
 function openProblems(autopilot: Autopilot, services: readonly ServiceStatus[]): string[] {
-  const {state} = autopilot
-  // Skip the outages of services here, because each service's status already reports them.
-  const outages = state.messages
-    .open('health')
-    .filter((subject) => !isIntendedOutage(state, subject))
-    .filter(({name}) => !services.some((status) => status.name === name))
-  const infrastructure = [...outages, ...state.messages.open('channel')].map(
-    ({name, turns}) => `${name}: ${firstLineOf(turns.at(-1)?.text ?? '')}`,
-  )
-  const doctor = state.messages.open('finding').filter(({turns}) => turns.at(-1)?.severity !== 'info')
+  const {ledger} = autopilot
+  // The status of a service has room for only one problem, which its own outage would take.
+  const ofParts = ledger.open().filter(({subject}) => isChannel(subject) || PARTS.has(subject.kind))
+  const infrastructure = [...ledger.infrastructure(), ...ofParts].map((problem) => problemLine(problem))
   const withoutFinding = services
     .filter((status) => status.state === 'problem' || status.state === 'unknown')
     .filter(
@@ -153,7 +164,7 @@ function openProblems(autopilot: Autopilot, services: readonly ServiceStatus[]):
       return `${name}: ${firstLineOf(String(autopilot.adapt(problem ?? fallback)))}`
     })
   const findings = findingLines(autopilot, services, countsAsProblem)
-  return [...new Set([...infrastructure, ...doctor.map(({name}) => name), ...findings, ...withoutFinding])]
+  return [...new Set([...infrastructure, ...findings, ...withoutFinding])]
 }
 
 /** Returns one line for each selected finding. A finding of the audit names its guests, so it is listed once. */

@@ -135,9 +135,10 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
   })
 
   app.get('/alerts', async (c) => {
-    const findings = openFindings(serviceViews(autopilot, facts.services(), await cluster.latest()))
+    const services = serviceViews(autopilot, facts.services(), await cluster.latest())
+    const alerts = alertsOf(autopilot, services, openFindings(services))
     const channels = autopilot.settings.channels.map(({name}) => name)
-    return show(c, <AlertsPage {...alertsOf(autopilot, findings)} channels={channels} clock={clock()} />)
+    return show(c, <AlertsPage {...alerts} channels={channels} clock={clock()} />)
   })
   app.get('/log', (c) => {
     const entries = site.readLog?.() ?? ok([])

@@ -5,7 +5,6 @@ import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, guestNameOrId} from '../../../domain/guest.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
-import {subjectOf} from '../../backup/finding-alerts.js'
 import {removeService, type TextEdit} from '../../config/entries.js'
 import {removeAt, sectionPath, servicePath, valueAt, yamlValues, type Path} from '../../config/insert.js'
 import {existingText} from '../../config/load.js'
@@ -13,12 +12,9 @@ import {fileWithService, unusedSecretFile, writeSecret} from '../../config/save.
 import type {Autopilot} from '../../core/autopilot.js'
 import {livingGuest} from '../../core/settings/known-guest.js'
 import {withoutLogin} from '../../core/settings/location.js'
-import {serviceInName} from '../../core/settings/monitored.js'
 import {storedName, type Channel, type DestinationSettings, type ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, targetsOf} from '../../core/settings/target.js'
-import {Monitor} from '../../monitoring/monitor.js'
 import {endStop} from '../../monitoring/stops.js'
-import {Outbox} from '../../notifications/outbox.js'
 import type {Fields} from '../../platforms/service-kind.js'
 import {addCopyFlags, settingLines} from './copy-settings.js'
 
@@ -77,10 +73,10 @@ export function serviceRemoval(autopilot: Autopilot, service: ListedService): Re
     notes: catalog.hasReplicas(name) ? notes : [],
     finish() {
       // The findings stay, hidden, so that their holds apply again if the service comes back.
-      autopilot.part(Outbox).dismissAll((subject) => serviceInName(subject.name)?.split('@')[0] === name)
+      autopilot.ledger.report(({subject}) => subject.service === name, [], {text: 'it is no longer in the config file'})
       for (const pattern of [name, `${name}@*`]) state.closeRemoved(pattern)
 
-      state.messages.unmute(name)
+      autopilot.ledger.mutes.end(name)
       endStop(state, name)
       if (isCovered) forgetDeletedGuest(autopilot, name)
       if (stored !== name) state.renameService(name, stored)
@@ -104,7 +100,7 @@ export function checkIdle({settings, state}: Autopilot, name: string): Result<vo
 
 /** The copies and their password stay. A password that only the config file had is moved to the secrets folder. */
 export function copyRemoval(autopilot: Autopilot, copy: DestinationSettings, environment: AppEnvironment): Removal {
-  const {catalog, settings, state} = autopilot
+  const {settings, state} = autopilot
   const {name} = copy
   const {repository, root, storage} = copy.backup
   const {edit, entry} = listItem(settings.file, ['backup', 'copies'], settings.copies.indexOf(copy))
@@ -129,10 +125,6 @@ export function copyRemoval(autopilot: Autopilot, copy: DestinationSettings, env
       if (movedTo) writeSecret(movedTo, password, environment)
     },
     finish() {
-      autopilot.part(Outbox).dismissAll((subject) => subject.name.endsWith(`@${name}`))
-      const findings = catalog.findings().filter(({destination}) => destination === name)
-      for (const finding of findings) autopilot.part(Outbox).dismiss(subjectOf(finding))
-
       state.closeRemoved(`*@${name}`)
     },
   }
@@ -161,7 +153,6 @@ export function channelRemoval(autopilot: Autopilot, channel: Channel, environme
         ? []
         : [prose`No channel is left for alerts. To add one: ${homelab`autopilot add alert`}`],
     finish(texts) {
-      autopilot.part(Outbox).dismissChannel(channel)
       for (const file of secrets) {
         if (!texts.some((text) => text.includes(path.basename(file)))) fs.rmSync(file, {force: true})
       }
@@ -205,9 +196,6 @@ export function checkRemoval(
     name,
     edit: (text) => (text === before ? removeAt(text, [...at!, 'health_checks', check.index]) : ok(text)),
     notes: [],
-    finish() {
-      if (isLast) autopilot.part(Monitor).dropOutage(name)
-    },
   })
 }
 

@@ -2,7 +2,8 @@ import {isDeepStrictEqual} from 'node:util'
 import {Args, Flags} from '@oclif/core'
 import {ok} from 'neverthrow'
 import {fileWithService} from '../../../autopilot/config/save.js'
-import {isRedirected, type HealthCheck} from '../../../autopilot/core/settings/health-check.js'
+import {checkText} from '../../../autopilot/core/settings/check-outcome.js'
+import type {HealthCheck} from '../../../autopilot/core/settings/health-check.js'
 import {hasPasswordInUrl} from '../../../autopilot/core/settings/location.js'
 import {typeLabel, type AutopilotSettings} from '../../../autopilot/core/settings/settings.js'
 import {probe} from '../../../autopilot/monitoring/checks/probe.js'
@@ -92,11 +93,11 @@ export default class AutopilotAddCheck extends AddCommand {
         const added = checksOf(settings, name).at(-1)!
         const problem = await probe(checkKindOf(added), added, programs)
         if (problem === undefined) return ok(`the ${kind.type} check passes`)
-        if (isRedirected(problem)) {
-          return fail('check-failed', problem, {hint: 'That host answers even if the application is down'})
+        if (problem.kind === 'redirected') {
+          return fail('check-failed', checkText(problem), {hint: 'That host answers even if the application is down'})
         }
 
-        return fail('check-failed', `the ${kind.type} check fails: ${problem}`)
+        return fail('check-failed', `the ${kind.type} check fails: ${checkText(problem)}`)
       },
       next: [`run all checks of ${name}`, homelab`autopilot check ${name}`],
     }

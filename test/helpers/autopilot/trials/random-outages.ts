@@ -1,4 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
+import {checkFailed} from '../../../../src/autopilot/core/settings/check-outcome.js'
 import type {HealthCheck} from '../../../../src/autopilot/core/settings/health-check.js'
 import {monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import {EVENT_GROUPS, type Message, type Phase} from '../../../../src/autopilot/core/settings/notification.js'
@@ -140,7 +141,7 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
     })
       .with(Checker, {
         probe: async ({host}: HealthCheck) =>
-          broken.has(host as Thing) ? `${String(host)} does not answer` : undefined,
+          broken.has(host as Thing) ? checkFailed(`${String(host)} does not answer`) : undefined,
       })
       .with(ClusterWatch, {
         async read() {

@@ -276,6 +276,7 @@ describe('the backup job', () => {
   })
 
   it('a failed update, rollback or restore test is a problem until a later one succeeds', () => {
+    lab.configure({services: [serviceNamed('db', {update: {strategy: 'apt', snapshot: true, restart: false}})]})
     const {state} = lab
     const problemAfter = (run: string, kind: 'restore-test' | 'rollback' | 'update', outcome: 'failed' | 'ok') => {
       state.addRun(run, kind, ['db'])

@@ -1,10 +1,9 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import sinon from 'sinon'
-import {findingAlert} from '../../../../src/autopilot/backup/finding-alerts.js'
+import {findingReport} from '../../../../src/autopilot/backup/finding-alerts.js'
 import {FINDING_CODES} from '../../../../src/autopilot/core/state/catalog-records.js'
 import {DoctorMonitor} from '../../../../src/autopilot/monitoring/doctor-monitor.js'
-import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
 import {disconnected, notChecked, type Diagnosis} from '../../../../src/domain/doctor/finding.js'
 import {poolFindings} from '../../../../src/domain/doctor/hardware-rules.js'
 import {nodeFindings} from '../../../../src/domain/doctor/node-rules.js'
@@ -14,6 +13,7 @@ import type {StoragePool} from '../../../../src/domain/node/physical-disk.js'
 import {runOn} from '../../../../src/domain/text/advice.js'
 import {DoctorService} from '../../../../src/services/doctor/doctor.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
+import type {News} from '../../../helpers/autopilot/problems.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 
 const onNode = (line: string) => runOn('node')`sh -c ${line}`
@@ -56,18 +56,18 @@ describe('alerts do not depend on wording', () => {
 
   for (const [name, reword] of Object.entries(WORDINGS)) {
     it(`doctor sends the same alerts with ${name}`, async () => {
+      const news: News[] = []
       const autopilot = new StubAutopilot({database: await memoryDatabase(), connect: async () => ok({})})
+      autopilot.withNews((change) => change.event !== 'dismissed' && news.push(change))
       const examine = sinon.stub(DoctorService.prototype, 'examine')
-      const queue = sinon.spy(autopilot.part(Outbox), 'queue')
       for (const [index, [found, alerts]] of RUNS.entries()) {
         examine.resolves(
           Object.entries(found).flatMap(([check, all]) =>
             all.map((finding) => ({...finding, check, message: reword(finding.message), evidence: reword('')})),
           ),
         )
-        queue.resetHistory()
         await autopilot.part(DoctorMonitor).run()
-        const queued = queue.args.map(([alert]) => `${alert.event} ${'severity' in alert ? alert.severity : 'info'}`)
+        const queued = news.splice(0).map(({event, severity = 'info'}) => `${event} ${severity}`)
         expect(queued, `run ${index}`).to.deep.equal(alerts)
       }
     })
@@ -79,14 +79,14 @@ describe('alerts do not depend on wording', () => {
     for (const kind of FINDING_CODES) {
       for (const severity of SEVERITIES) {
         const [first, ...others] = Object.values(WORDINGS).map((reword) => ({
-          ...findingAlert(autopilot, {
+          ...findingReport(autopilot, {
             ...stored,
             code: kind,
             severity,
             message: reword('no backup'),
             advice: reword('Look'),
           }),
-          body: '',
+          text: '',
         }))
         for (const other of others) expect(other).to.deep.equal(first)
       }

@@ -3,7 +3,7 @@ import os from 'node:os'
 import {expect} from 'chai'
 import {err, ok, type Result} from 'neverthrow'
 import sinon from 'sinon'
-import type {Alert} from '../../../../src/autopilot/core/alert.js'
+import {checkFailed, type CheckOutcome} from '../../../../src/autopilot/core/settings/check-outcome.js'
 import type {HealthCheck} from '../../../../src/autopilot/core/settings/health-check.js'
 import {monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import type {
@@ -16,9 +16,9 @@ import {HealthRecords} from '../../../../src/autopilot/core/state/health-records
 import {AutopilotState, PAUSE_PHASE} from '../../../../src/autopilot/core/state/state.js'
 import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
 import {ClusterWatch, type ClusterHealthFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
+import {closeUnconfigured} from '../../../../src/autopilot/monitoring/departures.js'
 import {Monitor} from '../../../../src/autopilot/monitoring/monitor.js'
 import {declareStop} from '../../../../src/autopilot/monitoring/stops.js'
-import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
 import {upgradeTarget} from '../../../../src/autopilot/updates/nodes/runs.js'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
@@ -95,11 +95,15 @@ class Lab {
   }
 
   monitor(): Monitor {
+    return new Monitor(this.autopilot())
+  }
+
+  autopilot(): StubAutopilot {
     const {health, state, timing} = this
-    const probe = async (check: HealthCheck): Promise<string | undefined> => {
+    const probe = async (check: HealthCheck): Promise<CheckOutcome> => {
       this.probed++
       const host = check.type === 'ping' ? String(check['host']) : ''
-      return this.broken.has(host) ? `${host} does not answer` : undefined
+      return this.broken.has(host) ? checkFailed(`${host} does not answer`) : undefined
     }
 
     const read = async (): Promise<Result<ClusterHealthFacts, Failure>> => {
@@ -107,25 +111,20 @@ class Lab {
       return this.cluster
     }
 
-    return new Monitor(
-      new StubAutopilot({
-        health,
-        state,
-        timing,
-        login: async () => this.login,
-        catalog: {replicas: () => [], scan: () => this.scan},
-        settings: {...DEFAULTS, ...this.destinations, services: this.backedUp, monitoring: this.settings},
+    return new StubAutopilot({
+      health,
+      state,
+      timing,
+      login: async () => this.login,
+      catalog: {replicas: () => [], scan: () => this.scan},
+      settings: {...DEFAULTS, ...this.destinations, services: this.backedUp, monitoring: this.settings},
+    })
+      .with(Checker, {probe})
+      .with(ClusterWatch, {read})
+      .withNews(({event, name, nextStep, text}) => {
+        this.reported.push(event === 'dismissed' ? `${name} dismissed` : `${name} ${event}: ${text}`)
+        this.steps.push(nextStep)
       })
-        .with(Checker, {probe})
-        .with(ClusterWatch, {read})
-        .with(Outbox, {
-          dismiss: ({id}: {id: string}) => void this.reported.push(`${id} dismissed`),
-          queue: ({body: text, event, name, nextStep}: Alert) => {
-            this.reported.push(`${name} ${event}: ${String(text)}`)
-            this.steps.push(nextStep?.toString())
-          },
-        }),
-    )
   }
 
   async check(...services: readonly ServiceChecks[]) {
@@ -506,7 +505,7 @@ describe('monitoring of this machine', () => {
     lab.scan = {}
     await lab.check()
     lab.destinations = {}
-    await lab.check()
+    closeUnconfigured(lab.autopilot())
     const name = `backup folder ${process.cwd()}/test`
     expect(lab.reported).to.deep.equal([
       `${name} disk_space_warning: almost full: only 4 GiB are free`,

@@ -1,26 +1,37 @@
 import {expect} from 'chai'
+import {cannotCheck, checkFailed} from '../../../../src/autopilot/core/settings/check-outcome.js'
 import {dependencyProblems, type HealthCheck} from '../../../../src/autopilot/core/settings/health-check.js'
 import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 import {monitored, type Monitored} from '../../../../src/autopilot/core/settings/monitored.js'
+import type {Database} from '../../../../src/autopilot/core/state/database.js'
+import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
 import {isExternal} from '../../../../src/autopilot/monitoring/checks/probe.js'
 import {daysUntilFull} from '../../../../src/autopilot/monitoring/forecast.js'
+import {reportHealth} from '../../../../src/autopilot/monitoring/health-problems.js'
 import {isOpen, isUndecided, evaluateHealth, type Observation} from '../../../../src/autopilot/monitoring/up-or-down.js'
 import {checkKindOf} from '../../../../src/autopilot/platforms/check-kinds.js'
+import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
+import {followLedger} from '../../../helpers/autopilot/problems.js'
 
 const SECOND = 1000
 const service = (name: string): Monitored => monitored('service', name)
+
+let database: Database
 
 /** A row of checks, a second apart. `db!` fails; the check of `db?` does not work; `web!<db` fails and depends on db. */
 class Checks {
   readonly health = new Map<string, Health>()
   readonly reported: string[] = []
   readonly maintained = new Set<string>()
+  private readonly ledger = new AutopilotState(database, () => this.now, process.pid).ledger
   private now = 0
 
   constructor(
     private readonly failureThreshold = 3,
     private readonly successThreshold = 1,
-  ) {}
+  ) {
+    followLedger(this.ledger, ({event, name, text}) => this.reported.push(`${name} ${event}: ${text}`))
+  }
 
   round(...results: readonly string[]): string {
     this.now += SECOND
@@ -31,8 +42,8 @@ class Checks {
         event: 'service_down',
         at: this.now,
         dependsOn: needed?.split(',').map((dependency) => service(dependency)) ?? [],
-        ...(problem === '!' && {problem: 'broken'}),
-        ...(problem === '?' && {problem: 'cannot check: ping is not permitted'}),
+        ...(problem === '!' && {problem: checkFailed('broken')}),
+        ...(problem === '?' && {problem: cannotCheck('ping is not permitted')}),
       }
     })
     const rules = {
@@ -40,15 +51,17 @@ class Checks {
       successThreshold: this.successThreshold,
       inMaintenance: ({name}: Monitored) => this.maintained.has(name),
     }
-    const {changes, health} = evaluateHealth(observed, this.health, rules, this.now)
+    const health = evaluateHealth(observed, this.health, rules, this.now)
+    const judged = health.map((result, index) => ({health: result, observation: observed[index]!}))
+    reportHealth(this.ledger, judged, this.health)
     for (const record of health) this.health.set(record.name, record)
-
-    this.reported.push(...changes.map(({event, name, text}) => `${name} ${event}: ${text}`))
     return health.map(({cause, state}) => (cause === undefined ? state : `${state} (${cause.name})`)).join(', ')
   }
 }
 
 describe('health', () => {
+  beforeEach(async () => (database = await memoryDatabase()))
+
   it('a service is down after three consecutive failures, and up after the configured number of successes', () => {
     const checks = new Checks(3, 2)
     const states = ['web!', 'web!', 'web', 'web!', 'web!', 'web!', 'web!', 'web', 'web!', 'web', 'web'].map((result) =>

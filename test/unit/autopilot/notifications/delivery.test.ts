@@ -3,24 +3,23 @@ import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 import {expect} from 'chai'
 import {err, ok, type Result} from 'neverthrow'
-import {nextStep} from '../../../../src/autopilot/core/alert.js'
-import {REDIRECTED} from '../../../../src/autopilot/core/settings/health-check.js'
+import {monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import {EVENT_GROUPS, type Message} from '../../../../src/autopilot/core/settings/notification.js'
 import type {AutopilotSettings, Channel, ServiceChecks} from '../../../../src/autopilot/core/settings/settings.js'
-import {HealthRecords} from '../../../../src/autopilot/core/state/health-records.js'
-import {EVERYTHING} from '../../../../src/autopilot/core/state/messages.js'
 import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
 import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
 import {PushReports} from '../../../../src/autopilot/monitoring/checks/reports.js'
 import {ClusterWatch, type ClusterHealthFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
+import {closeUnconfigured} from '../../../../src/autopilot/monitoring/departures.js'
 import {Monitor} from '../../../../src/autopilot/monitoring/monitor.js'
+import {reportChannel} from '../../../../src/autopilot/notifications/channel-failures.js'
 import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
+import {EVERYTHING} from '../../../../src/autopilot/problems/mutes.js'
 import {heartbeatUrl, Heartbeat} from '../../../../src/autopilot/server/daemon/heartbeat.js'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
-import {homelab} from '../../../../src/domain/text/advice.js'
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
-import {backupFailed} from '../../../helpers/autopilot/job-lab.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
+import {backupFailed, outageOf, raise} from '../../../helpers/autopilot/problems.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {dice} from '../../../helpers/placement/random-clusters.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
@@ -51,7 +50,7 @@ class Home {
     const monitoring = {...DEFAULTS.monitoring, cluster: true, services: this.services, uplink: []}
     const settings = {...DEFAULTS, timeZone: 'Europe/Berlin', channels: [channel], monitoring, ...more}
     const state = new AutopilotState(database, () => this.clock.now(), process.pid)
-    this.autopilot = new StubAutopilot({settings, state, timing: this.clock, health: new HealthRecords(database)})
+    this.autopilot = new StubAutopilot({database, settings, state, timing: this.clock})
       .with(Checker, {probe: async () => undefined})
       .with(ClusterWatch, {read: async () => this.read()})
   }
@@ -98,16 +97,12 @@ class Home {
 describe('messages', () => {
   it('are one for each cause in a bad hour, and one for its end, with the time, the effect and a command', async () => {
     const home = await Home.open()
-    const outbox = home.autopilot.part(Outbox)
     await home.minutes(5)
     home.isAway = true
     await home.minutes(15)
-    outbox.queue({
-      event: 'service_down',
-      name: 'Proxmox VE API',
-      body: 'the cluster does not answer',
+    raise(home.autopilot, {
+      ...outageOf(monitored('api'), 'the cluster does not answer'),
       impact: 'Missed backups: db, web.',
-      nextStep: nextStep('To see more', homelab`doctor`),
     })
     await home.minutes(5)
     home.isAway = false
@@ -120,7 +115,7 @@ describe('messages', () => {
     await home.minutes(15)
     expect(home.messages.map(({title}) => title)).to.deep.equal([
       ...['Proxmox VE API: down', 'Proxmox VE API: recovered', 'storage nas: almost full', 'db: down'],
-      ...['db: recovered', 'storage nas: recovered'],
+      ...['storage nas: recovered', 'db: recovered'],
     ])
     const [away, back, , down] = home.messages.map(({text}) => text)
     expect(away).to.equal(
@@ -143,14 +138,14 @@ describe('messages', () => {
 
   it('are withheld about what is muted, until it works again', async () => {
     const home = await Home.open()
-    const {messages} = home.autopilot.state
-    messages.mute('db', undefined)
+    const {mutes} = home.autopilot.ledger
+    mutes.set('db', undefined)
     home.stopped = 'db'
     await home.minutes(30)
     home.stopped = ''
     await home.minutes(5)
-    expect([home.titles(), [...messages.mutes()]]).to.deep.equal([[], []])
-    messages.mute('db', home.clock.now() + 10 * MINUTE_MS)
+    expect([home.titles(), [...mutes.all()]]).to.deep.equal([[], []])
+    mutes.set('db', home.clock.now() + 10 * MINUTE_MS)
     home.stopped = 'db'
     await home.minutes(9)
     expect(home.titles()).to.deep.equal([])
@@ -160,9 +155,9 @@ describe('messages', () => {
 
   it('are not withheld forever about what was never off', async () => {
     const home = await Home.open()
-    home.autopilot.state.messages.mute('db', undefined)
+    home.autopilot.ledger.mutes.set('db', undefined)
     await home.minutes(20)
-    expect([...home.autopilot.state.messages.mutes()]).to.deep.equal([])
+    expect([...home.autopilot.ledger.mutes.all()]).to.deep.equal([])
   })
 
   it('have a link to the page of their service', async () => {
@@ -183,8 +178,9 @@ describe('messages', () => {
     await home.minutes(5)
     expect(home.titles()).to.deep.equal(['db: down'])
     home.services.shift()
+    closeUnconfigured(home.autopilot)
     await home.minutes(60 * 5)
-    expect(home.titles()).to.deep.equal([])
+    expect([home.titles(), home.autopilot.ledger.open()]).to.deep.equal([[], []])
   })
 
   it('arrive without their text if the channel does not accept that', async () => {
@@ -199,8 +195,8 @@ describe('messages', () => {
     }
     const {autopilot} = await Home.open({channels: [mail]})
     const outbox = autopilot.part(Outbox)
-    outbox.queue(backupFailed('db', 'a file is called SPAM'))
-    outbox.queue(backupFailed('web', 'the disk is full'))
+    raise(autopilot, backupFailed('db', 'a file is called SPAM'))
+    raise(autopilot, backupFailed('web', 'the disk is full'))
     expect(await outbox.deliver()).to.deep.equal([])
     const texts = sent.map(({text, title}) => `${title}: ${text}`)
     expect(texts[0]).to.match(/^db: backup failed: This channel rejected the text/)
@@ -219,7 +215,7 @@ describe('messages', () => {
     })
     const phone = channel('phone', async ({title}) => (said.push(title), ok(undefined)))
     const home = await Home.open({channels: [phone, channel('mail', async () => err(busy))]})
-    home.autopilot.part(Outbox).queue(backupFailed('db', 'the disk is full'))
+    raise(home.autopilot, backupFailed('db', 'the disk is full'))
     await home.minutes(10)
     expect(said.splice(0)).to.deep.equal(['db: backup failed'])
     await home.minutes(10)
@@ -267,11 +263,9 @@ describe('messages', () => {
     })
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     const home = await Home.open({heartbeat: `http://127.0.0.1:${(server.address() as AddressInfo).port}/ping`})
-    const outbox = home.autopilot.part(Outbox)
-    const step = nextStep('To check', homelab`autopilot check db`)
-    outbox.queue({event: 'check_failed', name: 'db', body: `${REDIRECTED}https://db.lan/`, nextStep: step})
+    raise(home.autopilot, {...outageOf(monitored('service', 'db'), 'a login portal', 'check_failed'), isRedirect: true})
     for (const outcome of [undefined, failure('unreachable', 'ECONNREFUSED'), undefined]) {
-      outbox.reportChannel(home.autopilot.settings.channels[0]!, outcome)
+      reportChannel(home.autopilot, home.autopilot.settings.channels[0]!, outcome)
       await new Heartbeat(home.autopilot, 1).after(0)
     }
 
@@ -281,7 +275,7 @@ describe('messages', () => {
 
   it('wait for the end of a mute of everything', async () => {
     const home = await Home.open()
-    home.autopilot.state.messages.mute(EVERYTHING, home.clock.now() + 10 * MINUTE_MS)
+    home.autopilot.ledger.mutes.set(EVERYTHING, home.clock.now() + 10 * MINUTE_MS)
     home.stopped = 'db'
     await home.minutes(9)
     expect(home.titles()).to.deep.equal([])

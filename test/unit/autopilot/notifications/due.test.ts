@@ -1,8 +1,12 @@
 import {expect} from 'chai'
 import {nextStep} from '../../../../src/autopilot/core/alert.js'
-import type {NotificationEvent} from '../../../../src/autopilot/core/settings/notification.js'
-import type {SubjectChange} from '../../../../src/autopilot/core/state/messages.js'
-import {dueMessage, type LastReceived} from '../../../../src/autopilot/notifications/due.js'
+import {
+  kindOfEvent,
+  type NotificationEvent,
+  type GoodNewsEvent,
+  type ProblemEvent,
+} from '../../../../src/autopilot/core/settings/notification.js'
+import {dueMessage, type LastReceived, type Episode} from '../../../../src/autopilot/notifications/due.js'
 import {homelab} from '../../../../src/domain/text/advice.js'
 
 const MINUTE_MS = 60_000
@@ -11,17 +15,38 @@ const RULES = {
   timeText: (time: number) => `minute ${time / MINUTE_MS}`,
 }
 
+interface Turn {
+  readonly at: number
+  readonly event: NotificationEvent
+  readonly text: string
+}
+
+/** Splits a sequence of failures and good news into problems. */
+function episodesOf(turns: readonly Turn[]): Episode[] {
+  const episodes: Episode[] = []
+  for (const {at, event, text} of turns) {
+    const {occurrences = []} = (episodes.at(-1)?.closed === undefined && episodes.pop()) || {}
+    episodes.push(
+      kindOfEvent(event).severity === 'info'
+        ? {occurrences, closed: {at, event: event as GoodNewsEvent, text}}
+        : {occurrences: [...occurrences, {at, code: event as ProblemEvent, text, nextStep: SEE}]},
+    )
+  }
+
+  return episodes
+}
+
 /** Returns the alerts for each minute that has any, on a channel that delivers immediately. */
 function story(events: Readonly<Record<number, [NotificationEvent, string]>>, minutes: number): string[] {
-  const turns: SubjectChange[] = []
+  const turns: Turn[] = []
   const said: string[] = []
   let told: LastReceived | undefined
   for (let minute = 0; minute <= minutes; minute++) {
     const now = minute * MINUTE_MS
     const [event, text = ''] = events[minute] ?? []
-    if (event !== undefined) turns.push({at: now, event, text, nextStep: SEE})
+    if (event !== undefined) turns.push({at: now, event, text})
 
-    const due = dueMessage(turns, told, now, RULES)
+    const due = dueMessage(episodesOf(turns), told, now, RULES)
     if (due === undefined) continue
 
     told = {at: turns.at(-1)!.at, sentAt: now, phase: due.phase, isCertain: true}
@@ -78,12 +103,15 @@ describe('when a channel sends an alert', () => {
 
   it('an outage that ended before the channel worked sends its alert first', () => {
     const turns = [down, up].map(([event, text], at) => ({at: at * MINUTE_MS, event, text}))
-    expect(dueMessage(turns, undefined, 5 * MINUTE_MS, RULES)).to.include({phase: 'begins', event: 'service_down'})
+    expect(dueMessage(episodesOf(turns), undefined, 5 * MINUTE_MS, RULES)).to.include({
+      phase: 'begins',
+      event: 'service_down',
+    })
   })
 
   it('an alert is sent again if the opposite alert may have arrived', () => {
     const turns = [down, up, down].map(([event, text], at) => ({at: at * MINUTE_MS, event, text}))
     const told = {at: MINUTE_MS, sentAt: MINUTE_MS, phase: 'ends', isCertain: false} as const
-    expect(dueMessage(turns, told, 3 * MINUTE_MS, RULES)?.phase).to.equal('begins')
+    expect(dueMessage(episodesOf(turns), told, 3 * MINUTE_MS, RULES)?.phase).to.equal('begins')
   })
 })

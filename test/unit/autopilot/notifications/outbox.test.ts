@@ -1,15 +1,8 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import {fail, failure} from '../../../../src/domain/failure.js'
-import {
-  backupFailed,
-  DAY_MS,
-  HOUR_MS,
-  JobLab,
-  MINUTE_MS,
-  RUN_OPTIONS,
-  serviceNamed,
-} from '../../../helpers/autopilot/job-lab.js'
+import {DAY_MS, HOUR_MS, JobLab, MINUTE_MS, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+import {backupFailed, raise} from '../../../helpers/autopilot/problems.js'
 
 describe('the outbox', () => {
   let lab: JobLab
@@ -27,7 +20,7 @@ describe('the outbox', () => {
     lab.send = async () => fail('unreachable', 'ECONNREFUSED')
     const queued: string[] = []
     for (let hour = 0; hour < 73; hour++) {
-      outbox.queue({event: 'update_available', name: `service-${hour}`, body: `message ${hour}`})
+      outbox.announce({event: 'update_available', name: `service-${hour}`, body: `message ${hour}`})
       queued.push(`message ${hour}`)
       expect(await outbox.deliver()).to.deep.equal([
         {channel: 'phone', reason: 'ECONNREFUSED'},
@@ -50,7 +43,7 @@ describe('the outbox', () => {
     const {clock, outbox, send} = lab
     lab.send = async (channel, message) =>
       channel === 'phone' ? fail('unreachable', 'ECONNREFUSED') : send(channel, message)
-    outbox.queue(backupFailed('db', 'failed'))
+    raise(lab.autopilot, backupFailed('db', 'failed'))
     await outbox.deliver()
     lab.send = send
     clock.advance(29_999)
@@ -77,7 +70,7 @@ describe('the outbox', () => {
       return fail('partial', reason)
     }
 
-    lab.outbox.queue(backupFailed('db', 'failed'))
+    raise(lab.autopilot, backupFailed('db', 'failed'))
     expect(await lab.outbox.deliver()).to.deep.equal([{channel: 'mail', reason}])
     lab.clock.advance(MINUTE_MS)
     await lab.outbox.deliver()
@@ -113,7 +106,7 @@ describe('the outbox', () => {
   })
 
   it('concurrent deliveries send each message once', async () => {
-    lab.outbox.queue(backupFailed('db', 'failed'))
+    raise(lab.autopilot, backupFailed('db', 'failed'))
     await Promise.all([lab.outbox.deliver(), lab.outbox.deliver()])
     expect(lab.received.map(({channel}) => channel)).to.deep.equal(['phone', 'mail'])
   })
@@ -126,7 +119,7 @@ describe('the outbox', () => {
       return new Promise<never>(() => {})
     }
 
-    for (let count = 0; count < 5; count++) killed.outbox.queue(backupFailed(`db-${count}`, 'failed'))
+    for (let count = 0; count < 5; count++) raise(killed.autopilot, backupFailed(`db-${count}`, 'failed'))
 
     void killed.outbox.deliver()
     await lab.outbox.deliver()
@@ -138,18 +131,18 @@ describe('the outbox', () => {
   it('a message that may have arrived is retried with the same ID', async () => {
     const ids: string[] = []
     lab.send = async (_channel, {id}) => (ids.push(id) <= 2 ? fail('outcome-unknown', 'no answer') : ok())
-    for (let count = 0; count < 5; count++) lab.outbox.queue(backupFailed(`db-${count}`, 'failed'))
+    for (let count = 0; count < 5; count++) raise(lab.autopilot, backupFailed(`db-${count}`, 'failed'))
 
     await lab.outbox.deliver()
     lab.clock.advance(MINUTE_MS)
-    lab.outbox.queue(backupFailed('late', 'failed'))
+    raise(lab.autopilot, backupFailed('late', 'failed'))
     await lab.outbox.deliver()
     expect(ids.slice(2)).to.include.members(ids.slice(0, 2))
   })
 
   it('further alerts about a problem wait for the end of the cooldown, and are not lost', async () => {
     for (const text of ['first', 'second', 'third']) {
-      lab.outbox.queue(backupFailed('web', text))
+      raise(lab.autopilot, backupFailed('web', text))
       await lab.outbox.deliver()
       lab.clock.advance(MINUTE_MS)
     }
@@ -163,12 +156,12 @@ describe('the outbox', () => {
   it('a clock that was ahead does not delay alerts', async () => {
     const {clock, outbox} = lab
     clock.advance(1000 * DAY_MS)
-    outbox.queue(backupFailed('web', 'first'))
+    raise(lab.autopilot, backupFailed('web', 'first'))
     await outbox.deliver()
-    outbox.queue(backupFailed('db', 'second'))
+    raise(lab.autopilot, backupFailed('db', 'second'))
     clock.advance(-1000 * DAY_MS)
     await outbox.deliver()
-    outbox.queue(backupFailed('web', 'third'))
+    raise(lab.autopilot, backupFailed('web', 'third'))
     clock.advance(HOUR_MS)
     await outbox.deliver()
     // An alert that was sent while the clock was ahead is sent again.
@@ -177,7 +170,7 @@ describe('the outbox', () => {
 
   it('a channel gets only the events that it subscribes to', async () => {
     Object.assign(lab.settings.channels[0]!, {on: new Set(['backup_failed'])})
-    lab.outbox.queue({event: 'backup_success', name: 'db', body: 'fine'})
+    lab.outbox.announce({event: 'backup_success', name: 'db', body: 'fine'})
     await lab.outbox.deliver()
     expect([texts(), texts('mail')]).to.deep.equal([[], ['fine']])
   })

@@ -8,6 +8,7 @@ import {autopilotSettings} from '../../../../src/autopilot/config/settings.js'
 import {checkService} from '../../../../src/autopilot/config/validation.js'
 import type {ConfigContext} from '../../../../src/autopilot/core/config-context.js'
 import {Programs} from '../../../../src/autopilot/core/programs/program.js'
+import {checkText} from '../../../../src/autopilot/core/settings/check-outcome.js'
 import type {Container} from '../../../../src/autopilot/platforms/docker/compose/types.js'
 import {arrayProblem, componentsOf} from '../../../../src/autopilot/platforms/unraid/check.js'
 import {DEFINITION_FILE, readDefinition} from '../../../../src/autopilot/platforms/unraid/definition.js'
@@ -27,7 +28,8 @@ import {stateFiles, STOPPED, type StateChanges} from '../../../helpers/autopilot
 import {expectOk} from '../../../helpers/result.js'
 
 const stateOf = (changes?: StateChanges) => expectOk(parseServerState(...stateFiles(changes)))
-const problemsOf = (changes?: StateChanges) => componentsOf(stateOf(changes))?.flatMap(({problem}) => problem ?? [])
+const problemsOf = (changes?: StateChanges) =>
+  componentsOf(stateOf(changes))?.flatMap(({problem}) => (problem ? checkText(problem) : []))
 
 function settingsOf(services: readonly RawService[]) {
   return autopilotSettings({services: [...services]}, [], {
@@ -69,10 +71,12 @@ describe('the state of an Unraid server', () => {
 
   it('an array that is not available is the only problem, and names its failed disks', () => {
     const missing = {variables: STOPPED, disks: {disk1: {status: 'DISK_NP_MISSING'}}}
-    expect(arrayProblem(stateOf(missing))).to.equal('the array is stopped; disk1 (BIG_D1) is missing')
+    expect(arrayProblem(stateOf(missing))?.reason).to.equal('the array is stopped; disk1 (BIG_D1) is missing')
     expect(problemsOf(missing)).to.equal(undefined)
-    expect(arrayProblem(stateOf({variables: {fsState: 'Stopping'}}))).to.equal('the array is stopped')
-    expect(arrayProblem(stateOf({variables: {startMode: 'Maintenance'}}))).to.equal('the array is in maintenance mode')
+    expect(arrayProblem(stateOf({variables: {fsState: 'Stopping'}}))?.reason).to.equal('the array is stopped')
+    expect(arrayProblem(stateOf({variables: {startMode: 'Maintenance'}}))?.reason).to.equal(
+      'the array is in maintenance mode',
+    )
   })
 
   it('an empty state file is an error, and not a healthy server', () => {

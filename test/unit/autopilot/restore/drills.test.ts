@@ -1,11 +1,10 @@
 import {expect} from 'chai'
 import {err, ok} from 'neverthrow'
-import type {Alert} from '../../../../src/autopilot/core/alert.js'
 import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
-import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
 import {Drills, type ManualStep} from '../../../../src/autopilot/restore/drills.js'
 import {RestoreTests} from '../../../../src/autopilot/restore/restore-tests/runs.js'
 import {failure} from '../../../../src/domain/failure.js'
+import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {dice} from '../../../helpers/placement/random-clusters.js'
@@ -28,11 +27,11 @@ describe('drills', () => {
       return ok({service: name, run, backup: `${name}-1`, seconds: 50, phases: {restore: 50}, checks: ['systemd']})
     }
 
-    const settings = {services: [{name: 'db'}, {name: 'shop'}], restoreTests: {onFailure: true}}
+    const settings = {...DEFAULTS, services: [{name: 'db'}, {name: 'shop'}], restoreTests: {onFailure: true}}
     const state = new AutopilotState(await memoryDatabase(), () => clock.now(), process.pid)
     drills = new Drills(
-      new StubAutopilot({settings, state, timing: clock})
-        .with(Outbox, {queue: ({event, name}: Alert) => void told.push(`${event} ${name}`)})
+      new StubAutopilot({catalog: {openFindings: () => []}, settings, state, timing: clock})
+        .withNews(({event, name}) => void told.push(`${event} ${name}`))
         .with(RestoreTests, {test}),
     )
   })

@@ -2,10 +2,12 @@ import {expect} from 'chai'
 import type {Hono} from 'hono'
 import {ok, okAsync} from 'neverthrow'
 import sinon from 'sinon'
-import {findingAlert} from '../../../../src/autopilot/backup/finding-alerts.js'
+import {findingReport} from '../../../../src/autopilot/backup/finding-alerts.js'
+import {listOpenFindings} from '../../../../src/autopilot/backup/findings.js'
+import {reviewProblems} from '../../../../src/autopilot/backup/review-problems.js'
 import {actionsOf} from '../../../../src/autopilot/cli/actions.js'
 import {stateText} from '../../../../src/autopilot/cli/output/findings.js'
-import {nextStep} from '../../../../src/autopilot/core/alert.js'
+import {monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import {EVENT_NAMES} from '../../../../src/autopilot/core/settings/notification.js'
 import type {AutopilotSettings} from '../../../../src/autopilot/core/settings/settings.js'
 import {withConfigFile} from '../../../../src/autopilot/core/settings/suggested-commands.js'
@@ -23,14 +25,16 @@ import {parseSummary} from '../../../../src/autopilot/destinations/summary.js'
 import {ClusterWatch} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import {declareStop} from '../../../../src/autopilot/monitoring/stops.js'
 import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
+import type {Subject} from '../../../../src/autopilot/problems/subject.js'
 import {weeklySummary} from '../../../../src/autopilot/server/daemon/summary.js'
 import {dashboard} from '../../../../src/autopilot/server/dashboard/app.js'
 import {BackupScans} from '../../../../src/autopilot/server/dashboard/data/backup-scans.js'
 import {Hints} from '../../../../src/cli/output/hints.js'
-import {homelab, prose, runOn} from '../../../../src/domain/text/advice.js'
+import {homelab, prose, runOn, type Advice} from '../../../../src/domain/text/advice.js'
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
 import {MemoryCredentials} from '../../../helpers/autopilot/memory-credentials.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
+import {backupFailed, outageOf, raise, repair} from '../../../helpers/autopilot/problems.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
@@ -114,9 +118,7 @@ describe('findings in the dashboard', () => {
       health: new HealthRecords(database),
       timing: new FakeClock(NOW),
       drivers: GuestDrivers,
-    })
-      .with(Outbox, {waiting: () => [], dismiss: () => {}, queue: () => {}})
-      .with(ClusterWatch, {read: () => okAsync({quorate: true, unavailable: [], guests: [], nodes: [], storages: []})})
+    }).with(ClusterWatch, {read: () => okAsync({quorate: true, unavailable: [], guests: [], nodes: [], storages: []})})
     sinon.stub(BackupScans.prototype, 'refresh').resolves()
     for (let hoursAgo = 1; hoursAgo <= BACKUPS; hoursAgo++) store(receiptOf(hoursAgo))
 
@@ -184,16 +186,12 @@ describe('findings in the dashboard', () => {
       const {state} = autopilot
       state.addRun('run-1', 'backup', ['db'])
       state.endStep('run-1', 'db', 'failed', {message: 'full', hint: advice})
-      state.messages.putSubject({
-        key: 'backup db',
-        name: 'db',
-        turns: [{at: NOW, event: 'backup_failed', text: 'full', nextStep: advice}],
-      })
+      raise(autopilot, {...backupFailed('db', 'full'), nextStep: advice as Advice})
       for (const path of ['/runs/run-1', '/alerts']) expect(await get(path), path).to.contain(BUTTON)
     })
 
     it('a command from a destination stays plain text in the database, even if it imitates stored advice', async () => {
-      const forged = JSON.parse(JSON.stringify(withStoredAdvice({...toRecord(PROBLEM), nextStep: advice})))
+      const forged = JSON.parse(JSON.stringify(withStoredAdvice({...toRecord(PROBLEM), nextStep: advice as Advice})))
       for (const record of [parseSummary({findings: [forged]}).findings![0]!, forged]) {
         autopilot.catalog.saveFinding(fromRecord(record))
         expect(await get('/'))
@@ -397,13 +395,14 @@ describe('findings in the dashboard', () => {
 
     /** Returns the tone and the title of each card in one list of the alerts page. */
     async function cards(list: string): Promise<string[]> {
+      listOpenFindings(autopilot)
       const [, items = ''] = new RegExp(`aria-label="${list}">(.*?)</ul>`, 's').exec(await get('/alerts')) ?? []
       const titles = items.matchAll(/<span class="state (\w+)">.*?<span>(.*?)<\/span>/gs)
       return [...titles].map(([, tone, title = '']) => `${tone} ${title.replaceAll(/<.*?>/g, '')}`)
     }
 
-    const failed = (name: string, body: string, outage?: string): void =>
-      outbox.queue({event: 'backup_failed', name, body, outage, nextStep: nextStep('To see more', homelab`doctor`)})
+    const failed = (name: string, text: string, ...causes: Subject[]): void =>
+      raise(autopilot, {...backupFailed(name, text), causes})
 
     it('the alerts page sorts alerts and findings by severity', async () => {
       failed('git', 'the disk is full')
@@ -422,23 +421,19 @@ describe('findings in the dashboard', () => {
     })
 
     it('a failed backup is listed under its outage, and gets a card when the outage ends', async () => {
-      outbox.queue({
-        event: 'node_down',
-        name: 'node pve2',
-        body: 'offline',
-        nextStep: nextStep('To see more', homelab`doctor`),
-      })
-      failed('db', 'no route', 'node pve2')
+      const node = monitored('node', 'pve2')
+      raise(autopilot, outageOf(node, 'offline', 'node_down'))
+      failed('db', 'no route', node)
       expect(await cards('Open alerts')).to.deep.equal(['bad node pve2: down'])
       await outbox.deliver()
-      outbox.queue({event: 'service_recovered', name: 'node pve2', body: 'online'})
+      repair(autopilot, node, 'online')
       expect(await cards('Open alerts')).to.deep.equal(['warn db: backup failed'])
       expect(await cards('Resolved')).to.deep.equal(['good node pve2: recovered'])
     })
 
     it('a stop on purpose closes the outage of that service, but not its failed backup', async () => {
-      for (const name of ['db', 'db (external URL)', 'git']) {
-        outbox.queue({event: 'service_down', name, body: 'refused', nextStep: nextStep('To see more', homelab`doctor`)})
+      for (const item of [monitored('service', 'db'), monitored('external', 'db'), monitored('service', 'git')]) {
+        raise(autopilot, outageOf(item, 'refused'))
       }
 
       failed('db', 'the disk is full')
@@ -448,10 +443,9 @@ describe('findings in the dashboard', () => {
 
     it('an acknowledged notice moves to the resolved alerts, and sends no message', async () => {
       autopilot.catalog.saveFinding(NOTICE)
-      outbox.queue(findingAlert(autopilot, NOTICE))
+      raise(autopilot, findingReport(autopilot, NOTICE))
       await outbox.deliver()
       expect([(await cards('Open alerts')).length, await cards('Resolved')]).to.deep.equal([1, []])
-      autopilot.with(Outbox, {dismiss: outbox.dismiss.bind(outbox), waiting: () => []})
       await (
         await planFor(NOTICE.id)
       )()
@@ -461,6 +455,7 @@ describe('findings in the dashboard', () => {
 
     it('the alerts page shows findings about the cluster, but nothing about a removed service', async () => {
       failed('gone', 'the disk is full')
+      reviewProblems(autopilot)
       autopilot.catalog.saveFinding({...PROBLEM, service: 'gone'})
       autopilot.catalog.saveFinding({
         ...PROBLEM,
@@ -509,7 +504,7 @@ describe('findings in the dashboard', () => {
     expect(await get('/'))
       .to.contain('1 finding to review')
       .and.contain('>1 warning<')
-    expect(await get('/?show=attention')).to.contain('No service matches')
+    expect(await get('/?show=attention')).not.to.contain('No service matches')
     const {body, title} = weeklySummary(autopilot)
     expect(title).to.equal('no open problems, 1 finding to review')
     expect(body).to.contain('Warnings and notices:\n- db: scsi1 was excluded')

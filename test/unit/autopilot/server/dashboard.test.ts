@@ -20,7 +20,8 @@ import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
 import {ClusterWatch, type ClusterHealthFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import {newChannel} from '../../../../src/autopilot/notifications/channels/kind.js'
 import {ntfy} from '../../../../src/autopilot/notifications/channels/ntfy.js'
-import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
+import {OutboxRecords} from '../../../../src/autopilot/notifications/records.js'
+import {channelSubject} from '../../../../src/autopilot/problems/subject.js'
 import {Survival} from '../../../../src/autopilot/restore/survival/survival.js'
 import {ROUTE_SCOPES, SCOPES} from '../../../../src/autopilot/server/dashboard/access/scopes.js'
 import {dashboard} from '../../../../src/autopilot/server/dashboard/app.js'
@@ -28,10 +29,11 @@ import type {Site} from '../../../../src/autopilot/server/dashboard/site.js'
 import {keysAt} from '../../../../src/config/format/known-keys.js'
 import {failure} from '../../../../src/domain/failure.js'
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
-import {backupFailed, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+import {serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import {MemoryCredentials} from '../../../helpers/autopilot/memory-credentials.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {memoryDrivers, MemoryStorage} from '../../../helpers/autopilot/memory-drivers.js'
+import {backupFailed, raise} from '../../../helpers/autopilot/problems.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {expectOk} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
@@ -136,7 +138,6 @@ describe('dashboard', () => {
       health,
       timing: new FakeClock(NOW),
     })
-      .with(Outbox, {waiting: () => []})
       .with(ClusterWatch, {read: () => okAsync(cluster)})
       .with(StorageEstimates, {
         all: async () => ({
@@ -452,7 +453,7 @@ describe('dashboard', () => {
     }
 
     expect(await read('/services/git')).not.to.contain('/push/')
-    const problem = () => own.part(Checker).probe(check)
+    const problem = async () => (await own.part(Checker).probe(check))?.reason
     expect(await problem()).to.equal(undefined)
     for (const [failure, success] of [
       ['/fail', ''],
@@ -481,12 +482,16 @@ describe('dashboard', () => {
       text: HOSTILE,
       createdAt: NOW,
     } as const
-    state.messages.add(message, 'phone')
+    state.tables(OutboxRecords).add(message, 'phone')
     expect(await read('/alerts'))
       .to.contain('waiting')
       .and.to.contain('&lt;img')
       .and.not.to.contain('<img')
-    new Outbox(autopilot).queue({...backupFailed('channel phone', 'refuses connections'), event: 'channel_failed'})
+    raise(autopilot, {
+      ...backupFailed('', 'refuses connections'),
+      subject: channelSubject('channel', 'phone'),
+      code: 'channel_failed',
+    })
     expect(await read('/'))
       .to.contain('channel phone')
       .and.to.contain('refuses connections')
@@ -622,6 +627,9 @@ describe('dashboard', () => {
     expect(await read('/runs'))
       .to.contain('No runs yet')
       .and.contain(coming)
+    // The ledger is empty, but that is no evidence.
+    expect(await read('/alerts')).to.match(/needs? attention/)
+    autopilot.reload(newAutopilot({settings: {...settings, services: []}, state, health, timing: new FakeClock(NOW)}))
     expect(await read('/alerts')).to.contain('homelab autopilot notify phone')
     autopilot.reload(newAutopilot({settings: {...DEFAULTS, channels: []}, state, health, timing: new FakeClock(NOW)}))
     expect(await read('/')).to.contain('homelab autopilot init')

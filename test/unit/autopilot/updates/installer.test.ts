@@ -27,6 +27,7 @@ interface Course {
 async function install({kept, polls = ['0'], restart = false, signal, start = ok(''), update = script}: Course) {
   const clock = new FakeClock(0)
   const did: string[] = []
+  const answer = restart ? 'yes\n' : 'no\n'
   const left = [...(kept === undefined ? [] : [kept]), ...polls]
   const installer = new ProgramInstaller(
     async (text, args = []) => {
@@ -43,7 +44,7 @@ async function install({kept, polls = ['0'], restart = false, signal, start = ok
       if (isStart) expect(args[2]).to.equal('homelab-r1-wiki')
 
       did.push(isStart ? `start ${args[1]!.split('\n')[3]}` : isRemoval ? 'tidy' : 'ask')
-      return isStart ? start : isRemoval || restart ? ok('') : err(failure('task-failed', 'no'))
+      return isStart ? start : ok(isRemoval ? '' : answer)
     },
     update,
     'wiki',
@@ -117,7 +118,7 @@ describe('installing updates', () => {
     const log = 'Setting up b (2) ...\nno room\ndpkg: error processing package b (--configure):\n subprocess failed'
     const apply = async (code: number) => {
       const text = `${code}\n${before}\n=== left\n${after}\n=== log\n${log}`
-      const execute = async (script: string) => ok(parseScriptHeader(script)?.name === 'poll-update-job' ? text : '')
+      const execute = async (script: string) => ok(parseScriptHeader(script)?.name === 'poll-update-job' ? text : 'yes')
       return new ProgramInstaller(execute, apt, 'wiki', new FakeClock(0), undefined).apply('r1', false)
     }
 
@@ -165,9 +166,13 @@ describe('host updates', () => {
   })
 
   it('a host update reports a needed reboot, but does not reboot', async () => {
-    const warnings = async (answers: readonly Result<string, Failure>[]) =>
-      expectOk(await updater({...apt, snapshot: true, restart: true}, answers).updater.apply('r1', false)).warnings
-    expect(await warnings([ok(''), ok('0'), ok(''), ok('')])).to.have.length(1)
-    expect(await warnings([ok(''), ok('0'), ok(''), silent])).to.deep.equal([])
+    const host = (...answers: Result<string, Failure>[]) =>
+      updater({...apt, snapshot: true, restart: true}, answers).updater
+    expect(expectOk(await host(ok(''), ok('0'), ok(''), ok('yes\n')).apply('r1', false))).to.include({
+      needsRestart: true,
+    })
+    expect(expectOk(await host(ok('no\n')).needsReboot!())).to.equal(false)
+    // A host that does not answer has not said no.
+    for (const answer of [silent, ok('')]) expect((await host(answer).needsReboot!()).isErr()).to.equal(true)
   })
 })

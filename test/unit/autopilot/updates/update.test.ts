@@ -4,7 +4,9 @@ import sinon from 'sinon'
 import {shortBackupId} from '../../../../src/autopilot/backup/catalog/selection.js'
 import {knownBackups} from '../../../../src/autopilot/backup/lookup.js'
 import {updatePreviewText, UPDATES} from '../../../../src/autopilot/cli/output/runs.js'
-import {REDIRECTED, type HealthCheck} from '../../../../src/autopilot/core/settings/health-check.js'
+import {checkFailed, type CheckOutcome} from '../../../../src/autopilot/core/settings/check-outcome.js'
+import type {HealthCheck} from '../../../../src/autopilot/core/settings/health-check.js'
+import {monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import type {ServiceSettings} from '../../../../src/autopilot/core/settings/settings.js'
 import type {
   AvailableUpdate,
@@ -135,14 +137,13 @@ describe('update runs', () => {
     ] as const) {
       it(`promises retries only within the window, if the quorum is lost after ${hours} h`, async () => {
         const retry = await meetLock()
-        const queue = sinon.spy(lab.autopilot.outbox, 'queue')
         snapshot.callsFake(async () => {
           lab.clock.advance(hours * HOUR_MS)
           return fail('no-quorum', 'no quorum')
         })
         lab.clock.advance(1000)
         await retry()
-        sinon.assert.calledWithMatch(queue, {impact})
+        expect(lab.autopilot.ledger.find(monitored('quorum'))).to.include({impact})
       })
     }
 
@@ -226,9 +227,9 @@ describe('update runs', () => {
   })
 
   describe('with a check that a login portal answers', () => {
-    const PORTAL = `${REDIRECTED}https://db.lan/ leads to sso.lan`
+    const PORTAL = {kind: 'redirected', reason: 'the redirect of https://db.lan/ leads to sso.lan'} as const
 
-    function checkWith(probe: (type: string) => string | undefined): void {
+    function checkWith(probe: (type: string) => CheckOutcome): void {
       const checks = ['http', 'tcp'].map((type) => ({type, url: 'https://db.lan/', host: 'db.lan', timeoutMs: 1000}))
       const services = [{name: 'db', dependsOn: [], checks}]
       lab.configure({monitoring: {...lab.settings.monitoring, services, uplink: []}})
@@ -248,7 +249,7 @@ describe('update runs', () => {
     })
 
     it('the other checks decide', async () => {
-      const tcp = () => (app.version === 2 ? 'refused' : undefined)
+      const tcp = () => (app.version === 2 ? checkFailed('refused') : undefined)
       checkWith((type) => (type === 'http' ? PORTAL : tcp()))
       expect([(await update()).kind, app.version]).to.deep.equal(['rolled-back', 1])
     })
@@ -300,11 +301,11 @@ describe('update runs', () => {
     const backupId = () => shortBackupId(knownBackups(lab.autopilot, lab.target())[0]!.id)
 
     it('an automatic rollback says that it kept the data, and names the backup also in its alert', async () => {
-      const queue = sinon.spy(lab.autopilot.outbox, 'queue')
+      const announce = sinon.spy(lab.autopilot.outbox, 'announce')
       app.crashes = true
       const {text} = await update()
       expect(text).to.contain('kept the data').and.to.contain(`restore db --in-place --backup ${backupId()}`)
-      sinon.assert.calledWithMatch(queue, {body: sinon.match('kept the data').and(sinon.match(backupId()))})
+      sinon.assert.calledWithMatch(announce, {body: sinon.match('kept the data').and(sinon.match(backupId()))})
     })
 
     it('a manual rollback says that it kept the data', async () => {

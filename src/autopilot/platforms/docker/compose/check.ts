@@ -1,5 +1,6 @@
 import type {CheckKind} from '../../../core/drivers/check.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
+import {checkFailed} from '../../../core/settings/check-outcome.js'
 import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {problemOf} from '../../../monitoring/checks/command.js'
 import {readApplication, type Application} from '../application.js'
@@ -24,7 +25,7 @@ export const compose: CheckKind = {
     if (application.isErr()) return problemOf(application.error)
 
     const lasting = problemsOf(application.value).filter(({state}) => state !== 'starting')
-    return lasting.length === 0 ? undefined : lasting.map(({text}) => text).join(', ')
+    return lasting.length === 0 ? undefined : checkFailed(lasting.map(({text}) => text).join(', '))
   },
 }
 

@@ -6,8 +6,8 @@ import {until} from '../../../../domain/time/until.js'
 import type {Payload} from '../../../core/drivers/payload.js'
 import type {Captured} from '../../../core/drivers/source.js'
 import {inPhase} from '../../../core/programs/progress.js'
+import {checkText} from '../../../core/settings/check-outcome.js'
 import type {Component} from '../../../core/settings/component.js'
-import {isRedirected} from '../../../core/settings/health-check.js'
 import {Checker} from '../../../monitoring/checks/checker.js'
 import type {Esxi} from '../api/client.js'
 import {listDatastores} from '../api/datastores.js'
@@ -170,7 +170,8 @@ function startAgain(context: Context, esxi: Esxi, vm: Vm, mayStillStop: boolean)
 async function findProblem({autopilot, service}: Context): Promise<string | undefined> {
   const {checks = []} = autopilot.settings.monitoring.services.find(({name}) => name === service.name) ?? {}
   const problems = await Promise.all(checks.map((check) => autopilot.part(Checker).probe(check)))
-  return problems.find((problem) => problem !== undefined && !isRedirected(problem))
+  const found = problems.find((problem) => problem !== undefined && problem.kind !== 'redirected')
+  return found && checkText(found)
 }
 
 /**

@@ -41,6 +41,7 @@ export const ROUTE_SCOPES = dictionary<AccessScope>({
   'GET /alerts': 'view',
   'GET /api/v1/estimate': 'view',
   'GET /api/v1/events': 'view',
+  'GET /api/v1/problems': 'view',
   'GET /api/v1/runs': 'view',
   'GET /api/v1/runs/:run': 'view',
   'GET /api/v1/services': 'view',

@@ -1,6 +1,5 @@
-import {needsAttention} from '../../../backup/catalog/status.js'
 import type {ServiceView} from '../data/service-views.js'
-import {healthLabel} from './service-states.js'
+import {healthLabel, hasWarningSign} from './service-states.js'
 
 /** The values of the search form on the overview. */
 export interface Filter {
@@ -14,9 +13,9 @@ export interface Filter {
 export function filterServices({show, text}: Filter, services: readonly ServiceView[]): readonly ServiceView[] {
   const wanted = text.trim().toLowerCase()
   return services.filter((service) => {
-    const {mutedUntil, name, node = '', type} = service
-    const isShown = show === '' || (show === 'attention' ? needsAttention(service) : type === show)
-    const words = [name, type, node, healthLabel(service), mutedUntil === undefined ? '' : 'muted']
+    const {isMuted, name, node = '', type} = service
+    const isShown = show === '' || (show === 'attention' ? hasWarningSign(service) : type === show)
+    const words = [name, type, node, healthLabel(service), isMuted ? 'muted' : '']
     return isShown && words.some((word) => word.toLowerCase().includes(wanted))
   })
 }

@@ -24,9 +24,10 @@ export const BACKUP_TONES: Readonly<Record<VerdictProps['verdict'], Tone>> = {
   paused: 'idle',
 }
 
-/** True if the service's row has a warning sign. The overview's headline counts these rows. */
+/** True if the service's row has a warning sign. The overview's headline counts these rows, and its filter shows them. */
 export function hasWarningSign(service: ServiceRow): boolean {
-  return needsAttention(service) || (service.findings ?? []).length > 0
+  const {certificateWarnings, findings, openWarnings} = service
+  return needsAttention(service) || (findings ?? openWarnings ?? certificateWarnings) !== undefined
 }
 
 /**

@@ -146,10 +146,10 @@ function ServiceRows({clock, columns, destinations, explained, hoursOf, offline,
 }
 
 function Badges({service}: {readonly service: ServiceView}) {
-  const {held, leftOut = [], mutedUntil, name, type, updates = 0} = service
+  const {held, isMuted, leftOut = [], name, type, updates = 0} = service
   const badges = [
     ...findingCounts(service.findings),
-    mutedUntil !== undefined && 'muted',
+    isMuted && 'muted',
     held.size > 0 && 'held backup',
     updates > 0 && counted(updates, 'update'),
     leftOut.length > 0 && counted(leftOut.length, 'excluded component'),

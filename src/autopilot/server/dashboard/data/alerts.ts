@@ -2,30 +2,30 @@ import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
 import {groupBy} from '../../../../domain/group-by.js'
 import {joinProse, type Prose} from '../../../../domain/text/advice.js'
-import {ALL_SERVICES} from '../../../backup/catalog/findings.js'
-import {findingAlert} from '../../../backup/finding-alerts.js'
+import {firstLineOf} from '../../../../domain/text/lines.js'
+import {zonedTimeFormatter} from '../../../../domain/time/format.js'
+import {countsAsProblem} from '../../../backup/catalog/findings.js'
+import {BACKUP_PROBLEMS, needsAttention} from '../../../backup/catalog/status.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import {splitProse} from '../../../core/prose-lines.js'
-import {serviceInName} from '../../../core/settings/monitored.js'
 import {
   byCause,
   highestSeverity,
-  kindOfEvent,
   messageOf,
   notificationTitle,
-  TOPICS,
+  nameList,
   type Notification,
   type Severity,
 } from '../../../core/settings/notification.js'
-import {CLUSTER_EXPORT} from '../../../core/settings/target.js'
-import type {StoredFinding} from '../../../core/state/catalog-records.js'
-import type {StoredNotification, AlertSubject} from '../../../core/state/messages.js'
-import {isIntendedOutage} from '../../../monitoring/stops.js'
+import {allClear, sharedCause} from '../../../notifications/due.js'
+import {Outbox, type Delivered} from '../../../notifications/outbox.js'
+import {rootOf} from '../../../problems/causes.js'
+import {severityOf, type Problem} from '../../../problems/problem.js'
+import {isTask} from '../../../problems/subject.js'
 import type {OpenFinding} from '../components/findings.js'
+import type {ServiceRow} from './facts.js'
 
-/** The start of the key under which the outbox records the alert of a finding. */
-const FINDING_KEY = 'backup #'
-const MAX_SENT = 200
+const MAX_PAST = 200
 const MINUTE_MS = 60_000
 
 /** One entry of the alerts page. It stands for all alerts with the same cause. */
@@ -35,11 +35,11 @@ export interface AlertCard {
   readonly severity: Severity
   /** The configured service that the alert is about, if it is about only one. */
   readonly service: string | undefined
-  /** When the problem began, or when a past message was queued, in ms since 1970. */
-  readonly time: number
+  /** When the problem began or ended, or when a message was queued, in ms since 1970. Absent if that is not known. */
+  readonly time?: number
   /** The titles of the open alerts that follow from this one. */
   readonly effects: readonly string[]
-  /** The state of the newest message at each channel, such as `sent to phone`. */
+  /** The state of the newest message at each channel, such as `sent to phone`, or `muted`. */
   readonly deliveries: readonly string[]
 }
 
@@ -47,173 +47,147 @@ export interface Alerts {
   readonly open: readonly AlertCard[]
   /** The open findings that no card in `open` explains. */
   readonly findings: readonly OpenFinding[]
-  /** Alerts that have ended or were acknowledged, newest first. */
+  /** Problems that have ended or were acknowledged, newest first. */
   readonly resolved: readonly AlertCard[]
   /** Messages that are never open, such as the weekly summary, newest first. */
   readonly announcements: readonly AlertCard[]
 }
 
-/** An open problem. `id` is the key of its `AlertSubject`. */
-interface OpenAlert extends Notification {
-  /** The keys of the problems that would explain this one, if they are open. */
-  readonly causedBy: readonly string[]
+/** A problem or an announcement, in the form in which messages are composed. */
+interface Entry extends Notification {
+  readonly configured: string | undefined
   /** The lines of `text` that may have commands. */
   readonly advice: readonly Prose[]
+  readonly deliveries: readonly string[]
 }
 
 /**
- * Sorts the recorded alerts into open and resolved ones. Sends no requests.
- * @param findings the open findings of the configured services
+ * Returns the open problems of the ledger and its history. Sends no requests.
+ * @param findings the open findings of the services
  */
-export function alertsOf(autopilot: Autopilot, findings: readonly OpenFinding[]): Alerts {
-  const {catalog, state} = autopilot
-  const subjects = TOPICS.flatMap((topic) => state.messages.open(topic))
-    .filter(({key}) => !key.startsWith(FINDING_KEY))
-    .filter(({key, name}) => key.startsWith('finding ') || !isRemovedService(autopilot, name))
-    .filter((subject) => !isIntendedOutage(state, subject))
-  const problems = subjects.map((subject) => problemAlert(subject))
+export function alertsOf(
+  autopilot: Autopilot,
+  services: readonly ServiceRow[],
+  findings: readonly OpenFinding[],
+): Alerts {
+  const {ledger} = autopilot
+  const outbox = autopilot.part(Outbox)
+  const announced = [...outbox.waiting().toReversed(), ...outbox.sent(MAX_PAST)].filter(({thread}) => !thread)
 
   // A finding keeps its own card and buttons, unless it only repeats another alert, or no service shows it.
-  const listed = new Set(findings.map(({finding}) => finding.id))
-  const recorded = catalog.openFindings()
-  const isExplained = ({causedBy}: OpenAlert): boolean => problems.some(({id}) => causedBy.includes(id))
-  const ofFindings = recorded.flatMap((finding) => {
-    const alert = alertOfFinding(autopilot, finding)
-    return (listed.has(finding.id) ? isExplained(alert) : isAboutCluster(finding)) ? [alert] : []
-  })
-  const open = [...problems, ...ofFindings]
-
-  const openKeys = new Set([...open.map(({id}) => id), ...recorded.map((finding) => keyOf(finding))])
-  const messages = [...state.messages.waiting(0).toReversed(), ...state.messages.sent(MAX_SENT)]
+  const all = ledger.open()
+  const hasOwnCard = (problem: Problem): boolean =>
+    findings.some(({finding}) => isOfFinding(problem, finding)) && rootOf(problem, all).subject.kind === 'finding'
+  const open = all.filter((problem) => !hasOwnCard(problem))
   return {
-    open: openCards(autopilot, open),
-    findings: findings.filter(({finding}) => !open.some(({id}) => id === keyOf(finding))),
-    resolved: pastCards(autopilot, lastMessages(messages, openKeys)),
+    open: [...openCards(autopilot, open), ...evidenceCards(services, all)],
+    findings: findings.filter(({finding}) => !open.some((problem) => isOfFinding(problem, finding))),
+    resolved: pastCards(
+      autopilot,
+      ledger.history(MAX_PAST).map((problem) => closedEntry(autopilot, problem)),
+    ),
     announcements: pastCards(
       autopilot,
-      messages.filter(({subject}) => subject === undefined),
+      announced.map((sent) => ({...sent, configured: sent.service, advice: [], deliveries: [deliveryText(sent)]})),
     ),
   }
 }
 
-const keyOf = ({id}: Pick<StoredFinding, 'id'>): string => FINDING_KEY + id
+const isOfFinding = ({subject}: Problem, {id}: {readonly id: string}): boolean =>
+  subject.kind === 'finding' && subject.key === id
 
-function isAboutCluster({audit, guestDisk, service}: StoredFinding): boolean {
-  return service === CLUSTER_EXPORT || (service === ALL_SERVICES && (audit ?? guestDisk) !== undefined)
-}
+const deliveryText = ({channel, sentAt}: Delivered): string =>
+  `${sentAt === undefined ? 'waiting for' : 'sent to'} ${channel}`
 
-/** Returns the service in a name such as `photos@usb` or `nas (disk1)`. */
-const serviceOf = (name: string): string | undefined => serviceInName(name)?.split('@')[0]
-
-/** True if an alert can never end, because its service has left the config file. */
-function isRemovedService({settings}: Autopilot, name: string): boolean {
-  const service = serviceOf(name)
-  return (
-    service !== undefined && service !== CLUSTER_EXPORT && !settings.services.some((known) => known.name === service)
-  )
-}
-
-function problemAlert({key, name, turns}: AlertSubject): OpenAlert {
-  const current = turns.slice(turns.findLastIndex(({event}) => kindOfEvent(event).isEnd) + 1)
-  const [first, latest] = [current[0]!, current.at(-1)!]
-  const {causes = [], event, nextStep: step, text, title} = latest
-  const nextStep = step?.toString()
-  const impacts = compact(current.map(({effect}) => effect))
+/** Returns what is the same for an open and a closed problem. */
+function entryBase(autopilot: Autopilot, problem: Problem) {
+  const {closed, id, subject} = problem
+  const isMuted = closed === undefined ? autopilot.ledger.mutedUntil(subject) !== undefined : closed.wasMuted === true
+  const deliveries = autopilot.part(Outbox).deliveriesOf(problem).map(deliveryText)
   return {
-    id: key,
-    event,
-    severity: highestSeverity(current.map((turn) => turn.severity ?? kindOfEvent(turn.event).severity)),
-    service: name,
-    text: [...new Set([text, ...impacts, nextStep])].filter(Boolean).join('\n'),
-    createdAt: first.since ?? first.at,
-    causedBy: causes,
-    advice: [step ?? ''],
-    // Two health checks can fail with the same text for different reasons.
-    ...defined({nextStep, title, cause: key.startsWith('health ') ? undefined : text}),
+    id: String(id),
+    service: subject.name,
+    configured: subject.service,
+    deliveries: isMuted ? [...deliveries, 'muted'] : deliveries,
   }
 }
 
-function alertOfFinding(autopilot: Autopilot, finding: StoredFinding): OpenAlert {
-  const {body, event, name, nextStep, outage = [], severity, title} = findingAlert(autopilot, finding)
-  const text = joinProse([body, nextStep], '\n')
-  const outages = [outage].flat().map((down) => `health ${down}`)
-  const causes = [finding.code === 'backup-too-old' ? `backup ${name}` : [], outages]
+function openEntry(autopilot: Autopilot, problem: Problem): Entry {
+  const {code, nextStep, occurrences, openedAt, text, title} = problem
+  const impacts = compact(occurrences.map(({impact}) => impact))
   return {
-    id: keyOf(finding),
-    event,
-    severity: severity ?? kindOfEvent(event).severity,
-    service: name,
-    text: String(text),
-    advice: splitProse(text, '\n'),
-    createdAt: finding.openedAt,
-    causedBy: causes.flat(),
-    ...defined({nextStep: String(nextStep), title}),
+    ...entryBase(autopilot, problem),
+    event: code,
+    severity: severityOf(problem),
+    text: [...new Set([String(text), ...impacts, String(nextStep)])].join('\n'),
+    nextStep: String(nextStep),
+    createdAt: openedAt,
+    advice: [...splitProse(text, '\n'), nextStep],
+    ...defined({title, cause: sharedCause([problem])}),
   }
 }
 
-function openCards(autopilot: Autopilot, alerts: readonly OpenAlert[]): AlertCard[] {
-  const {settings, state} = autopilot
-  const byKey = new Map(alerts.map((alert) => [alert.id, alert]))
-  const rootOf = (alert: OpenAlert): OpenAlert => {
-    // An outage is always a root, which rules out cycles.
-    const [cause] = alert.id.startsWith('health ') ? [] : compact(alert.causedBy.map((key) => byKey.get(key)))
-    return cause === undefined ? alert : rootOf(cause)
-  }
+function closedEntry(autopilot: Autopilot, problem: Problem): Entry {
+  const {code, occurrences, text, title} = problem
+  const {at, event, text: ending} = problem.closed!
+  const base = {...entryBase(autopilot, problem), createdAt: at, advice: []}
+  const timeText = zonedTimeFormatter(autopilot.settings.timeZone)
+  if (event !== undefined) return {...base, ...allClear(occurrences, {at, event, text: ending}, timeText)}
 
-  const roots = alerts.filter((alert) => rootOf(alert) === alert)
-  return byCause(roots).map((group) => {
-    const effects = alerts.filter((alert) => !group.includes(alert) && group.includes(rootOf(alert)))
-    const messages = settings.channels.map(({name}) => state.messages.about(group[0]!.id, name))
-    const deliveries = compact(messages.map(({sent, waiting}) => waiting ?? sent))
+  // Only the first line says what happened. The rest is advice that no longer applies.
+  const summary = `${firstLineOf(String(text))}\nEnded: ${ending}.`
+  const cause = sharedCause([problem])
+  return {...base, event: code, severity: severityOf(problem), text: summary, ...defined({title, cause})}
+}
+
+function openCards(autopilot: Autopilot, open: readonly Problem[]): AlertCard[] {
+  const byRoot = groupBy(open, (problem) => rootOf(problem, open))
+  const roots = new Map([...byRoot.keys()].map((root) => [openEntry(autopilot, root), root]))
+  return byCause([...roots.keys()]).map((group) => {
+    const causes = group.map((entry) => roots.get(entry)!)
+    const related = causes.flatMap((cause) => byRoot.get(cause)!)
+    const effects = related.filter((problem) => !causes.includes(problem) && problem.subject.kind !== 'scan')
     return {
-      ...cardOf(autopilot, group, deliveries, group[0]!.advice),
-      severity: highestSeverity([...group, ...effects].map(({severity}) => severity)),
-      effects: effects.map((effect) => notificationTitle([effect])),
+      ...cardOf(autopilot, group),
+      severity: highestSeverity(related.map((problem) => severityOf(problem))),
+      effects: effects.map((effect) => notificationTitle([openEntry(autopilot, effect)])),
     }
   })
 }
 
-/**
- * Returns the messages that stand for resolved alerts: each one that reports an end, and the last one about an alert
- * that was closed without a message, for example by `ack`.
- * @param messages newest first
- */
-function lastMessages(messages: readonly StoredNotification[], openKeys: ReadonlySet<string>): StoredNotification[] {
-  return messages.flatMap((message) => {
-    const {id, nextStep: _, phase, subject, text, ...rest} = message
-    if (phase === 'ends') return [message]
-
-    const isLast = messages.find((newest) => newest.subject === subject)?.id === id
-    if (subject === undefined || openKeys.has(subject) || !isLast) return []
-    // Only the first line says what happened. The rest is advice that no longer applies.
-    return [{...rest, id, text: text.split('\n')[0] ?? ''}]
-  })
+/** An empty ledger is not ok. Lists the services that lack evidence, such as a first backup, and have no problem yet. */
+function evidenceCards(services: readonly ServiceRow[], open: readonly Problem[]): AlertCard[] {
+  const isListed = ({cause, findings = [], name}: ServiceRow): boolean =>
+    findings.some(countsAsProblem) ||
+    open.some(
+      ({subject}) =>
+        subject.name === cause || (subject.service === name && !isTask(subject) && subject.kind !== 'finding'),
+    )
+  const reasonOf = ({backup, problem}: ServiceRow): Prose => problem ?? BACKUP_PROBLEMS[backup] ?? backup
+  const unlisted = services.filter((service) => needsAttention(service) && !isListed(service))
+  return [...groupBy(unlisted, (service) => String(reasonOf(service))).values()].map((group) => ({
+    title: `${nameList(group.map(({name}) => name))}: ${group.length === 1 ? 'needs' : 'need'} attention`,
+    text: reasonOf(group[0]!),
+    severity: 'warning',
+    service: group.length === 1 ? group[0]!.name : undefined,
+    effects: [],
+    deliveries: [],
+  }))
 }
 
-/** Merges the messages that were queued together for one cause, across services and channels. */
-function pastCards(autopilot: Autopilot, messages: readonly StoredNotification[]): AlertCard[] {
-  const groups = groupBy(messages, ({cause, createdAt, event, service, text}) =>
+/** Merges the entries that have one cause and one time, across services and channels. */
+function pastCards(autopilot: Autopilot, entries: readonly Entry[]): AlertCard[] {
+  const groups = groupBy(entries, ({cause, createdAt, event, service, text}) =>
     JSON.stringify([Math.floor(createdAt / MINUTE_MS), event, cause ?? [service, text]]),
   )
-
-  return [...groups.values()].map((group) => {
-    const byService = new Map(group.map((message) => [message.service, message]))
-    return cardOf(autopilot, [...byService.values()], group)
-  })
+  return [...groups.values()].map((group) => cardOf(autopilot, group))
 }
 
-function cardOf(
-  {settings}: Autopilot,
-  group: readonly Notification[],
-  messages: readonly StoredNotification[],
-  advice: readonly Prose[] = [],
-): AlertCard {
+function cardOf({settings}: Autopilot, entries: readonly Entry[]): AlertCard {
+  const group = [...new Map(entries.map((entry) => [entry.service, entry])).values()]
   const {severity, text, title} = messageOf('', group)
-  const lines = text.split('\n').map((line) => advice.find((known) => String(known) === line) ?? line)
-  const names = new Set(group.map(({service}) => serviceOf(service)))
-  const deliveries = messages.map(
-    ({channel, sentAt}) => `${sentAt === undefined ? 'waiting for' : 'sent to'} ${channel}`,
-  )
+  const lines = text.split('\n').map((line) => group[0]!.advice.find((known) => String(known) === line) ?? line)
+  const names = new Set(group.map(({configured}) => configured))
   return {
     title,
     text: joinProse(lines, '\n'),
@@ -221,6 +195,6 @@ function cardOf(
     service: names.size === 1 ? settings.services.find(({name}) => names.has(name))?.name : undefined,
     time: Math.min(...group.map(({createdAt}) => createdAt)),
     effects: [],
-    deliveries: [...new Set(deliveries)],
+    deliveries: [...new Set(entries.flatMap(({deliveries}) => deliveries))],
   }
 }

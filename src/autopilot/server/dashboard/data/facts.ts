@@ -2,6 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../../../domain/defined.js'
 import {dictionary} from '../../../../domain/dictionary.js'
 import {failure, type Failure} from '../../../../domain/failure.js'
+import type {Prose} from '../../../../domain/text/advice.js'
 import {DAY_MS} from '../../../../domain/time/duration.js'
 import {nextScheduled} from '../../../../domain/time/schedule.js'
 import {
@@ -18,14 +19,17 @@ import {runHistory, runRow, runSteps, stepRow, type RunRow, type StepRow} from '
 import {Transfers} from '../../../core/runs/transfers.js'
 import type {Health} from '../../../core/settings/health.js'
 import {isOfService, monitored} from '../../../core/settings/monitored.js'
+import type {ProblemEvent, Severity} from '../../../core/settings/notification.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
-import {primaryTarget, targetsOf} from '../../../core/settings/target.js'
+import {primaryTarget, targetsOf, targetNamed} from '../../../core/settings/target.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
 import type {Condition} from '../../../core/state/catalog-records.js'
 import type {CheckedHour} from '../../../core/state/health-records.js'
 import type {ServiceStep} from '../../../core/state/state.js'
 import {currentHealth} from '../../../monitoring/current-health.js'
-import {healthRows, type HealthRow} from '../../../monitoring/health-rows.js'
+import {healthRows, problemRow, type HealthRow} from '../../../monitoring/health-rows.js'
+import {severityOf, titleOf} from '../../../problems/problem.js'
+import {isSameSubject, type SubjectKind} from '../../../problems/subject.js'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -39,6 +43,24 @@ export interface ServiceRow extends ServiceStatus, Pick<HealthRow, 'cause' | 're
   readonly run?: string
   /** The service's latest backup, update or restore test, if that run failed. */
   readonly failure?: LastFailure
+}
+
+export interface InfrastructureRow extends HealthRow {
+  readonly kind?: SubjectKind | undefined
+}
+
+/** An open problem, in the words of its alert. */
+interface ProblemRow {
+  readonly name: string
+  readonly service?: string
+  readonly destination?: string
+  readonly event: ProblemEvent
+  readonly severity: Severity
+  readonly title: string
+  readonly text: Prose
+  readonly nextStep: Prose
+  readonly openedAt: string
+  readonly isMuted: boolean
 }
 
 interface LastFailure {
@@ -149,17 +171,35 @@ export class Facts {
       .sort((a, b) => urgency(b) - urgency(a))
   }
 
-  /** Returns the health of nodes, storages, connections and notification channels. */
-  infrastructure(): HealthRow[] {
-    const {fileProblem, settings, state} = this.autopilot
-    const others = [...this.health().values()].filter((item) => !isOfService(item))
-    // Health checks do not cover broken notification channels or problems found by `homelab doctor`. Get those from the
-    // open alerts.
-    const found = (['channel', 'finding'] as const).flatMap((topic) => state.messages.open(topic))
-    const problems = found.map(({name, turns}): HealthRow => {
-      const {at = 0, text} = turns.at(-1) ?? {}
-      return {name, state: 'warning', since: new Date(at).toISOString(), ...defined({problem: text})}
+  /** Returns the open problems of the ledger, oldest first. */
+  problems(): ProblemRow[] {
+    const {ledger} = this.autopilot
+    return ledger.open().map((problem) => {
+      const {code, nextStep, openedAt, subject, text} = problem
+      return {
+        name: subject.name,
+        ...defined({service: subject.service, destination: subject.destination}),
+        event: code,
+        severity: severityOf(problem),
+        title: titleOf(problem),
+        text,
+        nextStep,
+        openedAt: new Date(openedAt).toISOString(),
+        isMuted: ledger.mutedUntil(subject) !== undefined,
+      }
     })
+  }
+
+  /** Returns the health of nodes, storages, connections and notification channels. */
+  infrastructure(): InfrastructureRow[] {
+    const {fileProblem, ledger} = this.autopilot
+    const others = [...this.health().values()].filter((item) => !isOfService(item))
+    // Health checks do not cover everything, for example broken channels and what `homelab doctor` finds.
+    const unchecked = ledger
+      .open()
+      .filter(({subject}) => subject.service === undefined && subject.kind !== 'finding')
+      .filter(({subject}) => !others.some((item) => isSameSubject(item, subject)))
+    const problems = unchecked.map((problem) => ({...problemRow(problem), kind: problem.subject.kind}))
     const audited = clusterFindings(this.autopilot).map(({code, kind, message, openedAt}): HealthRow => ({
       name: kind === 'guest-disk-full' ? 'disk of a guest' : `backup audit: ${code}`,
       state: 'warning',
@@ -167,10 +207,10 @@ export class Facts {
       problem: message,
     }))
     // A health record holds plain text, but the problem of the config file suggests a command.
-    const file = monitored('file', settings.file).name
-    const checked = healthRows(others, this.uptime()).map((row) =>
-      fileProblem && row.name === file ? {...row, problem: fileProblem} : row,
-    )
+    const kinds = new Map(others.map(({kind, name}) => [name, kind]))
+    const checked = healthRows(others, this.uptime())
+      .map((row) => ({...row, kind: kinds.get(row.name)}))
+      .map((row) => (fileProblem && row.kind === 'file' ? {...row, problem: fileProblem} : row))
     return [...problems, ...audited, ...checked]
   }
 
@@ -185,7 +225,6 @@ export class Facts {
       .flatMap((service) => knownBackups(this.autopilot, primaryTarget(settings, service)))
     const to = timing.now()
     const {ms} = RANGES[range]
-    const until = state.messages.mutedUntil(name)
     const from = to - ms
     const checks = health.hours(name, from - (from % HOUR_MS))
     const responses =
@@ -194,7 +233,7 @@ export class Facts {
         : checks.flatMap(({responseMs, time}) => (responseMs === undefined ? [] : [{time, responseMs}]))
     return ok({
       ...row,
-      ...(until !== undefined && {muted: until === Infinity ? '' : new Date(until).toISOString()}),
+      ...(row.isMuted && {muted: row.mutedUntil ?? ''}),
       backups: backups.map(({heldBy, id, reason, run, sizeBytes, state, time}) => ({
         id,
         run,
@@ -287,7 +326,7 @@ export class Facts {
   /** Returns the creation time of each backup that a job run may mention, by backup ID, in ms since 1970. */
   backupTimes({steps}: RunDetails): Map<string, number> {
     const {catalog, settings} = this.autopilot
-    const names = new Set(steps.map(({service}) => service.split('@')[0]))
+    const names = new Set(steps.map(({service}) => targetNamed(settings, service)?.service.name))
     const targets = settings.services
       .filter(({name}) => names.has(name))
       .flatMap((service) => targetsOf(settings, service))
@@ -300,7 +339,8 @@ export class Facts {
    */
   transfers(service?: string): TransferStatus[] {
     const all = this.autopilot.part(Transfers).all()
-    return all.filter(({name}) => service === undefined || name.split('@')[0] === service)
+    const {settings} = this.autopilot
+    return all.filter(({name}) => service === undefined || targetNamed(settings, name)?.service.name === service)
   }
 
   private health(): Map<string, Health> {

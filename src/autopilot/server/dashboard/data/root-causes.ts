@@ -2,9 +2,8 @@ import {compact} from '../../../../domain/compact.js'
 import {groupBy} from '../../../../domain/group-by.js'
 import {prose, type Prose} from '../../../../domain/text/advice.js'
 import {BACKUP_PROBLEMS} from '../../../backup/catalog/status.js'
-import {monitored} from '../../../core/settings/monitored.js'
-import type {HealthRow} from '../../../monitoring/health-rows.js'
-import type {ServiceRow} from './facts.js'
+import type {SubjectKind} from '../../../problems/subject.js'
+import type {InfrastructureRow, ServiceRow} from './facts.js'
 
 /** An outage, or a problem that several services share. */
 export interface RootCause {
@@ -14,6 +13,8 @@ export interface RootCause {
   readonly since?: string | undefined
   /** True if health checks have confirmed that a service, node, storage or connection is down. */
   readonly isDown: boolean
+  /** True for a warning about a service that works. */
+  readonly isWarning?: boolean
   /** Names of the affected services. */
   readonly affected: readonly string[]
   /** Names of the services whose most urgent problem is explained by this root cause. */
@@ -27,19 +28,24 @@ export interface RootCause {
  */
 export function rootCauses(
   services: readonly ServiceRow[],
-  infrastructure: readonly HealthRow[],
+  infrastructure: readonly InfrastructureRow[],
   offline: ReadonlyMap<string, string>,
 ): RootCause[] {
   const causes = [...outages(services, infrastructure), ...offlineCopies(services, offline)]
   const explained = new Set(causes.flatMap((cause) => cause.explained))
   const shared = sharedProblems(services.filter(({name}) => !explained.has(name)))
-  const all = [...causes, ...shared, ...singleOutages(services, shared), ...failedChannels(services)]
+  const all = [
+    ...causes,
+    ...shared,
+    ...singleOutages(services, shared),
+    ...failedChannels(services),
+    ...warnings(services),
+  ]
   return all.sort((a, b) => Number(b.isDown) - Number(a.isDown))
 }
 
 function failedChannels(services: readonly ServiceRow[]): RootCause[] {
-  const warnings = services[0]?.alertWarnings ?? []
-  return warnings.map((detail) => ({
+  return (services[0]?.alertWarnings ?? []).map((detail) => ({
     title: 'An alert channel is failing',
     detail,
     isDown: false,
@@ -48,13 +54,26 @@ function failedChannels(services: readonly ServiceRow[]): RootCause[] {
   }))
 }
 
+/** Returns what waits for the owner of a service, such as a reboot. */
+function warnings(services: readonly ServiceRow[]): RootCause[] {
+  return services.flatMap(({certificateWarnings = [], name, openWarnings = []}) =>
+    [...certificateWarnings, ...openWarnings].map((text) => ({
+      title: prose`${name}: ${text}`,
+      isDown: false,
+      isWarning: true,
+      affected: [name],
+      explained: [],
+    })),
+  )
+}
+
 /** Returns the services that are down, unless another entry already names them. */
 function singleOutages(services: readonly ServiceRow[], shared: readonly RootCause[]): RootCause[] {
   const named = new Set([...compact(services.map(({cause}) => cause)), ...shared.flatMap(({affected}) => affected)])
   return services
     .filter(({cause, health, name}) => health === 'down' && cause === undefined && !named.has(name))
     .map(({name, problem, since}) => ({
-      title: outageTitle(name, 'down'),
+      title: outageTitle('service', name, 'down'),
       detail: problem,
       since,
       isDown: true,
@@ -68,16 +87,18 @@ function singleOutages(services: readonly ServiceRow[], shared: readonly RootCau
  * Returns the failed infrastructure, and the failed services that other services depend on. The outage that affects the
  * most services comes first.
  */
-function outages(services: readonly ServiceRow[], infrastructure: readonly HealthRow[]): RootCause[] {
+function outages(services: readonly ServiceRow[], infrastructure: readonly InfrastructureRow[]): RootCause[] {
   const blamed = new Set(compact(services.map(({cause}) => cause)))
   const failed = [
     ...infrastructure.filter(({cause, name, state}) => blamed.has(name) || (state === 'down' && cause === undefined)),
-    ...services.filter(({name}) => blamed.has(name)).map((row) => ({...row, state: row.health})),
+    ...services
+      .filter(({name}) => blamed.has(name))
+      .map((row) => ({...row, kind: 'service', state: row.health}) as const),
   ]
-  const causes = failed.map(({name, problem, since, state}) => {
+  const causes = failed.map(({kind, name, problem, since, state}) => {
     const affected = services.filter(({cause}) => cause === name).map((row) => row.name)
     return {
-      title: outageTitle(name, state),
+      title: outageTitle(kind, name, state),
       detail: problem,
       since,
       isDown: state === 'down',
@@ -88,12 +109,12 @@ function outages(services: readonly ServiceRow[], infrastructure: readonly Healt
   return causes.sort((a, b) => b.affected.length - a.affected.length)
 }
 
-function outageTitle(name: string, state: string | undefined): string {
-  if (name.startsWith(monitored('file').name)) return 'The daemon cannot use the changed config file'
+function outageTitle(kind: SubjectKind | undefined, name: string, state: string | undefined): string {
+  if (kind === 'file') return 'The daemon cannot use the changed config file'
 
-  // Capitalize infrastructure names such as `node pve1` for the title, but leave service names unchanged. Only
-  // infrastructure names contain a space.
-  const subject = name.includes(' ') ? name.charAt(0).toUpperCase() + name.slice(1) : name
+  // A name that starts with that of a service keeps the owner's spelling.
+  const isOfService = kind === 'service' || kind === 'component' || kind === 'certificate'
+  const subject = isOfService ? name : name.charAt(0).toUpperCase() + name.slice(1)
   if (state === 'up') return `${subject} has just recovered`
   return `${subject} is ${state === 'down' || state === 'stopped' ? state : 'failing'}`
 }

@@ -21,7 +21,7 @@ export function offeredActions(autopilot: Autopilot, actions: Site['actions'], v
   const primary = preferredActions(view).find((name) => offered.some(([other]) => other === name))
   const buttons = offered.map(([name, action]): OfferedAction => {
     const label = action.labelFor?.(service) ?? action.label
-    if (name === 'mute' && view.mutedUntil !== undefined) {
+    if (name === 'mute' && view.isMuted) {
       return {name, label: 'Unmute', query: {for: 'off'}, style: 'secondary'}
     }
 

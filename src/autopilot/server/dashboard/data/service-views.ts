@@ -35,11 +35,6 @@ interface ServiceContext {
   readonly clusterGuest: Guest | undefined
   readonly fileSystems: readonly FileSystemUse[]
   readonly power: 'running' | 'stopped' | undefined
-  /**
-   * When alerts about a muted service resume, in ms since 1970. Infinity means that they resume once the service is
-   * healthy again.
-   */
-  readonly mutedUntil: number | undefined
   /** When the primary destination was last scanned successfully, in ms since 1970. */
   readonly scannedAt: number | undefined
   /**
@@ -92,13 +87,10 @@ export function serviceViews<Row extends ServiceRow>(
       type: typeLabel(service),
       node,
       paths: service.paths,
-      // The result of the last update check stays recorded after updates are turned off.
-      ...(service.update === undefined && {updates: 0}),
       isNodeOffline: cluster.facts?.nodes.some((other) => other.node === node && other.status === 'offline') === true,
       clusterGuest,
       fileSystems: clusterGuest === undefined ? [] : knownFileSystems(autopilot, clusterGuest),
       power: powerOf(autopilot, row, clusterGuest, cluster.readAt ?? 0),
-      mutedUntil: state.messages.mutedUntil(row.name),
       scannedAt: service.backup ? catalog.scan(primaryTarget(settings, service))?.seenAt : undefined,
       held: new Map(held.map(({backup, finding}) => [finding.id, backup])),
       restoreFields: new Map(held.map(({finding}) => [finding.id, restoreFields(finding)])),

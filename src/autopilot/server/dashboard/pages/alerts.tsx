@@ -69,7 +69,13 @@ function OpenAlert({alert, clock}: {readonly alert: AlertCard; readonly clock: P
       {effects.length > 0 && <p class="detail">Resulting alerts: {nameList(effects)}</p>}
       <p class="actions">
         <small>
-          {severity} · began <Ago at={time} clock={clock} />
+          {severity}
+          {time !== undefined && (
+            <>
+              {' · began '}
+              <Ago at={time} clock={clock} />
+            </>
+          )}
           {deliveries.length > 0 && ` · ${deliveries.join(', ')}`}
         </small>
       </p>
@@ -97,7 +103,8 @@ function PastAlerts({alerts, clock, title, tone}: PastAlertsProps) {
               <Text text={alert.text} />
             </p>
             <small>
-              {clock.dateAndAge(alert.time)} · {alert.deliveries.join(', ')}
+              {alert.time !== undefined && clock.dateAndAge(alert.time)}
+              {alert.deliveries.length > 0 && ` · ${alert.deliveries.join(', ')}`}
             </small>
           </li>
         ))}

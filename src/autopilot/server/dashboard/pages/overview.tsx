@@ -102,8 +102,9 @@ function headline(services: readonly ServiceView[], causes: readonly RootCause[]
     ]
   }
 
-  if (causes.length > 0) return [isDown ? 'bad' : 'warn', 'Your infrastructure needs attention']
+  if (causes.some(({isWarning}) => !isWarning)) return [isDown ? 'bad' : 'warn', 'Your infrastructure needs attention']
   if (findings > 0) return ['warn', `${counted(findings, 'finding')} to review`]
+  if (causes.length > 0) return ['warn', `${counted(causes.length, 'warning')} to review`]
   if (unchecked > 0) return ['warn', `No recent health check for ${counted(unchecked, 'service')}`]
   if (backedUp === 0) return ['idle', 'No problems, but backups are turned off']
   if (backedUp < count) return ['good', `${backedUp} of ${count} services ${backedUp === 1 ? 'is' : 'are'} backed up`]

@@ -43,7 +43,7 @@ interface ServiceProps {
 
 export function ServicePage(props: ServiceProps) {
   const {clock, hasFiles, pushUrl, service, transfers} = props
-  const {health, history, mutedUntil, name, since, updates = 0} = service
+  const {health, history, isMuted, mutedUntil, name, since, updates = 0} = service
   const problems = problemLines(service, clock)
   const tone = overallTone(service) === 'bad' ? 'bad' : 'warn'
   return (
@@ -54,8 +54,10 @@ export function ServicePage(props: ServiceProps) {
           <HealthState service={service} />
           {since !== undefined && <span class="quiet"> since {clock.text(Date.parse(since))}</span>}{' '}
           {updates > 0 && <span class="badge">{counted(updates, 'update')}</span>}
-          {mutedUntil !== undefined && (
-            <span class="badge">muted until {mutedUntil === Infinity ? 'it is healthy' : clock.text(mutedUntil)}</span>
+          {isMuted && (
+            <span class="badge">
+              muted until {mutedUntil === undefined ? 'it is healthy' : clock.text(Date.parse(mutedUntil))}
+            </span>
           )}
         </p>
       </div>

@@ -189,11 +189,11 @@ describe('the fallback of the state database', () => {
     expectOk(state.startStep('run', 'photos'))
     await tamper(`update steps set result = '{x', phases = '{x';
       insert into updates values ('photos', '{x'); insert into guests values ('db', '{x');
-      insert into subjects values ('health db', 'db', '{x', 0)`)
+      insert into problems values (1, 'service', 'db', 'thread', null, 1, '{x')`)
     state.addPhase('run', 'photos', 'reading')
     expect(state.steps('run')[0]?.phases).to.have.length(1)
     const lists = [state.updates().get('photos'), state.guests(), [...state.updating()]]
-    expect([...lists, state.messages.open('health'), problems].flat()).to.deep.equal([])
+    expect([...lists, state.ledger.open(), problems].flat()).to.deep.equal([])
   })
 
   it('a service may be down during its backup only if the backup may interrupt it', async () => {

@@ -6,10 +6,8 @@ import fc from 'fast-check'
 import {ok, okAsync} from 'neverthrow'
 import {BackupRuns} from '../../../../../src/autopilot/backup/backup.js'
 import {serviceStatus} from '../../../../../src/autopilot/backup/catalog/status.js'
-import type {Alert} from '../../../../../src/autopilot/core/alert.js'
 import type {Backup} from '../../../../../src/autopilot/core/state/catalog-records.js'
 import type {Database} from '../../../../../src/autopilot/core/state/database.js'
-import {Outbox} from '../../../../../src/autopilot/notifications/outbox.js'
 import {chooseAmong, optionsOf} from '../../../../../src/autopilot/restore/choice.js'
 import {evidenceFor} from '../../../../../src/autopilot/restore/evidence.js'
 import {reviewTests} from '../../../../../src/autopilot/restore/restore-tests/reminders.js'
@@ -26,6 +24,7 @@ import {BackupAuditService} from '../../../../../src/services/audit/audit.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {DAY_MS, HOUR_MS, JobLab, RUN_OPTIONS, serviceNamed} from '../../../../helpers/autopilot/job-lab.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
+import type {News} from '../../../../helpers/autopilot/problems.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import {auditFacts, backup, hoursAgo} from '../../../../helpers/backup/audit-facts.js'
 import {backupTest} from '../../../../helpers/backup/backup-tests.js'
@@ -157,10 +156,10 @@ describe('the record of backup tests', () => {
 
       await backUp()
       const testRecord = newRecord()
-      const alerts: Alert[] = []
-      const autopilot = new StubAutopilot({...lab.autopilot.installation, testRecord}).with(Outbox, {
-        queue: (alert: Alert) => alerts.push(alert),
-      })
+      const alerts: News[] = []
+      const autopilot = new StubAutopilot({...lab.autopilot.installation, testRecord}).withNews((news) =>
+        alerts.push(news),
+      )
       const test = (result: BackupTest['result']) =>
         testRecord.add(backupTest({result, reason: 'no space', testedAt: new Date(lab.clock.now()).toISOString()}))
       return {alerts, autopilot, backUp, clock: lab.clock, test}
@@ -190,7 +189,7 @@ describe('the record of backup tests', () => {
       }
 
       expect([0, 56, 1, 100].map((days) => alertsAfter(days))).to.deep.equal([0, 0, 1, 1])
-      expect(alerts[0]).to.include({event: 'restore_test_overdue', body: 'no backup was tested for 56 days: no space'})
+      expect(alerts[0]).to.include({event: 'restore_test_overdue', text: 'no backup was tested for 56 days: no space'})
     })
   })
 })

@@ -5,7 +5,6 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {err, errAsync, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {testHistory} from '../../../../../src/autopilot/backup/catalog/test-outcome.js'
-import type {Alert} from '../../../../../src/autopilot/core/alert.js'
 import {unreadable} from '../../../../../src/autopilot/core/drivers/payload.js'
 import type {
   OriginalGuestFacts,
@@ -19,7 +18,6 @@ import type {BackupTarget} from '../../../../../src/autopilot/core/settings/targ
 import type {Backup, FileEntry} from '../../../../../src/autopilot/core/state/catalog-records.js'
 import type {Database} from '../../../../../src/autopilot/core/state/database.js'
 import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
-import {Outbox} from '../../../../../src/autopilot/notifications/outbox.js'
 import {evidenceFor} from '../../../../../src/autopilot/restore/evidence.js'
 import {RestoreTests} from '../../../../../src/autopilot/restore/restore-tests/runs.js'
 import {failure, type Failure} from '../../../../../src/domain/failure.js'
@@ -133,11 +131,8 @@ describe('restore tests', () => {
     }
     const programs = new Programs(process.env)
     return new RestoreTests(
-      new StubAutopilot({database, drivers: Drivers, programs, settings, state, stateFolder, timing: clock}).with(
-        Outbox,
-        {
-          queue: ({body: text, event}: Alert) => void reported.push(`${event}: ${text}`),
-        },
+      new StubAutopilot({database, drivers: Drivers, programs, settings, state, stateFolder, timing: clock}).withNews(
+        ({event, text}) => void reported.push(`${event}: ${text}`),
       ),
     )
   }

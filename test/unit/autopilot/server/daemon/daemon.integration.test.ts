@@ -5,7 +5,7 @@ import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import sinon from 'sinon'
 import {BackupRuns} from '../../../../../src/autopilot/backup/backup.js'
-import type {Alert} from '../../../../../src/autopilot/core/alert.js'
+import type {Announcement} from '../../../../../src/autopilot/core/alert.js'
 import type {Autopilot} from '../../../../../src/autopilot/core/autopilot.js'
 import {monitored} from '../../../../../src/autopilot/core/settings/monitored.js'
 import type {AutopilotSettings, ServiceSettings} from '../../../../../src/autopilot/core/settings/settings.js'
@@ -15,6 +15,7 @@ import {loadSqlite} from '../../../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState, type RunKind} from '../../../../../src/autopilot/core/state/state.js'
 import {Monitor} from '../../../../../src/autopilot/monitoring/monitor.js'
 import {Outbox} from '../../../../../src/autopilot/notifications/outbox.js'
+import type {Report} from '../../../../../src/autopilot/problems/problem.js'
 import {RestoreTests} from '../../../../../src/autopilot/restore/restore-tests/runs.js'
 import {Daemon} from '../../../../../src/autopilot/server/daemon/daemon.js'
 import {RollbackRuns} from '../../../../../src/autopilot/updates/rollback.js'
@@ -23,6 +24,7 @@ import {fail} from '../../../../../src/domain/failure.js'
 import {systemClock} from '../../../../../src/domain/time/clock.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 import {memoryDrivers, MemoryStorage} from '../../../../helpers/autopilot/memory-drivers.js'
+import type {News} from '../../../../helpers/autopilot/problems.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import {expectErr, expectOk} from '../../../../helpers/result.js'
 
@@ -123,13 +125,17 @@ describe('the daemon', () => {
       ...settings,
     } as unknown as AutopilotSettings
     const timing = {...systemClock, sleep, random: () => 0}
-    const queue = ({body, event, name}: Alert): void => void queued.push(`${event} ${name} ${body}`)
+    const queue = ({event, name, text}: News): void => void queued.push(`${event} ${name} ${text}`)
     const drivers = memoryDrivers(() => storage)
     return new StubAutopilot({settings: all, database, health, state, stateFolder, timing, drivers})
+      .withNews(queue)
       .with(Outbox, {
         deliver: () => deliver(),
-        queue,
-        sendUnrecorded: async (alert: Alert) => (queue(alert), true),
+        announce: ({body, event, name}: Announcement) => queue({event, name, text: String(body)}),
+        sendUnrecorded: async ({code, subject, text}: Report) => (
+          queue({event: code, name: subject.name, text: String(text)}),
+          true
+        ),
       })
       .with(Monitor, {check: (...checked: Parameters<Monitor['check']>) => check(...checked)})
       .with(BackupRuns, {...runOf('backup'), leaveToJobs: async () => true})

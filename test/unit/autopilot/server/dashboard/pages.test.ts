@@ -16,6 +16,7 @@ import {HealthRecords} from '../../../../../src/autopilot/core/state/health-reco
 import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
 import {ClusterWatch} from '../../../../../src/autopilot/monitoring/cluster-health.js'
 import {declareStop} from '../../../../../src/autopilot/monitoring/stops.js'
+import {OutboxRecords} from '../../../../../src/autopilot/notifications/records.js'
 import {Survival} from '../../../../../src/autopilot/restore/survival/survival.js'
 import {dashboard} from '../../../../../src/autopilot/server/dashboard/app.js'
 import {BackupScans} from '../../../../../src/autopilot/server/dashboard/data/backup-scans.js'
@@ -24,6 +25,7 @@ import {SlowFacts} from '../../../../../src/autopilot/server/dashboard/data/slow
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {MemoryCredentials} from '../../../../helpers/autopilot/memory-credentials.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
+import {outageOf, raise} from '../../../../helpers/autopilot/problems.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import {expectOk} from '../../../../helpers/result.js'
 import {FakeClock} from '../../../../helpers/time/fake-clock.js'
@@ -141,7 +143,7 @@ describe('pages of the dashboard', () => {
   it('the overview shows the backup, the copy and the restore test, and a stopped guest without a green tick', async () => {
     store(NOW - 9 * HOUR_MS)
     recordRun('restore-test', NOW - 2 * DAY_MS)
-    autopilot.state.messages.mute('lab', undefined)
+    autopilot.ledger.mutes.set('lab', undefined)
     const page = await get('/')
     expect(page).to.contain('All 2 services are backed up').and.contain('Backups 2/2 · Copies 2/2 · Restore tests 1/2')
     expect(page).to.match(/data-label="Backup".*?9h ago.*?data-label="usb".*?9h ago.*?data-label="Test".*?2d ago/)
@@ -223,7 +225,7 @@ describe('pages of the dashboard', () => {
 
   it('a service that is not reachable from outside has a problem, in the API as on the overview', async () => {
     store(NOW - 9 * HOUR_MS)
-    observe(monitored('external', 'db'), {state: 'down', problem: 'timeout'})
+    raise(autopilot, outageOf(monitored('external', 'db'), 'timeout', 'external_access_failed'))
     const problem = 'not reachable from outside: timeout'
     expect(JSON.parse(await get('/api/v1/services/db'))).to.include({state: 'problem', problem})
     expect(iconOf(await get('/?show=attention'), 'db')).to.equal('bad')
@@ -253,7 +255,7 @@ describe('pages of the dashboard', () => {
 
   it('a service page offers one primary action, and only the actions that apply', async () => {
     expect(await buttonsOf('db')).to.deep.equal(['primary Back up', 'secondary Mute', 'danger Stop'])
-    autopilot.state.messages.mute('lab', undefined)
+    autopilot.ledger.mutes.set('lab', undefined)
     expect(await buttonsOf('lab')).to.deep.equal(['primary Start', 'secondary Back up', 'secondary Unmute'])
     store(NOW - 9 * HOUR_MS)
     expect(await buttonsOf('db')).to.include.members(['secondary Test a restore', 'danger Restore in place'])
@@ -396,9 +398,9 @@ describe('pages of the dashboard', () => {
   it('the alerts page keeps the title and the line breaks, and lists an alert once for all channels', async () => {
     const text = 'the disk is full\nTo retry: homelab autopilot backup run db'
     const alert = {id: '1', event: 'backup_failed', severity: 'critical', service: 'db', text, createdAt: NOW} as const
-    for (const channel of ['phone', 'mail']) autopilot.state.messages.add(alert, channel)
+    for (const channel of ['phone', 'mail']) autopilot.state.tables(OutboxRecords).add(alert, channel)
 
-    autopilot.state.messages.update('mail', ['1'], {sentAt: NOW})
+    autopilot.state.tables(OutboxRecords).update('mail', ['1'], {sentAt: NOW})
     const page = await get('/alerts')
     expect(page.match(/<a href="\/services\/db">db: backup failed</g)).to.have.length(1)
     expect(page).to.contain(text)

@@ -1,9 +1,7 @@
 import {expect} from 'chai'
 import {err, ok} from 'neverthrow'
-import type {Alert} from '../../../../../src/autopilot/core/alert.js'
 import type {AvailableUpdate} from '../../../../../src/autopilot/core/settings/update.js'
 import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
-import {Outbox} from '../../../../../src/autopilot/notifications/outbox.js'
 import {NodeUpgrades, type UpgradingNodes} from '../../../../../src/autopilot/updates/nodes/runs.js'
 import type {NodeView} from '../../../../../src/autopilot/updates/nodes/upgrade.js'
 import {failure, type Failure} from '../../../../../src/domain/failure.js'
@@ -76,9 +74,7 @@ describe('node upgrade steps', () => {
 
   const runs = () =>
     new NodeUpgrades(
-      new StubAutopilot({state, timing: clock}).with(Outbox, {
-        queue: ({body: text, event}: Alert) => void reported.push(`${event}: ${text}`),
-      }),
+      new StubAutopilot({state, timing: clock}).withNews(({event, text}) => void reported.push(`${event}: ${text}`)),
       node,
     )
 

@@ -1,0 +1,74 @@
+/** Turns the results of health checks into reports for the ledger. */
+
+import {shortList} from '../../domain/text/lines.js'
+import {formatDuration} from '../../domain/time/duration.js'
+import {healthStep} from '../core/alert.js'
+import {checkText, isInconclusive} from '../core/settings/check-outcome.js'
+import type {Health} from '../core/settings/health.js'
+import {SPACE} from '../core/settings/monitored.js'
+import {recovered, type Ledger} from '../problems/ledger.js'
+import type {Report} from '../problems/problem.js'
+import {healthSubject} from '../problems/subject.js'
+import {NO_RESPONSE} from './this-machine.js'
+import type {Observation} from './up-or-down.js'
+
+const MAX_NAMED = 10
+/** Health checks that start failing within this interval of each other count as the same outage. */
+const TOGETHER_MS = 60_000
+
+/** The last observation of an item, and the health that follows from it. */
+export interface Judged {
+  readonly observation: Observation
+  readonly health: Health
+}
+
+/**
+ * Reports the confirmed failures, and ends the problem of everything that is up. That includes an outage which only a
+ * run has noticed. Any other result, such as one during maintenance, says nothing about an open problem.
+ * @param before the health from before these results, by name
+ */
+export function reportHealth(ledger: Ledger, results: readonly Judged[], before: ReadonlyMap<string, Health>): void {
+  const all = new Map([...before, ...results.map(({health}) => [health.name, health] as const)])
+  const passed = results.map(({health}) => health).filter(({state}) => state === 'up')
+  const failed = results.filter(isConfirmedFailure)
+  ledger.report(
+    passed,
+    failed.map((result) => reportOf(result, all, before.get(result.health.name))),
+    ({subject}) => recovered(recoveryText(all.get(subject.name)!, before.get(subject.name))),
+  )
+}
+
+function isConfirmedFailure({health: {cause, state}, observation: {problem}}: Judged): boolean {
+  if (problem === undefined || cause !== undefined) return false
+  return state === 'unknown' || (state === 'down' && !isInconclusive(problem))
+}
+
+function reportOf({health, observation}: Judged, all: ReadonlyMap<string, Health>, last: Health | undefined): Report {
+  const {event, fix, isFull, kind} = observation
+  const problem = observation.problem!
+  const facts = {subject: healthSubject(health), since: health.since, isNew: last?.state !== health.state}
+  const nextStep = fix ?? healthStep(health)
+  if (health.state === 'unknown') {
+    const isRedirect = problem.kind === 'redirected'
+    return {...facts, code: 'check_failed', text: checkText(problem), nextStep: healthStep(health), isRedirect}
+  }
+
+  const affected = [...all.values()]
+    .filter(({cause, checkedAt}) => cause?.name === health.name && checkedAt >= health.since - TOGETHER_MS)
+    .map(({name}) => name)
+  const names = affected.length === 0 ? '' : `\nAffected: ${shortList(affected, MAX_NAMED)}`
+  const report = {...facts, code: event, text: problem.reason + names, nextStep}
+  if (kind === 'folder' && problem.reason === NO_RESPONSE) return {...report, title: 'not responding'}
+  if (isFull) return {...report, severity: 'critical', title: 'full'}
+  if (kind === 'heartbeat') return {...report, severity: 'warning'}
+  return kind === 'component' ? {...report, title: 'needs attention'} : report
+}
+
+function recoveryText({kind, since}: Health, last: Health | undefined): string {
+  if (last?.state === 'unknown') return 'the health check can run again, and it passes'
+  if (last?.state !== 'down') return 'the health check passes again'
+  if (kind === 'certificate') return 'the certificate no longer expires soon'
+
+  const duration = formatDuration((since - last.since) / 1000)
+  return `${SPACE.has(kind) ? 'lasted' : 'was down for'} ${duration}: ${last.problem}`
+}

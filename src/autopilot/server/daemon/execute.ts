@@ -2,13 +2,17 @@
 
 import {ok} from 'neverthrow'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import {formatDuration} from '../../../domain/time/duration.js'
+import type {ServiceResult} from '../../backup/backup.js'
 import type {CopyResult} from '../../backup/copy.js'
 import {deletedCopiesText} from '../../backup/deleted-copies.js'
+import {storeFirstBundle} from '../../backup/recovery-bundle.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {RunResult} from '../../core/runs/service-runs.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import type {AutopilotState} from '../../core/state/state.js'
+import {completeBackups} from '../../restore/full-backup.js'
 import {loadDueDumps} from '../../restore/restore-tests/dumps.js'
 import {PARALLEL, runsOf, type Runs} from './kinds.js'
 
@@ -67,6 +71,9 @@ export async function executeRun(
   if (left.isErr()) log(`${kind}: ${left.error.message}`)
 
   ignoreFailure(state.lock(run, DAEMON_LOCK + run), 'this only marks the run; each step takes its own lock')
+  const isRequestedBackup = kind === 'backup' && !isScheduled
+  if (isRequestedBackup) await storeFirstBundle(autopilot)
+
   const resuming = runsOf(autopilot)[kind].resume(run, {isScheduled, parallel: PARALLEL[kind], signal})
   const done = await resuming.finally(() => state.unlock(run, DAEMON_LOCK + run))
   const took = formatDuration((timing.now() - started) / 1000)
@@ -82,7 +89,15 @@ export async function executeRun(
   }
 
   await reporter.deliver()
-  if (kind === 'backup' && done.isOk()) await loadDumps(autopilot.fresh(), done.value.results, signal, reporter)
+  if (kind !== 'backup' || done.isErr()) return
+  if (!isRequestedBackup) return loadDumps(autopilot.fresh(), done.value.results, signal, reporter)
+
+  const listener = {note: (text: Prose) => log(String(text)), warning: (text: Prose) => log(`warning: ${String(text)}`)}
+  const made = done.value as RunResult<ServiceResult>
+  const {failedCopies} = await completeBackups(autopilot, made, {parallel: PARALLEL.copy, signal}, listener)
+  for (const copy of failedCopies.filter(hasFailed)) log(`copy of ${copy.target} failed: ${copy.error.message}`)
+
+  await reporter.deliver()
 }
 
 /** A copy's deletions and warnings are not recorded with the backup, so they are logged. */

@@ -1,19 +1,14 @@
 import {Flags} from '@oclif/core'
-import {auditAfterBackups} from '../../../autopilot/backup/audit/run.js'
 import {BackupRuns} from '../../../autopilot/backup/backup.js'
-import {CopyRuns} from '../../../autopilot/backup/copy.js'
 import type {DestinationForecast} from '../../../autopilot/backup/forecast.js'
-import {isLostGuests} from '../../../autopilot/backup/lost-guests.js'
-import {keptBundleNotes, storeExport, storeFirstBundle} from '../../../autopilot/backup/recovery-bundle.js'
+import {storeExport, storeFirstBundle} from '../../../autopilot/backup/recovery-bundle.js'
 import {ScanBatch} from '../../../autopilot/backup/scan.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../../autopilot/cli/command.js'
 import {reportSpace, withProblems} from '../../../autopilot/cli/output/findings.js'
 import {BACKUPS, backupPreviewText} from '../../../autopilot/cli/output/runs.js'
-import {isUnreachableFailure} from '../../../autopilot/core/settings/run.js'
 import {primaryTarget} from '../../../autopilot/core/settings/target.js'
-import {Monitor} from '../../../autopilot/monitoring/monitor.js'
+import {completeBackups} from '../../../autopilot/restore/full-backup.js'
 import {recommendCopyTests} from '../../../autopilot/restore/restore-tests/copy-advice.js'
-import {loadDueDumps} from '../../../autopilot/restore/restore-tests/dumps.js'
 import {dryRunFlag} from '../../../cli/flags.js'
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
@@ -89,29 +84,9 @@ export default class AutopilotBackupRun extends AutopilotCommand {
       const fitting = await reportSpace(this, forecasts)
       if (this.format === 'table' && fitting.length > 0) this.onClose(() => this.note(fitting.join('\n')))
 
-      onPhase('copying')
-      const copied = await new CopyRuns(autopilot).follow(made, {...options, onPhase})
+      const copied = await completeBackups(autopilot, made, {...options, onPhase}, this)
       for (const advice of recommendCopyTests(autopilot)) this.onClose(() => this.note(advice))
 
-      if (clusterExport !== undefined && !this.signal.aborted) {
-        onPhase('storing the recovery bundle')
-        const exported = await storeExport(autopilot, clusterExport)
-        // Do not report an unreachable host again: the backups have already reported it.
-        if (exported.isErr() && !isUnreachableFailure(exported.error) && !isLostGuests(exported.error)) {
-          this.note(`cannot store the recovery bundle: ${exported.error.message}`)
-        }
-
-        for (const kept of keptBundleNotes(autopilot)) await this.warning(kept)
-      }
-
-      onPhase('testing the database dumps')
-      const backedUp = services.filter(({name}) => made.results.some(({ok, target}) => ok && target === name))
-      for (const problem of await loadDueDumps(autopilot, backedUp, this.signal)) await this.warning(problem)
-
-      await auditAfterBackups(autopilot, backedUp)
-
-      // Run the free-space check, which alerts if the next backups will not fit at their destination.
-      await autopilot.part(Monitor).check([], this.signal, {withCluster: false})
       const {results, run} = withProblems(copied)
       return {run, results: [...results, ...copied.failedCopies]}
     })

@@ -31,6 +31,8 @@ export default class AutopilotRuns extends AutopilotCommand {
       for (const {result, service} of steps) {
         if (result?.hint) hints.push(prose`${service}: ${result.hint as Prose}`)
 
+        for (const {id, message} of result?.findings ?? []) hints.push(`${service}: finding ${id}: ${message}`)
+
         for (const note of result?.notes ?? []) hints.push(prose`${service}: ${note}`)
       }
 

@@ -103,8 +103,12 @@ export function stepRow({endedAt, outcome, phases, result, service, startedAt, s
     value === undefined ? undefined : new Date(value).toISOString()
   // For an update, show what was installed instead of the ID of the pre-update backup.
   const backup = result?.updates === undefined ? result?.backup : undefined
+  const message = result?.message?.toString()
+  // A step that has failed may name its backup too, but the reason matters more.
+  const hasFailed = state === 'done' && outcome !== 'ok'
   const summary =
-    backup ?? result?.message?.toString() ?? (state === 'done' ? changeSummary(result) : phases?.at(-1)?.text)
+    (hasFailed ? (message ?? backup) : (backup ?? message)) ??
+    (state === 'done' ? changeSummary(result) : phases?.at(-1)?.text)
   return {
     service,
     outcome: outcome ?? state,

@@ -1,13 +1,21 @@
-import {err, ok, safeTry, type Result} from 'neverthrow'
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import type {ContextSettings} from '../../config/configuration.js'
 import type {AppEnvironment} from '../../config/locations.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {counted} from '../../domain/text/lines.js'
 import {BackupRuns} from '../backup/backup.js'
-import {canAcknowledge} from '../backup/catalog/findings.js'
+import {canAcknowledge, canIgnore, isIgnorableAudit} from '../backup/catalog/findings.js'
 import {openFindingsOf} from '../backup/catalog/status.js'
 import {acknowledge, findingToAcknowledge} from '../backup/findings.js'
-import {applyIgnore, planIgnore, previewClosing, previewIgnore} from '../config/ignore.js'
+import {
+  auditEntries,
+  closeIgnored,
+  describeAuditEntries,
+  editableContext,
+  saveAuditEntries,
+} from '../config/ignore-audit.js'
+import {applyIgnore, checkNotDeployed, planIgnore, previewClosing, previewIgnore} from '../config/ignore.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {StoredFinding} from '../core/state/catalog-records.js'
@@ -24,6 +32,7 @@ interface Engine extends Omit<RestoreEngine, 'home'> {
   /** Starts a run in the background, and returns its id. */
   start(kind: string, service: string): Result<string, Failure>
   readonly environment: AppEnvironment
+  clusterContext(): Promise<Result<ContextSettings, Failure>>
 }
 
 const HOUR_MS = 3_600_000
@@ -183,7 +192,7 @@ function acknowledgeAction(autopilot: Autopilot): Action {
 function ignoreAction(autopilot: Autopilot, engine: Engine): Action {
   const {environment} = engine
   const candidates = (service: ServiceSettings): StoredFinding[] =>
-    openFindingsOf(autopilot, service).filter(({ignore}) => ignore !== undefined)
+    openFindingsOf(autopilot, service).filter((finding) => canIgnore(finding))
   return {
     label: 'Ignore',
     fits: (service) => candidates(service).length > 0,
@@ -193,6 +202,8 @@ function ignoreAction(autopilot: Autopilot, engine: Engine): Action {
         if (finding === undefined) {
           return fail('not-found', `${service.name} has no open finding "${wanted}" that can be ignored`)
         }
+
+        if (isIgnorableAudit(finding)) return planAuditIgnore(autopilot, engine, finding.id)
 
         const {id} = finding
         const plan = yield* planIgnore(autopilot, id, path)
@@ -217,4 +228,22 @@ function ignoreAction(autopilot: Autopilot, engine: Engine): Action {
         })
       }),
   }
+}
+
+/** A finding of the backup audit is ignored in the context, so that `backup audit` agrees. */
+function planAuditIgnore(autopilot: Autopilot, engine: Engine, id: string): ResultAsync<ActionPlan, Failure> {
+  // A service sees only its own part of a finding that concerns several guests.
+  const finding = autopilot.catalog.openFindings().find((open) => open.id === id)!
+  return safeTry(async function* () {
+    yield* await checkNotDeployed(autopilot, finding)
+    const entries = yield* auditEntries(finding)
+    const context = yield* editableContext(yield* await engine.clusterContext(), entries)
+    return ok<ActionPlan>({
+      text: `${describeAuditEntries('would add', context, entries)}\nwould close finding ${id}: ${finding.message}`,
+      command: homelab`autopilot ignore ${id}`,
+      hidden: {finding: id},
+      begin: async () =>
+        saveAuditEntries(engine.environment, context, entries).map(() => void closeIgnored(autopilot, finding)),
+    })
+  })
 }

@@ -50,6 +50,19 @@ export function editableContext(
   return ok({file, name})
 }
 
+/** Describes the change, e.g. with the verb `would add`. */
+export function describeAuditEntries(
+  verb: string,
+  {file, name}: {readonly file: string; readonly name: string},
+  entries: readonly string[],
+): string {
+  return [
+    `${verb} to audit.ignore of the context ${name} in ${file}:`,
+    ...entries.map((entry) => `  ${inline(entry)}`),
+    'Another guest or another reason will still be reported.',
+  ].join('\n')
+}
+
 /** Adds the entries to the context. Fails like `editConfiguration`. */
 export function saveAuditEntries(
   environment: AppEnvironment,

@@ -1,8 +1,13 @@
 import {Args} from '@oclif/core'
 import {canAcknowledge} from '../../autopilot/backup/catalog/findings.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {inline} from '../../autopilot/config/draft.js'
-import {auditEntries, closeIgnored, editableContext, saveAuditEntries} from '../../autopilot/config/ignore-audit.js'
+import {
+  auditEntries,
+  closeIgnored,
+  describeAuditEntries,
+  editableContext,
+  saveAuditEntries,
+} from '../../autopilot/config/ignore-audit.js'
 import {
   checkAuditProposal,
   checkServiceProposal,
@@ -159,12 +164,7 @@ export default class AutopilotIgnore extends AutopilotCommand {
 
     const context = this.unwrap(editableContext(this.unwrap(await this.clusterContext()), entries))
     const {file, name} = context
-    const describe = (verb: string): string =>
-      [
-        `${verb} to audit.ignore of the context ${name} in ${file}:`,
-        ...entries.map((entry) => `  ${inline(entry)}`),
-        'Another guest or another reason will still be reported.',
-      ].join('\n')
+    const describe = (verb: string): string => describeAuditEntries(verb, context, entries)
     const result = {id: args.id, context: name, file, setting: 'audit.ignore', entries}
     if (flags['dry-run']) {
       return this.present({...result, changed: false, dryRun: true}, {text: describe('would add'), nameKey: 'id'})

@@ -108,6 +108,7 @@ export default class AutopilotServe extends CredentialCommand {
             start: (kind, service) => daemon.start(kind, [service], this.signal),
             restore: (service, order) => daemon.restore(service, order, this.signal),
             environment: this.environment,
+            clusterContext: () => this.clusterContext(autopilot.settings),
           }),
           reloadSettings: async () => (watch.hasChanged() ? daemon.reload() : undefined),
           readLog: () => recentEntries(folder),

@@ -111,6 +111,11 @@ export function isIgnorableAudit({audit, guestDisk}: StoredFinding): boolean {
   return audit !== undefined && audit.job === undefined && !audit.faults.some(({stopsBackups}) => stopsBackups)
 }
 
+/** True if `autopilot ignore` can declare a finding intended. */
+export function canIgnore(finding: StoredFinding): boolean {
+  return finding.ignore !== undefined || isIgnorableAudit(finding)
+}
+
 /** Returns the lines that tell the user what to do about a reported problem. */
 export function adviceFor(finding: StoredFinding): Prose[] {
   const {audit, holds = [], id, ignore, code, advice} = finding

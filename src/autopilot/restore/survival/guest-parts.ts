@@ -1,7 +1,7 @@
 /** Turns the audit's parts of a guest into those of the forecast. */
 
 import {unsavedDisks, wasSaved} from '../../../domain/audit/contents.js'
-import type {AuditFacts, GuestFacts} from '../../../domain/audit/facts.js'
+import type {GuestFacts} from '../../../domain/audit/facts.js'
 import type {Fault} from '../../../domain/audit/finding.js'
 import {ignoreRuleText, ruleFor, type IgnoreRule} from '../../../domain/audit/ignore.js'
 import {isWaived, partsOf, type GuestPart} from '../../../domain/audit/parts.js'
@@ -11,12 +11,17 @@ import {homelab, joinProse, prose, sentences, type Prose} from '../../../domain/
 import {shellWord} from '../../../domain/text/shell-words.js'
 import type {LocatedReplica, Part} from '../../backup/catalog/survival.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {StoredFinding} from '../../core/state/catalog-records.js'
 import type {Locations} from './locations.js'
 import type {BackupCandidate} from './replicas.js'
 
 export interface GuestContext {
   readonly locations: Locations
   readonly ignore: readonly IgnoreRule[]
+  /** The open findings that can be ignored. */
+  readonly findings: readonly StoredFinding[]
+  /** False for a guest that only `guests: all` covers. */
+  hasEntry(service: ServiceSettings): boolean
   /** Returns the backups of other services that hold a mount of a guest. They run on the node, or in the guest. */
   backupsOfMount(part: GuestPart, guest: Guest): readonly LocatedReplica[]
 }
@@ -45,7 +50,7 @@ export function guestParts(
     }
 
     const elsewhere = context.backupsOfMount(part, subject.guest)
-    const omission = {reason: fault.reason, hint: bothWays(service, name, fault, facts)}
+    const omission = {reason: fault.reason, hint: bothWays(service, name, fault, context)}
     return {
       ...located,
       replicas: [...holders, ...elsewhere],
@@ -80,12 +85,22 @@ function holds(
   return backup.components.some((component) => component.name === name && component.leftOut === undefined)
 }
 
-function bothWays(service: ServiceSettings, name: string, fault: Fault, {guests}: AuditFacts): Prose {
-  const guest = guestArgumentFor(fault.guest!, guests)
-  const waiver = service.backup
-    ? `${name} to not_backed_up of ${service.name} in the config file`
-    : `${shellWord(ignoreRuleText(ruleFor(fault, guest)))} to audit.ignore of the context`
-  const waive = `If it needs no backup, add ${waiver}`
+function bothWays(service: ServiceSettings, name: string, fault: Fault, context: GuestContext): Prose {
+  const guest = guestArgumentFor(fault.guest!, context.locations.facts.guests)
+  const waive = waiverOf(service, name, fault, guest, context)
   if (fault.fix === undefined) return joinProse([fault.advice, waive], ' ')
   return sentences(prose`To include it: ${fault.fix([guest])}`, waive)
+}
+
+function waiverOf(service: ServiceSettings, name: string, fault: Fault, guest: string, context: GuestContext): Prose {
+  if (service.backup && context.hasEntry(service)) {
+    return `If it needs no backup, add ${name} to not_backed_up of ${service.name} in the config file`
+  }
+
+  const rule = ignoreRuleText(ruleFor(fault))
+  const finding = context.findings.find(({audit}) =>
+    audit?.faults.some((other) => other.vmid === fault.guest?.vmid && ignoreRuleText(ruleFor(other)) === rule),
+  )
+  if (finding !== undefined) return prose`If it needs no backup: ${homelab`autopilot ignore ${finding.id}`}`
+  return `If it needs no backup, add ${shellWord(ignoreRuleText(ruleFor(fault, guest)))} to audit.ignore of the context`
 }

@@ -6,8 +6,10 @@ import {storagesInUse} from '../../../domain/audit/survival.js'
 import {compact} from '../../../domain/compact.js'
 import {guestNameOrId, type Guest} from '../../../domain/guest.js'
 import {isGuest} from '../../backup/audit/scope.js'
+import {isIgnorableAudit} from '../../backup/catalog/findings.js'
 import type {LocatedReplica, ServicePlacement} from '../../backup/catalog/survival.js'
 import {pathsOf} from '../../backup/changes/components.js'
+import {fileWithService} from '../../config/save.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {toBytes} from '../../core/programs/tar-format.js'
 import {serviceHost} from '../../core/settings/location.js'
@@ -109,6 +111,10 @@ export async function readPlacements(
     })
   }
 
+  const findings = autopilot.catalog.openFindings().filter((finding) => isIgnorableAudit(finding))
+  const hasEntry = ({name}: ServiceSettings): boolean =>
+    settings.guests === undefined || fileWithService(settings.file, name) !== undefined
+
   async function placementOf(service: ServiceSettings): Promise<ServicePlacement> {
     const candidates = found.get(keyOf(service))!
     const known = {
@@ -124,7 +130,7 @@ export async function readPlacements(
     const subject = locations.guestOf(service)
     if (subject === undefined) return {...known, parts: [], uncertainty: UNKNOWN_DISKS}
 
-    const parts = guestParts(service, subject, candidates, {locations, ignore, backupsOfMount})
+    const parts = guestParts(service, subject, candidates, {locations, ignore, findings, hasEntry, backupsOfMount})
     const isExcepted = !service.backup && settings.guests?.isLeftOut(subject.guest) === true
     if (isExcepted) return {...known, parts: parts.map((part) => ({...part, isWaived: true}))}
 

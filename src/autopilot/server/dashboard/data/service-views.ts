@@ -1,6 +1,6 @@
 import {findGuestsByName, type Guest} from '../../../../domain/guest.js'
 import type {FileSystemUse} from '../../../../domain/guest/file-systems.js'
-import {isDataLoss, isDeletion} from '../../../backup/catalog/findings.js'
+import {canIgnore, isDataLoss, isDeletion} from '../../../backup/catalog/findings.js'
 import {pathOfSubject} from '../../../backup/changes/wording.js'
 import {knownFileSystems} from '../../../backup/guest-disks.js'
 import {heldBackups} from '../../../backup/lookup.js'
@@ -69,7 +69,7 @@ export function serviceViews<Row extends ServiceRow>(
   const {catalog, settings, state} = autopilot
   const services = new Map(settings.services.map((service) => [service.name, service]))
   const knownGuests = state.guests()
-  const ignorableFindings = catalog.openFindings().filter(({ignore}) => ignore !== undefined)
+  const ignorableFindings = catalog.openFindings().filter((finding) => canIgnore(finding))
   const ignorable = new Set(ignorableFindings.map(({id}) => id))
 
   const views: ServiceView<Row>[] = []

@@ -40,11 +40,7 @@ export function suggestedAction(
   const {name, subject} = match
   const isFinding = name === 'acknowledge' || name === 'ignore'
   const service = autopilot.settings.services.find((known) =>
-    isFinding
-      ? openFindingsOf(autopilot, known).some(
-          ({audit, guestDisk, id}) => id === subject && (audit ?? guestDisk) === undefined,
-        )
-      : known.name === subject,
+    isFinding ? openFindingsOf(autopilot, known).some(({id}) => id === subject) : known.name === subject,
   )
   const action = actions[name]
   if (service === undefined || action?.fits(service) !== true) return undefined

@@ -199,7 +199,11 @@ describe('dashboard', () => {
 
       for (const colorScheme of ['light', 'dark'] as const) {
         await page.emulateMedia({colorScheme})
-        for (const [device, viewport] of Object.entries({desktop: DESKTOP, phone: PHONE})) {
+        for (const [device, viewport] of Object.entries({
+          desktop: DESKTOP,
+          'small phone': SMALL_PHONE,
+          phone: PHONE,
+        })) {
           await page.setViewportSize(viewport)
           const width = await page.evaluate('document.documentElement.scrollWidth')
           expect(width, `${device} /${address}`).to.equal(viewport.width)

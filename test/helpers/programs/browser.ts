@@ -4,6 +4,7 @@ import {expect} from 'chai'
 import {chromium, type Browser, type Page} from 'playwright-core'
 
 export const PHONE = {width: 390, height: 844}
+export const SMALL_PHONE = {width: 320, height: 568}
 export const DESKTOP = {width: 1280, height: 860}
 
 /** Starts the Chromium that is installed on this machine. */

@@ -1,4 +1,5 @@
 import {Charts} from './charts.js'
+import {ConnectionNotice} from './connection.js'
 import {enableCopying} from './copy.js'
 import {patch} from './patch.js'
 import {followChoices} from './plan.js'
@@ -9,32 +10,56 @@ const PAUSE_MS = 200
 const MINUTE_MS = 60_000
 /** Refresh interval for a page that shows work in progress. */
 const PROGRESS_MS = 2000
+/** Refresh interval for a page that has lost its connection. */
+const RECONNECT_MS = 5000
+/** A daemon that hangs, or whose machine is off, never answers. */
+const ANSWER_MS = 20_000
 /**
  * The URL path prefix of this browser session. The session cookie is valid only for URLs with this prefix. Empty if a
  * proxy authenticates each request with a token, so that no session is needed.
  */
 const SESSION = /^\/s\/[\w-]{22}/.exec(location.pathname)?.[0] ?? ''
 
+/** Loads the `main` element of this page again. Returns undefined unless the daemon itself answers. */
+async function loadContents(): Promise<Element | undefined> {
+  try {
+    const response = await fetch(location.href, {signal: AbortSignal.timeout(ANSWER_MS)})
+    // If the session has ended, reload to show the login page instead of an outdated status.
+    if (response.status === 401) location.reload()
+
+    const page = new DOMParser().parseFromString(await response.text(), 'text/html')
+    return page.querySelector('[data-connection] + main') ?? undefined
+  } catch {
+    return undefined
+  }
+}
+
 /**
  * Refreshes the page when the server reports a change, when the user edits the search form, and at regular intervals.
  */
 function keepFresh(): void {
   const charts = new Charts()
+  const connection = new ConnectionNotice()
   let timer: number | undefined
   let latestRequest = 0
+  let latestAnswer = 0
   const refresh = async (): Promise<void> => {
     timer = undefined
     const request = ++latestRequest
-    const response = await fetch(location.href).catch(() => undefined)
-    // If the session has ended, reload to show the login page instead of an outdated status.
-    if (response?.status === 401) location.reload()
-    if (response?.ok !== true) return
+    const startedAt = Date.now()
+    const next = await loadContents()
+    if (request < latestAnswer) return
 
-    const fresh = new DOMParser().parseFromString(await response.text(), 'text/html')
-    const [current, next] = [document.querySelector('main'), fresh.querySelector('main')]
-    if (current === null || next === null || request !== latestRequest) return
+    latestAnswer = request
+    if (next === undefined) return connection.lose(startedAt)
 
-    patch(current, next)
+    const wasLost = connection.isLost
+    connection.regain()
+    // The browser gives up on the event stream if a proxy answers with an error.
+    if (events.readyState === EventSource.CLOSED && wasLost) events = listen()
+    if (request !== latestRequest) return
+
+    patch(document.querySelector('main')!, next)
     await charts.show()
   }
 
@@ -42,13 +67,24 @@ function keepFresh(): void {
     if (!document.hidden) timer ??= setTimeout(() => void refresh(), PAUSE_MS)
   }
 
-  const events = new EventSource(`${SESSION}/api/v1/events`)
-  for (const event of ['run', 'service', 'transfers']) events.addEventListener(event, refreshSoon)
+  const listen = (): EventSource => {
+    const source = new EventSource(`${SESSION}/api/v1/events`)
+    for (const event of ['run', 'service', 'transfers']) source.addEventListener(event, refreshSoon)
 
-  // Refresh after every reconnect, because the page may have missed events while it was disconnected.
-  events.addEventListener('open', refreshSoon)
-  // The server closes the event stream when the session ends. Refreshing the page then shows the login form.
-  events.addEventListener('error', refreshSoon)
+    // Refresh after every reconnect, because the page may have missed events while it was disconnected.
+    source.addEventListener('open', () => {
+      connection.dismissSuspicion()
+      refreshSoon()
+    })
+    // The stream ends with the daemon, and with the session. A refresh finds out which it was.
+    source.addEventListener('error', () => {
+      connection.suspect()
+      refreshSoon()
+    })
+    return source
+  }
+
+  let events = listen()
   document.addEventListener('visibilitychange', refreshSoon)
   document.addEventListener('input', ({target}) => {
     const form = target instanceof Element ? target.closest<HTMLFormElement>('form.filter') : null
@@ -67,6 +103,7 @@ function keepFresh(): void {
   }
 
   refreshLater()
+  setInterval(() => connection.isLost && refreshSoon(), RECONNECT_MS)
   void charts.show()
 }
 

@@ -70,6 +70,7 @@ export function Page({children, section, title}: PageProps) {
           <button type="submit">Log out</button>
         </form>
       </header>
+      <p class="connection" role="alert" data-connection hidden />
       <main id="main">{children}</main>
     </Document>
   )

@@ -7,7 +7,7 @@ import {expect} from 'chai'
 import type {Browser, BrowserContextOptions, Locator, Page} from 'playwright-core'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
 import {stopDaemon} from '../helpers/cli/run-process.js'
-import {DESKTOP, expectUsable, launchChromium, PHONE} from '../helpers/programs/browser.js'
+import {DESKTOP, expectUsable, launchChromium, PHONE, SMALL_PHONE} from '../helpers/programs/browser.js'
 
 const HOSTILE = `<img src=x onerror=alert(1)> "a"\n'b' %0A\r$(id) é.jpg`
 const ALBUM = Array.from({length: 12}, (_, number) => `trip/${number}.jpg`)
@@ -93,6 +93,49 @@ describe('deleted files in the dashboard', () => {
     const texts = await page.locator('td:has(input)').allTextContents()
     return texts.map((text) => text.replaceAll(/\s+/g, ' '))
   }
+
+  it('the file browser gets back hundreds of selected files with long names', async () => {
+    const names = Array.from({length: 400}, (_, number) => `${'Sommerferien in Österreich '.repeat(5)}${number}.jpg`)
+    for (const name of names) fs.writeFileSync(at(name), name)
+
+    run('backup', 'run')
+    for (const name of names) fs.rmSync(at(name))
+
+    const page = await open({viewport: SMALL_PHONE})
+    await follow(link(page, 'Browse files'))
+    await page.evaluate("for (const box of document.querySelectorAll('[type=checkbox]')) box.checked = true")
+    await follow(button(page, 'Restore selected'))
+    await expectUsable(page)
+    await confirm(page)
+    expect(names.map(read)).to.deep.equal(names)
+  })
+
+  it('a page says since when it has no connection, until the daemon is back', async () => {
+    const page = await open({viewport: SMALL_PHONE})
+    const notice = page.locator('[data-connection]')
+    expect(await notice.isVisible()).to.equal(false)
+
+    await stopDaemon(server)
+    await notice.waitFor()
+    expect(await notice.textContent()).to.match(/^No connection to the daemon since .*\d\d:\d\d/)
+    expect(await page.title()).to.contain('No connection')
+    await expectUsable(page)
+
+    const words = [PROGRAM, 'autopilot', 'serve', '--listen', new URL(page.url()).host]
+    server = spawn(RUNTIME, words, {stdio: 'ignore', env: env()})
+    await notice.waitFor({state: 'hidden'})
+    expect(await page.title()).not.to.contain('No connection')
+  })
+
+  it("a page takes a proxy's error for a lost connection", async () => {
+    const page = await open({viewport: DESKTOP})
+    await page.route('**/*', (route) =>
+      route.fulfill({status: 502, contentType: 'text/html', body: '<main>Bad Gateway'}),
+    )
+    await page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
+    await page.locator('[data-connection]').waitFor()
+    expect(await page.textContent('main')).to.contain('photos')
+  })
 
   for (const [device, viewport] of Object.entries({desktop: DESKTOP, phone: PHONE})) {
     it(`the file browser gets back an album that was deleted before the newest backup, on a ${device}`, async () => {

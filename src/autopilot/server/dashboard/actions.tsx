@@ -2,11 +2,12 @@ import {createHmac} from 'node:crypto'
 import type {Context, Hono} from 'hono'
 import type {JSX} from 'hono/jsx/jsx-runtime'
 import type {ContentfulStatusCode} from 'hono/utils/http-status'
-import type {Result} from 'neverthrow'
+import {err, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {servicePath} from './components/links.js'
+import {LongSelections} from './data/long-selections.js'
 import type {PageClock} from './data/page-clock.js'
 import {ActionPage} from './pages/action.js'
 import {formOf} from './request.js'
@@ -48,6 +49,7 @@ export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void 
    * Maps each recent form submission to its redirect URL, so that a double click opens the same run instead of failing.
    */
   const started = new Map<string, Promise<Result<string, Failure>>>()
+  const selections = new LongSelections()
 
   const planned = async (c: Context, chosen: Readonly<Record<string, string>>): Promise<Result<Planned, Failure>> => {
     const [name = '', wanted = ''] = [c.req.param('name'), c.req.param('action')]
@@ -57,10 +59,13 @@ export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void 
     const action = Object.hasOwn(actions, wanted) ? actions[wanted] : undefined
     if (action?.fits(service) !== true) return fail('not-found', `${name} has no action "${wanted}"`)
 
-    const plan = await action.plan(service, chosen)
+    const fields = selections.expand(chosen)
+    if (fields.isErr()) return err(fields.error)
+
+    const plan = await action.plan(service, fields.value)
     return plan.map((found) => ({
       action: {...action, label: action.labelFor?.(service) ?? action.label},
-      plan: found,
+      plan: withShortSelections(found, selections),
       digest: digestOf(found, service, access.credentials.signingKey()),
     }))
   }
@@ -81,7 +86,9 @@ export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void 
   app.post('/services/:name/do/:action', async (c) => {
     const form = await formOf(c)
     const {answer, digest, form: formId, key: _, preview, ...chosen} = form
-    if (preview !== undefined) return c.redirect(`${actionPath(c)}?${new URLSearchParams(chosen)}`, 303)
+    if (preview !== undefined) {
+      return c.redirect(`${actionPath(c)}?${new URLSearchParams(selections.shorten(chosen))}`, 303)
+    }
 
     const found = await planned(c, chosen)
     const submission = JSON.stringify([actionPath(c), form])
@@ -102,6 +109,16 @@ export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void 
     if ((await next).isErr()) started.delete(submission)
     return redirect(await next)
   })
+}
+
+/** The hidden fields and the alternatives of a plan both end up in URLs. */
+function withShortSelections(plan: ActionPlan, selections: LongSelections): ActionPlan {
+  const {alternatives = [], hidden = {}} = plan
+  return {
+    ...plan,
+    hidden: selections.shorten(hidden),
+    alternatives: alternatives.map((other) => ({...other, query: selections.shorten(other.query)})),
+  }
 }
 
 /** Starts an action, and returns the path of the page to show next. */

@@ -2,15 +2,20 @@ import type {Context, MiddlewareHandler} from 'hono'
 import {bodyLimit} from 'hono/body-limit'
 import type {Range} from './data/facts.js'
 
-const MAX_BYTES = 64 * 1024
+const MAX_KIB = 64
+/** The file browser submits the paths of up to 1,000 files to this page. */
+const RESTORE = {path: /^\/services\/[^/]+\/do\/restore$/, maxKib: 1024}
+
+const limitOf = (kib: number): MiddlewareHandler =>
+  bodyLimit({maxSize: kib * 1024, onError: (c) => c.text(`the request body is larger than ${kib} KiB`, 413)})
 
 /**
  * Reads the complete request body before any route runs. An unreadable body, such as an aborted upload, gets status
  * 400, and an oversized body gets 413. Neither is logged, so that unauthenticated clients cannot fill the log.
  */
 export function receive(): MiddlewareHandler {
-  const limit = bodyLimit({maxSize: MAX_BYTES, onError: (c) => c.text('the request body is larger than 64 KiB', 413)})
   return async (c, next) => {
+    const limit = limitOf(RESTORE.path.test(c.req.path) ? RESTORE.maxKib : MAX_KIB)
     try {
       const tooLarge = await limit(c, async () => {})
       if (tooLarge) return tooLarge

@@ -7,7 +7,7 @@ import {isDataLoss, isDeletion} from '../../backup/catalog/findings.js'
 import {pathOfSubject} from '../../backup/changes/wording.js'
 import type {StoredFinding} from '../../core/state/catalog-records.js'
 
-const FIELD = /^path\d*$/
+export const isPathField = (name: string): boolean => /^path\d*$/.test(name)
 
 /** Returns the name and the value of the form field for a path. */
 export function pathField(path: string, index = 0): {readonly name: string; readonly value: string} {
@@ -32,7 +32,7 @@ export function restoreFields({code, loss, subject}: StoredFinding): Record<stri
  */
 export function selectedPaths(form: Readonly<Record<string, string>>): string[] | undefined {
   const values = Object.entries(form)
-    .filter(([name]) => FIELD.test(name))
+    .filter(([name]) => isPathField(name))
     .map(([, value]) => value)
   if (values.length === 0) return undefined
   return values.filter((value) => value !== '').map((value) => value.replaceAll(/%(?:25|0A|0D)/g, decodeURIComponent))

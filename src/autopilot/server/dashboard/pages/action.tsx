@@ -107,7 +107,7 @@ function Plan({command, text, warnings = []}: ActionPlan) {
           </State>
         </p>
       ))}
-      <p class="quiet">
+      <p class="quiet equivalent">
         Equivalent command: <Text text={command} isCopyOnly />
       </p>
     </div>

@@ -9,6 +9,7 @@ import type {Folder, FolderEntry} from '../../../restore/browse/folders.js'
 import type {Choice, Question} from '../../../restore/choice.js'
 import {questionTexts} from '../../../restore/question.js'
 import {Text} from '../components/advice.js'
+import {Form} from '../components/form.js'
 import {State} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 import {actionUrl, filesUrl, servicePath} from '../components/links.js'
@@ -155,10 +156,8 @@ interface FileListProps {
 function FileList({deleted: {backup, entries}, folder, rows, service, title}: FileListProps) {
   const marks = new Map(entries.map((entry) => [entry.name, entry]))
   return (
-    <form class="files" action={actionUrl(service, 'restore')}>
+    <Form class="files" action={actionUrl(service, 'restore')} values={{backup: backup.id, path: '', preview: ''}}>
       <h2 title={backup.id}>{title}</h2>
-      <input type="hidden" name="backup" value={backup.id} />
-      <input type="hidden" name="path" value="" />
       {rows.length === 0 && <p>This folder is empty.</p>}
       {rows.length > 0 && (
         <table>
@@ -206,7 +205,7 @@ function FileList({deleted: {backup, entries}, folder, rows, service, title}: Fi
           </a>
         </p>
       )}
-    </form>
+    </Form>
   )
 }
 

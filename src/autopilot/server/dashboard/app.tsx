@@ -81,7 +81,7 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
   })
   app.use(
     sameOriginOnly(site.access),
-    guard(site.access, () => timing.now()),
+    guard(site.access, () => timing.now(), pages.showError),
   )
   app.onError((error, c) => {
     site.onError(error)

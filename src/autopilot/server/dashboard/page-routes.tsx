@@ -4,8 +4,12 @@ import type {Hono} from 'hono'
 import {ok} from 'neverthrow'
 import {serviceStatus} from '../../backup/catalog/status.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import type {AutopilotSettings} from '../../core/settings/settings.js'
+import {targetsOf} from '../../core/settings/target.js'
 import {testReport} from '../../restore/restore-tests/report.js'
 import type {DataSources} from '../api.js'
+import {visitorOf} from './access/guard.js'
+import {ROUTE_SCOPES} from './access/scopes.js'
 import type {Pages} from './actions.js'
 import {openFindings} from './components/findings.js'
 import {alertsOf} from './data/alerts.js'
@@ -107,7 +111,10 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
     show(c, <StoragePage cluster={await cluster.latest()} estimate={slow.estimate.latest()} clock={clock()} />),
   )
 
-  app.get('/runs', (c) => show(c, <RunsPage runs={facts.runs()} next={facts.nextJobs()} clock={clock()} />))
+  app.get('/runs', (c) => {
+    const hasLog = visitorOf(c)?.token.scope === ROUTE_SCOPES['GET /log']
+    return show(c, <RunsPage runs={facts.runs()} next={facts.nextJobs()} hasLog={hasLog} clock={clock()} />)
+  })
   // This form can only start backups, because every other kind of job must be previewed and confirmed first.
   app.post('/runs', (c) => {
     const started = site.start('backup', [])
@@ -118,15 +125,22 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
     if (found.isErr()) return showError(c, found.error)
 
     const {kind, steps} = found.value
-    const restored = steps
-      .filter(({outcome}) => kind === 'restore' && outcome === 'ok')
-      .flatMap(({service}) => facts.service(service, rangeOf(c)).unwrapOr([]))
-    const services = restored.length === 0 ? [] : serviceViews(autopilot, restored, await cluster.latest())
+    const restored = new Set(
+      steps.filter(({outcome}) => kind === 'restore' && outcome === 'ok').map(({service}) => service),
+    )
+    const reported = new Set(steps.flatMap(({result}) => result?.findings ?? []).map(({id}) => id))
+    const views =
+      restored.size + reported.size === 0 ? [] : serviceViews(autopilot, facts.services(), await cluster.latest())
+    const own = views.filter(({name}) => steps.some(({service}) => service === name))
+    const findings = openFindings(own).filter(
+      ({finding, service}) => restored.has(service.name) || reported.has(finding.id),
+    )
     return show(
       c,
       <RunPage
         run={found.value}
-        findings={openFindings(services)}
+        findings={findings}
+        serviceOf={servicesByTarget(autopilot.settings)}
         backupTimes={facts.backupTimes(found.value)}
         transfers={facts.transfers()}
         clock={clock()}
@@ -151,6 +165,12 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
       <ConfigurationPage file={settings.file} warnings={settings.warnings} text={configurationText(settings)} />,
     )
   })
+}
+
+/** Returns the service behind each name that a step can have, such as `photos` for the copy `photos@usb`. */
+function servicesByTarget(settings: AutopilotSettings): Map<string, string> {
+  const targets = settings.services.flatMap((service) => targetsOf(settings, service))
+  return new Map(targets.map(({name, service}) => [name, service.name]))
 }
 
 /**

@@ -70,8 +70,13 @@ export function sameOriginOnly({hosts}: Access): MiddlewareHandler {
 /**
  * Handles browser logins and logouts. Any other request is accepted only if its token or session has the permission
  * scope that the route requires.
+ * @param showError renders the page for a browser whose login lacks that scope
  */
-export function guard({credentials, isReadOnly = false}: Access, now: () => number): MiddlewareHandler {
+export function guard(
+  {credentials, isReadOnly = false}: Access,
+  now: () => number,
+  showError: (c: Context, failed: Failure) => Promise<Response> | Response,
+): MiddlewareHandler {
   const sessions = new Sessions(credentials, now)
   const tokenWith = (secret: string): Token | undefined =>
     credentials.tokens().find(({hash}) => isSame(hashOf(secret), hash))
@@ -101,7 +106,13 @@ export function guard({credentials, isReadOnly = false}: Access, now: () => numb
     if (token === undefined) return askForToken(c, attempt)
 
     const refusal = scopeRefusal(c, token)
-    if (refusal !== undefined) return refuse(c, refusal)
+    if (refusal !== undefined) {
+      if (bearer !== undefined) return refuse(c, refusal)
+
+      c.res = await showError(c, refusal)
+      return keepInSession(c)
+    }
+
     if (isChange && isReadOnly) {
       return refuse(c, failure('permission', 'this dashboard is read-only: the daemon was started with --read-only'))
     }

@@ -1,13 +1,14 @@
-import {homelab, type Prose} from '../../../../domain/text/advice.js'
+import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
+import {counted} from '../../../../domain/text/lines.js'
 import {formatDuration} from '../../../../domain/time/duration.js'
 import type {MissingFiles} from '../../../core/drivers/restorer.js'
 import {splitProse} from '../../../core/prose-lines.js'
 import type {StepRow} from '../../../core/runs/history.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
 import {Text} from '../components/advice.js'
-import {Findings, type OpenFinding} from '../components/findings.js'
+import {Findings, toneOfFinding, type OpenFinding} from '../components/findings.js'
 import {BackUpAllButton} from '../components/form.js'
-import {Ago, capitalized, Meter, NextJobs, runState, State, stepState} from '../components/indicators.js'
+import {Ago, capitalized, Meter, NextJobs, runState, State, stepState, type Tone} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 import {servicePath} from '../components/links.js'
 import {TransferList} from '../components/transfers.js'
@@ -17,10 +18,12 @@ import type {PageClock} from '../data/page-clock.js'
 interface RunsProps {
   readonly runs: ReturnType<Facts['runs']>
   readonly next: readonly ScheduledJob[]
+  /** True if the user may read the daemon's log. */
+  readonly hasLog: boolean
   readonly clock: PageClock
 }
 
-export function RunsPage({clock, next, runs}: RunsProps) {
+export function RunsPage({clock, hasLog, next, runs}: RunsProps) {
   return (
     <Page title="Runs" section="/runs">
       <div class="title">
@@ -31,9 +34,11 @@ export function RunsPage({clock, next, runs}: RunsProps) {
         {runs.length === 0 && 'No runs yet. '}
         <NextJobs jobs={next} clock={clock} />
       </p>
-      <p>
-        <a href="/log">Daemon log</a>
-      </p>
+      {hasLog && (
+        <p>
+          <a href="/log">Daemon log</a>
+        </p>
+      )}
       {runs.length > 0 && (
         <table>
           <thead>
@@ -81,14 +86,17 @@ interface RunProps {
   readonly run: RunDetails
   /** The time of each stored backup by its ID, in ms since 1970. */
   readonly backupTimes: ReadonlyMap<string, number>
-  /** The unresolved problems of a service that was just restored. They tell the user what to do next. */
+  /** The open findings that a backup has reported, or those of a restored service. They say what to do next. */
   readonly findings: readonly OpenFinding[]
+  /** The service of each step that has one. Nodes, manual tasks and removed services have no page to link to. */
+  readonly serviceOf: ReadonlyMap<string, string>
   readonly transfers: readonly TransferStatus[]
   readonly clock: PageClock
 }
 
-export function RunPage({backupTimes, clock, findings, run, transfers}: RunProps) {
-  const [tone, word] = runState(run)
+export function RunPage({backupTimes, clock, findings, run, serviceOf, transfers}: RunProps) {
+  const reported = run.kind === 'backup' ? findings : []
+  const [tone, word] = withFindings(runState(run), reported)
   const ended = run.ok + run.failed
   const own = transfers.filter(({name}) => run.active && run.steps.some(({service}) => service === name))
   return (
@@ -122,14 +130,15 @@ export function RunPage({backupTimes, clock, findings, run, transfers}: RunProps
         </thead>
         <tbody>
           {run.steps.map((step) => {
-            const [stepTone, outcome] = stepState(step)
+            const ofStep = reported.filter(({finding}) => step.result?.findings?.some(({id}) => id === finding.id))
+            const [stepTone, outcome] = withFindings(stepState(step), ofStep)
+            const service = serviceOf.get(step.service)
             const backupTime = backupTimes.get(step.summary ?? '')
             const hint = step.result?.hint
             return (
               <tr>
                 <th scope="row">
-                  {/* Only services have a page to link to. A name with a space is a node or a manual task. */}
-                  {step.service.includes(' ') ? step.service : <a href={servicePath(step.service)}>{step.service}</a>}
+                  {service === undefined ? step.service : <a href={servicePath(service)}>{step.service}</a>}
                 </th>
                 <td>
                   <State tone={stepTone}>{outcome}</State>
@@ -148,7 +157,7 @@ export function RunPage({backupTimes, clock, findings, run, transfers}: RunProps
                       </State>
                     </p>
                   ))}
-                  {[hint, ...restoreLocation(step), ...undoLines(step)].map(
+                  {[hint, ...backupWarnings(run, step), ...restoreLocation(step), ...undoLines(step)].map(
                     (text) =>
                       text !== undefined && (
                         <small>
@@ -162,9 +171,22 @@ export function RunPage({backupTimes, clock, findings, run, transfers}: RunProps
           })}
         </tbody>
       </table>
-      <Findings findings={findings} clock={clock} />
+      <Findings findings={findings} isOverview={run.steps.length > 1} clock={clock} />
     </Page>
   )
+}
+
+/** A backup that was stored is no success if it has found lost files or another problem. */
+function withFindings([tone, word]: [Tone, string], findings: readonly OpenFinding[]): [Tone, string] {
+  if (tone !== 'good' || findings.length === 0) return [tone, word]
+
+  const isBad = findings.some(({finding}) => toneOfFinding(finding) === 'bad')
+  return [isBad ? 'bad' : 'warn', `${word}, with ${counted(findings.length, 'finding')}`]
+}
+
+function backupWarnings({kind}: RunDetails, {result}: StepRow): Prose[] {
+  const warnings = kind === 'backup' || kind === 'copy' ? (result?.warnings ?? []) : []
+  return warnings.map((text) => prose`Warning: ${text}`)
 }
 
 /** Returns the result of a restore of missing files. Until the restore has ended, `missing` holds the requested paths. */

@@ -19,7 +19,7 @@ import {recordPast} from '../helpers/autopilot/recorded-past.js'
 import {backupTest} from '../helpers/backup/backup-tests.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
 import {stopDaemon} from '../helpers/cli/run-process.js'
-import {expectUsable} from '../helpers/programs/browser.js'
+import {DESKTOP, expectUsable, PHONE, SMALL_PHONE} from '../helpers/programs/browser.js'
 import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 import {expectOk} from '../helpers/result.js'
 
@@ -40,8 +40,6 @@ const PAGES = [
   'configuration',
   'none',
 ]
-const DESKTOP = {width: 1280, height: 860}
-const PHONE = {width: 390, height: 844}
 const GIB = 2 ** 30
 /** Name of a file. */
 const HOSTILE = '<img src=x onerror=alert(1)>";\r\nSet-Cookie: a=b é.jpg'

@@ -22,8 +22,10 @@ const SESSION = /^\/s\/[\w-]{22}/.exec(location.pathname)?.[0] ?? ''
 
 /** Loads the `main` element of this page again. Returns undefined unless the daemon itself answers. */
 async function loadContents(): Promise<Element | undefined> {
+  const limit = new AbortController()
+  setTimeout(() => limit.abort(), ANSWER_MS)
   try {
-    const response = await fetch(location.href, {signal: AbortSignal.timeout(ANSWER_MS)})
+    const response = await fetch(location.href, {signal: limit.signal})
     // If the session has ended, reload to show the login page instead of an outdated status.
     if (response.status === 401) location.reload()
 

@@ -455,10 +455,13 @@ function reviewDisks(autopilot: Autopilot): void {
 }
 
 /** Returns the command that makes a new backup or copy of a service at a destination. */
-export function storeCommand({destination, service}: BackupTarget): Prose {
+export function storeCommand(
+  {destination, service}: BackupTarget,
+  services: readonly string[] = [service.name],
+): Prose {
   return destination.isPrimary
-    ? homelab`autopilot backup run ${service.name}`
-    : homelab`autopilot backup copy ${service.name} --to ${destination.name}`
+    ? homelab`autopilot backup run ${services}`
+    : homelab`autopilot backup copy ${services} --to ${destination.name}`
 }
 
 /** The steps of restic's troubleshooting guide that work in every version since 0.14. */
@@ -468,8 +471,12 @@ export const RESTIC_REPAIR_STEPS =
 /**
  * Returns the advice for damage in a restic repository, or undefined for other destinations. Storing the data again is
  * not enough, because restic would reuse the damaged data.
+ * @param services all services whose backups in this repository are damaged
  */
-export function repairHint(target: BackupTarget): Prose | undefined {
+export function repairHint(
+  target: BackupTarget,
+  services: readonly string[] = [target.service.name],
+): Prose | undefined {
   const {backup, isImmutable, isPrimary, name} = target.destination
   const address = repositoryAddress(backup)
   // The backups of guests are on a Proxmox storage. Only their copies can be in the repository.
@@ -478,6 +485,6 @@ export function repairHint(target: BackupTarget): Prose | undefined {
   const where = isImmutable
     ? `${name} is immutable, so repair it on the backup server`
     : `Repair ${withoutLogin(address)}, unless you already have`
-  const verify = homelab`autopilot backup verify ${target.service.name} ${isPrimary ? [] : ['--from', name]}`
-  return prose`${where}. ${RESTIC_REPAIR_STEPS}. Then store the data again and verify it: ${storeCommand(target)}; ${verify}`
+  const verify = homelab`autopilot backup verify ${services} ${isPrimary ? [] : ['--from', name]}`
+  return prose`${where}. ${RESTIC_REPAIR_STEPS}. Then store the data again and verify it: ${storeCommand(target, services)}; ${verify}`
 }

@@ -25,7 +25,7 @@ import {parseSummary} from '../../../../src/autopilot/destinations/summary.js'
 import {ClusterWatch} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import {declareStop} from '../../../../src/autopilot/monitoring/stops.js'
 import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
-import type {Subject} from '../../../../src/autopilot/problems/subject.js'
+import {serviceSubject, type Subject} from '../../../../src/autopilot/problems/subject.js'
 import {weeklySummary} from '../../../../src/autopilot/server/daemon/summary.js'
 import {dashboard} from '../../../../src/autopilot/server/dashboard/app.js'
 import {BackupScans} from '../../../../src/autopilot/server/dashboard/data/backup-scans.js'
@@ -418,6 +418,24 @@ describe('findings in the dashboard', () => {
 
       expect(await cards('Open alerts')).to.deep.equal(['bad db and 1 other: backup failed'])
       expect(await get('/alerts')).to.contain('db: no recent backup, git: no recent backup')
+    })
+
+    it('a damaged repository is one card, with its services, their failed tests and one repair', async () => {
+      const backup = {...SETTINGS.backup, backend: 'restic', root: '/mnt/backup'}
+      const services = SETTINGS.services.map((service) => ({...service, type: 'generic'}))
+      autopilot.reload(new StubAutopilot({...autopilot.installation, settings: {...SETTINGS, backup, services}}))
+      for (const name of ['db', 'git']) {
+        const message = `a pack of ${name} is cut off`
+        autopilot.catalog.saveFinding({...PROBLEM, id: name, service: name, code: 'replica-damaged', message})
+      }
+
+      const subject = serviceSubject('restore-test', 'git')
+      raise(autopilot, {...backupFailed('git', 'cannot be read'), subject, code: 'restore_test_failed'})
+      expect(await cards('Open alerts')).to.deep.equal(['bad a pack of db is cut off'])
+      for (const page of [await get('/'), await get('/alerts')]) {
+        expect(page.match(/id="finding-/g)).to.have.length(1)
+        expect(page).to.contain('homelab autopilot backup run db git')
+      }
     })
 
     it('a failed backup is listed under its outage, and gets a card when the outage ends', async () => {

@@ -1,14 +1,17 @@
+import {groupBy} from '../../../../domain/group-by.js'
 import {withoutLabel} from '../../../../domain/text/lines.js'
 import {canAcknowledge, isDataLoss} from '../../../backup/catalog/findings.js'
 import type {FindingStatus} from '../../../backup/catalog/status.js'
+import {repairHint} from '../../../backup/findings.js'
 import {leftOutText} from '../../../core/settings/component.js'
+import {repositoryAddress} from '../../../core/settings/location.js'
 import type {ServiceRow} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {ServiceView} from '../data/service-views.js'
 import {Text} from './advice.js'
 import {canAct} from './form.js'
 import {Ago, State, type Tone} from './indicators.js'
-import {actionUrl, filesUrl, servicePath} from './links.js'
+import {actionUrl, filesUrl, servicePath, ServiceLinks} from './links.js'
 
 const MAX_EXPANDED = 3
 
@@ -18,6 +21,8 @@ export interface OpenFinding {
   readonly service: ServiceView
   /** True if this backup problem affects several services. */
   readonly isShared: boolean
+  /** The findings of other services that this card stands for too. */
+  readonly merged?: readonly OpenFinding[]
 }
 
 /**
@@ -35,7 +40,26 @@ export function openFindings(services: readonly ServiceView[]): OpenFinding[] {
 
   const rank = ({finding, service}: OpenFinding): number =>
     2 * Number(finding.severity === 'problem') + Number(service.held.has(finding.id))
-  return [...byId.values()].sort((a, b) => rank(b) - rank(a))
+  return byRepository([...byId.values()]).sort((a, b) => rank(b) - rank(a))
+}
+
+/** Each service in a damaged repository has a finding of its own, but there is only one thing to repair. */
+function byRepository(findings: readonly OpenFinding[]): OpenFinding[] {
+  const targetOf = ({finding, service}: OpenFinding) => service.damagedRepositories.get(finding.id)
+  const groups = groupBy(findings, (open) => {
+    const target = targetOf(open)
+    return (target && repositoryAddress(target.destination.backup)) ?? open
+  })
+  return [...groups.values()].map((group) => {
+    const [first, ...merged] = group as [OpenFinding, ...OpenFinding[]]
+    if (merged.length === 0) return first
+
+    const advice = repairHint(
+      targetOf(first)!,
+      group.map(({service}) => service.name),
+    )!
+    return {...first, finding: {...first.finding, nextSteps: [advice]}, isShared: true, merged}
+  })
 }
 
 interface FindingsProps {
@@ -98,7 +122,7 @@ interface FindingItemProps extends OpenFinding, Pick<FindingsProps, 'clock' | 'h
 }
 
 export function FindingItem(props: FindingItemProps) {
-  const {clock, finding, hasFiles, namesService, isPrimary, isShared, service} = props
+  const {clock, finding, hasFiles, namesService, isPrimary, isShared, merged, service} = props
   const {destination, holdExpiresAt, id, message, nextSteps, openedAt, severity} = finding
   const held = service.held.get(id)
   const tone = toneOfFinding(finding)
@@ -120,6 +144,11 @@ export function FindingItem(props: FindingItemProps) {
         )}
         {namesService ? withoutLabel(message, subject) : message}
       </State>
+      {merged !== undefined && (
+        <p class="detail">
+          Affected: <ServiceLinks names={[props, ...merged].map((open) => open.service.name)} />
+        </p>
+      )}
       {held !== undefined && (
         <p class="detail">
           The backup from <b>{clock.dateAndAge(held.time)}</b> has the data from before this change.{' '}

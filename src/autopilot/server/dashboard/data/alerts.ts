@@ -74,11 +74,11 @@ export function alertsOf(
   const outbox = autopilot.part(Outbox)
   const announced = [...outbox.waiting().toReversed(), ...outbox.sent(MAX_PAST)].filter(({thread}) => !thread)
 
-  // A finding keeps its own card and buttons, unless it only repeats another alert, or no service shows it.
+  // A finding has a card with buttons, which also stands for its consequences. It loses that card to another cause.
   const all = ledger.open()
-  const hasOwnCard = (problem: Problem): boolean =>
-    findings.some(({finding}) => isOfFinding(problem, finding)) && rootOf(problem, all).subject.kind === 'finding'
-  const open = all.filter((problem) => !hasOwnCard(problem))
+  const listed = findings.flatMap((card) => [card, ...(card.merged ?? [])])
+  const hasOwnCard = (problem: Problem): boolean => listed.some(({finding}) => isOfFinding(problem, finding))
+  const open = all.filter((problem) => !hasOwnCard(rootOf(problem, all)))
   return {
     open: [...openCards(autopilot, open), ...evidenceCards(services, all)],
     findings: findings.filter(({finding}) => !open.some((problem) => isOfFinding(problem, finding))),

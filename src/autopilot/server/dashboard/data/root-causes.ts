@@ -156,10 +156,19 @@ function sharedProblems(services: readonly ServiceRow[]): RootCause[] {
   return causes
 }
 
-function problemOf({backup, cause, failure, findings = [], problem, run}: ServiceRow): Prose | undefined {
+function problemOf({
+  backup,
+  cause,
+  failure,
+  findings = [],
+  health = 'up',
+  problem,
+  run,
+}: ServiceRow): Prose | undefined {
   if (cause !== undefined) return `unreachable because of ${cause}`
   // Skip a problem that the page already shows in its list of backup problems, where it comes with a suggested fix.
   if (findings.some(({message}) => message === problem)) return undefined
+  if (backup === 'damaged' && health === 'up' && findings.some(({kind}) => kind === 'replica-damaged')) return undefined
   if (failure !== undefined && failure.message === problem) return `last ${failure.kind} failed: ${problem}`
   if (problem !== undefined) return problem
 

@@ -2,6 +2,7 @@ import {findGuestsByName, type Guest} from '../../../../domain/guest.js'
 import type {FileSystemUse} from '../../../../domain/guest/file-systems.js'
 import {canIgnore, isDataLoss, isDeletion} from '../../../backup/catalog/findings.js'
 import {pathOfSubject} from '../../../backup/changes/wording.js'
+import {repairHint} from '../../../backup/findings.js'
 import {knownFileSystems} from '../../../backup/guest-disks.js'
 import {heldBackups} from '../../../backup/lookup.js'
 import type {Autopilot} from '../../../core/autopilot.js'
@@ -10,7 +11,7 @@ import {overlaps} from '../../../core/programs/paths.js'
 import {livingGuest, type KnownGuest} from '../../../core/settings/known-guest.js'
 import {serviceHost} from '../../../core/settings/location.js'
 import {guestSelector, typeLabel, type ServiceSettings} from '../../../core/settings/settings.js'
-import {isInCluster, primaryTarget} from '../../../core/settings/target.js'
+import {isInCluster, primaryTarget, PRIMARY, targetsOf, type BackupTarget} from '../../../core/settings/target.js'
 import type {Backup, StoredFinding} from '../../../core/state/catalog-records.js'
 import {restoreFields} from '../selection.js'
 import type {ClusterSnapshot} from './cluster-cache.js'
@@ -44,6 +45,8 @@ interface ServiceContext {
   readonly held: ReadonlyMap<string, Backup>
   /** The fields of the restore form for each held backup, by the ID of its finding. */
   readonly restoreFields: ReadonlyMap<string, Readonly<Record<string, string>>>
+  /** For each finding about damage in a restic repository, by ID: the service's place in that repository. */
+  readonly damagedRepositories: ReadonlyMap<string, BackupTarget>
   /** The IDs of the open findings that a setting can declare intended. */
   readonly ignorable: ReadonlySet<string>
   /** The restore that has brought back the data of each finding since the service's last backup, by finding ID. */
@@ -94,12 +97,29 @@ export function serviceViews<Row extends ServiceRow>(
       scannedAt: service.backup ? catalog.scan(primaryTarget(settings, service))?.seenAt : undefined,
       held: new Map(held.map(({backup, finding}) => [finding.id, backup])),
       restoreFields: new Map(held.map(({finding}) => [finding.id, restoreFields(finding)])),
+      damagedRepositories: damagedRepositories(autopilot, service, row),
       ignorable,
       restored: new Map(held.map(({backup, finding}) => [finding.id, lastRestore(autopilot, finding, backup)])),
     })
   }
 
   return views
+}
+
+function damagedRepositories(
+  {settings}: Autopilot,
+  service: ServiceSettings,
+  row: ServiceRow,
+): Map<string, BackupTarget> {
+  const damaged = new Map<string, BackupTarget>()
+  for (const {destination = PRIMARY, id, kind, severity} of row.findings ?? []) {
+    if (kind !== 'replica-damaged' || severity !== 'problem') continue
+
+    const target = targetsOf(settings, service).find((candidate) => candidate.destination.name === destination)
+    if (target !== undefined && repairHint(target) !== undefined) damaged.set(id, target)
+  }
+
+  return damaged
 }
 
 function lastRestore({state}: Autopilot, finding: StoredFinding, held: Backup): Restored | undefined {

@@ -130,9 +130,9 @@ export class Ledger {
     for (const problem of this.records.ofService(service)) this.records.delete(problem)
   }
 
-  private record({isNew = false, subject, ...description}: Report): void {
+  private record({isNew = false, isSilent = false, subject, ...description}: Report): void {
     const latest = this.records.latest(subject)
-    const occurrence = {...description, at: this.timeAfter(latest)}
+    const occurrence = {...description, ...(isSilent && {isSilent}), at: this.timeAfter(latest)}
     if (latest === undefined || latest.closed !== undefined) {
       const thread = latest?.closed?.event === undefined ? randomUUID() : latest.thread
       const opened = {id: this.records.nextId(), thread, openedAt: description.since ?? occurrence.at}
@@ -140,7 +140,7 @@ export class Ledger {
     }
 
     const {id, occurrences, openedAt, thread} = latest
-    const isFirstAlert = description.isSilent !== true && audibleOccurrences(latest).length === 0
+    const isFirstAlert = !isSilent && audibleOccurrences(latest).length === 0
     if (!isNew && !isFirstAlert && description.code === latest.code) {
       return this.records.save({...description, id, thread, openedAt, subject: latest.subject, occurrences}, false)
     }

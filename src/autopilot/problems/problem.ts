@@ -32,8 +32,6 @@ interface Description {
   readonly needsNightlyRun?: boolean
   /** True if a login portal answers a health check in place of the application. */
   readonly isRedirect?: boolean
-  /** True if outputs show the problem, but this report is no reason for an alert. */
-  readonly isSilent?: boolean
 }
 
 /** A problem as its source reports it to the ledger. */
@@ -41,10 +39,12 @@ export interface Report extends Description {
   readonly subject: Subject
   /** True if something has happened again, such as a failed run. Otherwise a report only confirms an open problem. */
   readonly isNew?: boolean
+  /** True if outputs show the problem, but this report is no reason for an alert. */
+  readonly isSilent?: boolean
 }
 
 /** A report that was news, and so may lead to an alert. */
-export interface Occurrence extends Description {
+export interface Occurrence extends Description, Pick<Report, 'isSilent'> {
   /** In ms since 1970. It rises within a thread, even if the clock stands still. */
   readonly at: number
 }

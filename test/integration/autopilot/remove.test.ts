@@ -37,7 +37,7 @@ describe('autopilot remove, rename and uninstall', () => {
   }
 
   /** Returns the service of each open problem of `photos`. */
-  async function pendingAlerts(): Promise<string[]> {
+  async function openProblems(): Promise<string[]> {
     const database = expectOk(Database.open(at('state/autopilot.db'), await loadSqlite()))
     const {ledger} = new AutopilotState(database, Date.now, process.pid)
     const names = ledger.open().map(({subject}) => subject.name)
@@ -114,9 +114,9 @@ describe('autopilot remove, rename and uninstall', () => {
     await backUp()
     homelab.folder.write(FILE, `${homelab.folder.read(FILE)}notifications: [{type: command, command: 'false'}]\n`)
     await loseFiles()
-    expect(await pendingAlerts()).to.deep.equal(['photos', 'photos'])
+    expect(await openProblems()).to.deep.equal(['photos'])
     await homelab.run('autopilot remove photos --yes')
-    expect(await pendingAlerts()).to.deep.equal([])
+    expect(await openProblems()).to.deep.equal([])
     await homelab.run('autopilot status')
     expect((await backups()).map(({service}) => service)).to.deep.equal(Array.from({length: 4}, () => 'photos'))
 
@@ -126,7 +126,7 @@ describe('autopilot remove, rename and uninstall', () => {
     const offers = await homelab.run(`autopilot restore photos --to ${at('out')}`, {exitCode: EXIT_CODES.usage})
     await homelab.run(`autopilot ${/restore photos --backup .*/.exec(offers.stderr)![0]}`)
     expect(fs.readdirSync(at('out'), {recursive: true}).join()).to.contain('cat.txt')
-    expect(await pendingAlerts()).to.deep.equal([])
+    expect(await openProblems()).to.deep.equal([])
     await homelab.run('autopilot backup list phtos', {exitCode: 5})
   })
 

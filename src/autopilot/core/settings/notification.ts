@@ -150,7 +150,8 @@ export function byCause<N extends Notification>(notifications: readonly N[]): N[
   const groups = groupBy(notifications, ({cause, event, id, phase}) =>
     cause === undefined ? id : `${phase} ${event} ${cause}`,
   )
-  return [...groups.values()]
+  // The steps of a run end in any order.
+  return [...groups.values()].map((group) => group.sort((a, b) => a.service.localeCompare(b.service, 'en')))
 }
 
 /** The titles of the alerts about lost data, by the code of their finding. */

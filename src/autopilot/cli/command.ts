@@ -319,7 +319,8 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected async checkNotEmptied(settings: AutopilotSettings): Promise<Result<void, Failure>> {
     const {environment} = this
     const {file, omits} = settings
-    if (omits === undefined) return ok()
+    // `add` loads the settings of a file that it is about to create.
+    if (omits === undefined || !fs.existsSync(file)) return ok()
 
     // The state may be elsewhere: in a deployed container, or in the `state_dir` that the file has lost.
     const hasDestinations = isDefaultFile(environment, file) && fs.existsSync(destinationsFile(environment, file))

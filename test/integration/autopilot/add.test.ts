@@ -125,7 +125,7 @@ describe('autopilot add and autopilot edit', () => {
     expect(fs.readdirSync(at('photos/2025'))).to.deep.equal([])
     await succeeds('add copy ./usb')
     await isRefused('add folder usb/music', 2, `it contains ${at('usb/music')}`)
-    folder.write(FILE, 'backup: {schedule: daily}\n')
+    folder.write(FILE, 'backup: {schedule: daily}\nservices: []\n')
     await isRefused('add folder photos --root link', 2, `--exclude ${at('link')}`)
     await succeeds(`add folder photos --root photos/2025 --exclude ${at('photos/2025')}`)
   })

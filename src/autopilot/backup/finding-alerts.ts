@@ -1,4 +1,5 @@
 import type {AuditCode} from '../../domain/audit/codes.js'
+import {compact} from '../../domain/compact.js'
 import {homelab, joinProse, type Prose} from '../../domain/text/advice.js'
 import {alertAdvice, nextStep} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -8,7 +9,7 @@ import {DATA_LOSS_TITLES, highestSeverity, type ProblemEvent, type Severity} fro
 import type {StoredFinding, FindingCode} from '../core/state/catalog-records.js'
 import {withCauses} from '../problems/causes.js'
 import type {Report} from '../problems/problem.js'
-import {findingSubject} from '../problems/subject.js'
+import {findingSubject, lockSubject, type Subject} from '../problems/subject.js'
 import {canAcknowledge} from './catalog/findings.js'
 
 /** The most notices that one alert lists, because alerts are read on a phone. */
@@ -120,13 +121,24 @@ export function findingReport(
 
 /** Returns the outages that would explain a finding. */
 function possibleOutages(autopilot: Autopilot, finding: StoredFinding): Pick<Report, 'causes' | 'needsNightlyRun'> {
-  const {audit, destination, code} = finding
+  const {destination, code} = finding
   if (code === 'guest-disk-full') return {}
   if (code === 'export-failed') return {causes: [monitored('api')], needsNightlyRun: true}
-  if (code !== 'backup-too-old') return {causes: audit?.outages ?? [], needsNightlyRun: true}
+  if (code !== 'backup-too-old') return {causes: auditCauses(autopilot, finding), needsNightlyRun: true}
 
   const step = autopilot.state.lastStep(findingSubject(finding).name, destination === undefined ? 'backup' : 'copy')
   return causeOfStep(autopilot, step)
+}
+
+/** Looks up what an audit suspects. A node or storage that neither a check nor a run has ever seen explains nothing. */
+function auditCauses({health, ledger}: Autopilot, {audit}: StoredFinding): Subject[] {
+  const {faults = [], outages = []} = audit ?? {}
+  if (outages.length === 0) return []
+
+  const locks = compact(faults.map(({vmid}) => vmid)).map((vmid) => lockSubject(vmid))
+  const known = [...locks, ...health.last().values(), ...ledger.open().map(({subject}) => subject)]
+  const found = compact(outages.map((name) => known.find((subject) => subject.name === name)))
+  return found.map(({key, kind, name}) => ({kind, key, name}))
 }
 
 function eventOf({audit, code, severity}: StoredFinding): ProblemEvent {

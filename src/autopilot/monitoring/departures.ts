@@ -70,6 +70,7 @@ export function isConfigured(settings: AutopilotSettings, subject: Subject): boo
   if (service === undefined || (copy !== undefined && copyTargets({copies: [copy]}, [service]).length === 0)) {
     return false
   }
+
   return isStillWanted(service, subject)
 }
 

@@ -116,6 +116,7 @@ export class DoctorMonitor {
     if (![...this.openChecks(), ...found.map(({check}) => check)].some((check) => ABOUT_GUEST.has(check))) {
       return undefined
     }
+
     return (await this.autopilot.part(ClusterWatch).read(Infinity)).unwrapOr(undefined)?.guests
   }
 

@@ -176,6 +176,7 @@ export class Outbox {
       if (isSame && !isDoubtful && due !== undefined && waiting.text !== due.text) {
         this.records.rewrite(waiting, due, seen)
       }
+
       if (!isSame && due !== undefined) {
         this.records.add({...due, id, service: subject.name, createdAt: now}, channel.name, {thread, seen})
       }

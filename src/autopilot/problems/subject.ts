@@ -68,8 +68,9 @@ export function channelSubject(kind: 'channel' | 'recipient', channel: string): 
   return {kind, key: channel, name: kind === 'channel' ? `channel ${channel}` : `part of channel ${channel}`}
 }
 
+/** Stored findings of the audit refer to a lock by this name. Its own alert is named after the guest. */
 export function lockSubject(vmid: number): Subject {
-  return {kind: 'lock', key: String(vmid), name: `lock of guest ${vmid}`}
+  return {kind: 'lock', key: String(vmid), name: `locks ${vmid}: guest-locked`}
 }
 
 /** The fields of a stored finding that say what it is about. */

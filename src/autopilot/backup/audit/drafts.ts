@@ -8,7 +8,7 @@ import {wasGuestLocked} from '../../../repositories/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {monitored} from '../../core/settings/monitored.js'
 import type {AuditedFault, FindingDraft} from '../../core/state/catalog-records.js'
-import {isSameSubject, lockSubject, type Subject} from '../../problems/subject.js'
+import {lockSubject} from '../../problems/subject.js'
 import {makesBackups} from '../catalog/audited.js'
 import {causeOf} from './compare.js'
 import {isSilent, NO_JOB, serviceOfGuest} from './scope.js'
@@ -73,22 +73,22 @@ function auditedFault(autopilot: Autopilot, fault: Fault): AuditedFault {
 }
 
 /** The outages that would explain all of these faults. The ledger knows whether there was one. */
-function commonOutages(faults: readonly Fault[], facts: AuditFacts): Subject[] {
+function commonOutages(faults: readonly Fault[], facts: AuditFacts): string[] {
   const [first = [], ...others] = faults.map((fault) => possibleOutages(fault, facts))
-  const common = first.filter((outage) =>
-    others.every((outages) => outages.some((other) => isSameSubject(other, outage))),
-  )
+  const common = first.filter((outage) => others.every((outages) => outages.includes(outage)))
   const locks = compact(faults.map((fault) => lockBehind(fault)))
   return locks.length === faults.length ? [...common, ...locks] : common
 }
 
 /** A backup that crashes leaves a lock too, but did not fail because of it. */
-function lockBehind({code, guest, reason}: Fault): Subject | undefined {
-  return code === 'backup-failed' && guest !== undefined && wasGuestLocked(reason) ? lockSubject(guest.vmid) : undefined
+function lockBehind({code, guest, reason}: Fault): string | undefined {
+  return code === 'backup-failed' && guest !== undefined && wasGuestLocked(reason)
+    ? lockSubject(guest.vmid).name
+    : undefined
 }
 
 /** The storage, node or cluster whose outage would explain a job's fault. */
-function possibleOutages({code, guest, job}: Fault, facts: AuditFacts): Subject[] {
+function possibleOutages({code, guest, job}: Fault, facts: AuditFacts): string[] {
   const storage = facts.jobs?.find(({id}) => id === job)?.storage
   const outages = code === 'run-missed' ? [monitored('api')] : []
   if (storage !== undefined && storageNamed(facts, storage)?.shared) outages.push(monitored('storage', storage))
@@ -96,5 +96,5 @@ function possibleOutages({code, guest, job}: Fault, facts: AuditFacts): Subject[
     outages.push(monitored('node', guest.node), monitored('storage', `${guest.node}/${storage}`))
   }
 
-  return outages
+  return outages.map(({name}) => name)
 }

@@ -2,7 +2,6 @@ import type {AuditCode} from '../../../domain/audit/codes.js'
 import type {Fault} from '../../../domain/audit/finding.js'
 import type {Finding} from '../../../domain/finding.js'
 import type {Prose} from '../../../domain/text/advice.js'
-import type {Subject} from '../../problems/subject.js'
 import type {ArchivedFile} from '../programs/tar.js'
 import type {Component} from '../settings/component.js'
 import {isExternalRun} from '../settings/run.js'
@@ -257,8 +256,8 @@ interface AuditDetails {
   readonly code: AuditCode
   /** The ID of the Proxmox backup job that fails or does not run. */
   readonly job?: string
-  /** The nodes, storages and locks whose problem would explain all faults. */
-  readonly outages?: readonly Subject[]
+  /** The names of the nodes, storages and locks whose problem would explain all faults, such as `node pve2`. */
+  readonly outages?: readonly string[]
   readonly faults: readonly AuditedFault[]
 }
 

@@ -183,6 +183,7 @@ class Home {
     if (phase === 'ends' && !inbox.isWaiting) {
       this.faults.push(`${channel} got an all-clear for ${subject} without an alert`)
     }
+
     if (SUBJECTS.includes(subject) && this.truth.isMuted(subject)) {
       this.faults.push(`${channel} heard of muted ${subject}`)
     }

@@ -93,7 +93,7 @@ export function migrateTo25(sqlite: Sqlite): void {
   }
 
   sqlite.exec('drop table subjects')
-  migrateFindings(sqlite)
+  addFindingOwners(sqlite)
   // An interrupted update compares the redirects of its health checks with those from before, which have lost a prefix.
   sqlite.exec(`update steps set result = replace(result, '"cannot check: the redirect of ', '"the redirect of ')
     where iif(json_valid(result), result ->> 'redirects', null) is not null`)
@@ -186,27 +186,19 @@ function monitoredNamed(name: string): Subject {
   return {kind, key, name, ...defined({service: isOfService ? key.split('/')[0] : undefined})}
 }
 
-/** Gives the problems of findings their service and destination, and turns the causes in audit findings into subjects. */
-function migrateFindings(sqlite: Sqlite): void {
-  const setOwner = sqlite.prepare(
-    `update problems set problem = json_patch(problem, ?) where kind = 'finding' and key = ?`,
+/** Gives the problems of findings their service and destination. */
+function addFindingOwners(sqlite: Sqlite): void {
+  const patch = sqlite.prepare(
+    "update problems set problem = json_patch(problem, ?) where kind = 'finding' and key = ?",
   )
-  const setOutages = sqlite.prepare(
-    `update findings set finding = json_set(finding, '$.audit.outages', json(?)) where service = ? and id = ?`,
-  )
-  for (const row of sqlite.prepare('select * from findings where json_valid(finding)').all() as Row[]) {
-    const [service, id] = [String(row['service']), String(row['id'])]
-    const {audit, destination, guestDisk} = (jsonOf(String(row['finding'])) ?? {}) as {
-      audit?: {outages?: string[]}
+  for (const {finding, id, service} of sqlite.prepare('select * from findings').all() as Row[]) {
+    const {destination, guestDisk} = (jsonOf(String(finding)) ?? {}) as {
       destination?: string
       guestDisk?: {service?: string}
     }
-    setOwner.run(JSON.stringify({subject: {service: guestDisk?.service ?? (service || undefined), destination}}), id)
-    if (audit?.outages === undefined) continue
-
-    const outages = audit.outages.map((name) =>
-      name.endsWith(': guest-locked') ? doctorSubject(name, name) : monitoredNamed(name),
+    patch.run(
+      JSON.stringify({subject: {service: guestDisk?.service ?? (service || undefined), destination}}),
+      String(id),
     )
-    setOutages.run(JSON.stringify(outages), service, id)
   }
 }

@@ -23,11 +23,11 @@ describe('the migration of alert histories to the ledger', () => {
     fs.rmSync(folder, {recursive: true})
   })
 
-  async function migrate(subjects: readonly (readonly [key: string, name: string, turns: object[]])[], sql = '') {
+  async function migrate(subjects: readonly (readonly [key: string, name: string, turns: object[]])[]) {
     const file = path.join(folder, 'autopilot.db')
     copyReleasedDatabase('0.13.0', file)
     await withSqlite(file, (sqlite) => {
-      sqlite.exec(`delete from subjects; ${sql}`)
+      sqlite.exec('delete from subjects')
       const insert = sqlite.prepare('insert into subjects values (?, ?, ?, 0)')
       for (const [key, name, turns] of subjects) insert.run(key, name, JSON.stringify(turns))
     })
@@ -82,13 +82,5 @@ describe('the migration of alert histories to the ledger', () => {
       missed: {kind: 'backup', steps: ['db', 'web.lan']},
       causes: [monitored('quorum')],
     })
-  })
-
-  it('the suspected causes of an audit finding become subjects', async () => {
-    const finding = JSON.stringify({audit: {outages: ['node pve2', 'locks 100: guest-locked']}})
-    await migrate([], `insert into findings values ('', 'abc123', '${finding}')`)
-    const stored = JSON.parse(String(database.get("select finding from findings where id = 'abc123'")?.['finding']))
-    expect(stored).to.have.deep.nested.property('audit.outages[0]', monitored('node', 'pve2'))
-    expect(stored).to.nested.include({'audit.outages[1].kind': 'lock', 'audit.outages[1].key': '100'})
   })
 })

@@ -81,7 +81,7 @@ describeAsRoot('the applications of an Unraid server', function () {
   })
 
   it('a failed update is rolled back to the kept image, and the data that it has migrated is restored', async () => {
-    lab.configure({notes: {update: {strategy: 'unraid'}}})
+    lab.configure({notes: {update: {strategy: 'unraid', watch: '0s'}}})
     docker.publish('notes', release(3, '/busybox touch /config/migrated; exit 1'))
     const {stderr, stdout} = await lab.homelab('update notes', 11)
 
@@ -95,7 +95,7 @@ describeAsRoot('the applications of an Unraid server', function () {
   })
 
   it('an update and its rollback start a container without autostart, and recreate the users of its network', async () => {
-    lab.configure({vpn: {update: {strategy: 'unraid', backup: false}}})
+    lab.configure({vpn: {update: {strategy: 'unraid', watch: '0s', backup: false}}})
     docker.publish('vpn', release(2))
     await lab.homelab('update vpn')
     expect(server.takeCalls()).to.deep.equal(['update_container vpn', 'rebuild_container torrent'])
@@ -113,7 +113,7 @@ describeAsRoot('the applications of an Unraid server', function () {
   it('a container with files in an anonymous volume is not updated, and is restored with that volume', async () => {
     server.install('wiki', {image: 'vpn', extra: '--volume=/pages'})
     server.run('docker exec wiki /busybox touch /pages/home')
-    lab.configure({wiki: {type: 'docker', container: 'wiki', update: {strategy: 'unraid'}}})
+    lab.configure({wiki: {type: 'docker', container: 'wiki', update: {strategy: 'unraid', watch: '0s'}}})
     await lab.homelab('backup run wiki')
     docker.publish('vpn', release(3))
     const {stderr, stdout} = await lab.homelab('update wiki', 6)

@@ -92,7 +92,7 @@ for (const generation of ['current', 'classic'] as const) {
     it('a variable that is not set gives a notice, and updates are refused', async () => {
       site.write('app/web.env', '')
       define({env_file: 'web${FROM_SHELL}.env'})
-      const app = {name: 'app', type: 'docker', compose: site.at('app'), update: {strategy: 'compose'}}
+      const app = {name: 'app', type: 'docker', compose: site.at('app'), update: {strategy: 'compose', watch: '0s'}}
       const backup = {root: site.at('main'), restore_testing: {enabled: false}}
       site.write('homelab-autopilot.yaml', JSON.stringify({backup, services: [app]}))
 

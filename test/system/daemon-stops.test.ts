@@ -103,7 +103,7 @@ describeAsRoot('a daemon that is stopped while a slow container shuts down', fun
   }
 
   async function setUp(kind: keyof typeof BEGIN, more: object = {}): Promise<void> {
-    const settings = kind === 'backup' ? {consistency: 'stop'} : {update: {strategy: 'compose'}}
+    const settings = kind === 'backup' ? {consistency: 'stop'} : {update: {strategy: 'compose', watch: '0s'}}
     const app = {name: 'app', type: 'docker', compose: site.at('app'), exclude_mounts: [site.at('control')]}
     const config = {
       backup: {root: site.at('main'), restore_testing: {enabled: false}},

@@ -192,7 +192,7 @@ describeAsRoot('Compose projects', () => {
       compose(folder, 'up', '--detach')
       compose(project('loader', {app: {image: docker.image('loader'), volumes}}), 'up', '--detach')
       docker.publish('player', release('2', 'echo > /data/converted; echo > /library/new; exit 1'))
-      lab.service = configured({name: 'player', compose: folder, update: {strategy: 'compose'}}).service
+      lab.service = configured({name: 'player', compose: folder, update: {strategy: 'compose', watch: '0s'}}).service
       let skippedMs = 0
       lab.timing = {
         ...lab.timing,

@@ -80,7 +80,7 @@ describeAsRoot('Files of a compromised application that configure a program', ()
     site.write('app/compose.yaml', JSON.stringify({services: {web}}))
     docker.compose(site.at('app'), 'up', '--detach')
     // The default health check would wait for the intruder's container.
-    const settings = {update: {strategy: 'compose'}, health_checks: []}
+    const settings = {update: {strategy: 'compose', watch: '0s'}, health_checks: []}
     const app = {name: 'app', type: 'docker', compose: site.at('app'), ...settings}
     const backup = {root: site.at('main'), restore_testing: {enabled: false}}
     site.write('homelab-autopilot.yaml', JSON.stringify({backup, services: [app]}))

@@ -139,7 +139,7 @@ describeAsRoot('A container that keeps exchanging its files with links', () => {
   }
 
   async function update(): Promise<void> {
-    configure({update: {strategy: 'compose'}, health_checks: []})
+    configure({update: {strategy: 'compose', watch: '0s'}, health_checks: []})
     docker.publish('box', {version: site.home, runs: SLEEP})
     await succeed('update app --yes')
     damage()

@@ -169,7 +169,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
 
   it('plugins update services, and roll back if they are unhealthy afterwards', async () => {
     const health_checks = [{type: 'command', command: ['test', '-e', at('app/works')]}]
-    configure({health_checks, update: {strategy: 'plugin'}})
+    configure({health_checks, update: {strategy: 'plugin', watch: '0s'}})
     expect((await run('update')).result.results[0].updates).to.deep.equal([])
     commit('broken')
     expect((await run('update', '--check')).result).to.deep.equal([{service: 'app', name: 'add broken'}])

@@ -94,7 +94,7 @@ describe('programs that the autopilot starts', () => {
               ...files,
               pre: 'own-check pre',
               post: 'own-check post',
-              update: {strategy: 'script', command: 'own-check'},
+              update: {strategy: 'script', command: 'own-check', watch: '0s'},
             },
             {name: 'database', ...files, sqlite: 'notes.db'},
             {name: 'far', ...files, host: 'root@far'},

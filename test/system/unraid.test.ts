@@ -61,7 +61,7 @@ describeAsRoot('an Unraid server', function () {
   })
 
   it('a failed update is rolled back to the kept image', async () => {
-    lab.configure({notes: {update: {strategy: 'unraid', backup: false}}})
+    lab.configure({notes: {update: {strategy: 'unraid', watch: '0s', backup: false}}})
     docker.publish('notes', release(3, 'exit 1'))
     await lab.homelab('update notes', 11)
     expect(server.takeCalls()).to.deep.equal(['update_container notes', 'rebuild_container notes'])
@@ -95,7 +95,7 @@ describeAsRoot('an Unraid server', function () {
   it('a stopped array sends one alert, and no backup is stored while its shares are empty', async () => {
     const stop = `sed -i s/STARTED/STOPPED/ /var/local/emhttp/var.ini`
     lab.configure({
-      notes: {update: {strategy: 'unraid'}},
+      notes: {update: {strategy: 'unraid', watch: '0s'}},
       gone: {type: 'docker', container: 'gone'},
       films: {type: 'generic', backup_paths: ['/mnt/user/films'], pre: stop},
     })

@@ -310,7 +310,14 @@ describeAsRoot('the view of a Docker service', () => {
   it("leaves the owner's update script outside", async () => {
     fs.symlinkSync(lab.at('host'), lab.at('source/link'))
     const command = ['cp', lab.at('source/link/secret'), lab.at('out')]
-    const update: UpdateSettings = {strategy: 'script', command, undo: command, snapshot: false, restart: false}
+    const update: UpdateSettings = {
+      strategy: 'script',
+      command,
+      undo: command,
+      snapshot: false,
+      restart: false,
+      watchMs: 0,
+    }
     const autopilot = lab.open()
     const service = {...lab.service, type: 'docker', paths: [], container: 'gallery', update}
     const {programs} = confined(autopilot, service)

@@ -196,7 +196,10 @@ describe('SSH over a VPN that reaches only one node', () => {
   })
 
   it("the autopilot reaches the nodes at the login's host, and through the jump host", async () => {
-    const settings = {backup: {storage: 'local'}, services: [{name: 'dns', type: 'lxc', update: {strategy: 'apt'}}]}
+    const settings = {
+      backup: {storage: 'local'},
+      services: [{name: 'dns', type: 'lxc', update: {strategy: 'apt', watch: '0s'}}],
+    }
     write('homelab-autopilot.yaml', JSON.stringify(settings))
     write('pct', '#!/bin/sh\nhostname >>~/pct.log\n')
     await execute(homelab('autopilot update dns --check'))

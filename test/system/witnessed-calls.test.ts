@@ -67,7 +67,7 @@ function stepsOf(site: HostileSite, setup: Round): Step[] {
   const host = setup.isRemote ? 'root@127.0.0.1' : undefined
   const target = `${host ? `${host}:` : ''}${site.at('media/album/back')}`
   const install = (settings: object = {}): void =>
-    site.install({...setup, mounts: MOUNTS, settings: {update: {strategy: 'compose'}, ...settings}})
+    site.install({...setup, mounts: MOUNTS, settings: {update: {strategy: 'compose', watch: '0s'}, ...settings}})
   const losePhotos = (): void => void site.shell('rm -r app/data/album/trip media/album/trip')
 
   return [

@@ -3,8 +3,6 @@ import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, prose} from '../../domain/text/advice.js'
-import {awakeTime} from '../../domain/time/clock.js'
-import {until} from '../../domain/time/until.js'
 import {isKept} from '../core/drivers/path-selection.js'
 import type {
   RestoreContext,
@@ -24,16 +22,15 @@ import type {HealthCheck} from '../core/settings/health-check.js'
 import {withNamesake} from '../core/settings/known-guest.js'
 import type {StepOutcome} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
+import {startTimeoutOf} from '../core/settings/update.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import type {Step} from '../core/state/state.js'
+import {awaitHealth} from '../monitoring/await-health.js'
 import {Monitor} from '../monitoring/monitor.js'
 import {withoutSummary} from './catalog/selection.js'
 import {openBackup} from './lookup.js'
+import {warnOfMisnamedImages} from './misnamed-images.js'
 import {servicesSharingFiles} from './overlap.js'
-
-/** How long to wait for a restored service to pass its health checks. */
-const STARTUP_MS = 300_000
-const CHECK_PAUSE_MS = 5000
 
 /**
  * A request to restore a backup. It is recorded before anything changes, so that an interrupted restore can be resumed.
@@ -161,7 +158,7 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
   protected async work(
     run: string,
     service: ServiceSettings,
-    {isScheduled = false, placeGuest}: RestoreOptions,
+    {isScheduled = false, parent, placeGuest}: RestoreOptions,
     {result: order, upid}: Step<'restore'>,
   ): Promise<Result<RestoreResult, RestoreFailure>> {
     const {drivers, state} = this.autopilot
@@ -195,6 +192,12 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
       })
     const label = {name: service.name, action: 'restoring', expectedBytes: (order.part ?? order.from).sizeBytes}
     const restored = await this.autopilot.part(Transfers).track(label, restore)
+    if (order.inPlace && order.part === undefined) {
+      const warnings = await warnOfMisnamedImages(this.autopilot, service)
+      // A rollback that restores its backup has them in its own result.
+      for (const warning of parent === undefined ? warnings : []) this.autopilot.installation.onWarning?.(warning)
+    }
+
     // Even if this restore attempt changed nothing, an earlier attempt may have left the service half restored.
     if (restored.isErr()) return err(order.hasBegun === true ? {isPartial: true, ...restored.error} : restored.error)
 
@@ -209,34 +212,30 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
    * Waits until a restored service passes its health checks. If it does not, fails with `task-failed` rather than
    * `check-failed`, because the backup itself is intact.
    */
-  private async checkHealth({name}: ServiceSettings, restored: RestoreResult): Promise<Result<RestoreResult, Failure>> {
+  private async checkHealth(
+    service: ServiceSettings,
+    restored: RestoreResult,
+  ): Promise<Result<RestoreResult, Failure>> {
     const {installation, settings, signal, timing} = this.autopilot
-    const monitored = settings.monitoring.services.find((service) => service.name === name)
+    const monitored = settings.monitoring.services.find(({name}) => name === service.name)
     if (monitored === undefined || restored.leftStopped === 'all') return ok(restored)
 
     // The check of a project would wait for the containers that stay stopped. The restore has watched the others.
     const isTelling = ({type}: HealthCheck): boolean => restored.leftStopped === undefined || type !== 'compose'
     const checks = {...monitored, checks: monitored.checks.filter(isTelling)}
-    const {summary, ...details} = restored
-    let problem: string | undefined
-    const check = async (): Promise<Result<RestoreResult, Failure> | undefined> => {
+    const read = async () => {
       const checked = await this.autopilot.part(Monitor).checkOnce(checks, {sharesLogin: true})
-      problem = checked.problem
       for (const redirect of checked.redirects) installation.onWarning?.(skippedCheckText(redirect))
-      return problem === undefined ? ok(restored) : undefined
+      return checked
     }
 
-    const late = (): Result<never, Failure> =>
-      fail('task-failed', `${name} was restored, but its health check fails: ${problem}`, {
-        hint: prose`Check the logs of the service, or restore an earlier backup with --before. ${summary}`,
-        details: {...restoreOutput(details)},
-      })
-    return until(check, {
-      clock: timing,
-      deadline: awakeTime(timing) + STARTUP_MS,
-      late,
-      pauseMs: CHECK_PAUSE_MS,
-      signal,
+    const problem = await awaitHealth(read, {clock: timing, signal, timeoutMs: startTimeoutOf(service)})
+    if (problem === undefined) return ok(restored)
+
+    const {summary, ...details} = restored
+    return fail('task-failed', `${service.name} was restored, but its health check fails: ${problem}`, {
+      hint: prose`Check the logs of the service, or restore an earlier backup with --before. ${summary}`,
+      details: {...restoreOutput(details)},
     })
   }
 

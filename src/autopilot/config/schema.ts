@@ -494,6 +494,14 @@ const update = z.strictObject({
     duration,
     'Minimum age of a security update before it is installed. Overrides `updates.security_min_age` for this service.',
   ),
+  start_timeout: optional(
+    duration,
+    'How long the service may take to pass its health checks after an update, a rollback or a restore. Overrides `updates.start_timeout` for this service.',
+  ),
+  watch: optional(
+    duration,
+    'How long the service must keep working after an update. Overrides `updates.watch` for this service.',
+  ),
 })
 
 const updates = z.strictObject({
@@ -523,6 +531,16 @@ const updates = z.strictObject({
     'Minimum age of an `apt` or `dnf` security update before it is installed. Security updates never wait longer than `min_age`. By default, they do not wait.',
     '0s',
   ),
+  start_timeout: optional(
+    duration,
+    'How long an updated service may take to pass its health checks before it is rolled back. A container gets the `start_period` of its Docker health check if that is longer.',
+    '5m',
+  ),
+  watch: optional(
+    duration,
+    'How long to watch an updated service after its health checks have passed. A failure in that time rolls the update back. Use `0s` to skip it.',
+    '1m',
+  ),
 })
 
 const commonService = {
@@ -547,7 +565,7 @@ const commonService = {
   ),
   not_backed_up: optional(
     z.array(text),
-    'Disks, mounts or paths that are absent from the backups on purpose, such as `scsi1` or `/srv/media`. The autopilot does not report them as missing. This key excludes nothing from a backup.',
+    'Disks, mounts or paths that are absent from the backups on purpose, such as `scsi1` or `/srv/media`. The autopilot does not report them as missing. This key excludes nothing from a backup. A path inside a container also allows an update to discard the data there.',
   ),
   ...fileSettings,
   unit: optional(

@@ -26,7 +26,7 @@ import {
   DEFAULT_TEST_SCHEDULE,
 } from '../core/settings/settings.js'
 import {isInCluster} from '../core/settings/target.js'
-import type {UpdateSettings} from '../core/settings/update.js'
+import type {UpdateSettings, UpdateWaits} from '../core/settings/update.js'
 import {isProjectCheck} from '../monitoring/checks/probe.js'
 import {isSecret, newChannel} from '../notifications/channels/kind.js'
 import {CHANNEL_SECRETS, CHANNELS} from '../notifications/channels/list.js'
@@ -95,7 +95,7 @@ export function autopilotSettings(
   const enabled = services
     .filter((service) => service.enabled !== false)
     .map((service) => ({
-      ...serviceOf(service, raw.backup, reading),
+      ...serviceOf(service, raw, reading),
       ...guestOverrides(service.name, guests.unlisted),
       ...defined({platform: platformOf(service, services)}),
     }))
@@ -134,6 +134,7 @@ export function autopilotSettings(
       keepMs: durationMs(updates?.keep_snapshot, 24 * HOUR_MS),
       minAgeMs: durationMs(updates?.min_age, 0),
       securityMinAgeMs: durationMs(updates?.security_min_age, 0),
+      ...waitsOf(updates ?? {}),
     },
     ...defined({heartbeat: raw.heartbeat, dashboardUrl: raw.dashboard?.url.replace(/\/+$/, '')}),
     ...(raw.summary?.enabled !== false && {summarySchedule: raw.summary?.schedule ?? 'sun 18:00'}),
@@ -369,7 +370,11 @@ function movedPathsOf(moves: Readonly<Record<string, string>>): Record<string, s
   return Object.fromEntries(Object.entries(moves).map(([from, to]) => [normalizePath(from), normalizePath(to)]))
 }
 
-function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: ConfigContext): ServiceSettings {
+function serviceOf(
+  raw: RawService,
+  {backup, updates = {}}: Pick<RawAutopilot, 'backup' | 'updates'>,
+  reading: ConfigContext,
+): ServiceSettings {
   const {backup_paths: paths = [], exclude = [], host, name, post, pre, sqlite, type, update} = raw
   const test = raw.restore_testing
   const plugin = ownPlugin(raw, reading)
@@ -389,7 +394,7 @@ function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Conf
       allowedLinkTargets: raw.allowed_link_targets?.map((target) => normalizePath(target)),
       volatile: raw.volatile?.map((pattern) => normalizePattern(pattern)),
       notBackedUp: raw.not_backed_up?.map((component) => component.replace(/(.)\/+$/, '$1')),
-      update: update && updateOf({host, ...update}, plugin, reading),
+      update: update && {...waitsOf(updates), ...updateOf({host, ...update}, plugin, reading)},
     }),
     ...(test?.enabled !== false && {
       restoreTest: {
@@ -476,9 +481,22 @@ function minAgesOf({min_age: age, security_min_age: securityAge}: RawUpdate) {
   }
 }
 
+function waitsOf({start_timeout: timeout, watch}: Pick<RawUpdate, 'start_timeout' | 'watch'>): UpdateWaits {
+  return {
+    ...(timeout !== undefined && {startTimeoutMs: durationMs(timeout, 0)}),
+    ...(watch !== undefined && {watchMs: durationMs(watch, 0)}),
+  }
+}
+
 function updateOf(raw: RawUpdate, own: Plugin | undefined, reading: ConfigContext): UpdateSettings {
   const {check, command = [], host, restart = false, snapshot = true, strategy, undo} = raw
-  const common = {restart, snapshot, ...(host !== undefined && {host: hostOf(host)}), ...minAgesOf(raw)}
+  const common = {
+    restart,
+    snapshot,
+    ...(host !== undefined && {host: hostOf(host)}),
+    ...minAgesOf(raw),
+    ...waitsOf(raw),
+  }
   if (strategy === 'compose' || strategy === 'unraid') {
     return {...common, strategy, ...(raw.backup === false && {backup: false})}
   }

@@ -74,10 +74,11 @@ export function isConfigured(settings: AutopilotSettings, subject: Subject): boo
   return isStillWanted(service, subject)
 }
 
-function isStillWanted({backup, isGone, restoreTest, update}: ServiceSettings, {kind}: Subject): boolean {
+function isStillWanted({backup, isGone, restoreTest, type, update}: ServiceSettings, {kind}: Subject): boolean {
   if (kind === 'backup') return backup
   if (kind === 'scan') return backup || isGone === true
   if (kind === 'untested') return backup && restoreTest !== undefined
+  if (kind === 'image') return type === 'docker'
   if (kind === 'update' || kind === 'reboot') return update !== undefined
   // The findings of a deleted guest still concern its backups.
   return kind === 'finding' || isGone !== true

@@ -1,5 +1,6 @@
 /** Turns the results of health checks into reports for the ledger. */
 
+import {prose, type Prose} from '../../domain/text/advice.js'
 import {shortList} from '../../domain/text/lines.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {healthStep} from '../core/alert.js'
@@ -26,14 +27,27 @@ export interface Judged {
  * Reports the confirmed failures, and ends the problem of everything that is up. That includes an outage which only a
  * run has noticed. Any other result, such as one during maintenance, says nothing about an open problem.
  * @param before the health from before these results, by name
+ * @param noteAbout returns what else the outage of a service must say, such as its last update
  */
-export function reportHealth(ledger: Ledger, results: readonly Judged[], before: ReadonlyMap<string, Health>): void {
+export function reportHealth(
+  ledger: Ledger,
+  results: readonly Judged[],
+  before: ReadonlyMap<string, Health>,
+  noteAbout: (service: string) => Prose | undefined = () => undefined,
+): void {
+  const withNote = (report: Report): Report => {
+    const {code, subject, text} = report
+    const service = code === 'service_down' || code === 'external_access_failed' ? subject.service : undefined
+    const note = service === undefined ? undefined : noteAbout(service)
+    return note === undefined ? report : {...report, text: prose`${text}\n${note}`}
+  }
+
   const all = new Map([...before, ...results.map(({health}) => [health.name, health] as const)])
   const passed = results.map(({health}) => health).filter(({state}) => state === 'up')
   const failed = results.filter(isConfirmedFailure)
   ledger.report(
     passed,
-    failed.map((result) => reportOf(result, all, before.get(result.health.name))),
+    failed.map((result) => reportOf(result, all, before.get(result.health.name))).map(withNote),
     ({subject}) => recovered(recoveryText(all.get(subject.name)!, before.get(subject.name))),
   )
 }

@@ -6,6 +6,7 @@ import {isNameUnknown} from '../../domain/guest/nameless.js'
 import type {Clock} from '../../domain/time/clock.js'
 import {resolveGuest} from '../../services/lookup/guests.js'
 import type {Autopilot} from '../core/autopilot.js'
+import {probationNote} from '../core/runs/last-update.js'
 import {
   checkFailed,
   checkText,
@@ -150,7 +151,7 @@ export class Monitor {
       timing.now(),
       {mayWait},
     )
-    reportHealth(ledger, fresh, recorded)
+    reportHealth(ledger, fresh, recorded, (service) => probationNote(this.autopilot, service, timing.now()))
 
     // Keep a very recent mute, because the user may be just about to take the service down.
     const {failureThreshold, intervalMs} = settings.monitoring

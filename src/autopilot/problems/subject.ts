@@ -8,7 +8,7 @@ const RUN_KINDS = ['backup', 'restore-test', 'update'] as const
 export type RunSubjectKind = (typeof RUN_KINDS)[number]
 
 /** The kinds of subjects whose problem is a task that waits for the owner of a service. */
-const TASK_KINDS = ['reboot', 'untested'] as const
+const TASK_KINDS = ['image', 'reboot', 'untested'] as const
 type TaskKind = (typeof TASK_KINDS)[number]
 
 export type SubjectKind =

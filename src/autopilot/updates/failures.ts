@@ -1,5 +1,5 @@
 import {failure, type Failure} from '../../domain/failure.js'
-import {commandLinesIn, homelab, mapText, prose, sentences, type Prose} from '../../domain/text/advice.js'
+import {commandLinesIn, homelab, joinProse, mapText, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {formatTimeWithZone} from '../../domain/time/format.js'
 import {shortBackupId} from '../backup/catalog/selection.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
@@ -15,20 +15,28 @@ export function notInstalled(name: string, problem: string, rollbackPoint: Rollb
   })
 }
 
-/** @param unconfirmed the note to show unless the data was restored */
-export function rolledBack(
-  name: string,
-  problem: string,
-  restored: RestoredData | undefined,
-  unconfirmed: Prose | undefined,
-): Failure {
-  const message = `${name} did not work after its update, which was undone: ${problem}`
-  const hint = unconfirmed ?? prose`To see what is available: ${homelab`autopilot update ${name} --check`}`
-  if (restored === undefined) return failure('rolled-back', message, {hint})
+interface Undone {
+  readonly restored: RestoredData | undefined
+  /** The period whose data the rollback has taken back, such as `from … to …`. Absent if it has kept the data. */
+  readonly period: string | undefined
+  readonly notes: readonly Prose[]
+}
 
-  const explanation = `The old version did not work with the changed data, so backup ${shortBackupId(restored.backup)} from just before the update was restored`
-  return failure('rolled-back', `${message}. ${explanation}`, {
-    hint: mapText(restored.summary, (part) => part.replaceAll('\n', '\n  ')),
+export function rolledBack(name: string, problem: string, {notes, period, restored}: Undone): Failure {
+  const message = sentences(
+    `${name} did not work after its update, which was undone: ${problem}`,
+    restored !== undefined &&
+      `The old version did not work with the changed data, so backup ${shortBackupId(restored.backup)} from just before the update was restored`,
+    period !== undefined && `All changes to its data ${period} were undone too`,
+  )
+  if (restored === undefined) {
+    const check = prose`To see what is available: ${homelab`autopilot update ${name} --check`}`
+    return failure('rolled-back', String(message), {hint: notes.length === 0 ? check : sentences(...notes)})
+  }
+
+  const summary = joinProse([restored.summary, ...notes], '\n')
+  return failure('rolled-back', String(message), {
+    hint: mapText(summary, (part) => part.replaceAll('\n', '\n  ')),
     details: {restored},
   })
 }

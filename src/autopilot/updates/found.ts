@@ -10,7 +10,8 @@ export function isInstallable({state}: AvailableUpdate): boolean {
 
 /** True if a check has read all package sources, and found nothing to install now or after `min_age`. */
 export function hasNothingToUpdate(found: readonly AvailableUpdate[]): boolean {
-  return !found.some((update) => isInstallable(update) || update.state === 'waiting' || update.state === 'out of reach')
+  const pending = ['out of reach', 'refused', 'waiting']
+  return !found.some((update) => isInstallable(update) || pending.includes(update.state ?? ''))
 }
 
 /** True for an entry that is no update, but says what the check has left out. */
@@ -25,6 +26,7 @@ export function skippedUpdateWarnings(found: readonly AvailableUpdate[]): string
   return found.flatMap(({available, name, reason, state}) => {
     const reasonSuffix = reason === undefined ? '' : `: ${reason}`
     if (state === 'kept back') return [`${name} ${available ?? ''}`.trimEnd() + ` is kept back${reasonSuffix}`]
+    if (state === 'refused') return [`${name} ${available ?? ''}`.trimEnd() + ` would lose data${reasonSuffix}`]
     if (state === 'half-installed') return [`${name} is only partly installed${reasonSuffix}`]
     if (state === 'not checked') return [`${name} was not checked${reasonSuffix}`]
     if (state === 'pinned') return [`${name} is pinned to a version${reasonSuffix}`]

@@ -3,9 +3,10 @@ import type {Failure} from '../../domain/failure.js'
 import type {Clock} from '../../domain/time/clock.js'
 import {runPlugin} from '../core/programs/plugin.js'
 import type {Programs} from '../core/programs/program.js'
+import {lastUpdate} from '../core/runs/last-update.js'
 import {timeOfRun} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import type {ProgramUpdate, RollbackProvider, Updater, RollbackPoint, Installer} from '../core/settings/update.js'
+import type {Installer, ProgramUpdate, RollbackProvider, Updater, RollbackPoint} from '../core/settings/update.js'
 import type {AutopilotState} from '../core/state/state.js'
 import {ProgramInstaller} from './installer.js'
 import {pluginInstaller} from './plugin.js'
@@ -40,17 +41,27 @@ export function hostUpdater(
   const command = update.strategy === 'script' ? update.undo : undefined
   const undo = (): Promise<Result<unknown, Failure>> =>
     isPlugin ? runPlugin(update.plugin, {action: 'rollback', service: {name}}, programs) : run(command ?? ['false'])
+  const isWholeSystem = snapshots !== undefined || update.strategy !== 'script'
   const canUndo = isPlugin || command !== undefined
   const undoer: RollbackProvider = snapshots ?? {
     createRollbackPoint: async (id) => ok(canUndo ? rollbackPointOf(id) : undefined),
     rollBack: async () => (await undo()).map(() => undefined),
-    rollbackPoints: async () => ok(canUndo ? lastUpdate(state, name) : []),
+    async rollbackPoints() {
+      const last = canUndo ? lastUpdate(state, name) : undefined
+      return ok(last === undefined ? [] : [rollbackPointOf(last.run)])
+    },
     deleteRollbackPoint: async () => ok(undefined),
   }
   return {
     available: () => installer.available(),
     applyAge: (found, rule) => installer.applyAge(found, rule),
-    probe: () => (isPlugin ? installer.probe() : tryLogin()),
+    // A script on a shared host updates one application, so the other units there say nothing about it.
+    baseline: async () => (isWholeSystem ? installer.baseline?.() : undefined) ?? ok({running: []}),
+    async probe(baseline) {
+      const login = isPlugin ? ok() : await tryLogin()
+      return login.isErr() || !baseline?.running.length ? login : installer.probe(baseline)
+    },
+    rewindsData: snapshots !== undefined,
     apply: (id, again, only) => installer.apply(id, again, only),
     needsReboot: async () => installer.needsReboot?.() ?? ok(false),
     createRollbackPoint: (id) => undoer.createRollbackPoint(id),
@@ -62,18 +73,4 @@ export function hostUpdater(
 
 function rollbackPointOf(run: string): RollbackPoint {
   return {id: 'undo', run, time: timeOfRun(run)}
-}
-
-const RECENT_STEPS = 50
-
-/**
- * Returns the rollback point of the last update, unless that update was already rolled back. If a rollback failed
- * before changing anything, the point is still returned for a retry.
- */
-function lastUpdate(state: HostAccess['state'], service: string): RollbackPoint[] {
-  const last = state
-    .stepsOf(service, RECENT_STEPS, ['rollback', 'update'])
-    .find(({kind, result}) => result?.wayBack !== undefined && (kind === 'update' || result.phase !== 'rollBack'))
-  const isUndone = last?.kind === 'rollback' || last?.result?.phase === 'rolledBack'
-  return last === undefined || isUndone ? [] : [rollbackPointOf(last.run)]
 }

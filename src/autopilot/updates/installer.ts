@@ -12,9 +12,11 @@ import type {
   AgeRule,
   Applied,
   AvailableUpdate,
+  Baseline,
   HelperScriptUpdate,
   Installer,
   PackageUpdate,
+  ProbeFailure,
   ScriptUpdate,
 } from '../core/settings/update.js'
 import {applyMinAgeToEach, applyMinAgeToAll, delayOthers} from './age.js'
@@ -24,6 +26,7 @@ import {readPackages, readProblem} from './package-report.js'
 import {APT_PREVIEW, PACKAGES} from './packages.js'
 import pollJob from './scripts/poll-job.sh'
 import startJob from './scripts/start-job.sh'
+import {checkUnits, LIST_UNITS, unitBaseline} from './units.js'
 
 /**
  * Runs a shell script as root on the service's guest or host, and returns its output. `args` become $0, $1 and so on.
@@ -148,8 +151,16 @@ export class ProgramInstaller implements Installer {
     })
   }
 
-  async probe(): Promise<Result<void, Failure>> {
-    return (await this.execute('true')).map(() => undefined)
+  async baseline(): Promise<Result<Baseline, Failure>> {
+    return (await this.execute(LIST_UNITS)).map((printed) => unitBaseline(printed))
+  }
+
+  async probe(baseline?: Baseline): Promise<Result<void, ProbeFailure>> {
+    if (baseline === undefined || baseline.running.length === 0) {
+      return (await this.execute('true')).map(() => undefined)
+    }
+
+    return (await this.execute(LIST_UNITS)).andThen((printed) => checkUnits(printed, baseline))
   }
 
   private get name(): string {

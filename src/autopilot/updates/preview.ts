@@ -1,10 +1,11 @@
-import {okAsync, type ResultAsync} from 'neverthrow'
+import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {BackupRuns} from '../backup/backup.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {minAgeOf, type AvailableUpdate} from '../core/settings/update.js'
 import {hasDeclaredStop} from '../core/state/declared-stop.js'
+import {checkKeepsData, lossText} from './data-losses.js'
 import {pathsToKeep} from './shared-paths.js'
 import {isBackedUpFirst, needsBackup} from './update-backups.js'
 
@@ -26,12 +27,40 @@ export interface UpdatePreview {
 
 /**
  * Previews an update without changing anything. Fails with the backup preview's failure if the pre-update backup could
- * not be made, and with `refused` if a rollback could not restore its databases.
+ * not be made, and with `refused` if a rollback could not restore its databases, or a known update would lose data.
  */
 export function previewUpdate(
   autopilot: Autopilot,
   service: ServiceSettings,
   ignoresAge = false,
+): ResultAsync<UpdatePreview, Failure> {
+  return safeTry(async function* () {
+    const updater = yield* await autopilot.updaters.of(service)
+    const preview = yield* previewSteps(autopilot, service, ignoresAge)
+    if (preview.isStopped) return ok(preview)
+
+    // The last check may have refused an update whose cause is gone by now.
+    const isDue = ({state}: AvailableUpdate) =>
+      state === undefined || state === 'refused' || (ignoresAge && state === 'waiting')
+    const due = preview.updates.filter((update) => isDue(update)).map(({state: _, ...update}) => update)
+    yield* await checkKeepsData(service.name, updater, due)
+
+    // There may be updates that no check has found yet.
+    const losses = yield* (await updater.dataLosses?.()) ?? ok([])
+    if (losses.length > 0) {
+      autopilot.installation.onWarning?.(
+        `an update of ${service.name} would be refused if it replaces a container with data: ${lossText(losses)}`,
+      )
+    }
+
+    return ok(preview)
+  })
+}
+
+function previewSteps(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  ignoresAge: boolean,
 ): ResultAsync<UpdatePreview, Failure> {
   const {name, update} = service
   const preview = {

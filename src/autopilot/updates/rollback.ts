@@ -3,21 +3,20 @@ import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {zonedTimeFormatter} from '../../domain/time/format.js'
-import {offerRejectedVersions, rejectVersions} from '../backup/catalog/rejected-versions.js'
+import {installedSince, offerRejectedVersions, rejectVersions} from '../backup/catalog/rejected-versions.js'
 import {shortBackupId} from '../backup/catalog/selection.js'
+import {warnOfMisnamedImages} from '../backup/misnamed-images.js'
 import type {SharedPath} from '../core/drivers/restorer.js'
 import {ServiceRuns, type Notice, type RunOptions, type RunResult} from '../core/runs/service-runs.js'
 import type {ProgressOf} from '../core/runs/step-data.js'
 import {skippedCheckText} from '../core/settings/check-outcome.js'
-import type {HealthCheck} from '../core/settings/health-check.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import type {Updater, RollbackPoint} from '../core/settings/update.js'
+import type {Baseline, Updater, RollbackPoint} from '../core/settings/update.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import type {Step} from '../core/state/state.js'
-import {Checker} from '../monitoring/checks/checker.js'
-import {Monitor, type Checked} from '../monitoring/monitor.js'
+import {ServiceReadings} from './readings.js'
 import {keptText, pathsToKeep} from './shared-paths.js'
-import {preUpdateRestoreCommand, UpdateBackups} from './update-backups.js'
+import {needsBackup, preUpdateRestoreCommand, UpdateBackups} from './update-backups.js'
 
 export interface RollbackProgress {
   /**
@@ -26,6 +25,8 @@ export interface RollbackProgress {
    */
   readonly phase: 'rollBack' | 'rolledBack'
   readonly wayBack: RollbackPoint
+  /** What ran before the update. Absent for a rollback by hand. */
+  readonly baseline?: Baseline
   /**
    * Set while the pre-update backup is being restored. That happens if the service still fails after its old Docker
    * images were brought back.
@@ -61,14 +62,9 @@ const NOT_TRIED: ReadonlySet<Failure['kind']> = new Set([
   'unreachable',
 ])
 
-const UNCONFIRMED =
-  'The rollback kept the data, which the update may have changed. No health check confirms that the old version works with it'
+const KEPT_DATA = 'The rollback kept the data, which the update may have changed'
+const UNCONFIRMED = 'No health check confirms that the old version works with it'
 
-/** Number of consecutive checks that must succeed, because a service may fail soon after its start. */
-const REQUIRED_SUCCESSES = 3
-const PAUSE_MS = 5000
-/** How long a service may take to become healthy after a change, for example after its guest reboots. */
-const SETTLE_MS = 300_000
 /** Base class for updates and rollbacks, which change a service and then check that it works. */
 export abstract class CheckedChanges<
   Kind extends 'rollback' | 'update',
@@ -117,7 +113,7 @@ export abstract class CheckedChanges<
     if (restored.isErr()) return err(notRestored(backup, restored.error))
 
     const summary = [restored.value, ...kept.map((shared) => `kept ${keptText(shared)}`)].join('\n')
-    const problem = await this.waitUntilHealthy(name, updater, signal)
+    const problem = await this.readings(service, updater, signal).awaitStart({baseline: to.baseline})
     return problem === undefined
       ? ok({backup, summary})
       : fail('check-failed', `the service still fails after a restore of the pre-update backup: ${problem}`, {
@@ -126,49 +122,49 @@ export abstract class CheckedChanges<
   }
 
   /**
-   * Returns what a rollback leaves in doubt: the health checks that it skipped, and whether the old version works with
-   * the data that it has kept.
+   * Returns what a rollback leaves in doubt: the lines to edit, the health checks that it skipped, and whether the old
+   * version works with the data that it has kept.
+   * @param isAutomatic true to name the backup even if a check passes, because nobody chose to keep the changed data
    */
   protected async doubtsAfterRollback(
     service: ServiceSettings,
     updater: Updater,
     rollbackPoint: RollbackPoint,
-    restored: RestoredData | undefined,
+    {isAutomatic, restored}: {readonly isAutomatic: boolean; readonly restored: RestoredData | undefined},
   ): Promise<Prose[]> {
-    const doubts: Prose[] = []
-    const telling: HealthCheck[] = []
-    for (const check of this.monitored(service.name)?.checks ?? []) {
-      const problem = check.type === 'http' ? await this.autopilot.part(Checker).probe(check) : undefined
-      if (problem?.kind === 'redirected') doubts.push(skippedCheckText(problem.reason))
-      else telling.push(check)
-    }
+    const readings = this.readings(service, updater, this.autopilot.signal)
+    const {checks, redirects} = await readings.withoutRedirected()
+    const misnamed = await warnOfMisnamedImages(this.autopilot, service)
+    const doubts = [...misnamed, ...redirects.map((redirect) => skippedCheckText(redirect))]
+    if (restored !== undefined || !needsBackup(service)) return doubts
 
-    const isUnconfirmed = restored === undefined && (await updater.lacksHealthCheck?.(telling)) === true
-    return isUnconfirmed ? [...doubts, this.unconfirmedNote(service, rollbackPoint)] : doubts
+    const isUnconfirmed = await readings.lacksHealthCheck(checks)
+    if (!isUnconfirmed && !isAutomatic) return doubts
+    return [...doubts, sentences(KEPT_DATA, isUnconfirmed && UNCONFIRMED, this.backupNote(service, rollbackPoint))]
+  }
+
+  protected readings(service: ServiceSettings, updater: Updater, signal: AbortSignal): ServiceReadings {
+    return new ServiceReadings(this.autopilot, service, updater, signal)
   }
 
   /** The backup has a sentence of its own, because alerts leave out commands that overwrite data. */
-  private unconfirmedNote(service: ServiceSettings, {run}: RollbackPoint): Prose {
+  private backupNote(service: ServiceSettings, {run}: RollbackPoint): Prose {
     const backup = this.autopilot.part(UpdateBackups).find(run, service)
-    if (backup === undefined) return sentences(UNCONFIRMED, 'No backup from just before the update was found')
+    if (backup === undefined) return 'No backup from just before the update was found'
     return sentences(
-      UNCONFIRMED,
       `Backup ${shortBackupId(backup.id)} has the data from before the update`,
       prose`If ${service.name} does not work, restore it: ${preUpdateRestoreCommand(service, backup)}`,
     )
   }
 
-  private monitored(name: string) {
-    return this.autopilot.settings.monitoring.services.find((service) => service.name === name)
-  }
-
   private async returnToOldVersion(
     run: string,
-    {name}: ServiceSettings,
+    service: ServiceSettings,
     updater: Updater,
     to: ProgressOf<Kind> & RollbackProgress,
     signal: AbortSignal,
   ): Promise<Result<void, Failure>> {
+    const {name} = service
     if (to.phase === 'rollBack') {
       this.saveProgress(run, name, to)
       const rollback = await updater.rollBack(to.wayBack)
@@ -177,53 +173,10 @@ export abstract class CheckedChanges<
       this.saveProgress(run, name, {...to, phase: 'rolledBack'})
     }
 
-    const problem = await this.waitUntilHealthy(name, updater, signal)
+    const problem = await this.readings(service, updater, signal).awaitStart({baseline: to.baseline})
     return problem === undefined
       ? ok(undefined)
       : fail('check-failed', `the service still does not work after the rollback: ${problem}`)
-  }
-
-  /**
-   * Waits until a service passes several health checks in a row. Returns the last problem if it does not do so in time.
-   * @param known the redirects to another host that are skipped, while any other is a problem. Default: skip all.
-   */
-  protected async waitUntilHealthy(
-    name: string,
-    updater: Updater,
-    signal: AbortSignal,
-    known?: readonly string[],
-  ): Promise<string | undefined> {
-    const {timing} = this.autopilot
-    const started = timing.now()
-    for (let good = 0; ;) {
-      const probed = await updater.probe()
-      const checked = await this.checkProbed(name, updater, probed)
-      const problem = checked.problem ?? checked.redirects.find((redirect) => known?.includes(redirect) === false)
-      good = problem === undefined ? good + 1 : 0
-      if (good === REQUIRED_SUCCESSES || signal.aborted) return undefined
-
-      const probeTimeoutMs = probed.isErr() ? (updater.probeTimeoutMs ?? SETTLE_MS) : SETTLE_MS
-      if (problem !== undefined && timing.now() - started > probeTimeoutMs) return problem
-
-      await timing.sleep(PAUSE_MS, signal)
-    }
-  }
-
-  protected async checkOnce(name: string, updater: Updater): Promise<Checked> {
-    return this.checkProbed(name, updater, await updater.probe())
-  }
-
-  private async checkProbed(
-    name: string,
-    {replacedCheck}: Updater,
-    probed: Result<unknown, Failure>,
-  ): Promise<Checked> {
-    const monitored = this.monitored(name)
-    if (probed.isErr()) return {problem: probed.error.message, redirects: []}
-    if (monitored === undefined) return {redirects: []}
-
-    const checks = monitored.checks.filter(({type}) => type !== replacedCheck)
-    return this.autopilot.part(Monitor).checkOnce({...monitored, checks})
   }
 }
 
@@ -311,7 +264,7 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
     const notes = effects?.isOk() ? [...effects.value.notes] : []
 
     const {state} = this.autopilot
-    rejectVersions(state, service.name, to.value.wayBack.run)
+    rejectVersions(state, service.name, installedSince(state, service.name, to.value.wayBack.run))
     const rollback = await this.rollBackTo(run, service, updater.value, to.value, options)
     if (rollback.isErr()) {
       const failed: Failure = {...rollback.error, kind: options.signal.aborted ? 'interrupted' : 'rollback-failed'}
@@ -320,7 +273,12 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
     }
 
     offerRejectedVersions(state, service.name)
-    notes.push(...(await this.doubtsAfterRollback(service, updater.value, to.value.wayBack, rollback.value)))
+    notes.push(
+      ...(await this.doubtsAfterRollback(service, updater.value, to.value.wayBack, {
+        isAutomatic: false,
+        restored: rollback.value,
+      })),
+    )
     return ok({
       service: service.name,
       run,
@@ -332,7 +290,7 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
   }
 }
 
-/** The lines of a rollback's plan that name the volumes it rewinds or detaches. Fails if it would be refused. */
+/** The lines of a rollback's plan that name the data it rewinds, detaches or deletes. Fails if it would be refused. */
 export async function plannedEffects(updater: Updater, to: RollbackPoint): Promise<Result<readonly string[], Failure>> {
   const effects = await updater.rollbackEffects?.(to)
   return effects?.map(({planned}) => planned) ?? ok([])

@@ -1,12 +1,16 @@
 import {err, ok, type Result} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {warnOnFailure} from '../../domain/minor-failure.js'
-import {homelab, joinProse, prose, sentences, type Prose} from '../../domain/text/advice.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {counted} from '../../domain/text/lines.js'
+import {formatDuration} from '../../domain/time/duration.js'
+import {zonedTimeFormatter} from '../../domain/time/format.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
-import {acceptVersions, rejectedAmong} from '../backup/catalog/rejected-versions.js'
+import {acceptVersions, rejectedAmong, rejectLastFailure, rejectVersions} from '../backup/catalog/rejected-versions.js'
 import {settleUpdates} from '../backup/catalog/update-status.js'
+import {reviewMisnamedImages} from '../backup/misnamed-images.js'
 import {nextStep} from '../core/alert.js'
 import {type Notice, type RunOptions} from '../core/runs/service-runs.js'
 import {skippedCheckText} from '../core/settings/check-outcome.js'
@@ -14,8 +18,11 @@ import {leftOutText} from '../core/settings/component.js'
 import {timeOfRun} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {
+  installsSingly,
   lacksUpdateCheck,
   minAgeOf,
+  startTimeoutOf,
+  watchTimeOf,
   type Applied,
   type AvailableUpdate,
   type Updater,
@@ -26,6 +33,7 @@ import type {Step} from '../core/state/state.js'
 import {reviewStop} from '../monitoring/stops.js'
 import {Outbox} from '../notifications/outbox.js'
 import {serviceSubject} from '../problems/subject.js'
+import {checkKeepsData, markRefused} from './data-losses.js'
 import {cannotUndo, notInstalled, notUndone, rolledBack, tooLateToRollBack} from './failures.js'
 import {
   hasNothingToUpdate,
@@ -64,17 +72,20 @@ export interface UpdateResult {
 }
 
 /** The progress of an update, recorded before each phase so that another process can resume the run. */
-interface Progress extends Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'>, Pick<RollbackProgress, 'restore'> {
+interface Progress
+  extends Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'>, Pick<RollbackProgress, 'baseline' | 'restore'> {
   readonly phase: 'apply' | 'validate' | RollbackProgress['phase']
   readonly updates: readonly AvailableUpdate[]
   readonly wayBack?: RollbackPoint
   readonly warnings?: readonly Prose[]
   /**
-   * True if only the versions listed in `updates` may be installed, because newer ones have not reached the minimum age
-   * (`min_age`).
+   * True if only the versions listed in `updates` may be installed, because others have not reached the minimum age
+   * (`min_age`), or were rolled back.
    */
   readonly isLimited?: boolean
-  /** True if the update script had nothing to install. */
+  /** The offered versions that are left out, because they were rolled back earlier. */
+  readonly rejected?: readonly AvailableUpdate[]
+  /** True if the update had nothing to install after all. */
   readonly isUnchanged?: boolean
   /** The problems of the health checks that were redirected to another host before the update, and are skipped. */
   readonly redirects?: readonly string[]
@@ -85,11 +96,10 @@ interface Progress extends Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'
 }
 
 /**
- * Maximum age of an interrupted update that is still rolled back automatically. A later rollback would lose too much
- * new data.
+ * How far an interrupted update may be behind its time and still be rolled back automatically. A later rollback would
+ * lose too much new data.
  */
 const MAX_ROLLBACK_AGE_MS = 2 * 3_600_000
-const RECENT_STEPS = 50
 const WITHOUT_BACKUP = 'updated without a backup (backup: false), so a rollback cannot restore its data'
 
 declare module '../core/runs/step-data.js' {
@@ -124,7 +134,10 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     }
 
     const updater = await this.autopilot.updaters.of(service)
-    const available = updater.isErr() ? err(updater.error) : await findUpdates(this.autopilot, service, updater.value)
+    if (updater.isErr()) return err(updater.error)
+
+    const offered = await findUpdates(this.autopilot, service, updater.value)
+    const available = offered.isErr() ? offered : await markRefused(updater.value, offered.value)
     return available.andThen((found) => {
       this.recordAvailable(name, found)
       const unread = unreachableSourcesFailure(found)
@@ -228,7 +241,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
 
     if (progress.phase === 'validate') {
       enter(progress, 'run health checks')
-      const problem = await this.waitUntilHealthy(name, updater, options.signal, progress.redirects ?? [])
+      const problem = await this.validate(service, updater, progress, options)
       if (options.signal.aborted) return fail('interrupted', 'interrupted')
 
       const {problem: failed, wayBack: rollbackPoint} = progress
@@ -236,7 +249,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
         // If an update failed but the service still works, do not roll back. That would only lose the data written
         // since the snapshot.
         return failed === undefined
-          ? ok(await this.finish(run, name, updater, progress))
+          ? ok(await this.finish(run, service, updater, progress))
           : err(notInstalled(name, failed, rollbackPoint))
       }
 
@@ -248,16 +261,61 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     return err(failed)
   }
 
+  /** Waits until an updated service works, and then watches it. Returns the problem that fails the update. */
+  private async validate(
+    service: ServiceSettings,
+    updater: Updater,
+    {baseline, isUnchanged, redirects = []}: Progress,
+    {onPhase, signal}: RunOptions,
+  ): Promise<string | undefined> {
+    const readings = this.readings(service, updater, signal)
+    const problem = await readings.awaitStart({baseline, redirects})
+    const watchMs = isUnchanged ? 0 : watchTimeOf(service)
+    if (problem !== undefined || watchMs === 0) return problem
+
+    onPhase?.(`${service.name}: watch it for ${formatDuration(Math.ceil(watchMs / 1000))}`)
+    return readings.watch({baseline, redirects}, watchMs)
+  }
+
+  /** Returns the warning for an update that nothing has put to the test. */
+  private async unconfirmedWarning(
+    service: ServiceSettings,
+    updater: Updater,
+    {isUnchanged, redirects = []}: Progress,
+  ): Promise<Prose | undefined> {
+    const readings = this.readings(service, updater, this.autopilot.signal)
+    const telling = redirects.length === 0 ? readings.checks : (await readings.withoutRedirected()).checks
+    if (isUnchanged || !(await readings.lacksHealthCheck(telling))) return undefined
+    return prose`updated, not confirmed: no health check tests the application. To add one: ${homelab`autopilot add check ${service.name} http --url URL`}`
+  }
+
   /** Records a successful update, and returns its result. */
-  private async finish(run: string, name: string, updater: Updater, progress: Progress): Promise<UpdateResult> {
+  private async finish(
+    run: string,
+    service: ServiceSettings,
+    updater: Updater,
+    progress: Progress,
+  ): Promise<UpdateResult> {
     const {state} = this.autopilot
-    const {backup, backupRun, isUnchanged = false, updates, waiting = [], warnings, wayBack: rollbackPoint} = progress
+    const {name} = service
+    const {
+      backup,
+      backupRun,
+      isUnchanged = false,
+      rejected = [],
+      updates,
+      waiting = [],
+      wayBack: rollbackPoint,
+    } = progress
+    const unconfirmed = await this.unconfirmedWarning(service, updater, progress)
+    const warnings = nonEmpty(compact([...(progress.warnings ?? []), unconfirmed]))
     const left = (state.updates().get(name) ?? []).filter(
-      (update) => !isInstallable(update) && update.state !== 'waiting',
+      (update) => !isInstallable(update) && update.state !== 'waiting' && update.state !== 'refused',
     )
-    state.putUpdates(name, [...left, ...waiting])
+    state.putUpdates(name, [...left, ...rejected, ...waiting])
     forgetSightings(this.autopilot, name, updates)
     acceptVersions(state, name, updates)
+    await reviewMisnamedImages(this.autopilot, [service])
     // If the update installed nothing, delete its snapshot. Otherwise, `rollback` would return to this snapshot instead
     // of undoing the last real update.
     if (isUnchanged && rollbackPoint !== undefined) {
@@ -287,17 +345,25 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     options: RunOptions,
   ): Promise<Failure> {
     const {name} = service
+    const {settings, state, timing} = this.autopilot
     const {problem = '', wayBack: rollbackPoint} = progress
+    rejectVersions(state, name, progress.updates)
     if (rollbackPoint === undefined) return cannotUndo(service, problem)
 
     const phase = progress.phase === 'rolledBack' ? 'rolledBack' : 'rollBack'
-    const isLate = this.autopilot.timing.now() - progress.begunAt > MAX_ROLLBACK_AGE_MS
+    const plannedMs = startTimeoutOf(service) + watchTimeOf(service)
+    const isLate = timing.now() - progress.begunAt > plannedMs + MAX_ROLLBACK_AGE_MS
     if (isLate && phase === 'rollBack' && progress.restore === undefined) {
       return tooLateToRollBack(name, problem, rollbackPoint)
     }
 
     options.onPhase?.(`${name}: undo the update`)
-    const confirmRestore = async (): Promise<boolean> => !isLate
+    let undoneAt = timing.now()
+    const confirmRestore = async (): Promise<boolean> => {
+      undoneAt = timing.now()
+      return !isLate
+    }
+
     const rollback = await this.rollBackTo(
       run,
       service,
@@ -308,8 +374,15 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     if (options.signal.aborted) return failure('interrupted', 'interrupted')
     if (rollback.isErr()) return notUndone(service, problem, rollback.error)
 
-    const doubts = await this.doubtsAfterRollback(service, updater, rollbackPoint, rollback.value)
-    return rolledBack(name, problem, rollback.value, doubts.length === 0 ? undefined : sentences(...doubts))
+    const restored = rollback.value
+    const backup = restored && this.autopilot.part(UpdateBackups).find(run, service)
+    const format = zonedTimeFormatter(settings.timeZone)
+    const period = `from ${format(backup?.time ?? rollbackPoint.time)} to ${format(undoneAt)}`
+    return rolledBack(name, problem, {
+      restored,
+      period: restored !== undefined || updater.rewindsData ? period : undefined,
+      notes: await this.doubtsAfterRollback(service, updater, rollbackPoint, {isAutomatic: true, restored}),
+    })
   }
 
   /**
@@ -337,15 +410,17 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
 
     await this.deleteExpiredRollbackPoints(service, updater)
     const found = available.value
-    const updates = found.filter((update) => isInstallable(update))
     const waiting = nonEmpty(found.filter(({state}) => state === 'waiting'))
-    const undone = isScheduled ? this.undoneAmong(run, name, updates) : []
-    if (undone.length > 0) {
+    const offered = found.filter((update) => isInstallable(update))
+    rejectLastFailure(autopilot.state, name)
+    const rejected = isScheduled ? rejectedAmong(autopilot.state, name, offered) : []
+    const updates = offered.filter((update) => !rejected.includes(update))
+    if (rejected.length > 0 && (updates.length === 0 || !installsSingly(service.update))) {
       autopilot.state.putUpdates(
         name,
         found.filter((update) => isRecorded(update)),
       )
-      const warnings = [`the updates were skipped, because these were rolled back earlier: ${updatesText(undone)}`]
+      const warnings = [`the updates were skipped, because these were rolled back earlier: ${updatesText(rejected)}`]
       return ok({service: name, run, updates: [], warnings, ...defined({waiting})})
     }
 
@@ -357,12 +432,22 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       return ok({service: name, run, updates, ...defined({warnings: nonEmpty(skippedUpdateWarnings(found)), waiting})})
     }
 
-    const {problem, redirects} = await this.checkOnce(name, updater)
+    const {problem, redirects} = await this.readings(service, updater, options.signal).beforeUpdate()
     if (problem !== undefined) {
       return fail('refused', `${name} does not work, so it was not updated: ${problem}`, {
         hint: prose`Repair the service first. To check it: ${homelab`autopilot check ${name}`}`,
         details: {reason: 'unhealthy'},
       })
+    }
+
+    const keepsData = await checkKeepsData(name, updater, updates)
+    if (keepsData.isErr()) {
+      // A dry run knows the new images only from this record.
+      autopilot.state.putUpdates(
+        name,
+        found.filter((update) => isRecorded(update)),
+      )
+      return err(keepsData.error)
     }
 
     if (isBackedUpFirst(service)) onPhase?.(`${name}: back up`)
@@ -371,18 +456,22 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     if (made.isErr()) return err(made.error)
 
     const backup = made.value
-    const isLimited = !ignoresAge && minAgeOf(service.update, autopilot.settings.updates) > 0
-    // Warn about skipped updates here, unless the install step does so later. With `min_age` set, that step is not told
+    const isLimited = rejected.length > 0 || (!ignoresAge && minAgeOf(service.update, autopilot.settings.updates) > 0)
+    // Warn about skipped updates here, unless the install step does so later. A limited installation is not told
     // which updates were skipped.
     const warnings: Prose[] = skippedUpdateWarnings(
       found.filter((update) => (isLimited ? update.state !== 'half-installed' : isUnchecked(update))),
     )
     warnings.push(...redirects.map((redirect) => skippedCheckText(redirect)))
+    if (rejected.length > 0) warnings.push(`left out what was rolled back earlier (${updatesText(rejected)})`)
     if (backup === undefined && needsBackup(service)) warnings.push(WITHOUT_BACKUP)
 
     for (const component of backup?.components ?? []) {
       if (component.leftOut !== undefined && !component.isIntended) warnings.push(leftOutText(component))
     }
+
+    const baseline = (await updater.baseline?.()) ?? ok(undefined)
+    if (baseline.isErr()) return err(baseline.error)
 
     onPhase?.(`${name}: create a rollback point`)
     const kept = await updater.createRollbackPoint(run)
@@ -393,26 +482,15 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       begunAt: autopilot.timing.now(),
       ...defined({
         wayBack: rollbackPoint,
+        baseline: baseline.value,
         waiting,
+        rejected: nonEmpty(rejected),
         redirects: nonEmpty(redirects),
         warnings: nonEmpty(warnings),
         backup: backup?.id,
         backupRun: backup?.run,
       }),
     }))
-  }
-
-  /**
-   * Returns the updates that hold a scheduled run back. After an automatic rollback, any other set of updates is tried,
-   * because the health checks would catch the fault again. They have missed a fault that the owner rolled back.
-   */
-  private undoneAmong(run: string, name: string, updates: readonly AvailableUpdate[]): readonly AvailableUpdate[] {
-    const {state} = this.autopilot
-    const steps = state.stepsOf(name, RECENT_STEPS, ['update']).filter((step) => step.run !== run)
-    // Skip the runs that had nothing to install.
-    const last = steps.find(({result}) => result?.updates !== undefined && result.updates.length > 0)?.result
-    const hasFailed = last?.kind === 'rolled-back' && versionsOf(last.updates ?? []) === versionsOf(updates)
-    return hasFailed ? updates : rejectedAmong(state, name, updates)
   }
 
   private skipStopped(run: string, name: string): Result<UpdateResult, Failure> {
@@ -442,7 +520,9 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
 function afterInstalling(progress: Progress, applied: Result<Applied, Failure>): Progress {
   if (applied.isErr()) return {...progress, phase: 'validate', problem: applied.error.message}
 
-  const {isUnchanged, needsRestart, updates = progress.updates} = applied.value
+  const {needsRestart, updates = progress.updates} = applied.value
+  // Every other package may depend on one that was left out.
+  const isUnchanged = progress.rejected !== undefined && updates.length === 0 ? true : applied.value.isUnchanged
   const reboot = needsRestart ? [REBOOT_NEEDED] : []
   const warnings = nonEmpty([...new Set([...(progress.warnings ?? []), ...applied.value.warnings, ...reboot])])
   return {...progress, phase: 'validate', updates, ...defined({isUnchanged, warnings})}
@@ -450,10 +530,6 @@ function afterInstalling(progress: Progress, applied: Result<Applied, Failure>):
 
 function isRecorded(update: AvailableUpdate): boolean {
   return update.state !== 'on hold' && update.state !== 'phased' && !isUnchecked(update)
-}
-
-function versionsOf(updates: readonly AvailableUpdate[]): string {
-  return JSON.stringify(updates.map(({available, installed, name}) => [name, installed, available]))
 }
 
 function nonEmpty<T>(list: readonly T[]): readonly T[] | undefined {

@@ -2,6 +2,7 @@ import {Args} from '@oclif/core'
 import {auditIfDue} from '../../autopilot/backup/audit/run.js'
 import {clusterFindings, needsAttention, serviceStatus} from '../../autopilot/backup/catalog/status.js'
 import type {Survivor} from '../../autopilot/backup/catalog/survival.js'
+import {reviewMisnamedImages} from '../../autopilot/backup/misnamed-images.js'
 import {reviewRestoreAccess} from '../../autopilot/backup/restore-access.js'
 import {closeSuperseded} from '../../autopilot/backup/review-problems.js'
 import {INTERACTIVE_BYTES, listPaused, refreshTargets} from '../../autopilot/backup/verify.js'
@@ -66,7 +67,11 @@ export default class AutopilotStatus extends AutopilotCommand {
     await reviewRestoreAccess(autopilot)
     await Promise.all(asked.map(({name}) => reviewStop(autopilot, name)))
     if (flags.lost === undefined) {
-      await Promise.all([auditIfDue(autopilot, {isAsked: true}), reviewReboots(autopilot, asked)])
+      await Promise.all([
+        auditIfDue(autopilot, {isAsked: true}),
+        reviewReboots(autopilot, asked),
+        reviewMisnamedImages(autopilot, asked),
+      ])
       closeSuperseded(autopilot)
     }
 

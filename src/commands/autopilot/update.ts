@@ -18,8 +18,8 @@ import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 export default class AutopilotUpdate extends AutopilotCommand {
   static override summary = 'Update services, with automatic rollback.'
   static override description = [
-    'Takes a snapshot of each service, installs the updates and runs the health checks. For a Docker Compose project, an update makes a backup and keeps the old images instead of taking a snapshot. Services that are already unhealthy are not updated.',
-    'If the health checks fail after an update, the service is rolled back (exit code 11). A rollback discards the data written since the snapshot. If a Compose project does not work with its old images either, its backup is restored. If a rollback is not possible, the error message explains how to recover (exit code 12).',
+    'Takes a snapshot of each service, installs the updates and runs the health checks. For a Docker Compose project, an update makes a backup and keeps the old images instead of taking a snapshot. Services that are already unhealthy are not updated. Nor is a container that would lose data, such as a database outside its mounts.',
+    'The service is rolled back (exit code 11) if its health checks do not pass within 5 minutes (update.start_timeout), or fail in the minute after that (update.watch). A rollback discards the data written since the snapshot. If a Compose project does not work with its old images either, its backup is restored. If a rollback is not possible, the error message explains how to recover (exit code 12).',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> --check',
@@ -56,9 +56,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
     const ignoresAge = flags['ignore-min-age']
     const autopilot = await this.open(flags.check || flags['dry-run'] ? 'read' : 'create')
     if (flags['dry-run']) {
-      const plan = async (service: ServiceSettings) =>
-        (await autopilot.updaters.of(service)).asyncAndThen(() => previewUpdate(autopilot, service, ignoresAge))
-      return this.preview(services, plan, updatePreviewText)
+      return this.preview(services, (service) => previewUpdate(autopilot, service, ignoresAge), updatePreviewText)
     }
 
     const addArguments = this.format === 'table' ? await offerUpdates(this, autopilot, services, flags) : undefined

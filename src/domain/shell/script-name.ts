@@ -11,6 +11,7 @@ export type ScriptName =
   | 'find-program'
   | 'install-agent'
   | 'list-failed-units'
+  | 'list-units'
   | 'list-updates'
   | 'needs-reboot'
   | 'poll-update-job'

@@ -42,6 +42,7 @@ const HANDLERS: Readonly<
   'cloud-init-result': cloudInitResult,
   'find-program': ({args: [program = ''], guest, world}) => exitWith(hasProgram(world, guest, program) ? 0 : NOT_FOUND),
   'list-failed-units': listFailedUnits,
+  'list-units': listUnits,
   'list-updates': ({guest, script, variant, world}) =>
     variant === 'apt' ? listUpdates(world, guest.vmid, script) : undefined,
   'needs-reboot': () => success('no\n'),
@@ -84,6 +85,17 @@ function listFailedUnits({guest, script}: ScriptCall): CommandResult {
   const restarting = script.includes('auto-restart') ? restartingUnits(guest) : []
   const lines = [...failedUnits(guest), ...restarting].map((unit) => `${unit} failed\n`)
   return success(lines.join(''))
+}
+
+function listUnits({guest}: ScriptCall): CommandResult {
+  const stateOf = (unit: string): string => {
+    if (failedUnits(guest).includes(unit)) return 'failed failed'
+    return restartingUnits(guest).includes(unit) ? 'activating auto-restart' : 'active running'
+  }
+
+  const units = new Set(['cron.service', 'postgresql.service', 'ssh.service', ...failedUnits(guest)])
+  const services = [...units].filter((unit) => unit.endsWith('.service'))
+  return success(services.map((unit) => `${unit} loaded ${stateOf(unit)} ${unit}\n`).join(''))
 }
 
 function exitWith(exitCode: number): CommandResult {

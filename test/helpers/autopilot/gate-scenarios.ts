@@ -92,7 +92,7 @@ interface Scenario {
 
 const dns = {name: 'dns', type: 'lxc'}
 const db = {name: 'db', type: 'vm'}
-const update = {strategy: 'apt'}
+const update = {strategy: 'apt', watch: '0s'}
 const withCopies = (folder: string) => ({
   storage: 'nas',
   compression_algorithm: 'gzip',

@@ -29,6 +29,8 @@ export interface TestImage {
   /** A command that succeeds if the container is healthy. */
   readonly health?: string
   readonly version: string
+  /** The path of a volume that the image declares. */
+  readonly volume?: string
 }
 
 /** A Docker daemon and a registry of their own, in a temporary folder. */
@@ -121,12 +123,13 @@ export class TestDocker {
   }
 
   /** Publishes an image under the registry's second host name, so that the local tag stays unchanged. */
-  publish(name: string, {health, runs, version}: TestImage): void {
+  publish(name: string, {health, runs, version, volume}: TestImage): void {
     const registryTag = `localhost:${this.port}/${name}`
     const changes = [
       'ENTRYPOINT ["/busybox", "sh", "-c"]',
       `CMD ${JSON.stringify([runs])}`,
       `LABEL org.opencontainers.image.version=${version}`,
+      ...(volume === undefined ? [] : [`VOLUME ${volume}`]),
       ...(health === undefined ? [] : [`HEALTHCHECK --interval=100ms --retries=2 CMD ["/busybox", "${health}"]`]),
     ]
     this.run('docker', 'import', ...changes.flatMap((line) => ['--change', line]), this.at('root.tar'), registryTag)

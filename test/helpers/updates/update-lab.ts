@@ -21,6 +21,8 @@ export const BAD_UPDATES: Readonly<Record<string, BadUpdate>> = {
   'an update breaks the service': {postinst: BREAKS},
   'an update fails half-way': {postinst: 'rm works; exit 100'},
   'the service stops again after its start': {postinst: `${GOOD}; echo 2 >works`},
+  'the service stops while it is watched': {postinst: `${GOOD}; echo 3 >works`},
+  'a unit fails that ran before': {postinst: `${GOOD}; echo 'mail.service loaded failed failed' >units`},
   'the guest dies': {postinst: `${GOOD}; touch dead`},
   'the guest does not come back from a restart': {
     postinst: `${GOOD}; touch no-boot run/reboot-required`,
@@ -95,9 +97,10 @@ export class UpdateLab {
     const all = [...this.cluster.simulator.world.store.of('guests').values()]
     const vmid = all.find(({config}) => (config['name'] ?? config['hostname']) === name)!.vmid
     const health_checks = [{type: 'http', url: this.guests.url(vmid)}]
-    const service = {name, type, update: {strategy: 'apt', ...update}, health_checks}
+    const service = {name, type, update: {strategy: 'apt', watch: '5s', ...update}, health_checks}
     this.folder.write('homelab-autopilot.yaml', JSON.stringify({services: [service]}))
     this.guests.add(vmid, postinst)
+    this.guests.write(vmid, {units: 'mail.service loaded active running\n'})
     return vmid
   }
   /**

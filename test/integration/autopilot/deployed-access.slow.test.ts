@@ -32,7 +32,7 @@ describe('the access of a deployed autopilot', () => {
     // `init` only sets up updates for containers, and zstd may not be installed.
     const text = lab.laptop
       .read(FILE)
-      .replace('services:\n', 'services:\n  - {name: db, type: vm, update: {strategy: apt}}\n')
+      .replace('services:\n', 'services:\n  - {name: db, type: vm, update: {strategy: apt, watch: 0s}}\n')
       .replace(
         'backup:\n',
         'deploy: {restore_as_root: true, restore_in_place: true, start_stop: true}\nbackup:\n  compression_algorithm: gzip\n',
@@ -68,7 +68,7 @@ describe('the access of a deployed autopilot', () => {
 
   it('uses the privileges of Proxmox VE 8 for the guest agent', async () => {
     lab = await DeployedLab.start({pveVersion: '8.4'})
-    configure({services: [{name: 'db', type: 'vm', backup: false, update: {strategy: 'apt'}}]})
+    configure({services: [{name: 'db', type: 'vm', backup: false, update: {strategy: 'apt', watch: '0s'}}]})
     await succeeds(lab.deploy())
     await succeeds(lab.inContainer('update', '--check'))
   })
@@ -109,7 +109,10 @@ describe('the access of a deployed autopilot', () => {
 
   it('a repeated deploy fails if one node cannot be set up', async () => {
     lab = await DeployedLab.start({pveVersion: '9.2'})
-    configure({backup: {storage: 'nas'}, services: [{name: 'dns', type: 'lxc', update: {strategy: 'apt'}}]})
+    configure({
+      backup: {storage: 'nas'},
+      services: [{name: 'dns', type: 'lxc', update: {strategy: 'apt', watch: '0s'}}],
+    })
     await succeeds(lab.deploy())
     lab.closed.add(NODES[2]!)
     const {problems} = (await succeeds(lab.deploy(), 9)).json()

@@ -80,7 +80,7 @@ const CONFIGURATIONS: Readonly<Record<string, Configuration>> = {
     refused: [RUN_IN_DB, ...STOP, CREATE, 'DELETE /nodes/pve1/lxc/200'],
   },
   updates: {
-    settings: {services: [{...DB, backup: false, update: {strategy: 'apt'}}]},
+    settings: {services: [{...DB, backup: false, update: {strategy: 'apt', watch: '0s'}}]},
     version: '9.2',
     commands: ['update db', 'rollback db --yes'],
     refused: [CREATE, 'POST /nodes/pve1/vzdump vmid=100&storage=nas', 'POST /nodes/pve1/lxc/200/status/stop'],
@@ -91,7 +91,7 @@ const CONFIGURATIONS: Readonly<Record<string, Configuration>> = {
       deploy: {restore_in_place: true, start_stop: true},
       guests: 'all',
       except: ['git', 'ci', 'scratch', 'proxy', 'playground'],
-      services: [{...DB, update: {strategy: 'apt'}}],
+      services: [{...DB, update: {strategy: 'apt', watch: '0s'}}],
     },
     version: '9.2',
     commands: ['backup run db dns', 'restore-test db', 'backup restore dns --in-place --yes', 'update db', 'stop dns'],

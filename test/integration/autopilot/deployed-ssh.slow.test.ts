@@ -5,7 +5,7 @@ import {NODE, playScenario, SCENARIOS} from '../../helpers/autopilot/gate-scenar
 import {PUBLIC_KEY} from '../../helpers/autopilot/gate.js'
 
 const DNS = {name: 'dns', type: 'lxc', backup: false}
-const UPDATED = {...DNS, update: {strategy: 'apt'}}
+const UPDATED = {...DNS, update: {strategy: 'apt', watch: '0s'}}
 const NAS = {name: 'nas', type: 'host', host: 'root@nas', backup: false}
 
 describe('the SSH key of a deployed autopilot', () => {

@@ -295,7 +295,7 @@ describe('a hypervisor plugin', () => {
     expect((await run('restore-test', 'web')).stdout)
       .to.contain('skipped')
       .and.contain('does not implement test_boot')
-    configure({update: {strategy: 'plugin'}})
+    configure({update: {strategy: 'plugin', watch: '0s'}})
     expect(await failure('validate', '--online')).to.contain('cannot roll back updates')
   })
 

@@ -3,6 +3,7 @@ import {ok} from 'neverthrow'
 import sinon from 'sinon'
 import {parse, stringify} from 'yaml'
 import {RollbackRuns} from '../../../src/autopilot/updates/rollback.js'
+import {alertChannel} from '../../helpers/autopilot/back-to-ok.js'
 import {interruptedUpdate} from '../../helpers/updates/interrupted-update.js'
 import {BAD_UPDATES, BREAKS, GOOD, UpdateLab} from '../../helpers/updates/update-lab.js'
 
@@ -127,6 +128,33 @@ describe('autopilot update', () => {
     expect(stateOf(vmid)).to.deep.equal(['2.0', true])
     expect(await lab.text('rollback', 'dns', '--yes')).to.match(/^dns: rolled back to its state from \d{4}-[\d: -]+\n$/)
     expect(stateOf(vmid)).to.deep.equal(['1.0', true])
+  })
+
+  it('an outage names the update and its rollback until the rollback point expires', async () => {
+    const vmid = lab.configure(GOOD)
+    const alerts = `${lab.folder.path}/alerts`
+    const config = {...parse(lab.folder.read('homelab-autopilot.yaml')), notifications: [alertChannel(alerts)]}
+    lab.folder.write('homelab-autopilot.yaml', stringify(config))
+    await lab.run('update')
+    const outage = async (): Promise<string> => {
+      lab.guests.write(vmid, {works: ''})
+      await lab.run('check', 'db')
+      lab.now += 3 * 3_600_000
+      lab.folder.write('alerts', '')
+      lab.guests.write(vmid, {works: '0'})
+      await lab.run('check', 'db')
+      return lab.folder.read('alerts')
+    }
+
+    const note = /db was updated on .* \(1 update: shop 2.0\)\. To undo that: homelab autopilot rollback db/
+    expect(await outage()).to.match(note)
+    expect((await lab.run('status')).result[0].updateWarning).to.match(note)
+    expect(await outage()).to.match(note)
+    lab.now += 24 * 3_600_000
+    expect(await outage())
+      .to.contain('service_down')
+      .and.not.to.contain('rollback')
+    expect(lab.guests.version(vmid)).to.equal('2.0')
   })
 
   it('a rollback names a disk that is newer than the update, and says how to attach it', async () => {

@@ -125,7 +125,7 @@ describe('a trial with the simulator', () => {
       {type: 'dns', name: 'example.org', server: '10.0.0.101'},
       {type: 'systemd', unit: 'postgresql', host: 'root@10.0.0.101'},
     ]
-    configure([{name: 'db', type: 'vm', update: {strategy: 'apt'}, health_checks: checks}])
+    configure([{name: 'db', type: 'vm', update: {strategy: 'apt', watch: '0s'}, health_checks: checks}])
     await homelab('autopilot check db')
     await cluster.simulator.faults.add({kind: 'bad-update', vmid: 100})
     expect(await output('autopilot update db', 11)).to.contain('which was undone')

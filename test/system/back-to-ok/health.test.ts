@@ -25,7 +25,7 @@ describeAsRoot('the way back to ok: stopped containers', () => {
     site.write('photos/docker-compose.yml', JSON.stringify({services: {app}}))
     site.configure(
       {},
-      {type: 'docker', compose: site.at('photos'), backup_paths: undefined, update: {strategy: 'compose'}},
+      {type: 'docker', compose: site.at('photos'), backup_paths: undefined, update: {strategy: 'compose', watch: '0s'}},
     )
     await autopilot('start')
     await autopilot('backup', 'run')

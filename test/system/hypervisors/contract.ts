@@ -199,7 +199,7 @@ export function hypervisorContract(title: string, start: StartFixture): void {
       const {port} = application.server.address() as AddressInfo
       folder.write('plugins.d/break-app', updatePlugin(port), 0o755)
       configure({
-        update: {strategy: 'plugin', plugin: 'break-app'},
+        update: {strategy: 'plugin', watch: '0s', plugin: 'break-app'},
         health_checks: [{type: 'http', url: `http://127.0.0.1:${port}/`}],
       })
       await fixture.write(guest, 'beforeupdate')

@@ -255,21 +255,61 @@ describe('updates', () => {
     })
   })
 
-  it('an updated service must pass three consecutive checks within five minutes', async () => {
+  it('an updated service must pass three consecutive checks within five minutes, and is then watched for one', async () => {
     const results = [false, true, true, false, true, true, true]
     let probes = 0
     // The first probe runs before the update.
     shop.probe = async () =>
       probes++ === 0 || results[probes - 2] !== false ? ok(undefined) : err(failure('timeout', 'no'))
-    expect([await run(), probes, clock.slept]).to.deep.equal(['ok', 8, Array(6).fill(5000)])
+    expect([await run(), probes, clock.slept]).to.deep.equal(['ok', 8 + 12, Array(6 + 12).fill(5000)])
     shop.newest = 3
     shop.bad.add(3)
     shop.probe = async () => (shop.version === 3 ? err(failure('timeout', 'no')) : ok(undefined))
     clock.slept.length = 0
     expect(await run()).to.equal('rolled-back')
-    // 61 pauses are more than five minutes; the old version has to work steadily as well.
-    expect(clock.slept).to.have.length(61 + 2)
+    // 60 pauses are five minutes; the old version has to work steadily as well.
+    expect(clock.slept).to.have.length(60 + 2)
   })
+
+  for (const [seconds, outcome, version] of [
+    [65, 'rolled-back', 1],
+    [75, 'ok', 2],
+  ] as const) {
+    it(`an update whose service fails after ${seconds} seconds ends as ${outcome}`, async () => {
+      const failsAt = clock.now() + 86_400_000 + seconds * 1000
+      shop.probe = async () => (shop.version === 2 && clock.now() >= failsAt ? fail('check-failed', 'gone') : ok())
+      expect([await run(), shop.version]).to.deep.equal([outcome, version])
+    })
+  }
+
+  it('a service may take its own start_timeout, even for hours, and is still rolled back', async () => {
+    const slow = {...service, update: {...service.update!, startTimeoutMs: 3 * 3_600_000}}
+    shop.bad.add(2)
+    const startedAt = clock.now()
+    const [first] = (await new UpdateRuns(autopilot).start([slow], OPTIONS)).results
+    expect(first).to.have.nested.property('error.kind', 'rolled-back')
+    expect(clock.now() - startedAt).to.equal(3 * 3_600_000 + 10_000)
+  })
+
+  it('the rollback of a snapshot says which period it has undone', async () => {
+    Object.assign(shop, {rewindsData: true}).bad.add(2)
+    const [first] = (await new UpdateRuns(autopilot).start([service], OPTIONS)).results
+    expect(first)
+      .to.have.nested.property('error.message')
+      .that.contains('data from 2 Jan, 04:04 CET to 2 Jan, 04:09 CET were undone')
+  })
+
+  for (const [checks, isConfirmed] of [
+    [[], false],
+    [[{type: 'ping'}, {type: 'command', outputs: ['active']}], false],
+    [[{type: 'ping'}, {type: 'tcp'}], true],
+  ] as const) {
+    it(`an update is ${isConfirmed ? '' : 'not '}confirmed by the checks [${checks.map(({type}) => type).join(', ')}]`, async () => {
+      autopilot = open({monitoring: {services: [{name: 'shop', dependsOn: [], checks}]}})
+      const [first] = (await new UpdateRuns(autopilot).start([service], OPTIONS)).results
+      expect(first!.ok && String(UPDATES.done(first!.value)).includes('updated, not confirmed')).to.equal(!isConfirmed)
+    })
+  }
 
   it('a failed installation keeps a working service, and explains how to roll back', async () => {
     shop.apply = async () => err(failure('task-failed', 'disk full')) as never
@@ -290,6 +330,7 @@ describe('updates', () => {
     autopilot.withNews(({text}) => void texts.push(text))
     const many = Array.from({length: 11}, (_, at) => ({name: `p${at}`, ...(at === 0 && {available: '2'})}))
     shop.available = async () => ok(many) as never
+    Object.assign(shop, {lacksHealthCheck: async () => false})
     shop.apply = async () => ok({warnings: ['restart it']}) as never
     const {results} = await new UpdateRuns(autopilot).start([service], OPTIONS)
     expect(results[0]).to.have.nested.property('value.warnings').that.deep.equals(['restart it'])

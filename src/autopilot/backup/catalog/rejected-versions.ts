@@ -1,4 +1,4 @@
-/** Remembers the versions that the owner has rolled back by hand, so that no schedule installs them again. */
+/** Remembers the versions that were rolled back, for each image or package, so that no schedule installs them again. */
 
 import type {AvailableUpdate} from '../../core/settings/update.js'
 import type {AutopilotState} from '../../core/state/state.js'
@@ -10,18 +10,25 @@ const REJECTED = new StoredValue<readonly AvailableUpdate[]>('rejected-versions'
 const isSameVersion = (a: AvailableUpdate, b: AvailableUpdate): boolean =>
   a.name === b.name && a.available === b.available
 
-/**
- * Rejects what a rollback undoes. Call it before the rollback, which may be interrupted.
- * @param firstRun the update run that made the rollback point
- */
-export function rejectVersions(state: AutopilotState, service: string, firstRun: string): void {
-  const undone = state
+/** Rejects some versions. Call it before their rollback, which may be interrupted. */
+export function rejectVersions(state: AutopilotState, service: string, undone: readonly AvailableUpdate[]): void {
+  const earlier = REJECTED.get(state, service) ?? []
+  const added = undone.filter((update) => !earlier.some((other) => isSameVersion(update, other)))
+  if (added.length > 0) REJECTED.set(state, service, [...added, ...earlier])
+}
+
+/** Returns what the update run that made a rollback point has installed, and the runs after it. */
+export function installedSince(state: AutopilotState, service: string, firstRun: string): AvailableUpdate[] {
+  return state
     .stepsOf(service, RECENT_UPDATES, ['update'])
     .filter(({result, run}) => run >= firstRun && result?.kind !== 'rolled-back')
     .flatMap(({result}) => result?.updates ?? [])
-  const earlier = REJECTED.get(state, service) ?? []
-  const added = undone.filter((update) => !earlier.some((other) => isSameVersion(update, other)))
-  REJECTED.set(state, service, [...added, ...earlier])
+}
+
+/** Rejects the versions of the last installation if it was rolled back. Version 0.13.0 recorded them only in its run. */
+export function rejectLastFailure(state: AutopilotState, service: string): void {
+  const last = state.stepsOf(service, RECENT_UPDATES, ['update']).find(({result}) => result?.updates?.length)?.result
+  if (last?.kind === 'rolled-back') rejectVersions(state, service, last.updates ?? [])
 }
 
 /** Lists the rejected versions as available again, so that the status warns before the next check. */
@@ -37,7 +44,7 @@ export function acceptVersions(state: AutopilotState, service: string, installed
   if (left !== undefined) REJECTED.set(state, service, left)
 }
 
-/** Returns those of the offered updates that were rolled back by hand. */
+/** Returns those of the offered updates that were rolled back. */
 export function rejectedAmong(
   state: AutopilotState,
   service: string,

@@ -6,6 +6,7 @@ import {dictionary} from '../../../domain/dictionary.js'
 import {isFailedRestore, repairAdvice} from '../../../domain/restore-test/recorded.js'
 import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {formatTimeWithZone} from '../../../domain/time/format.js'
+import {probationNote} from '../../core/runs/last-update.js'
 import type {Component} from '../../core/settings/component.js'
 import type {HealthState, Health} from '../../core/settings/health.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -159,7 +160,7 @@ function statusOf(view: TestView, service: ServiceSettings, records: Records): S
   const open = records.open.filter(({subject}) => subject.service === name)
   const certificates = open.filter(({subject}) => subject.kind === 'certificate')
   const {current, latest} = testHistory(view, service, records.tests)
-  const update = readUpdateFacts(view, service, health)
+  const update = readUpdateFacts(view, service, health, records.now)
 
   // The most urgent comes first.
   const problems = compact([
@@ -261,12 +262,14 @@ function readUpdateFacts(
   {settings, state}: TestView,
   service: ServiceSettings,
   health: Health | undefined,
+  now: number,
 ): {readonly problem?: Prose | undefined; readonly warning?: Prose | undefined} {
   if (service.isGone) return {}
 
   const {problem, warning} = unstartedUpdate(state, service.name, health)
-  const heldBack = settings.updates.mode === 'apply' ? heldBackUpdates(state, service.name) : undefined
-  return {problem, warning: service.update && (heldBack ?? warning ?? rejectedUpdate(state, service.name))}
+  const heldBack = settings.updates.mode === 'apply' ? heldBackUpdates(state, service) : undefined
+  const probation = health?.state === 'down' ? probationNote({settings, state}, service.name, now) : undefined
+  return {problem, warning: service.update && (probation ?? warning ?? rejectedUpdate(state, service.name) ?? heldBack)}
 }
 
 function backupDetails({findings, savedAt, stored, unsaved}: BackupFacts, now: number): Partial<ServiceStatus> {

@@ -2,7 +2,8 @@
 
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {Health} from '../../core/settings/health.js'
-import {updatesText} from '../../core/settings/update.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {installsSingly, updatesText} from '../../core/settings/update.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
 import {StoredValue} from '../../core/state/stored-value.js'
 import {rejectedAmong} from './rejected-versions.js'
@@ -63,11 +64,13 @@ export function rejectedUpdate(state: AutopilotState, service: string): string |
   return `the last update failed and was rolled back (${updatesText(last.result.updates ?? [])})`
 }
 
-/** Warns while the last check offers a version that was rolled back by hand, because that stops all scheduled updates. */
-export function heldBackUpdates(state: AutopilotState, service: string): Prose | undefined {
-  const rejected = rejectedAmong(state, service, state.updates().get(service) ?? [])
+/** Warns while the last check offers a version that was rolled back, because the schedule does not install it. */
+export function heldBackUpdates(state: AutopilotState, {name, update}: ServiceSettings): Prose | undefined {
+  const rejected = rejectedAmong(state, name, state.updates().get(name) ?? [])
   if (rejected.length === 0) return undefined
-  return prose`all scheduled updates are skipped, because you rolled back ${updatesText(rejected)}. That ends with a newer version, or when you install this one: ${homelab`autopilot update ${service}`}`
+
+  const effect = installsSingly(update) ? 'scheduled updates leave out' : 'all scheduled updates are skipped because of'
+  return prose`${effect} what was rolled back (${updatesText(rejected)}). That ends with a newer version, or when you install this one: ${homelab`autopilot update ${name}`}`
 }
 
 /**

@@ -28,6 +28,11 @@ export interface Restorer {
   /** Finds the paths that other applications write to, among those of a backup. Default: the service's current paths. */
   sharedPaths?(backup?: Backup): ResultAsync<readonly SharedPath[], Failure>
   /**
+   * Lists the containers whose definition names another image than the one that they run.
+   * @param known an earlier result. It still holds for a container that was removed, if its definition is unchanged.
+   */
+  misnamedImages?(known: readonly MisnamedImage[]): ResultAsync<readonly MisnamedImage[], Failure>
+  /**
    * Finds the folders to which a restore could not write, by creating and deleting a file there.
    * @param scope `owners` checks only whether a login other than root could restore the owners of the files
    */
@@ -418,3 +423,15 @@ export interface TestGuest {
 
 /** How many containers of a service a restore does not start, because their owner had stopped them. */
 export type LeftStopped = 'all' | 'some'
+
+/** A container that would get another version of its image if its owner recreated it. */
+export interface MisnamedImage {
+  /** The Compose service, or the container. */
+  readonly part: string
+  /** The image name in its definition. */
+  readonly named: string
+  /** A name of the image that it runs. */
+  readonly running: string
+  /** What to edit, such as `line 3 of /srv/shop/compose.yaml`. */
+  readonly place: string
+}

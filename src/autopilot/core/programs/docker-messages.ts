@@ -17,6 +17,13 @@ export function isNotInRegistry(failed: Failure): boolean {
   return /: not found$|manifest unknown|pull access denied|registry: denied|403 Forbidden/.test(errorOutput(failed))
 }
 
+/** True if `docker cp` has failed because the container has no such path. */
+export function isNotInContainer(failed: Failure): boolean {
+  return /Could not find the file|No such container:path|not a directory|no such file or directory$/.test(
+    errorOutput(failed),
+  )
+}
+
 /** True if a network cannot be created because another one uses its subnet. */
 export function isSubnetInUse(failed: Failure): boolean {
   return /overlap/i.test(errorOutput(failed))

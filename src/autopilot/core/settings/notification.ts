@@ -38,6 +38,7 @@ export const EVENTS = {
   update_success: {severity: 'info', title: 'updated', topic: 'update'},
   update_failed: {severity: 'warning', title: 'update failed', topic: 'update'},
   reboot_required: {severity: 'warning', title: 'needs a reboot', topic: 'update'},
+  image_mismatch: {severity: 'warning', title: 'names another image', topic: 'update'},
   rollback_executed: {severity: 'warning', title: 'rolled back'},
   service_down: {severity: 'critical', title: 'down', topic: 'health'},
   check_failed: {severity: 'warning', title: 'cannot be checked', topic: 'health'},

@@ -18,7 +18,26 @@ interface MinAges {
   readonly securityMinAgeMs?: number
 }
 
-interface UpdateBase extends MinAges {
+/** The `start_timeout` and `watch` settings, in ms. A service has its own values, or else those of `updates`. */
+export interface UpdateWaits {
+  readonly startTimeoutMs?: number
+  readonly watchMs?: number
+}
+
+const DEFAULT_START_TIMEOUT_MS = 300_000
+const DEFAULT_WATCH_MS = 60_000
+
+/** Returns how long a service may take to work after an update, a rollback or a restore, in ms. */
+export function startTimeoutOf({update}: {readonly update?: UpdateWaits | undefined}): number {
+  return update?.startTimeoutMs ?? DEFAULT_START_TIMEOUT_MS
+}
+
+/** Returns how long an updated service must keep working before its update counts as a success, in ms. */
+export function watchTimeOf({update}: {readonly update?: UpdateWaits | undefined}): number {
+  return update?.watchMs ?? DEFAULT_WATCH_MS
+}
+
+interface UpdateBase extends MinAges, UpdateWaits {
   /** False to skip the backup before updating a Compose project or an Unraid container. */
   readonly backup?: boolean
   /** Host on which the update runs, through SSH. Default: the guest, or the host of the service. */
@@ -65,8 +84,21 @@ export function isImageUpdate(update: UpdateSettings | undefined): update is Ima
   return update?.strategy === 'compose' || update?.strategy === 'unraid'
 }
 
+/** True if the strategy can install some updates and leave out others. */
+export function installsSingly(update: UpdateSettings | undefined): boolean {
+  return update?.strategy === 'apt' || update?.strategy === 'compose' || update?.strategy === 'dnf'
+}
+
+/** The types of health checks that can pass while an application answers every request with an error. */
+const INDIRECT_CHECKS = new Set(['compose', 'ping', 'push', 'systemd', 'unraid'])
+
+/** True if a check tests the application itself. One with `outputs` only asks Docker or systemd whether it runs. */
+export function isApplicationCheck(check: HealthCheck): boolean {
+  return !INDIRECT_CHECKS.has(check.type) && !('outputs' in check)
+}
+
 /** When the daemon checks for updates or installs them. */
-export interface UpdateSchedule extends MinAges {
+export interface UpdateSchedule extends MinAges, UpdateWaits {
   readonly mode: 'apply' | 'report'
   /** Update schedule, as a cron line or a Proxmox VE calendar event. */
   readonly schedule: string
@@ -95,7 +127,7 @@ export function lacksUpdateCheck(update: UpdateSettings | undefined): boolean {
 /**
  * Why an update cannot simply be installed. `half-installed` means that the package needs repair. `out of reach` means
  * that a package source was unreachable, so updates may be missing. `waiting` means that the version is more recent
- * than the `min_age` setting allows.
+ * than the `min_age` setting allows. `refused` means that the update would lose data.
  */
 type UpdateState =
   | 'half-installed'
@@ -105,6 +137,7 @@ type UpdateState =
   | 'out of reach'
   | 'phased'
   | 'pinned'
+  | 'refused'
   | 'waiting'
 
 /** An available update of a package, an image or a program. */
@@ -171,6 +204,31 @@ export interface Applied {
   readonly isUnchanged?: boolean
 }
 
+/** What ran before an update, and so must work after it. */
+export interface Baseline {
+  /** The names of Compose services or systemd units. */
+  readonly running: readonly string[]
+  /** The Compose services that were finished jobs. */
+  readonly jobs?: readonly string[]
+}
+
+export interface ProbeFailure extends Failure {
+  /** True if waiting cannot help. */
+  readonly isFinal?: boolean
+  /** True if nothing has failed, but containers are still starting. */
+  readonly isStarting?: boolean
+  /** True if one such result proves nothing. Default: true unless the kind is `check-failed`. */
+  readonly isDoubtful?: boolean
+}
+
+/** Data that an update would delete, or that the new version would not find. */
+export interface DataLoss {
+  /** The name of the update. */
+  readonly name: string
+  readonly problem: string
+  readonly hint: Prose
+}
+
 /** Lists and installs the updates of one service. */
 export interface Installer {
   /** Lists the updates that the package sources or registries offer, without installing anything. */
@@ -185,16 +243,15 @@ export interface Installer {
   apply(run: string, again: boolean, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>>
   /** Asks the system whether installed updates wait for a reboot. Absent if they never do. */
   needsReboot?(): Promise<Result<boolean, Failure>>
-  /**
-   * How long to retry the readiness check (`probe`) after an update, in ms. Default: as long as health checks are
-   * retried.
-   */
+  /** Reads what runs now. Call it just before the installation. */
+  baseline?(): Promise<Result<Baseline, Failure>>
+  /** Replaces `start_timeout` while `probe` fails, in ms. */
   readonly probeTimeoutMs?: number | undefined
   /**
-   * Checks that the service has come back after an update, for example that its guest has restarted. The health checks
-   * run after this.
+   * Checks once that the service is there, for example that its guest has restarted. The health checks run after this.
+   * @param baseline set after an update or a rollback, and absent before it
    */
-  probe(): Promise<Result<void, Failure>>
+  probe(baseline?: Baseline): Promise<Result<void, ProbeFailure>>
 }
 
 /** Creates rollback points for updates, and rolls back to them. */
@@ -210,7 +267,7 @@ export interface RollbackProvider {
   deleteRollbackPoint(to: RollbackPoint): Promise<Result<void, Failure>>
 }
 
-/** What a rollback does to the volumes of a guest. */
+/** What a rollback does to the volumes of a guest, or to the data in containers. */
 export interface RollbackEffects {
   /** The lines of its plan. */
   readonly planned: readonly string[]
@@ -221,8 +278,17 @@ export interface RollbackEffects {
 export interface Updater extends Installer, RollbackProvider {
   /** Fails with the reason why the rollback would be refused. */
   rollbackEffects?(to: RollbackPoint): Promise<Result<RollbackEffects, Failure>>
+  /** True if a rollback also discards the data written since the rollback point, as that of a snapshot does. */
+  readonly rewindsData?: boolean
+  /** Replaces `start_timeout` after the last `probe`, in ms. */
+  readonly startTimeoutMs?: number | undefined
   /**
-   * True if nothing tests the application itself, so that it may run without working. Only for rollbacks that keep data.
+   * Returns the data that the updates would lose, although a rollback point exists.
+   * @param updates default: any that may come, as far as that is known without downloading them
+   */
+  dataLosses?(updates?: readonly AvailableUpdate[]): Promise<Result<readonly DataLoss[], Failure>>
+  /**
+   * True if nothing tests the application itself, so that it may run without working. By default, the checks decide.
    * @param checks the service's health checks, including the built-in ones
    */
   lacksHealthCheck?(checks: readonly HealthCheck[]): Promise<boolean>

@@ -13,7 +13,7 @@ import type {RemoteHost} from '../../core/programs/remote-host.js'
 import {isListed, listingProgram} from '../../core/programs/tar.js'
 import type {DeclaredDatabase} from '../../core/settings/database.js'
 import type {Database} from './engine.js'
-import {OPEN_TIMEOUT_SECONDS} from './engines/sqlite.js'
+import {OPEN_TIMEOUT_SECONDS, SQLITE_HEADER} from './engines/sqlite.js'
 import {ENGINES} from './list.js'
 import detect from './scripts/detect.sh'
 import printSqlite from './scripts/print-sqlite.sh'
@@ -21,12 +21,16 @@ import printSqlite from './scripts/print-sqlite.sh'
 /** Maximum number of paths in one command. */
 const MAX_NAMES = 500
 
-const engineCases = ENGINES.map(
-  ({isDataDirectory, name}) => `if ${isDataDirectory}; then printf '${name} %s\\0' "$1"; fi`,
-)
+const signTest = (sign: string): string => `[ ${sign.endsWith('/') ? '-d' : '-f'} "$1/${sign}" ]`
+const engineCases = ENGINES.map(({name, signs}) => {
+  const condition = signs.map((all) => `{ ${all.map((sign) => signTest(sign)).join(' && ')}; }`).join(' || ')
+  return `if ${condition}; then printf '${name} %s\\0' "$1"; fi`
+})
 const CLASSIFY = `classify() {\n${engineCases.join('\n')}\n}`
 
-const DETECT = shellScript([CLASSIFY, detect], {PRINT_SQLITE: shellScript([printSqlite], {OPEN_TIMEOUT_SECONDS})})
+const DETECT = shellScript([CLASSIFY, detect], {
+  PRINT_SQLITE: shellScript([printSqlite], {OPEN_TIMEOUT_SECONDS, SQLITE_HEADER}),
+})
 
 /** The test with which `find` recognizes the typical files of all engines. */
 const IS_MARKER = [

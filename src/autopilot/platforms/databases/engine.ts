@@ -86,9 +86,9 @@ export interface Engine {
    */
   readonly markers: readonly string[]
   /**
-   * Shell condition that succeeds if `$1` really is a data directory of this engine. It runs only on directories that
-   * contain one of the engine's typical files.
+   * A directory really is a data directory of this engine if it has all the paths of one of these lists. The path of a
+   * directory ends with a slash.
    */
-  readonly isDataDirectory: string
+  readonly signs: readonly (readonly string[])[]
   readonly dumper: Dumper
 }

@@ -1,7 +1,6 @@
 import {described} from '../../../domain/described.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 import {sshHost, text} from '../../core/settings/fields.js'
-import type {HealthCheck} from '../../core/settings/health-check.js'
 import {command} from '../../monitoring/checks/command.js'
 
 const STATE = '{{.State.Status}}{{if .State.Health}} {{.State.Health.Status}}{{end}}'
@@ -28,9 +27,4 @@ export function containerCheck(container: string) {
     command: ['docker', 'inspect', `--format=${STATE}`, '--', container],
     outputs: ['running', 'running starting', 'running healthy'],
   }
-}
-
-/** True for a check that `containerCheck` has created. */
-export function isContainerCheck({command: words}: HealthCheck): boolean {
-  return Array.isArray(words) && words.includes(`--format=${STATE}`)
 }

@@ -15,11 +15,14 @@ import inspectMatching from './scripts/inspect-matching.sh'
 export const LABEL = 'com.docker.compose'
 
 const labelsSchema = z.nullish(z.record(z.string(), z.string()))
+const nanoseconds = z.optional(z.number())
+const healthCheckSchema = z.object({Interval: nanoseconds, StartPeriod: nanoseconds, Timeout: nanoseconds})
 const containersSchema = z.array(
   z.object({
     Id: z.string(),
     Name: z.string(),
     Image: z.string(),
+    RestartCount: z.optional(z.int()),
     ImageManifestDescriptor: z.nullish(
       z.object({digest: z.string(), platform: z.nullish(z.object({os: z.string(), architecture: z.string()}))}),
     ),
@@ -36,7 +39,7 @@ const containersSchema = z.array(
       IpcMode: z.optional(z.string()),
       RestartPolicy: z.object({Name: z.string()}),
     }),
-    Config: z.object({Image: z.string(), Labels: labelsSchema}),
+    Config: z.object({Image: z.string(), Labels: labelsSchema, Healthcheck: z.nullish(healthCheckSchema)}),
     Mounts: z.nullish(
       z.array(
         z.object({
@@ -162,7 +165,7 @@ function ownLabels(labels: Labels, inherited: Labels): Labels {
 }
 
 function toContainer(
-  {Config, HostConfig, Id, Image, Mounts, Name, State}: Inspected,
+  {Config, HostConfig, Id, Image, Mounts, Name, RestartCount, State}: Inspected,
   image: InspectedImage | undefined,
 ): Container {
   const labels = ownLabels(Config.Labels ?? {}, image?.Config?.Labels ?? {})
@@ -191,11 +194,19 @@ function toContainer(
     })),
     ...defined({
       health: State.Health?.Status,
+      healthTimes: Config.Healthcheck ? healthTimesOf(Config.Healthcheck) : undefined,
+      restartCount: RestartCount,
       providers: providers.length === 0 ? undefined : [...new Set(providers)],
       project: /^\w[\w-]*$/.test(project) ? project : undefined,
       service: labels[`${LABEL}.oneoff`] === 'False' ? labels[`${LABEL}.service`] : undefined,
     }),
   }
+}
+
+function healthTimesOf({Interval, StartPeriod = 0, Timeout}: z.infer<typeof healthCheckSchema>) {
+  // Docker takes 0 for its default of 30 seconds.
+  const msOf = (value = 0): number => value / 1e6 || 30_000
+  return {startPeriodMs: StartPeriod / 1e6, checkMs: msOf(Interval) + msOf(Timeout)}
 }
 
 /**

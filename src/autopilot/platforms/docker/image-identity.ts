@@ -13,7 +13,13 @@ import {defined} from '../../../domain/defined.js'
 /** One entry of `docker image inspect`. */
 export const inspectedImageSchema = z.object({
   Id: z.string(),
-  Config: z.nullish(z.object({Labels: z.nullish(z.record(z.string(), z.string()))})),
+  Config: z.nullish(
+    z.object({
+      Labels: z.nullish(z.record(z.string(), z.string())),
+      Volumes: z.nullish(z.record(z.string(), z.unknown())),
+    }),
+  ),
+  RepoTags: z.nullish(z.array(z.string())),
   RepoDigests: z.nullish(z.array(z.string())),
   Os: z.optional(z.string()),
   Architecture: z.optional(z.string()),
@@ -78,6 +84,7 @@ function isImageId(name: string): boolean {
   return /^(?:sha256:)?[\da-f]{12,64}$/.test(name)
 }
 
-function repositoryName(name: string): string {
+/** Returns a name without its tag and digest. */
+export function repositoryName(name: string): string {
   return name.replace(/(?::[^:/@]+)?(?:@.*)?$/, '')
 }

@@ -11,9 +11,11 @@ import {surveyFiles} from './survey.js'
 /** Returns the backup and restore operations for a service whose data is backed up as files. */
 export function fileSource(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Source {
   const canSurvey = files.freeze === undefined && files.write === undefined
+  const {misnamedImages} = files
   return {
     ...fileCapturer(service, files, autopilot),
     ...fileRestorer(service, files, autopilot),
+    ...(misnamedImages && {misnamedImages: (known) => misnamedImages(service, known, autopilot.programs)}),
     sharedPaths: (backup) => findSharedPaths({service, files, autopilot}, backup),
     obstacles: (scope) => findRestoreObstacles({service, files, autopilot}, scope),
     ...(canSurvey && {survey: () => surveyFiles(service, files, autopilot)}),

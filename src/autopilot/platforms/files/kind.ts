@@ -3,7 +3,7 @@ import type {Failure} from '../../../domain/failure.js'
 import type {Prose} from '../../../domain/text/advice.js'
 import type {Metadata} from '../../core/drivers/metadata.js'
 import type {PathSelection} from '../../core/drivers/path-selection.js'
-import type {LeftStopped, SharedPath} from '../../core/drivers/restorer.js'
+import type {MisnamedImage, LeftStopped, SharedPath} from '../../core/drivers/restorer.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {Component, ComposeMount} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -143,6 +143,12 @@ export interface ServiceFiles {
   ): ResultAsync<RestorePreview, Failure>
   /** Finds the parts of `paths` that other applications write to. */
   sharing?(service: ServiceSettings, paths: readonly string[], programs: Programs): ResultAsync<Sharing, Failure>
+  /** Implements `Restorer.misnamedImages`. */
+  readonly misnamedImages?: (
+    service: ServiceSettings,
+    known: readonly MisnamedImage[],
+    programs: Programs,
+  ) => ResultAsync<readonly MisnamedImage[], Failure>
   /**
    * Stops the service before an in-place restore, and returns a function that starts it again. Used only if the service
    * type has no `prepareRestore` method.

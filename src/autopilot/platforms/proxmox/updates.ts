@@ -20,7 +20,9 @@ import type {
   AgeRule,
   Applied,
   AvailableUpdate,
+  Baseline,
   Installer,
+  ProbeFailure,
   ProgramUpdate,
   RollbackEffects,
   RollbackPoint,
@@ -44,6 +46,7 @@ const SNAPSHOT = new RegExp(`^${MARK}(\\d{8}-\\d{6}-[0-9a-z]{4})$`)
 
 /** Updates the software in a guest, and makes snapshots to undo updates. */
 export class GuestUpdates extends Service implements Updater {
+  readonly rewindsData = true
   private readonly found = this.pve.service(GuestService)
   private readonly inside: GuestPrograms
   private readonly installer: Installer
@@ -97,8 +100,12 @@ export class GuestUpdates extends Service implements Updater {
     return this.installer.needsReboot?.() ?? ok(false)
   }
 
-  probe(): Promise<Result<void, Failure>> {
-    return this.installer.probe()
+  async baseline(): Promise<Result<Baseline, Failure>> {
+    return this.installer.baseline?.() ?? ok({running: []})
+  }
+
+  probe(baseline?: Baseline): Promise<Result<void, ProbeFailure>> {
+    return this.installer.probe(baseline)
   }
 
   async createRollbackPoint(run: string): Promise<Result<RollbackPoint | undefined, Failure>> {

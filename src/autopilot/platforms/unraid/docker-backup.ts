@@ -1,19 +1,29 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Prose} from '../../../domain/text/advice.js'
+import type {MisnamedImage} from '../../core/drivers/restorer.js'
 import {outermost} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {isOutdated, recreateContainers, type Recreate} from '../docker/backup/create.js'
+import {imageNames, isOutdated, recreateContainers, type Recreate} from '../docker/backup/create.js'
 import {docker, readDefinitions} from '../docker/backup/definitions.js'
 import {realPaths} from '../docker/backup/describe.js'
 import {dockerRestore} from '../docker/backup/restore.js'
 import type {Reconnect} from '../docker/backup/start.js'
 import {loadProjectMemory, saveProjectMemory} from '../docker/compose/memory.js'
+import {findMismatches} from '../docker/updates/misnamed.js'
 import type {ServiceFiles} from '../files/kind.js'
 import type {OnRedirected} from '../files/redirection.js'
 import {readComposePlugin, type PluginProject} from './compose-plugin.js'
-import {findContainer, isAnonymousVolume, isManaged, reconnectNetworkUsers, recreateContainer} from './containers.js'
+import {
+  findContainer,
+  findTemplate,
+  isAnonymousVolume,
+  isManaged,
+  reconnectNetworkUsers,
+  recreateContainer,
+  type Server,
+} from './containers.js'
 import {
   currentTemplate,
   DEFINITION_FILE,
@@ -67,6 +77,11 @@ export function withUnraidDefinitions(files: ServiceFiles): ServiceFiles {
       const known = await current.unwrapOr([])
       return readComposePlugin(service.host, programs).map(({projectsFolder}) => [...known, projectsFolder])
     },
+
+    misnamedImages: (service, known, programs) =>
+      service.container === undefined
+        ? restore.misnamedImages!(service, known, programs)
+        : misnamedInTemplate(service.container, {host: service.host, programs}),
 
     describe: (service, programs) =>
       safeTry(async function* () {
@@ -130,6 +145,18 @@ export function pluginProject(
   })
 }
 
+/** Compares the image of a container with its template. Fails like `findTemplate`. */
+function misnamedInTemplate(name: string, server: Server): ResultAsync<MisnamedImage[], Failure> {
+  return safeTry(async function* () {
+    const container = yield* findContainer(server, name)
+    if (container === undefined || !isManaged(container.labels)) return ok([])
+
+    const {image} = yield* findTemplate(server, name)
+    const mismatches = yield* findMismatches([{name, image}], [{...container, service: name}], server)
+    return ok(mismatches.map((mismatch) => ({...mismatch, place: `the Repository in the Unraid template of ${name}`})))
+  })
+}
+
 /**
  * Recreates a Docker container from its Unraid template. If the result would differ from the backed-up container, uses
  * the Docker settings from the backup instead.
@@ -164,6 +191,9 @@ function fromTemplate(definition: Definition): Recreate {
 
       const drift = templateDrift(template, image.name, mounts)
       if (drift !== undefined) return withoutUnraid(drift)
+
+      const [imageName] = yield* imageNames(record, images, server)
+      if (imageName !== image.name) return withoutUnraid(`another container uses a different version of ${image.name}`)
 
       const created = await recreateContainer(server, template, images.get(image.id)!, 'rebuild_container')
       if (created.isErr()) return withoutUnraid(created.error.message)

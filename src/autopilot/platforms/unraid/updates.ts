@@ -3,6 +3,7 @@ import type {Clock} from '../../../domain/time/clock.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Updater} from '../../core/settings/update.js'
+import {ImageStore} from '../docker/updates/image-store.js'
 import {ImageUpdates} from '../docker/updates/images.js'
 import type {Stack} from '../docker/updates/stack.js'
 import {
@@ -38,13 +39,19 @@ function templateStack(name: string, server: Server): Stack {
     containers: async () =>
       findContainer(server, name).map((container) => (container === undefined ? [] : [{...container, service: name}])),
 
-    start: async (images, areNewest) =>
+    start: async ({areNewest, images, renamed}) =>
       safeTry(async function* () {
         const template = yield* findTemplate(server, name)
-        const imageId = images.get(template.image)
+        const imageId = images.get(renamed.get(name) ?? template.image)
         const container = yield* findContainer(server, name)
         if (imageId !== undefined && imageId !== container?.image) {
-          yield* recreateContainer(server, template, imageId, areNewest ? 'update_container' : 'rebuild_container')
+          // Unraid takes the image from the template, so a tag that must stay where it is moves only for this moment.
+          const store = new ImageStore(server.host, server.programs.uninterruptible())
+          const borrowed = yield* store.idsOf(renamed.has(name) ? [template.image] : [])
+          const script = areNewest ? 'update_container' : 'rebuild_container'
+          const recreated = await recreateContainer(server, template, imageId, script)
+          yield* store.tag(borrowed)
+          yield* recreated
         }
 
         yield* startContainer(server, name)

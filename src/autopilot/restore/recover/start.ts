@@ -2,14 +2,14 @@ import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
-import {awakeTime} from '../../../domain/time/clock.js'
-import {until} from '../../../domain/time/until.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import {PowerService} from '../../../services/guest/power.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import {skippedCheckText} from '../../core/settings/check-outcome.js'
 import {isChecked} from '../../core/settings/health-check.js'
 import {guestSelector, type ServiceChecks} from '../../core/settings/settings.js'
+import {startTimeoutOf} from '../../core/settings/update.js'
+import {awaitHealth} from '../../monitoring/await-health.js'
 import {Monitor, type Checked} from '../../monitoring/monitor.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import type {Note} from '../bundle/bundle.js'
@@ -19,9 +19,8 @@ import {resultOf} from './records.js'
 import {stoppedText} from './stored-guests.js'
 import {restoreStep, type StepResult} from './types.js'
 
-/** How long a recovered service may take to start, in ms. The same limit then applies to passing its health checks. */
+/** How long the start of a recovered guest may take, in ms. */
 const STARTUP_MS = 300_000
-const CHECK_PAUSE_MS = 5000
 
 /**
  * Starts a recovered guest if it was running before the disaster, and waits for the service's health checks. Services
@@ -61,7 +60,7 @@ export function startService(work: ServiceWork): ResultAsync<StepResult, Failure
       yield* await (kindOf(service).power?.('start', service, autopilot) ?? ok())
     }
 
-    return await awaitHealth(work)
+    return await checkHealth(work)
   })
 }
 
@@ -131,7 +130,7 @@ async function isRunning({autopilot, planned: {guest}, service}: ServiceWork): P
   return status.isOk() && status.value === 'running'
 }
 
-async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failure>> {
+async function checkHealth(work: ServiceWork): Promise<Result<StepResult, Failure>> {
   const {autopilot, planned} = work
   const {settings, signal, timing} = autopilot
   const checks = settings.monitoring.services.find(({name}) => name === planned.name)
@@ -140,20 +139,21 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
   // started guest as running.
   if (checks.checks.length === 0 && (await isRunning(work))) return ok({isHealthy: true, message: 'running'})
 
-  let problem: string | undefined
-  const check = async (): Promise<Result<StepResult, Failure> | undefined> => {
-    const checked = await autopilot.part(Monitor).checkOnce(checks, {sharesLogin: true})
-    problem = checked.problem
-    return problem === undefined ? ok(passed(checks, checked)) : undefined
+  let checked: Checked = {redirects: []}
+  const read = async (): Promise<Checked> => {
+    checked = await autopilot.part(Monitor).checkOnce(checks, {sharesLogin: true})
+    return checked
   }
+
+  // A restored guest needs time to boot, so retry its health checks for a while. A guest that was not restored is
+  // checked only once.
+  const timeoutMs = isKept(work) ? 0 : startTimeoutOf(work.service)
+  const problem = await awaitHealth(read, {clock: timing, signal, timeoutMs})
+  if (problem === undefined) return ok(passed(checks, checked))
 
   const canStart = isKept(work) && planned.kind === 'files' && kindOf(work.service).power !== undefined
   const hint = canStart ? prose`If it is stopped: ${homelab`autopilot start ${planned.name}`}` : undefined
-  const late = (): Result<never, Failure> => fail('check-failed', `its health check fails: ${problem}`, defined({hint}))
-  // A restored guest needs time to boot, so retry its health checks for a while. A guest that was not restored is
-  // checked only once.
-  const deadline = awakeTime(timing) + (isKept(work) ? 0 : STARTUP_MS)
-  return until(check, {clock: timing, deadline, late, pauseMs: CHECK_PAUSE_MS, signal})
+  return fail('check-failed', `its health check fails: ${problem}`, defined({hint}))
 }
 
 /** Describes a service that has failed no health check. It is healthy unless every one of them was skipped. */

@@ -5,6 +5,7 @@ import {counted} from '../../../domain/text/lines.js'
 import {auditIfDue} from '../../backup/audit/run.js'
 import {allCopyTargets} from '../../backup/copy.js'
 import {reviewGuestDisks} from '../../backup/guest-disks.js'
+import {reviewMisnamedImages} from '../../backup/misnamed-images.js'
 import type {RestoreJob} from '../../backup/restore.js'
 import {reviewProblems} from '../../backup/review-problems.js'
 import {refreshTargets} from '../../backup/verify.js'
@@ -152,6 +153,7 @@ export class Daemon {
       this.every(AUDIT_MS, current, () => auditIfDue(this.autopilot)),
       this.every(SCAN_MS, current, () => refreshTargets(this.autopilot.fresh(), primaryTargets(settings))),
       this.every(SCAN_MS, current, () => reviewReboots(this.autopilot.fresh(), settings.services)),
+      this.every(SCAN_MS, current, () => reviewMisnamedImages(this.autopilot.fresh(), settings.services)),
       ...(settings.copies.length === 0
         ? []
         : [

@@ -42,7 +42,7 @@ const SETTINGS: AutopilotSettings = {
     backup: true,
     paths: ['/none'],
     exclude: [],
-    update: {strategy: 'apt', restart: false, snapshot: false},
+    update: {strategy: 'apt', restart: false, snapshot: false, watchMs: 0},
   })),
 }
 

@@ -482,7 +482,7 @@ services:
   it('existing event names stay valid', () => {
     const problems = EVENT_GROUPS['failure'] ?? []
     expect(problems.join(' ')).to.equal(
-      'backup_failed backup_stale backup_notice copies_kept update_failed reboot_required rollback_executed service_down check_failed service_recovered external_access_failed certificate_expiring disk_space_warning quorum_lost node_down file_not_used cluster_problem channel_failed restore_test_failed restore_test_overdue',
+      'backup_failed backup_stale backup_notice copies_kept update_failed reboot_required image_mismatch rollback_executed service_down check_failed service_recovered external_access_failed certificate_expiring disk_space_warning quorum_lost node_down file_not_used cluster_problem channel_failed restore_test_failed restore_test_overdue',
     )
     const others = ['backup_success', 'update_available', 'update_success', 'restore_test_success', 'summary']
     expect(Object.keys(EVENTS)).to.have.members([...problems, ...others])

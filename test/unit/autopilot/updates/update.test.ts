@@ -201,29 +201,68 @@ describe('update runs', () => {
     expect(lab.status()).not.to.have.property('updateWarning')
   })
 
-  it('the schedule skips a version that was rolled back by hand, also beside another update and much later', async () => {
-    lab.configure({updates: {...lab.settings.updates, mode: 'apply'}})
-    configure(COMPOSE)
-    await update()
-    const rollback = await new RollbackRuns(lab.autopilot).returnTo(service, kept[0]!, RUN_OPTIONS)
-    expect(rollback.results[0]?.ok).to.equal(true)
-    expect(String(lab.status().updateWarning)).to.contain('app 2').and.contain('homelab autopilot update db')
+  describe('after a rollback', () => {
+    const APP = {name: 'app', available: '2'}
+    const CACHE = {name: 'cache', available: '7'}
+    let apply: sinon.SinonStub
+    let available: sinon.SinonStub
 
-    const offers = [
-      {name: 'app', available: '2'},
-      {name: 'cache', available: '7'},
-    ]
-    const available = sinon.stub(updater, 'available').resolves(ok(offers))
-    try {
-      for (let night = 0; night < 60; night++) await update({isScheduled: true})
-    } finally {
+    beforeEach(() => {
+      lab.configure({updates: {...lab.settings.updates, mode: 'apply'}})
+      apply = sinon.stub(updater, 'apply').callThrough()
+      available = sinon.stub(updater, 'available').callThrough()
+    })
+    afterEach(() => {
+      apply.restore()
       available.restore()
+    })
+
+    async function rollBack(how: string): Promise<void> {
+      app.crashes = how === 'automatically'
+      await update()
+      if (!app.crashes) await new RollbackRuns(lab.autopilot).returnTo(service, kept[0]!, RUN_OPTIONS)
+
+      app.crashes = false
+      expect(app.version).to.equal(1)
+      expect(String(lab.status().updateWarning)).to.contain('app 2')
+      apply.resetHistory()
+      available.resolves(ok([APP, CACHE]))
     }
 
-    expect(app.version).to.equal(1)
-    app.newest = 3
-    await update({isScheduled: true})
-    expect([app.version, lab.status().updateWarning]).to.deep.equal([3, undefined])
+    for (const how of ['by hand', 'automatically']) {
+      it(`the schedule installs other updates without a version that was rolled back ${how}`, async () => {
+        configure(COMPOSE)
+        await rollBack(how)
+        apply.resolves(ok({warnings: []}))
+        expect(plain((await update({isScheduled: true})).text)).to.contain('left out what was rolled back earlier')
+        sinon.assert.calledOnceWithExactly(apply, sinon.match.string, false, [CACHE])
+        expect(String(lab.status().updateWarning)).to.contain('app 2').and.contain('homelab autopilot update db')
+
+        available.resolves(ok([APP]))
+        await update({isScheduled: true})
+        sinon.assert.calledOnce(apply)
+      })
+
+      it(`a script, which installs all or nothing, waits for a successor of a version that was rolled back ${how}`, async () => {
+        configure({...COMPOSE, strategy: 'script', command: ['up'], check: ['list']})
+        await rollBack(how)
+        for (let night = 0; night < 60; night++) await update({isScheduled: true})
+
+        expect(app.version).to.equal(1)
+        app.newest = 3
+        available.resolves(ok([{...APP, available: '3'}, CACHE]))
+        await update({isScheduled: true})
+        expect([app.version, lab.status().updateWarning]).to.deep.equal([3, undefined])
+      })
+    }
+
+    it('a version stays rejected if only its run records the rollback', async () => {
+      configure(COMPOSE)
+      await rollBack('automatically')
+      lab.state.writeValue('rejected-versions', 'db', undefined)
+      await update({isScheduled: true})
+      sinon.assert.calledOnceWithExactly(apply, sinon.match.string, false, [CACHE])
+    })
   })
 
   describe('with a check that a login portal answers', () => {
@@ -287,11 +326,13 @@ describe('update runs', () => {
 
   it('a rollback restores the backup only if the old version fails too', async () => {
     app.crashes = true
-    expect([(await update()).kind, restores()]).to.deep.equal(['rolled-back', 0])
+    const first = await update()
+    expect([first.kind, restores()]).to.deep.equal(['rolled-back', 0])
+    expect(first.text).to.match(/kept the data.*--in-place --backup/)
     app.migrates = true
     const {kind, text} = await update()
     expect([kind, restores(), isMigrated()]).to.deep.equal(['rolled-back', 1, false])
-    expect(text).to.contain('from just before the update was restored')
+    expect(text).to.match(/from just before the update was restored. All changes to its data from .+ to .+ were undone/)
   })
 
   describe('without a health check', () => {

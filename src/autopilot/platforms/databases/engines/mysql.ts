@@ -32,7 +32,7 @@ export const mysql: Engine = {
   name: 'mysql',
   title: 'MariaDB/MySQL',
   markers: ['ibdata1', 'aria_log_control', 'mysql.ibd'],
-  isDataDirectory: '{ [ -f "$1/mysql/user.frm" ] || { [ -f "$1/mysql.ibd" ] && [ -d "$1/mysql" ]; }; }',
+  signs: [['mysql/user.frm'], ['mysql.ibd', 'mysql/']],
   dumper: {account: 'mysql', logBytes: () => LOG_BYTES, connect, load},
 }
 

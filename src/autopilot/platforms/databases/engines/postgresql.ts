@@ -52,7 +52,7 @@ export const postgresql: Engine = {
   title: 'PostgreSQL',
   markers: ['PG_VERSION'],
   // Check for `global/pg_control`, because the subfolder of each database also has a PG_VERSION file.
-  isDataDirectory: '[ -f "$1/global/pg_control" ]',
+  signs: [['global/pg_control']],
   dumper: {account: 'postgres', logBytes: (dataBytes) => Math.min(dataBytes, MAX_WAL_BYTES), connect, load},
 }
 

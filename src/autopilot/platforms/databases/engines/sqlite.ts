@@ -19,6 +19,8 @@ export const NO_PYTHON = 'Python is not installed'
 
 /** Opening a FIFO blocks forever. This limit is longer than the 10 seconds for which SQLite waits for a lock. */
 export const OPEN_TIMEOUT_SECONDS = 20
+/** Every SQLite database begins with this text, unless it is encrypted. */
+export const SQLITE_HEADER = 'SQLite format 3'
 
 const CHECK = shellScript([check], {NO_PYTHON, OPEN_TIMEOUT_SECONDS, RUN_SQL: withoutComments(runSql)})
 

@@ -1,4 +1,4 @@
-import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {err, ok, ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {prose, type Prose} from '../../../../domain/text/advice.js'
 import {isSubnetInUse} from '../../../core/programs/docker-messages.js'
@@ -6,11 +6,14 @@ import {runOnHost} from '../../../core/programs/sudo.js'
 import type {Container} from '../compose/types.js'
 import {LABEL, listContainers} from '../containers.js'
 import {isTag} from '../image-identity.js'
+import {namesOnHost} from '../image-names.js'
+import {ImageStore} from '../updates/image-store.js'
 import {docker, readDefinitions, type Docker} from './definitions.js'
 import {post} from './engine-api.js'
 import type {HostVolume} from './host.js'
 import {findImage} from './images.js'
 import {sortedJson, type ApplicationRecord, type Definition, type RecordedContainer} from './record.js'
+import {replacedSuffix} from './set-aside.js'
 
 /**
  * Creates any of an application's Docker volumes and networks that are missing on the host. Passes on the failures of
@@ -68,9 +71,15 @@ export function recreateContainers(
     for (const container of outdated) warnings.push(...(yield* discard(container, record, daemon)))
 
     const present = members.filter((container) => !outdated.includes(container))
-    for (const {image} of record.containers) yield* tag(images.get(image.id)!, image.name, daemon)
+    const names = yield* imageNames(record, images, daemon)
+    const tags = record.containers.map(({image}, index) => [names[index]!, images.get(image.id)!] as const)
+    yield* new ImageStore(daemon.host, daemon.programs).tag(new Map(tags))
 
-    const missing = record.containers.filter(({name}) => !present.some((container) => container.name === name))
+    const named = record.containers.map((container, index) => ({
+      ...container,
+      image: {...container.image, name: names[index]!},
+    }))
+    const missing = named.filter(({name}) => !present.some((container) => container.name === name))
     yield* retryInDependencyOrder(missing, (container) => create(container, images.get(container.image.id)!, daemon))
     return ok(warnings)
   })
@@ -123,11 +132,6 @@ export function isOutdated(
   return image !== images.get(recorded.image.id) || sortedJson(definition) !== sortedJson(recorded.definition)
 }
 
-/** Returns the end of the name that a container gets when a restore sets it aside. */
-export function replacedSuffix(id: string): string {
-  return `-replaced-${id.slice(0, 12)}`
-}
-
 /**
  * Removes a Compose container, but keeps its volumes. Any other container is renamed instead, because it may hold the
  * only copy of its settings.
@@ -144,11 +148,18 @@ function discard({id, name}: Container, {compose}: ApplicationRecord, daemon: Do
 }
 
 /**
- * Points a Docker tag at the restored image, so that a later `docker compose up` keeps that version. Does nothing if
- * the name is a digest or an ID.
+ * Returns the name under which each of the recorded containers gets its image. That is the recorded name where possible,
+ * so that a later `docker compose up` keeps the version. Fails like `Programs.run`.
  */
-function tag(id: string, name: string, daemon: Docker): ResultAsync<unknown, Failure> {
-  return isTag(name) ? docker(['tag', id, name], daemon) : okAsync()
+export function imageNames(
+  record: ApplicationRecord,
+  images: ReadonlyMap<string, string>,
+  daemon: Docker,
+): ResultAsync<string[], Failure> {
+  const recorded = record.containers.map(({image: {id, name}}) => ({id: images.get(id)!, name, oldName: name}))
+  return namesOnHost(recorded, (container) => isMember(record, container), daemon).map((chosen) =>
+    recorded.map(({name}, index) => (isTag(name) ? chosen[index]! : name)),
+  )
 }
 
 function create(

@@ -24,6 +24,8 @@ import {LABEL, listContainers} from '../containers.js'
 import {checkReplaceable} from '../power/providers.js'
 import {affectedByStop, hostContainers} from '../power/stop-start.js'
 import {locationOf} from '../restart-policy.js'
+import {misnamedImages} from '../updates/misnamed.js'
+import {layerWarnings} from '../updates/replaced-data.js'
 import {canKeepContainers, checkIdentity, checkNames} from './conflicts.js'
 import createLinks from './create-links.sh'
 import {createResources, isMember, membersOf, recreateContainers, type Recreate} from './create.js'
@@ -105,10 +107,11 @@ type PrepareCreation = (
 export function dockerRestore(
   prepareCreation: PrepareCreation = () => okAsync(recreateContainers),
   reconnectorOf?: (service: ServiceSettings, programs: Programs) => Reconnect | undefined,
-): Pick<ServiceFiles, 'describe' | 'needsOwners' | 'prepareRestore' | 'previewRestore' | 'sharing'> {
+): Pick<ServiceFiles, 'describe' | 'misnamedImages' | 'needsOwners' | 'prepareRestore' | 'previewRestore' | 'sharing'> {
   return {
     describe: describeApplication,
     sharing: readSharing,
+    misnamedImages,
     needsOwners: true,
     previewRestore(this: ServiceFiles, service, {components, selection, storedPaths}, programs) {
       return preview({service, programs, host: service.host, files: this, selection}, storedPaths, components)
@@ -153,10 +156,12 @@ function preview(
     const unsafe = compact(unused.map((path) => skipped.get(path)))
     const others = unused.filter((path) => !skipped.has(path))
     const detached = selection?.keepsContainers ? [] : detachedMounts(current.value, components, used)
+    const replaceable = selection?.keepsContainers ? [] : members
+    const inLayers = await layerWarnings(replaceable, {...context, waived: service.notBackedUp ?? []})
     return ok({
       stopped: stopped.sort(),
       replaced: [...roots.values(), ...others],
-      warnings: [...warnings, ...unsafe, ...ignored, ...detached],
+      warnings: [...warnings, ...unsafe, ...ignored, ...detached, ...inLayers],
     })
   })
 }

@@ -3,13 +3,13 @@ import type {Failure} from '../../../../domain/failure.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import type {Sharing} from '../../files/kind.js'
-import {isRunning} from '../compose/types.js'
 import {listContainers} from '../containers.js'
-import {isMember, replacedSuffix} from './create.js'
+import {isMember} from './create.js'
 import {currentRecord} from './describe.js'
 import {neighborsOf} from './host.js'
 import {storedPathOf, type ApplicationRecord} from './record.js'
 import {writtenByOthers} from './roots.js'
+import {isSetAside} from './set-aside.js'
 
 const NO_APPLICATION: ApplicationRecord = {version: 1, containers: [], volumes: [], networks: [], links: []}
 
@@ -26,8 +26,7 @@ export function readSharing(
       failed.kind === 'not-found' ? ok(NO_APPLICATION) : err(failed),
     )
     const others = (yield* await listContainers([], host, programs)).filter((container) => {
-      const isSetAside = !isRunning(container) && container.name.endsWith(replacedSuffix(container.id))
-      return !isMember(record, container) && !isSetAside
+      return !isMember(record, container) && !isSetAside(container)
     })
     const neighbors = yield* neighborsOf(others, {host, programs})
     const projectFolder = record.compose && storedPathOf(record, record.compose.folder)

@@ -1,18 +1,21 @@
-import {setTimeout as sleep} from 'node:timers/promises'
 import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
+import {systemClock} from '../../../../domain/time/clock.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {startTimeoutOf} from '../../../core/settings/update.js'
+import {awaitHealth, type Reading} from '../../../monitoring/await-health.js'
 import {readProject} from '../application.js'
 import {checkRecreatable} from '../compose/drift.js'
-import type {ComposeProject} from '../compose/project.js'
+import {withImages, type ComposeProject} from '../compose/project.js'
 import {servicesToStart} from '../compose/selection.js'
-import {containerProblems, isRunning, type ComposeService, type Container} from '../compose/types.js'
+import {isRunning, type ComposeService, type Container} from '../compose/types.js'
 import {LABEL} from '../containers.js'
 import {startContainers} from '../power/stop-start.js'
 import {resumeRestarts} from '../restart-policy.js'
+import {StartupJudge} from '../startup.js'
 import {membersOf, outdatedContainers, type Recreate} from './create.js'
 import type {Docker} from './definitions.js'
 import type {Downtime} from './downtime.js'
@@ -22,11 +25,6 @@ import {recordedInvocation, type ApplicationRecord, type RecordedContainer} from
 const POLL_MS = 500
 /** The number of consecutive polls that must find the containers working, because some crash soon after they start. */
 const STEADY_POLLS = 4
-/**
- * How many polls to wait for a container, by its state. A `restarting` container gets one minute, because it may be
- * waiting for its database. A `starting` one gets 15 minutes, so that Docker's health check has time to reach a result.
- */
-const MAX_POLLS = {failed: 0, restarting: 120, starting: 1800}
 
 /** Recreates the containers that a replaced one has cut off from its network, and returns warnings. */
 export type Reconnect = () => Promise<Prose[]>
@@ -217,8 +215,9 @@ function composeUp(
   daemon: Docker,
 ): ResultAsync<unknown, Failure> {
   const hasContainers = isRecorded && record.containers.length > 0
-  const up = (...options: readonly string[]) =>
-    compose(project, ['up', mode, ...pullOptions(project), ...options], daemon)
+  const upWith = (started: ComposeProject, ...options: readonly string[]) =>
+    compose(started, ['up', mode, ...pullOptions(project), ...options], daemon)
+  const up = (...options: readonly string[]) => upWith(project, ...options)
   if (recreate === undefined) return up('--no-recreate')
   if (!hasContainers) return up()
   if (!hasInlineFiles(record)) return up('--no-recreate')
@@ -226,7 +225,15 @@ function composeUp(
   const hint = prose`Run ${runOnHost(daemon.host)`docker compose up -d --force-recreate`} with the variables that the project was started with.`
   return checkRecreatable(project, daemon.programs)
     .mapErr((failed) => (failed.kind === 'conflict' ? {...failed, hint} : failed))
-    .andThen(() => up('--force-recreate'))
+    .andThen(() => membersOf(record, daemon))
+    .andThen((members) => {
+      // The names in the Compose file may point at newer images than the restored ones.
+      const restored = project.services.map(({image, name}) => {
+        const imageName = members.find(({service}) => service === name)?.imageName
+        return image !== undefined && imageName !== undefined && imageName !== image && ([name, imageName] as const)
+      })
+      return withImages(project, new Map(compact(restored))).asyncAndThen((named) => upWith(named, '--force-recreate'))
+    })
 }
 
 /**
@@ -271,39 +278,38 @@ function waitUntilHealthy(
   services: readonly ComposeService[],
   daemon: Docker,
 ): ResultAsync<void, Failure> {
-  const {record} = restoring
-  return safeTry(async function* () {
-    let steady = 0
-    let lastStarts = ''
-    for (let poll = 0; ; poll++) {
-      const containers = (yield* membersOf(record, daemon)).filter(({id}) => ids.includes(id))
-      // Check the health of each container separately, so that each problem names its container.
-      const problems = containerProblems(
-        containers.map(({name, service: key}) => {
-          const isJob = services.find((candidate) => candidate.name === key)?.isJob ?? false
-          return {name, isJob, isOptional: false}
-        }),
-        containers.map((container) => ({...container, service: container.name})),
-      )
-      // Compare the start times too, because a crash-looping container may happen to be running at every poll.
-      const starts = containers.map(({startedAt}) => startedAt).join(' ')
-      if (poll > 0 && starts !== lastStarts) problems.push({text: 'containers keep restarting', state: 'restarting'})
-
-      lastStarts = starts
-      steady = problems.length === 0 ? steady + 1 : 0
-      if (steady === STEADY_POLLS) return ok()
-
-      // Give a running but unhealthy container more time, because it may just start more slowly than its health check
-      // allows.
-      const isRecovering = containers.some(({health, status}) => status === 'running' && health === 'unhealthy')
-      if (problems.some(({state}) => poll >= MAX_POLLS[state === 'failed' && isRecovering ? 'restarting' : state])) {
-        return fail('task-failed', notWorking(restoring, problems.map(({text}) => text).join(', ')), {
-          hint: prose`To see why: ${runOnHost(daemon.host)`docker logs CONTAINER`}. To restore an earlier backup, use --before`,
-        })
-      }
-
-      await sleep(POLL_MS)
+  const {record, service} = restoring
+  const timeoutMs = startTimeoutOf(service)
+  const startup = new StartupJudge(systemClock)
+  let unreadable: Failure | undefined
+  const read = async (): Promise<Reading> => {
+    const members = await membersOf(record, daemon)
+    if (members.isErr()) {
+      unreadable = members.error
+      return {problem: unreadable.message, isFinal: true}
     }
+
+    // Judge each container as a service of its own, so that each problem names its container.
+    const containers = members.value.filter(({id}) => ids.includes(id))
+    const expected = containers.map(({name, service: key}) => {
+      const isJob = services.find((candidate) => candidate.name === key)?.isJob ?? false
+      return {name, isJob, isOptional: false}
+    })
+    const {graceMs, isFinal, problem} = startup.judge(
+      expected,
+      containers.map((container) => ({...container, service: container.name})),
+    )
+    return {problem, isFinal, timeoutMs: Math.max(timeoutMs, graceMs)}
+  }
+
+  return safeTry(async function* () {
+    const problem = await awaitHealth(read, {clock: systemClock, pauseMs: POLL_MS, successes: STEADY_POLLS, timeoutMs})
+    if (unreadable !== undefined) yield* err(unreadable)
+    if (problem === undefined) return ok()
+
+    return fail('task-failed', notWorking(restoring, problem), {
+      hint: prose`To see why: ${runOnHost(daemon.host)`docker logs CONTAINER`}. To restore an earlier backup, use --before`,
+    })
   })
 }
 

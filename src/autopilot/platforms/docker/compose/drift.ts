@@ -7,6 +7,7 @@ import {query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import {parseDockerJson} from '../containers.js'
+import {isKeptName} from '../image-names.js'
 import {parseComposeFile} from './config.js'
 import {filesToRead} from './invocations.js'
 import {containersOf, type ComposeProject} from './project.js'
@@ -81,7 +82,7 @@ function lostVariables(
         // If a Compose file lists an environment variable without a value, Compose takes the value from the shell.
         return planned === null ? key : undefinedIn.get(`${service.name} ${key}`)
       })
-      if (service.image !== undefined && service.image !== container.imageName) {
+      if (service.image !== undefined && service.image !== container.imageName && !isKeptName(container.imageName)) {
         variables.push(undefinedIn.get(service.name))
       }
 
@@ -96,18 +97,27 @@ function lostVariables(
   })
 }
 
+/** Reads the Compose files and env files of a project. A missing file is empty. Fails like `Programs.run`. */
+export function readProjectTexts({host, invocation}: ComposeProject, programs: Programs) {
+  const {envFiles, files} = filesToRead(invocation)
+  const paths = [...envFiles, ...files]
+  return query(TEXTS, ['sh', ...paths], host, programs.outsideView()).map((texts) => {
+    const read = paths.map((path, index) => ({path, text: texts[index] ?? ''}))
+    return {envFiles: read.slice(0, envFiles.length), files: read.slice(envFiles.length)}
+  })
+}
+
 /**
  * Finds the variables that Compose files use but no env file defines. The map's key says where each variable is used:
  * `SERVICE` for a service's image name, or `SERVICE NAME` for its environment entry NAME.
  */
 function undefinedVariables(
-  {host, invocation}: ComposeProject,
+  project: ComposeProject,
   programs: Programs,
 ): ResultAsync<ReadonlyMap<string, string | undefined>, Failure> {
   return safeTry(async function* () {
-    const {envFiles, files} = filesToRead(invocation)
-    const texts = yield* query(TEXTS, ['sh', ...envFiles, ...files], host, programs.outsideView())
-    const definitions = texts.slice(0, envFiles.length).join('\n')
+    const {envFiles, files} = yield* readProjectTexts(project, programs)
+    const definitions = envFiles.map(({text}) => text).join('\n')
     const known = new Set(definitions.match(/(?<=^(?:export )?)\w+(?= *[:=])/gm))
     const firstUndefined = (value: unknown): string | undefined =>
       String(value)
@@ -116,7 +126,7 @@ function undefinedVariables(
         ?.find((variable) => !known.has(variable))
 
     const found = new Map<string, string | undefined>()
-    for (const text of texts.slice(envFiles.length)) {
+    for (const {text} of files) {
       for (const [name, {environment, image}] of (await parseComposeFile(text))?.services ?? []) {
         if (image !== undefined) found.set(name, firstUndefined(image))
 

@@ -1,6 +1,7 @@
 import {posix} from 'node:path'
 import {err, ok, safeTry, type Result} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
+import {defined} from '../../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../../domain/failure.js'
 import {homelab, prose} from '../../../../domain/text/advice.js'
 import {query} from '../../../core/programs/paths.js'
@@ -29,6 +30,8 @@ export interface ComposeProject extends ComposeLocation {
    * `docker-compose` on Debian 12.
    */
   readonly program: Pick<Program, 'args' | 'command' | 'wrapper'>
+  /** What `program` is made of: its words, and the Compose file that it passes on stdin. */
+  readonly command: {readonly words: readonly string[]; readonly override: string | undefined}
   readonly isOld: boolean
   readonly services: readonly ComposeService[]
   /** The files that the Compose project provides to its containers as `configs` and `secrets`. */
@@ -161,6 +164,7 @@ export async function renderProject(
       isOld,
       rendered,
       program: programOf(override === undefined ? words : withOverride(words, override, isOld)),
+      command: {words, override},
       services: servicesOf(config, invocation),
       buildPaths: buildPaths(config),
       files: [config.configs, config.secrets].flatMap((all) =>
@@ -203,6 +207,33 @@ export function rememberStart(
     JSON.stringify(a).localeCompare(JSON.stringify(b), 'en'),
   )
   saveProjectMemory(location, {invocation, mounts}, programs)
+}
+
+/**
+ * Returns a project whose services have other images than its files say. Fails with `conflict` if those files are not
+ * known, because Compose would then read only the override.
+ * @param images the name of the image, by service
+ */
+export function withImages(
+  project: ComposeProject,
+  images: ReadonlyMap<string, string>,
+): Result<ComposeProject, Failure> {
+  if (images.size === 0) return ok(project)
+  if (project.invocation.files.length === 0) {
+    return fail('conflict', `cannot start other images for ${project.name}, because its Compose files are not known`, {
+      hint: prose`Create its containers once with ${runOnHost(project.host)`docker compose up --no-start`}, and try again`,
+    })
+  }
+
+  const {command, isOld, program, services} = project
+  const override = JSON.parse(command.override ?? '{"services": {}}') as {services: Record<string, object>}
+  for (const [name, image] of images) override.services[name] = {...override.services[name], image}
+
+  return ok({
+    ...project,
+    program: {...program, ...programOf(withOverride(command.words, JSON.stringify(override), isOld))},
+    services: services.map((service) => ({...service, ...defined({image: images.get(service.name)})})),
+  })
 }
 
 /**

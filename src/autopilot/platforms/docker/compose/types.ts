@@ -91,6 +91,10 @@ export interface Container {
   readonly imageName: string
   readonly status: string
   readonly health?: string
+  /** The `start_period` of its Docker health check, and the most time from one result to the next. */
+  readonly healthTimes?: {readonly startPeriodMs: number; readonly checkMs: number}
+  /** How often Docker has restarted the container since someone started it. */
+  readonly restartCount?: number
   readonly exitCode: number
   /** True if the container has a restart policy, so that Docker restarts it when it exits. */
   readonly restarts: boolean
@@ -151,7 +155,7 @@ export interface ContainerProblem {
   readonly exitCode?: number | undefined
 }
 
-type ExpectedService = Pick<ComposeService, 'isJob' | 'isOptional' | 'isScaledToZero' | 'name'>
+export type ExpectedService = Pick<ComposeService, 'isJob' | 'isOptional' | 'isScaledToZero' | 'name'>
 
 /** Returns the health problems of a Compose project, such as missing or stopped containers. */
 export function containerProblems(

@@ -5,10 +5,10 @@ import {trimmedLines} from '../../../../domain/text/lines.js'
 import type {Clock} from '../../../../domain/time/clock.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
-import type {Updater} from '../../../core/settings/update.js'
+import {startTimeoutOf, type Updater} from '../../../core/settings/update.js'
 import {readProject} from '../application.js'
 import {checkRecreatable} from '../compose/drift.js'
-import {containersOf, type ComposeProject} from '../compose/project.js'
+import {containersOf, withImages, type ComposeProject} from '../compose/project.js'
 import type {ComposeLocation, ComposeService, Container} from '../compose/types.js'
 import {runDocker} from '../containers.js'
 import {checkReplaceable, outsideUsers} from '../power/providers.js'
@@ -26,22 +26,30 @@ const ORPHANS = shellScript([listOrphans])
  * uses B's, and so on. This limits the number of rounds.
  */
 const MAX_ORPHAN_ROUNDS = 5
+/** `compose up` gets at least this long, however short `start_timeout` is, so that it can replace the containers. */
+const MIN_UP_MS = 60_000
+
+interface Runner {
+  readonly programs: Programs
+  /** The time limit of `compose up`, which would wait forever for a job that never ends. */
+  readonly limitMs: number
+}
 
 /**
  * Returns the updater of a Compose project. `ImageUpdates` has the steps of an update and of a rollback. This file only
  * adds how Compose starts the containers.
  */
 export function composeUpdater(
-  service: Pick<ServiceSettings, 'compose' | 'host' | 'name' | 'project' | 'update'>,
+  service: Pick<ServiceSettings, 'compose' | 'host' | 'name' | 'notBackedUp' | 'project' | 'update'>,
   programs: Programs,
   clock: Clock,
 ): Updater {
   const {compose: path = '', host, project, update} = service
   const location = {path, project, host: update?.host ?? host}
-  return new ImageUpdates(service, composeStack(location, programs), programs, clock)
+  return new ImageUpdates(service, composeStack(location, programs, startTimeoutOf(service)), programs, clock)
 }
 
-function composeStack(location: ComposeLocation, programs: Programs): Stack {
+function composeStack(location: ComposeLocation, programs: Programs, startTimeoutMs: number): Stack {
   // Read the Compose files only once, so that an update and its rollback work on the same services.
   let cached: ComposeProject | undefined
   const loadProject = (): ResultAsync<ComposeProject, Failure> =>
@@ -49,6 +57,11 @@ function composeStack(location: ComposeLocation, programs: Programs): Stack {
       cached ??= yield* readProject(location, programs)
       return ok(cached)
     })
+
+  // Compose stops a container before it starts the new one, so an interruption would leave the application off.
+  const runner = {programs: programs.uninterruptible(), limitMs: Math.max(startTimeoutMs, MIN_UP_MS)}
+  const finish = (work: (project: ComposeProject) => PromiseLike<Result<void, Failure>>) =>
+    loadProject().andThen((project) => new ResultAsync(programs.finish(Promise.resolve(work(project)))))
 
   return {
     pullHint: 'Check the network and docker login. To skip an image, set pull_policy: never for it in the Compose file',
@@ -67,12 +80,13 @@ function composeStack(location: ComposeLocation, programs: Programs): Stack {
 
     checkOutsiders: async (images) => loadProject().andThen((project) => checkNetworkUsers(project, images, programs)),
 
-    // Compose stops a container before it starts the new one, so an interruption would leave the application off.
-    start: async (images, _areNewest, stopped) =>
-      loadProject().andThen((project) => {
-        const started = startProject(project, images, stopped, programs.uninterruptible())
-        return new ResultAsync(programs.finish(Promise.resolve(started)))
-      }),
+    start: async ({images, renamed, skipped}) =>
+      finish((project) =>
+        withImages(project, renamed).asyncAndThen((named) => startProject(named, images, skipped, runner)),
+      ),
+
+    startExisting: async (services) =>
+      finish((project) => composeUp(project, ['--no-deps', '--no-recreate', '--', ...services], runner)),
   }
 }
 
@@ -85,13 +99,14 @@ function checkNetworkUsers(project: ComposeProject, images: ImageIds, programs: 
   })
 }
 
-/** Runs `compose up` for all services but the stopped ones, and then recreates the containers that this has orphaned. */
+/** Runs `compose up` for all services but the skipped ones, and then recreates the containers that this has orphaned. */
 function startProject(
   project: ComposeProject,
   images: ImageIds,
   stopped: readonly string[],
-  programs: Programs,
+  runner: Runner,
 ): ResultAsync<void, Failure> {
+  const {programs} = runner
   return safeTry(async function* () {
     const services = project.services.filter(({name}) => !stopped.includes(name))
     const halfReplaced = yield* settleReplacements(project, programs)
@@ -119,16 +134,16 @@ function startProject(
 
     // Compose would otherwise start a service that was left out, if another one depends on it.
     const options = stopped.length === 0 && wanted.length === affected.length ? [] : ['--no-deps']
-    const startWanted = () => composeUp(project, [...options, '--', ...wanted.map(({name}) => name)], programs)
+    const startWanted = () => composeUp(project, [...options, '--', ...wanted.map(({name}) => name)], runner)
 
     let started = await startWanted()
-    if (started.isOk()) started = await recreateOutdated(project, wanted, images, programs)
+    if (started.isOk()) started = await recreateOutdated(project, wanted, images, runner)
 
     for (let round = 0; round < MAX_ORPHAN_ROUNDS; round++) {
       const orphans = yield* findOrphans(project, services, programs)
       if (orphans.length === 0) break
 
-      const recreated = await composeUp(project, ['--no-deps', '--force-recreate', ...orphans], programs)
+      const recreated = await composeUp(project, ['--no-deps', '--force-recreate', ...orphans], runner)
       // The orphans may be the reason why `compose up` has failed, so try again once they are recreated.
       const shouldRetry = started.isErr() && recreated.isOk()
       started = shouldRetry ? await startWanted() : recreated
@@ -148,14 +163,14 @@ function recreateOutdated(
   project: ComposeProject,
   services: readonly ComposeService[],
   images: ImageIds,
-  programs: Programs,
+  runner: Runner,
 ): ResultAsync<void, Failure> {
   return safeTry(async function* () {
-    const containers = yield* await containersOf(project, programs)
+    const containers = yield* await containersOf(project, runner.programs)
     const outdated = services.filter((service) => hasWrongImage(service, containers, images)).map(({name}) => name)
     if (outdated.length === 0) return ok()
 
-    return composeUp(project, ['--no-deps', '--force-recreate', '--', ...outdated], programs)
+    return composeUp(project, ['--no-deps', '--force-recreate', '--', ...outdated], runner)
   })
 }
 
@@ -199,11 +214,11 @@ function findOrphans(
 async function composeUp(
   {host, isOld, program}: ComposeProject,
   words: readonly string[],
-  programs: Programs,
+  {limitMs, programs}: Runner,
 ): Promise<Result<void, Failure>> {
   // `pull_policy: always` in the Compose file would otherwise pull newer images. Compose v1 never pulls here.
   const pullOptions = isOld ? [] : ['--pull', 'missing']
   const args = [...program.args, 'up', '--detach', ...pullOptions, ...words]
-  const result = await programs.outsideView().run({...program, args, host})
+  const result = await programs.outsideView().within(limitMs, (limited) => limited.run({...program, args, host}))
   return result.map(() => undefined)
 }

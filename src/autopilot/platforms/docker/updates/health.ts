@@ -1,77 +1,113 @@
 import {err, ok, type Result} from 'neverthrow'
-import {fail, type Failure} from '../../../../domain/failure.js'
-import {awakeTime, type Clock} from '../../../../domain/time/clock.js'
+import {compact} from '../../../../domain/compact.js'
+import {failure} from '../../../../domain/failure.js'
+import type {Clock} from '../../../../domain/time/clock.js'
 import type {HealthCheck} from '../../../core/settings/health-check.js'
-import {containerProblems, type ComposeService, type Container, type ContainerProblem} from '../compose/types.js'
-import {isContainerCheck} from '../container-check.js'
+import {isApplicationCheck, type Baseline, type ProbeFailure} from '../../../core/settings/update.js'
+import type {ComposeService, Container} from '../compose/types.js'
+import {StartupJudge, type StartupState} from '../startup.js'
 import type {Stack} from './stack.js'
-
-/**
- * Maximum time to wait for containers to start. Docker itself ends the `starting` state after the time set in the
- * image's health check.
- */
-const START_MS = 900_000
-const POLL_MS = 1000
-/** The types of health checks that can pass while an application answers every request with an error. */
-const INDIRECT_CHECKS = new Set(['compose', 'ping', 'push', 'systemd', 'unraid'])
 
 /** True if one of the checks tests the application itself, or each running container has a Docker health check. */
 export function testsApplication(checks: readonly HealthCheck[], containers: readonly Container[]): boolean {
-  if (checks.some((check) => !INDIRECT_CHECKS.has(check.type) && !isContainerCheck(check))) return true
+  if (checks.some((check) => isApplicationCheck(check))) return true
 
   const running = containers.filter(({status}) => status === 'running')
   return running.length > 0 && running.every(({health}) => health === 'healthy')
 }
 
-/** Checks the containers of a stack repeatedly, and compares each check with the previous one. */
+export function baselineOf(containers: readonly Container[]): Baseline {
+  const servicesOf = (chosen: readonly Container[]) => [...new Set(compact(chosen.map(({service}) => service)))]
+  return {
+    running: servicesOf(containers.filter(({status}) => status === 'running')),
+    jobs: servicesOf(containers.filter(({isFinishedJob}) => isFinishedJob)),
+  }
+}
+
+/** Checks the containers of a stack, and finishes a start that Compose has given up. */
 export class StackHealth {
-  /** The Compose services for which even exit code 0 is a failure. */
-  private mustKeepRunning: readonly (string | undefined)[] = []
-  private previousStartTimes: string | undefined
+  private startup: StartupJudge
+  private graceMs = 0
+  /** How long Compose has waited for a dependency. That counts towards the deadline. */
+  private waitedMs = 0
+  /** The services that Compose has stopped along with a dependency, and not started again. */
+  private postponed: readonly string[] = []
 
   constructor(
-    private readonly stack: Pick<Stack, 'containers'>,
+    private readonly stack: Pick<Stack, 'containers' | 'startExisting'>,
     private readonly clock: Clock,
-  ) {}
+    private readonly configuredMs: number,
+  ) {
+    this.startup = new StartupJudge(clock)
+  }
 
-  /** Notes which services run before an update, so that their exit is not mistaken for a finished job afterwards. */
-  expectStillRunning(containers: readonly Container[]): void {
-    this.mustKeepRunning = containers.filter(({status}) => status === 'running').map(({service}) => service)
+  /** How long the containers may take after the start has returned, in ms. */
+  get timeoutMs(): number {
+    return Math.max(this.configuredMs, this.graceMs) - this.waitedMs
   }
 
   /** Announces a deliberate restart, which the next check must not report. */
   expectRestart(): void {
-    this.previousStartTimes = undefined
+    this.startup = new StartupJudge(this.clock)
+    this.waitedMs = 0
+    this.postponed = []
   }
 
-  /** Waits while containers are starting. Fails with `check-failed` if one is unhealthy, or has restarted by itself. */
-  async check(services: readonly ComposeService[]): Promise<Result<void, Failure>> {
-    const deadline = awakeTime(this.clock) + START_MS
-    for (;;) {
-      const containers = await this.stack.containers()
-      if (containers.isErr()) return err(containers.error)
-
-      const problems = this.problemsOf(services, containers.value)
-      const isStarting = problems.length > 0 && problems.every(({state}) => state === 'starting')
-      if (!isStarting || awakeTime(this.clock) > deadline) return this.verdict(containers.value, problems)
-
-      await this.clock.sleep(POLL_MS)
-    }
+  /**
+   * Compose gives up as soon as a dependency is unhealthy, as it is during a migration. Returns true if the checks can
+   * take such a start over, because the containers may still come up.
+   */
+  takeOver(
+    services: readonly ComposeService[],
+    containers: readonly Container[],
+    {stopped, waitedMs}: {readonly stopped: readonly string[]; readonly waitedMs: number},
+  ): boolean {
+    this.postponed = stopped
+    this.waitedMs = waitedMs
+    const {isFinal, problem} = this.judge(services, containers, undefined)
+    return problem !== undefined && !isFinal
   }
 
-  private problemsOf(services: readonly ComposeService[], containers: readonly Container[]): ContainerProblem[] {
-    const checked = containers.map((container) =>
-      this.mustKeepRunning.includes(container.service) ? {...container, isFinishedJob: false} : container,
-    )
-    return containerProblems(services, checked)
+  /**
+   * Checks the containers once. Fails with `check-failed` if one does not work, or has restarted by itself.
+   * @param baseline set after an update or a rollback. The containers whose dependencies are ready are then started.
+   */
+  async check(services: readonly ComposeService[], baseline?: Baseline): Promise<Result<void, ProbeFailure>> {
+    const containers = await this.stack.containers()
+    if (containers.isErr()) return err(containers.error)
+
+    const {isFinal, isStarting, problem, startable} = this.judge(services, containers.value, baseline)
+    if (problem === undefined) return ok()
+
+    const started = baseline && startable.length > 0 ? await this.stack.startExisting?.(startable) : undefined
+    if (started === undefined) return err({...failure('check-failed', problem), isFinal, isStarting})
+
+    this.postponed = []
+    const after = await this.stack.containers()
+    if (after.isErr()) return err(after.error)
+
+    const state = this.judge(services, after.value, baseline)
+    if (state.problem === undefined) return ok()
+
+    const cannotStart = started.isErr() && state.startable.length > 0
+    const text = cannotStart ? `${state.problem}: ${started.error.message}` : state.problem
+    return err({...failure('check-failed', text), isFinal: cannotStart || state.isFinal})
   }
 
-  private verdict(containers: readonly Container[], problems: readonly ContainerProblem[]): Result<void, Failure> {
-    // A container in a crash loop can look healthy at every check, so compare its start times to detect restarts.
-    const startTimes = containers.map(({startedAt}) => startedAt).join(' ')
-    const hasRestarted = this.previousStartTimes !== undefined && this.previousStartTimes !== startTimes
-    this.previousStartTimes = startTimes
-    if (problems.length > 0) return fail('check-failed', problems.map(({text}) => text).join(', '))
-    return hasRestarted ? fail('check-failed', 'containers were restarted between health checks') : ok()
+  private judge(
+    services: readonly ComposeService[],
+    containers: readonly Container[],
+    {jobs = [], running}: Baseline = {running: []},
+  ): StartupState {
+    const expected = services.map((service) => (jobs.includes(service.name) ? {...service, isJob: true} : service))
+    const seen = containers.map((container): Container => {
+      const {service = '', status} = container
+      if (status === 'exited' && this.postponed.includes(service)) return {...container, status: 'created'}
+      // For a server, even exit code 0 is a failure.
+      return running.includes(service) ? {...container, isFinishedJob: false} : container
+    })
+    const state = this.startup.judge(expected, seen)
+    this.graceMs = state.graceMs
+    return state
   }
 }

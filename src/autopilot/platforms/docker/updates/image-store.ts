@@ -51,6 +51,11 @@ export class ImageStore {
     )
   }
 
+  /** Returns the tags that point at an image. */
+  tagsOf(id: string): ResultAsync<string[], Failure> {
+    return inspectImages([id], this.host, this.programs).map(([image]) => image?.RepoTags ?? [])
+  }
+
   /** Says where an image came from, or returns undefined if it does not exist. */
   identify(name: string): ResultAsync<ImageSource | undefined, Failure> {
     return inspectImages(['--', name], this.host, this.programs).map(([image]) => image && identifyImage(image, name))

@@ -1,27 +1,36 @@
-import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, Result, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import type {Clock} from '../../../../domain/time/clock.js'
 import type {Programs} from '../../../core/programs/program.js'
-import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {storedName, type ServiceSettings} from '../../../core/settings/settings.js'
-import type {
-  AgedUpdates,
-  AgeRule,
-  Applied,
-  AvailableUpdate,
-  RollbackPoint,
-  Updater,
+import {
+  startTimeoutOf,
+  type AgedUpdates,
+  type AgeRule,
+  type Applied,
+  type AvailableUpdate,
+  type Baseline,
+  type DataLoss,
+  type ProbeFailure,
+  type RollbackEffects,
+  type RollbackPoint,
+  type Updater,
 } from '../../../core/settings/update.js'
 import {waitingImages, type ComposeService, type Container} from '../compose/types.js'
+import {familiarName, type OldImage} from '../image-names.js'
+import {withUsers} from '../power/providers.js'
+import {hostContainers} from '../power/stop-start.js'
 import {stoppedServices} from '../power/stopped-by-hand.js'
-import {StackHealth, testsApplication} from './health.js'
+import {baselineOf, StackHealth, testsApplication} from './health.js'
 import {ageImages, describeImage, type ChangedImage} from './image-age.js'
 import {ImageStore, type ImageIds} from './image-store.js'
 import {isUpdatable, outdatedImages, pinnedImages, pullImages, uncheckedImages} from './pull.js'
+import {layerWarnings, lossesOfUpdate, type DataContext} from './replaced-data.js'
 import {RollbackImages, type ServiceImages} from './rollback-images.js'
 import type {Stack} from './stack.js'
+import {outdatedContainers, switchImages, type ImageChange} from './switch.js'
 
 const IMAGE_ID = /^sha256:\w+$/
 
@@ -30,20 +39,18 @@ const IMAGE_ID = /^sha256:\w+$/
  *
  * 1. `available` pulls the newest images, and leaves the containers alone.
  * 2. `applyAge` holds back images that are younger than `min_age`.
- * 3. `createRollbackPoint` tags the current images.
- * 4. `apply` recreates the containers with the new images.
- * 5. `probe` checks that they stay up.
- * 6. `rollBack` recreates them with the images of step 3, if the update has failed.
+ * 3. `dataLosses` accounts for the data of the containers that would be replaced.
+ * 4. `createRollbackPoint` tags the current images.
+ * 5. `apply` recreates the containers with the new images.
+ * 6. `probe` checks that they come up, and stay up.
+ * 7. `rollBack` recreates them with the images of step 4, if the update has failed.
  *
  * A resumed run or a manual rollback starts at a later step, with a new instance.
  */
 export class ImageUpdates implements Updater {
-  /** This can be short, because `probe` itself waits for containers that are still starting. */
-  readonly probeTimeoutMs = 30_000
-
   readonly #stack: Stack
-  readonly #programs: Programs
-  readonly #host: RemoteHost | undefined
+  readonly #daemon: DataContext
+  readonly #clock: Clock
   readonly #waitingRepository: string
   readonly #store: ImageStore
   readonly #rollbackImages: RollbackImages
@@ -54,18 +61,22 @@ export class ImageUpdates implements Updater {
   #stopped: readonly string[] | undefined
 
   constructor(
-    service: Pick<ServiceSettings, 'host' | 'name' | 'update'>,
+    service: Pick<ServiceSettings, 'host' | 'name' | 'notBackedUp' | 'update'>,
     stack: Stack,
     programs: Programs,
     clock: Clock,
   ) {
     this.#stack = stack
-    this.#programs = programs
-    this.#host = service.update?.host ?? service.host
+    this.#daemon = {host: service.update?.host ?? service.host, programs, waived: service.notBackedUp ?? []}
+    this.#clock = clock
     this.#waitingRepository = waitingImages(storedName(service))
-    this.#store = new ImageStore(this.#host, programs)
+    this.#store = new ImageStore(this.#daemon.host, programs)
     this.#rollbackImages = new RollbackImages(this.#store, storedName(service))
-    this.#health = new StackHealth(stack, clock)
+    this.#health = new StackHealth(stack, clock, startTimeoutOf(service))
+  }
+
+  get startTimeoutMs(): number {
+    return this.#health.timeoutMs
   }
 
   get replacedCheck(): string | undefined {
@@ -105,6 +116,15 @@ export class ImageUpdates implements Updater {
     )
   }
 
+  async dataLosses(updates?: readonly AvailableUpdate[]): Promise<Result<readonly DataLoss[], Failure>> {
+    const images = updates && new Map(updates.map(({imageId, name}) => [name, imageId]))
+    return this.#readServices().andThen(({services}) => this.#lossesOf(services, images))
+  }
+
+  async baseline(): Promise<Result<Baseline, Failure>> {
+    return (await this.#stack.containers()).map((containers) => baselineOf(containers))
+  }
+
   async createRollbackPoint(run: string): Promise<Result<RollbackPoint | undefined, Failure>> {
     return safeTry(
       async function* (this: ImageUpdates) {
@@ -112,8 +132,7 @@ export class ImageUpdates implements Updater {
         const containers = yield* await this.#stack.containers()
         if (containers.length === 0) return ok(undefined)
 
-        yield* await this.#checkOutsiders(this.#lastCheck?.newest ?? new Map())
-        this.#health.expectStillRunning(containers)
+        yield* (await this.#stack.checkOutsiders?.(this.#lastCheck?.newest ?? new Map())) ?? ok()
 
         // A container whose image is gone cannot be rolled back. That only matters if the update replaces it.
         const replaced = services.filter(
@@ -127,15 +146,18 @@ export class ImageUpdates implements Updater {
     )
   }
 
-  async apply(run: string, _again = false, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>> {
+  async apply(run: string, again = false, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>> {
     return safeTry(
       async function* (this: ImageUpdates) {
         const {services, stopped} = yield* this.#readServices('update', run)
-        const images =
-          only === undefined
-            ? yield* this.#newestImages(services)
-            : chosenImages(services, yield* await this.#stack.containers(), only)
-        yield* this.#startContainers(images, {areNewest: only === undefined, stopped})
+        const newer = only === undefined ? yield* this.#newestImages(services) : chosenImages(only)
+        // A resumed update may have pulled other images than those that were accounted for.
+        const [loss] = again ? yield* this.#lossesOf(services, newer) : []
+        if (loss !== undefined) return fail('refused', loss.problem, {hint: loss.hint})
+
+        const held = only === undefined ? [] : services.filter(({image = ''}) => !newer.has(image))
+        const older = currentImages(held, yield* await this.#stack.containers())
+        yield* this.#switch({services, stopped, newer, older, areNewest: only === undefined})
 
         const containers = yield* await this.#stack.containers()
         const previous = yield* this.#rollbackImages.find(run, namesOf(services))
@@ -145,11 +167,18 @@ export class ImageUpdates implements Updater {
     )
   }
 
-  async probe(): Promise<Result<void, Failure>> {
+  async probe(baseline?: Baseline): Promise<Result<void, ProbeFailure>> {
+    const read = await this.#readServices()
+    return read.isErr() ? err(read.error) : this.#health.check(read.value.services, baseline)
+  }
+
+  async rollbackEffects({run}: RollbackPoint): Promise<Result<RollbackEffects, Failure>> {
     return safeTry(
       async function* (this: ImageUpdates) {
-        const {services} = yield* this.#readServices()
-        return this.#health.check(services)
+        const {change} = yield* this.#planRollback(run)
+        const outdated = outdatedContainers(yield* await this.#stack.containers(), change)
+        const replaced = withUsers(outdated, yield* hostContainers(this.#daemon))
+        return ok({planned: await layerWarnings(replaced, this.#daemon), notes: []})
       }.bind(this),
     )
   }
@@ -157,13 +186,8 @@ export class ImageUpdates implements Updater {
   async rollBack({run}: RollbackPoint): Promise<Result<void, Failure>> {
     return safeTry(
       async function* (this: ImageUpdates) {
-        const {services, stopped} = yield* this.#readServices('rollback', run)
-        const previous = yield* this.#rollbackImages.find(run, namesOf(services))
-        if (previous.size === 0) {
-          return fail('not-found', `the Docker images that were in use before update run ${run} no longer exist`)
-        }
-
-        yield* this.#startContainers(byImageName(services, previous), {areNewest: false, stopped})
+        const {change, previous} = yield* this.#planRollback(run)
+        yield* this.#switch(change)
         return checkRolledBack(yield* await this.#stack.containers(), previous)
       }.bind(this),
     )
@@ -178,7 +202,12 @@ export class ImageUpdates implements Updater {
   }
 
   async deleteRollbackPoint({run}: RollbackPoint): Promise<Result<void, Failure>> {
-    return this.#rollbackImages.delete(run)
+    const containers = await hostContainers(this.#daemon)
+    const definition = await this.#stack.read()
+    const names = Result.combine([containers, definition]).map(([all, {services}]) =>
+      compact([...all.map(({imageName}) => imageName), ...services.map(({image}) => image)]).map(familiarName),
+    )
+    return this.#rollbackImages.delete(run, (name) => names.isErr() || names.value.includes(name))
   }
 
   /**
@@ -204,7 +233,7 @@ export class ImageUpdates implements Updater {
     return safeTry(
       async function* (this: ImageUpdates) {
         const containers = yield* await this.#stack.containers()
-        const found = yield* stoppedServices(containers, this.#host, this.#programs)
+        const found = yield* stoppedServices(containers, this.#daemon.host, this.#daemon.programs)
         // A service with an image for rollback was part of the update. The update itself may have stopped it.
         const updated = run === undefined ? new Map() : yield* this.#rollbackImages.find(run, found)
         const stopped = found.filter((name) => !updated.has(name))
@@ -227,23 +256,53 @@ export class ImageUpdates implements Updater {
     )
   }
 
-  /** Points each image name at the given image, and starts the containers. */
-  #startContainers(
-    images: ImageIds,
-    {areNewest, stopped}: {readonly areNewest: boolean; readonly stopped: readonly string[]},
-  ): ResultAsync<void, Failure> {
+  /** @param images the new image of each name, if it is known. Default: any image that can be pulled may change. */
+  #lossesOf(
+    services: readonly ComposeService[],
+    images: ReadonlyMap<string, string | undefined> | undefined,
+  ): ResultAsync<DataLoss[], Failure> {
     return safeTry(
       async function* (this: ImageUpdates) {
-        yield* await this.#checkOutsiders(images)
-        yield* this.#store.tag(images)
-        this.#health.expectRestart()
-        return this.#stack.start(images, areNewest, stopped)
+        const containers = yield* await this.#stack.containers()
+        const losses: DataLoss[] = []
+        for (const service of services) {
+          const {image, name} = service
+          if (!isUpdatable(image) || images?.has(image) === false) continue
+
+          const imageId = images?.get(image)
+          const replaced = containers.filter((container) => container.service === name && container.image !== imageId)
+          if (replaced.length > 0) losses.push(...(yield* lossesOfUpdate(service, replaced, imageId, this.#daemon)))
+        }
+
+        return ok(losses)
       }.bind(this),
     )
   }
 
-  async #checkOutsiders(images: ImageIds): Promise<Result<void, Failure>> {
-    return this.#stack.checkOutsiders?.(images) ?? ok()
+  #planRollback(run: string): ResultAsync<{change: ImageChange; previous: ServiceImages}, Failure> {
+    return safeTry(
+      async function* (this: ImageUpdates) {
+        const {services, stopped} = yield* this.#readServices('rollback', run)
+        const previous = yield* this.#rollbackImages.find(run, namesOf(services))
+        if (previous.size === 0) {
+          return fail('not-found', `the Docker images that were in use before update run ${run} no longer exist`)
+        }
+
+        const older = new Map<string, OldImage>()
+        for (const {image: name, name: service} of services) {
+          const id = previous.get(service)
+          if (name === undefined || id === undefined) continue
+
+          older.set(service, {id, name, oldName: yield* this.#rollbackImages.oldName(run, service, {id, name})})
+        }
+
+        return ok({change: {services, stopped, newer: new Map(), older, areNewest: false}, previous})
+      }.bind(this),
+    )
+  }
+
+  #switch(change: ImageChange): ResultAsync<void, Failure> {
+    return switchImages(change, {...this.#daemon, stack: this.#stack, health: this.#health, clock: this.#clock})
   }
 
   #describe(changed: readonly ChangedImage[]): ResultAsync<AvailableUpdate[], Failure> {
@@ -269,16 +328,18 @@ function uncheckedService(name: string): AvailableUpdate {
   return {name, state: 'not checked', reason: 'its container is stopped'}
 }
 
-/** Returns the images of the chosen updates. All other services keep their current image. */
-function chosenImages(
-  services: readonly ComposeService[],
-  containers: readonly Container[],
-  chosen: readonly AvailableUpdate[],
-): ImageIds {
-  const images = new Map<string, string>()
+function chosenImages(chosen: readonly AvailableUpdate[]): ImageIds {
+  return new Map(compact(chosen.map(({imageId, name}) => imageId !== undefined && ([name, imageId] as const))))
+}
+
+/** Returns the images that services run now, by service. A pull may have moved their names to others. */
+function currentImages(services: readonly ComposeService[], containers: readonly Container[]): Map<string, OldImage> {
+  const images = new Map<string, OldImage>()
   for (const {image, name} of services) {
-    const id = chosen.find((update) => update.name === image)?.imageId ?? currentImageOf(name, containers)
-    if (isUpdatable(image) && id !== undefined) images.set(image, id)
+    const container = containers.find(({imageSource, service}) => service === name && imageSource !== undefined)
+    if (isUpdatable(image) && container) {
+      images.set(name, {id: container.image, name: image, oldName: container.imageName})
+    }
   }
 
   return images
@@ -301,16 +362,6 @@ function replacedImages(
   return [...replaced.values()]
 }
 
-function byImageName(services: readonly ComposeService[], ids: ServiceImages): ImageIds {
-  const images = new Map<string, string>()
-  for (const {image, name} of services) {
-    const id = ids.get(name)
-    if (image !== undefined && id !== undefined) images.set(image, id)
-  }
-
-  return images
-}
-
 /** Fails with `task-failed` if a container that was rolled back runs none of the previous images. */
 function checkRolledBack(containers: readonly Container[], previous: ServiceImages): Result<void, Failure> {
   const previousIds = new Set(previous.values())
@@ -319,6 +370,6 @@ function checkRolledBack(containers: readonly Container[], previous: ServiceImag
   const wrong = comparable.find(({image, service = ''}) => previous.has(service) && !previousIds.has(image))
   if (wrong === undefined) return ok()
   return fail('task-failed', `${wrong.service} is not running its previous image after the rollback`, {
-    hint: 'Check whether its image was rebuilt, or its digest in the Compose file was changed',
+    hint: 'Check whether its image was rebuilt',
   })
 }

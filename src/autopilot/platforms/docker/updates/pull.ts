@@ -5,6 +5,7 @@ import {isNotInRegistry} from '../../../core/programs/docker-messages.js'
 import type {AvailableUpdate} from '../../../core/settings/update.js'
 import {newImageMark, type ComposeService, type Container} from '../compose/types.js'
 import {isTag} from '../image-identity.js'
+import {isKeptName} from '../image-names.js'
 import type {ChangedImage} from './image-age.js'
 import type {ImageIds, ImageStore} from './image-store.js'
 import {isActive} from './stack.js'
@@ -93,9 +94,9 @@ function tagsAfterPull(names: readonly string[], before: ImageIds, newest: Image
   return tags
 }
 
-/** False for a service without an image name, and for an image that is pinned by digest. */
+/** False for a service without an image name, and for an image that is pinned by digest or by its kept name. */
 export function isUpdatable(image: string | undefined): image is string {
-  return image !== undefined && isTag(image)
+  return image !== undefined && isTag(image) && !isKeptName(image)
 }
 
 /** Lists the pulled images that at least one container does not run yet. */
@@ -132,6 +133,7 @@ export function uncheckedImages(
       return unchecked('the image is local or needs a registry login, so a restore cannot pull it either')
     }
 
+    if (isKeptName(image)) return unchecked('the image was kept by a rollback or a restore')
     if (!isTag(image)) return unchecked('the image is pinned by digest')
     return isActive(service, containers) ? [] : unchecked(`the Compose profile of ${name} is not active`)
   })

@@ -6,6 +6,17 @@ interface StackDefinition {
   readonly services: readonly ComposeService[]
 }
 
+interface StartOrder {
+  /** The image ID to run for each image name. The caller has already tagged these images. */
+  readonly images: ReadonlyMap<string, string>
+  /** The image names that replace those of the definitions, by service. */
+  readonly renamed: ReadonlyMap<string, string>
+  /** True if these are the newest images, so that pulling again is harmless. */
+  readonly areNewest: boolean
+  /** The services that must be neither recreated nor started. */
+  readonly skipped: readonly string[]
+}
+
 /**
  * A group of Docker containers that are updated together, with the operations of the tool that creates them, such as
  * Compose.
@@ -22,17 +33,10 @@ export interface Stack {
   containers(): Promise<Result<readonly Container[], Failure>>
   /** Fails with `conflict` if `start` with these images would break a container outside the stack. */
   checkOutsiders?(images: ReadonlyMap<string, string>): Promise<Result<void, Failure>>
-  /**
-   * Recreates the containers whose image has changed, and starts all containers except those of `stopped`.
-   * @param images the image ID to run for each image name. The caller has already tagged these images.
-   * @param areNewest true if these are the newest images, so that pulling again is harmless
-   * @param stopped the services that must be neither recreated nor started
-   */
-  start(
-    images: ReadonlyMap<string, string>,
-    areNewest: boolean,
-    stopped: readonly string[],
-  ): Promise<Result<void, Failure>>
+  /** Recreates the containers whose image has changed, and starts all containers except the skipped ones. */
+  start(order: StartOrder): Promise<Result<void, Failure>>
+  /** Starts the containers of some services as they are. Only for a tool whose `start` waits for dependencies. */
+  startExisting?(services: readonly string[]): Promise<Result<void, Failure>>
 }
 
 /**

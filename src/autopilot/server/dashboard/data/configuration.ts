@@ -18,7 +18,13 @@ import type {
   ServiceChecks,
   ServiceSettings,
 } from '../../../core/settings/settings.js'
-import type {UpdateSchedule, UpdateSettings} from '../../../core/settings/update.js'
+import {
+  startTimeoutOf,
+  watchTimeOf,
+  type UpdateSchedule,
+  type UpdateSettings,
+  type UpdateWaits,
+} from '../../../core/settings/update.js'
 import {checkKindOf} from '../../../platforms/check-kinds.js'
 import type {EsxiHost, EsxiVmSettings} from '../../../platforms/esxi/settings.js'
 
@@ -243,9 +249,31 @@ function monitoringOf(monitoring: MonitoringSettings): object {
   }
 }
 
-function updatesOf({keepMs, minAgeMs, mode, schedule, securityMinAgeMs, windowMs, ...rest}: UpdateSchedule): object {
+function updatesOf(updates: UpdateSchedule): object {
+  const {
+    keepMs,
+    minAgeMs,
+    mode,
+    schedule,
+    securityMinAgeMs,
+    startTimeoutMs: _timeout,
+    watchMs: _watch,
+    windowMs,
+    ...rest
+  } = updates
   assertComplete(rest)
-  return {mode, schedule, window: time(windowMs), keep_snapshot: time(keepMs), ...minAgesOf(minAgeMs, securityMinAgeMs)}
+  return {
+    mode,
+    schedule,
+    window: time(windowMs),
+    keep_snapshot: time(keepMs),
+    ...minAgesOf(minAgeMs, securityMinAgeMs),
+    ...waitsOf(updates),
+  }
+}
+
+function waitsOf(update: UpdateWaits): object {
+  return {start_timeout: time(startTimeoutOf({update})), watch: time(watchTimeOf({update}))}
 }
 
 function minAgesOf(minAgeMs: number | undefined, securityMinAgeMs: number | undefined): object {
@@ -377,6 +405,7 @@ function updateOf(update: UpdateSettings): object {
     restart,
     backup,
     ...minAgesOf(minAgeMs, securityMinAgeMs),
+    ...waitsOf(update),
   }
 }
 

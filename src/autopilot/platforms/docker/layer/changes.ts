@@ -1,0 +1,66 @@
+/** The rules for the paths that `docker diff` lists. */
+
+import {posix} from 'node:path'
+import {isWithin} from '../../../core/programs/paths.js'
+
+const SYSTEM_FOLDERS = ['/dev', '/proc', '/run', '/sys', '/var/run']
+const PACKAGE_MANAGERS = ['apk', 'apt', 'dnf', 'dpkg', 'pacman', 'PackageKit', 'rpm', 'yum', 'zypp']
+/** The next image brings its own. */
+const PACKAGE_DATABASES = [
+  '/lib/apk',
+  '/nix/var',
+  '/usr/lib/apk',
+  '/usr/lib/sysimage',
+  '/usr/share/rpm',
+  ...PACKAGE_MANAGERS.map((name) => `/var/lib/${name}`),
+]
+const DISPOSABLE_PATHS = [...SYSTEM_FOLDERS, ...PACKAGE_DATABASES]
+/** Matches `tmp`, `.cache`, `__pycache__` and `Code Cache`, but not `geocache` or `templates`. */
+const DISPOSABLE_FOLDER = /^(?:\.git|\.npm|\.pki|\.pnpm-store|[._]?te?mp|(?:.*[._ -])?(?:ca|py)?caches?_*)$/i
+
+/** Each `docker cp` is a process. With more files than this, their folders are read instead. */
+const MAX_READS = 24
+
+/** True if a container has added the path, and false if its image has that path too. */
+export type LayerChanges = ReadonlyMap<string, boolean>
+
+/** Parses the output of `docker diff`, without the deleted paths. */
+export function parseChanges(printed: string): LayerChanges {
+  const changes = new Map<string, boolean>()
+  // A name may contain a line break.
+  for (const record of printed.replace(/\n$/, '').split(/\n(?=[ACD] \/)/)) {
+    const path = record.slice(2)
+    if (/^[AC] \/./s.test(record) && posix.resolve(path) === path) changes.set(path, record.startsWith('A'))
+  }
+
+  return changes
+}
+
+/** True for a file whose loss costs nothing, because of the folder that it is in. */
+export function isDisposable(path: string): boolean {
+  const folders = path.split('/').slice(1, -1)
+  return (
+    DISPOSABLE_PATHS.some((folder) => isWithin(path, folder)) || folders.some((name) => DISPOSABLE_FOLDER.test(name))
+  )
+}
+
+/**
+ * Chooses few paths that together contain the given ones.
+ * @param mounts no chosen folder contains one of them, because a mount may hold terabytes
+ */
+export function pathsToRead(paths: readonly string[], mounts: readonly string[]): string[] {
+  const depthOf = (path: string): number => path.split('/').length - 1
+  const isTooWide = (folder: string): boolean => mounts.some((mount) => isWithin(mount, folder))
+
+  let chosen = [...paths]
+  const deepest = paths.reduce((most, path) => Math.max(most, depthOf(path)), 0)
+  for (let depth = deepest; depth > 1 && chosen.length > MAX_READS; depth--) {
+    const widened = chosen.map((path) => {
+      const folder = posix.dirname(path)
+      return depthOf(path) === depth && !isTooWide(folder) ? folder : path
+    })
+    chosen = [...new Set(widened)]
+  }
+
+  return chosen
+}

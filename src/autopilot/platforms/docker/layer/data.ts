@@ -1,0 +1,90 @@
+/** Finds the data in a container's own layer. No backup holds it, and it is deleted when the container is replaced. */
+
+import {posix} from 'node:path'
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import * as z from 'zod/mini'
+import type {Failure} from '../../../../domain/failure.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import {findStores} from '../../../core/stores.js'
+import {titleOf} from '../../databases/list.js'
+import {databasesAmong} from '../../databases/listed.js'
+import {inspect, type Docker} from '../backup/definitions.js'
+import type {Container} from '../compose/types.js'
+import {isDisposable, parseChanges, pathsToRead, type LayerChanges} from './changes.js'
+import {visitFiles, type ContainerFile} from './files.js'
+
+const createdSchema = z.object({Created: z.string()})
+
+/** A database or a store. */
+export interface LayerData {
+  /** Its file or folder in the container. */
+  readonly path: string
+  /** Such as `SQLite in /config/app.db`. */
+  readonly title: string
+  /** The path at which a mount would keep it. */
+  readonly mountPoint: string
+}
+
+/**
+ * Returns the databases and stores that a container has written outside its mounts. Fails like `Programs.run`.
+ * @param waived the service's `not_backed_up`. Each entry waives a path in the container, and everything below it.
+ */
+export function findLayerData(
+  {id, mounts}: Pick<Container, 'id' | 'mounts'>,
+  waived: readonly string[],
+  daemon: Docker,
+): ResultAsync<LayerData[], Failure> {
+  const {host, programs} = daemon
+  const mountPoints = mounts.map(({destination}) => posix.resolve('/', destination))
+  const skipped = [...mountPoints, ...waived.filter((entry) => entry.startsWith('/'))]
+  return safeTry(async function* () {
+    const changes = parseChanges(yield* await programs.run({command: 'docker', args: ['diff', id], host}))
+    const paths = [...changes.keys()].filter(
+      (path) => !isDisposable(path) && !skipped.some((folder) => isWithin(path, folder)),
+    )
+    const folders = new Set([...changes.keys()].map((path) => posix.dirname(path)))
+    const leaves = new Set(paths.filter((path) => !folders.has(path)))
+    if (leaves.size === 0) return ok([])
+
+    const files = new Map<string, ContainerFile>()
+    for (const root of pathsToRead([...leaves], mountPoints)) {
+      const visit = (file: ContainerFile) => {
+        if (leaves.has(file.path)) files.set(file.path, file)
+        return leaves.has(root) ? 'stop' : 'continue'
+      }
+
+      yield* await visitFiles(id, root, visit, daemon)
+    }
+
+    const found = dataAmong([...files.values(), ...paths.filter((path) => folders.has(path)).map(folderAt)])
+    if (found.length === 0) return ok([])
+
+    const [inspected] = yield* inspect('container', [id], createdSchema, daemon)
+    const written = writtenPaths([...files.values()], changes, Date.parse(inspected?.Created ?? ''))
+    return ok(found.filter(({path}) => written.some((file) => isWithin(file, path) || file === `${path}-wal`)))
+  })
+}
+
+/** Finds the databases and stores among some files. Git does not count, because images clone their plugins. */
+export function dataAmong(files: readonly Pick<ContainerFile, 'head' | 'path' | 'type'>[]): LayerData[] {
+  const stores = [...findStores(files)]
+    .filter(([, {standsAlone}]) => standsAlone !== true)
+    .map(([path, {title}]) => ({path, title: `the ${title} in ${path}`, mountPoint: path}))
+  const databases = databasesAmong(files).map(({engine, path}) => {
+    const folder = posix.dirname(path)
+    const mountPoint = engine === 'sqlite' && folder !== '/' ? folder : path
+    return {path, title: titleOf({engine, name: path, path}), mountPoint}
+  })
+  return [...databases, ...stores].sort((a, b) => (a.path < b.path ? -1 : 1))
+}
+
+/** Leaves out the files of the image that only got another owner, as many images arrange at each start. */
+function writtenPaths(files: readonly ContainerFile[], changes: LayerChanges, createdAt: number): string[] {
+  // The times in the archive have whole seconds.
+  const isOld = ({modifiedAt}: ContainerFile): boolean => modifiedAt + 1000 < createdAt
+  return files.filter((file) => changes.get(file.path) === true || !isOld(file)).map(({path}) => path)
+}
+
+function folderAt(path: string): Pick<ContainerFile, 'head' | 'path' | 'type'> {
+  return {path, type: 'directory', head: ''}
+}

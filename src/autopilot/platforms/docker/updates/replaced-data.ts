@@ -1,0 +1,108 @@
+/** Accounts for the data of the containers that an update or a rollback replaces. */
+
+import {posix} from 'node:path'
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import type {Failure} from '../../../../domain/failure.js'
+import {prose} from '../../../../domain/text/advice.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import {runOnHost} from '../../../core/programs/sudo.js'
+import type {DataLoss} from '../../../core/settings/update.js'
+import type {Docker} from '../backup/definitions.js'
+import type {ComposeService, Container} from '../compose/types.js'
+import {findLayerData, type LayerData} from '../layer/data.js'
+import {withUsers} from '../power/providers.js'
+import {hostContainers} from '../power/stop-start.js'
+import {findStrandedVolumes, type StrandedVolume} from './volumes.js'
+
+export interface DataContext extends Docker {
+  /** The service's `not_backed_up`. */
+  readonly waived: readonly string[]
+}
+
+/**
+ * Returns what would be lost if the containers of a service got a new image. Fails like `Programs.run`.
+ * @param imageId absent if the new image is not known yet. Its volumes are then not compared.
+ */
+export function lossesOfUpdate(
+  {image = '', mounts}: ComposeService,
+  containers: readonly Container[],
+  imageId: string | undefined,
+  context: DataContext,
+): ResultAsync<DataLoss[], Failure> {
+  const {waived} = context
+  return safeTry(async function* () {
+    const losses: Omit<DataLoss, 'name'>[] = []
+    // The containers that share a network or processes are replaced together.
+    for (const container of withUsers(containers, yield* hostContainers(context))) {
+      const found = yield* findLayerData(container, waived, context)
+      if (found.length > 0) losses.push(layerLoss(container, found, context))
+    }
+
+    const planned = [...(mounts?.keys() ?? [])]
+    for (const container of containers) {
+      const stranded = imageId === undefined ? [] : yield* findStrandedVolumes(container, {imageId, planned}, context)
+      const unwaived = stranded.filter(({path}) => !waived.some((entry) => entry !== '' && isWithin(path, entry)))
+      losses.push(...unwaived.map((volume) => volumeLoss(container, volume)))
+    }
+
+    return ok(losses.map((loss) => ({name: image, ...loss})))
+  })
+}
+
+/**
+ * Names the data in the containers' own layers, for the plan of a rollback or a restore. Neither is ever refused for
+ * it, so a container that cannot be read only gets a line too.
+ */
+export async function layerWarnings(containers: readonly Container[], context: DataContext): Promise<string[]> {
+  const warnings: string[] = []
+  for (const container of containers) {
+    const {name} = container
+    const found = await findLayerData(container, context.waived, context)
+    if (found.isErr()) {
+      warnings.push(`cannot tell whether ${name} keeps data outside its mounts: ${found.error.message}`)
+    } else if (found.value.length > 0) {
+      warnings.push(
+        `${layerText(name, found.value)}. That data is in no backup, and is lost if the container is replaced`,
+      )
+    }
+  }
+
+  return warnings
+}
+
+/** A message names only the first few, because an application may have a database for each of its users. */
+const MAX_NAMED = 5
+
+function listed(texts: readonly string[]): string {
+  const all = [...new Set(texts)]
+  return all.slice(0, MAX_NAMED).join(', ') + (all.length > MAX_NAMED ? `, and ${all.length - MAX_NAMED} more` : '')
+}
+
+function layerText(name: string, found: readonly LayerData[]): string {
+  return `the container ${name} keeps ${listed(found.map(({title}) => title))} outside its mounts`
+}
+
+function layerLoss({name}: Container, found: readonly LayerData[], {host}: Docker): Omit<DataLoss, 'name'> {
+  const mountPoints = found.map(({mountPoint}) => mountPoint)
+  const [first = ''] = mountPoints
+  const copy = `./${posix.basename(first)}`
+  return {
+    problem: `${layerText(name, found)}, and needs a mount at ${listed(mountPoints)}`,
+    hint: prose`Stop the container, and copy the data to a new folder: ${runOnHost(host)`docker cp --archive ${`${name}:${first}`} ${copy}`}. Then add the mount ${copy}:${first}, and recreate the container. If the data may be lost, add ${first} to not_backed_up`,
+  }
+}
+
+function volumeLoss({name}: Container, {path, replacement}: StrandedVolume): Omit<DataLoss, 'name'> {
+  const waiver = `If the data is not needed, add ${path} to not_backed_up`
+  if (replacement === undefined) {
+    return {
+      problem: `the new image of ${name} drops the volume ${path}, whose data has no mount of its own`,
+      hint: `Move the data to a folder or a named volume, and mount that at ${path}. ${waiver}`,
+    }
+  }
+
+  return {
+    problem: `the new image of ${name} would start with an empty volume at ${replacement}, and without the data in ${path}`,
+    hint: `Follow the image's upgrade notes to move the data, and add a mount at ${replacement}. Or keep the old version by its tag. ${waiver}`,
+  }
+}

@@ -1,0 +1,227 @@
+import fs from 'node:fs'
+import {expect} from 'chai'
+import {FolderSite} from '../helpers/autopilot/folder-site.js'
+import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
+
+const IDLE = 'exec /busybox sleep 10000'
+const WRITE_DATABASE = `/busybox mkdir -p /config && /busybox printf 'SQLite format 3\\0' > /config/state`
+const HEALTH = {test: ['CMD', '/busybox', 'test', '-e', '/ready'], interval: '200ms', retries: 2}
+
+for (const generation of ['current', 'classic'] as const) {
+  describeAsRoot(`Updates of a Compose project, with the ${generation} Docker`, () => {
+    const docker = new TestDocker(generation)
+    let site: FolderSite
+
+    before(() => docker.start())
+    after(() => docker.stop())
+    beforeEach(() => {
+      site = new FolderSite()
+      Object.assign(site.env, docker.environment)
+      configure()
+    })
+    afterEach(() => {
+      docker.run('sh', '-c', 'docker ps -aq | xargs -r docker rm --force --volumes; docker image prune --all --force')
+      site.remove()
+    })
+
+    function configure(settings: object = {}, update: object = {watch: '0s'}): void {
+      const own = {type: 'docker', compose: site.at('app'), backup_paths: undefined, backup: false}
+      site.configure({}, {...own, update: {strategy: 'compose', ...update}, ...settings})
+    }
+
+    function publish(name: string, version: string, script = ':', volume?: string): void {
+      docker.publish(name, {version, runs: `${script}; ${IDLE}`, ...(volume !== undefined && {volume})})
+    }
+
+    /** Writes and starts a project. Each container has the name of its service, and so has its image by default. */
+    function start(services: Readonly<Record<string, object>>, project = 'app'): void {
+      const entries = Object.entries(services).map(([name, settings]) => {
+        const common = {image: docker.image(name), container_name: name, network_mode: 'none', stop_signal: 'SIGKILL'}
+        return [name, {...common, ...settings}]
+      })
+      site.write(`${project}/compose.yaml`, JSON.stringify({services: Object.fromEntries(entries)}, undefined, 2))
+      docker.compose(site.at(project), 'up', '--detach')
+    }
+
+    function edit(from: string, to: string): void {
+      site.write('app/compose.yaml', fs.readFileSync(site.at('app/compose.yaml'), 'utf8').replace(from, to))
+    }
+
+    async function run(line: string, expected = 0): Promise<string> {
+      const {exitCode, stderr, stdout} = await site.homelab('autopilot', ...line.split(' '))
+      expect(exitCode, stdout + stderr).to.equal(expected)
+      return stdout + stderr
+    }
+
+    async function warnings(): Promise<string> {
+      const [status] = (await site.homelab('autopilot', 'status', '--json')).json()
+      return String(status.openWarnings ?? '')
+    }
+
+    const field = (name: string, format: string) =>
+      docker.run('docker', 'inspect', `--format={{${format}}}`, name).trim()
+    const versionOf = (name: string) => field(name, 'index .Config.Labels "org.opencontainers.image.version"')
+    const inside = (name: string, script: string) => docker.run('docker', 'exec', name, '/busybox', 'sh', '-c', script)
+
+    describe('data', () => {
+      it('a database outside the mounts stops the update until it is waived, and a rollback only names it', async () => {
+        publish('web', '1')
+        start({web: {}})
+        inside('web', `${WRITE_DATABASE}; for n in $(/busybox seq 40); do echo > /config/$n; done`)
+        expect(await run('update --dry-run')).to.contain('SQLite in /config/state')
+        publish('web', '2')
+        expect(await run('update --check --json')).to.match(/"refused".*SQLite in \/config\/state/s)
+        expect(await run('update --dry-run', 8)).to.contain('needs a mount at /config')
+        expect(await run('update', 8)).to.contain('docker cp --archive web:/config ./config')
+        expect(versionOf('web')).to.equal('1')
+
+        configure({not_backed_up: ['/config/']})
+        await run('update')
+        configure()
+        inside('web', WRITE_DATABASE)
+        expect(await run('rollback photos --dry-run')).to.contain('SQLite in /config/state')
+        await run('rollback photos --yes')
+        expect(versionOf('web')).to.equal('1')
+      })
+
+      it('a link, a FIFO, a cache and a mounted database do not stop an update, which is not confirmed', async () => {
+        publish('web', '1')
+        site.write('host.db', 'SQLite format 3\0')
+        start({web: {volumes: ['./config:/config']}})
+        inside('web', `${WRITE_DATABASE}; /busybox mkdir /.cache; /busybox cp /config/state /.cache/a.db`)
+        inside('web', `/busybox ln -s ${site.at('host.db')} /link.db; /busybox mkfifo /pipe.db; echo > '/two\nlines'`)
+        publish('web', '2')
+        expect(await run('update')).to.contain('updated, not confirmed')
+      })
+
+      it('a container with data that gets no update is left alone, unless it shares the updated network', async () => {
+        for (const name of ['web', 'db']) publish(name, '1')
+
+        start({web: {}, db: {depends_on: ['web'], environment: {A: 'old'}}})
+        inside('db', WRITE_DATABASE)
+        edit('"old"', '"new"')
+        publish('web', '2')
+        await run('update')
+        expect([versionOf('web'), inside('db', '/busybox ls /config')]).to.deep.equal(['2', 'state\n'])
+
+        start({web: {}, db: {network_mode: 'service:web'}})
+        inside('db', WRITE_DATABASE)
+        publish('web', '3')
+        expect(await run('update', 8)).to.contain('the container db keeps SQLite')
+      })
+
+      it('an image that moves its volume is refused once the old one holds data', async () => {
+        publish('db', '17', ':', '/db/data')
+        start({db: {volumes: ['./data:/db/data']}})
+        publish('db', '18', ':', '/db')
+        expect(await run('update --check --json')).not.to.contain('refused')
+        site.write('app/data/records', 'r1')
+        expect(await run('update', 8)).to.contain('an empty volume at /db, and without the data in /db/data')
+      })
+    })
+
+    describe('the deadline', () => {
+      it('a migration may be unhealthy, and the container that depends on it starts afterwards', async () => {
+        publish('db', '1', 'echo > /ready')
+        for (const name of ['web', 'ui']) publish(name, '1')
+
+        const needsDb = {depends_on: {db: {condition: 'service_healthy'}}}
+        start({db: {healthcheck: {...HEALTH, retries: 50}}, web: needsDb, ui: needsDb})
+        edit('"retries": 50', '"retries": 2')
+        publish('db', '2', '/busybox sleep 15; echo > /ready')
+        publish('web', '2')
+        await run('update')
+        expect(['db', 'web', 'ui'].map((name) => field(name, '.State.Status') + versionOf(name))).to.deep.equal([
+          'running2',
+          'running2',
+          'running1',
+        ])
+      })
+
+      it('a container that stays unhealthy is rolled back at start_timeout, and the backup is named', async () => {
+        configure({backup: true}, {start_timeout: '20s'})
+        publish('web', '1', 'echo > /ready')
+        start({web: {healthcheck: HEALTH}})
+        publish('web', '2')
+        expect(await run('update', 11)).to.match(/web is unhealthy.*restore photos --in-place --backup/s)
+      })
+
+      it('an update waits for a job, and fails with it', async () => {
+        publish('web', '1')
+        publish('job', '1', 'exit 0')
+        start({web: {}, job: {}})
+        docker.run('docker', 'wait', 'job')
+        publish('job', '2', '/busybox sleep 20; exit 3')
+        expect(await run('update', 11)).to.contain('job exited with code 3')
+        publish('job', '3', '/busybox sleep 15; exit 0')
+        await run('update')
+        expect(field('job', '.State.Status')).to.equal('exited')
+      })
+
+      if (generation === 'current') {
+        it('an awaited job that never ends is rolled back', async () => {
+          configure({}, {start_timeout: '30s'})
+          publish('web', '1')
+          publish('job', '1', 'exit 0')
+          start({web: {depends_on: {job: {condition: 'service_completed_successfully'}}}, job: {}})
+          publish('job', '2')
+          expect(await run('update', 11)).to.contain('the job job has not finished')
+        })
+
+        it('with the default settings, a crash soon after the checks have passed is rolled back', async () => {
+          configure({}, {})
+          publish('web', '1')
+          start({web: {restart: 'always'}})
+          publish('web', '2', '/busybox sleep 40; exit 1')
+          expect(await run('update', 11)).to.contain('web')
+          expect(versionOf('web')).to.equal('1')
+        })
+      }
+    })
+
+    describe('tags', () => {
+      it('a rollback starts the old image under its old tag, and says which line to edit', async () => {
+        publish('web:1.32', '1.32')
+        publish('web:1.33', '1.33')
+        start({web: {image: docker.image('web:1.32')}})
+        edit('1.32', '1.33')
+        await run('update')
+        const advice = `change the image to ${docker.image('web:1.32')} in line 4 of ${site.at('app/compose.yaml')}`
+        expect(await run('rollback photos --yes')).to.contain(advice)
+        expect([field('web', '.Config.Image'), docker.version('web:1.33')]).to.deep.equal([
+          docker.image('web:1.32'),
+          '1.33',
+        ])
+
+        expect(await warnings()).to.contain(advice)
+
+        await run('update')
+        expect([field('web', '.Config.Image'), await warnings()]).to.deep.equal([docker.image('web:1.33'), ''])
+      })
+
+      for (const undo of ['rollback photos --yes', 'restore photos --in-place --yes']) {
+        it(`${undo.split(' ')[0]} leaves a tag that another project uses, and its kept name outlasts the rollback point`, async () => {
+          configure({backup: true})
+          publish('web', '1')
+          start({web: {}})
+          publish('web', '2')
+          await run('update')
+          start({other: {image: docker.image('web')}}, 'other')
+
+          const [, kept = ''] = /change the image to (\S+)/.exec(await run(undo)) ?? []
+          docker.compose(site.at('other'), 'up', '--detach')
+          expect([versionOf('web'), versionOf('other'), field('web', '.Config.Image')]).to.deep.equal(['1', '2', kept])
+
+          docker.compose(site.at('app'), 'down')
+          expect(await warnings()).to.contain(kept)
+          edit(docker.image('web'), kept)
+          expect(await warnings()).not.to.contain(kept)
+          docker.compose(site.at('app'), 'up', '--detach')
+          site.days = 2
+          expect(await run('update')).to.contain('kept by a rollback')
+          expect(versionOf(kept)).to.equal('1')
+        })
+      }
+    })
+  })
+}

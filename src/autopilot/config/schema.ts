@@ -574,7 +574,7 @@ const commonService = {
   ),
   health_checks: optional(
     z.array(healthCheck),
-    'Health checks for the service. An empty `health_checks` list also turns off the built-in check that a guest is running. Default: the built-in check of the service type.',
+    'Health checks that run in addition to the built-in check of the service type. An empty `health_checks` list turns off the built-in check.',
   ),
   update: optional(
     update,

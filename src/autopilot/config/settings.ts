@@ -314,7 +314,7 @@ function checksOf(raw: RawService, timeoutMs: number, reading: ConfigContext): S
   const own = kind.read?.(raw) ?? {}
   const host = raw.host === undefined ? undefined : hostOf(raw.host)
   const usual =
-    checks === undefined ? (kind.checks?.({...own, ...defined({plugin: ownPlugin(raw, reading)})}) ?? []) : []
+    checks?.length === 0 ? [] : (kind.checks?.({...own, ...defined({plugin: ownPlugin(raw, reading)})}) ?? [])
   return {
     name,
     ...(isInCluster(raw) && checks?.length !== 0 && {guest: {type, ...defined({vmid: own.vmid})}}),

@@ -65,7 +65,7 @@ export interface ServiceKind {
   read?(settings: Fields): Partial<ServiceSettings>
   /** Returns the required settings that a service's entry in the config file lacks. */
   missing?(settings: Fields): readonly Missing[]
-  /** Returns the built-in health checks (without timeouts) for a service that has none in the config file. */
+  /** Returns the built-in health checks of a service, without timeouts. */
   checks?(service: Partial<ServiceSettings>): readonly (Fields & {readonly type: string})[]
   readonly finder?: Finder
   /**

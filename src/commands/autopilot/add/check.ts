@@ -107,9 +107,7 @@ export default class AutopilotAddCheck extends AddCommand {
       this.fail('already-exists', `${name} already has this ${kind.type} check`)
     }
 
-    if (after.length <= before.length) {
-      await this.warning(`the new check replaces the built-in ${before[0]?.type} check of ${name}`)
-    }
+    if (after.length > before.length + 1) await this.warning(`this also turns on the built-in check of ${name}`)
 
     return this.add(addition, flags)
   }

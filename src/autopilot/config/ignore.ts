@@ -28,7 +28,7 @@ import {
 /** An entry for one of a service's lists in the config file. */
 export interface ServiceEntry {
   readonly service: ServiceSettings
-  readonly setting: IgnoreRule['setting']
+  readonly setting: IgnoreRule['setting'] | 'ignore'
   /** The chosen path or component. */
   readonly subject: string
   /** `subject` as it is written in the config file. */
@@ -143,7 +143,10 @@ function effectOf({name}: ServiceSettings, {setting, subject}: IgnoreRule, code:
  * Fails with `refused` in the container of a deployed autopilot. The next deployment would overwrite a change to its
  * config files.
  */
-export async function checkNotDeployed(autopilot: Autopilot, {id}: StoredFinding): Promise<Result<void, Failure>> {
+export async function checkNotDeployed(
+  autopilot: Autopilot,
+  {id}: Pick<StoredFinding, 'id'>,
+): Promise<Result<void, Failure>> {
   if (!(await isDeployed(autopilot))) return ok()
   return fail('refused', 'the autopilot is deployed, and its container has only a copy of the config file', {
     hint: prose`On the machine that deployed it, run: ${homelab`autopilot ignore ${id}`}`,

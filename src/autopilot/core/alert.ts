@@ -28,7 +28,7 @@ export function healthStep(subject: Monitored): NextStep {
   if (CLUSTER_KINDS.has(subject.kind)) return nextStep('To see more', homelab`doctor`)
   if (subject.kind === 'folder') return nextStep('To see more', homelab`autopilot estimate`)
 
-  const isChecked = ['docker', 'internet', 'memory'].includes(subject.kind)
+  const isChecked = ['docker', 'internet', 'memory', 'network'].includes(subject.kind)
   return nextStep('To see more', isChecked ? homelab`autopilot check` : homelab`autopilot validate`)
 }
 

@@ -15,9 +15,10 @@ export interface ProbedCheck {
   readonly certificates: readonly (string | undefined)[]
 }
 
-/** Returns the certificate that a check watches, if it has `certificate_days`. */
-function certificateOf(service: string, {certificate_days: days, url}: HealthCheck): Monitored | undefined {
-  return days === undefined ? undefined : monitored('certificate', `${service}/${new URL(String(url)).host}`)
+/** Returns the certificate that a check watches. A check of an `http:` URL sees one after a redirect. */
+function certificateOf(service: string, {certificate_days: days, type, url}: HealthCheck): Monitored | undefined {
+  if (type !== 'http' || days === 0) return undefined
+  return monitored('certificate', `${service}/${new URL(String(url)).host}`)
 }
 
 /** Returns the display names of the certificates that the services' checks watch. */

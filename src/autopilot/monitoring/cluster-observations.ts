@@ -9,7 +9,7 @@ import type {NodeStorage} from '../../domain/storage/storage.js'
 import {homelab} from '../../domain/text/advice.js'
 import {nextStep} from '../core/alert.js'
 import {clusterUnreachableText} from '../core/runs/outages.js'
-import {cannotCheck, checkFailed, outcomeFor} from '../core/settings/check-outcome.js'
+import {cannotCheck, checkFailed, noAnswer, outcomeFor} from '../core/settings/check-outcome.js'
 import type {Health} from '../core/settings/health.js'
 import {monitored, type Monitored} from '../core/settings/monitored.js'
 import type {ClusterHealthFacts} from './cluster-health.js'
@@ -124,7 +124,7 @@ export function clusterObservations(
     ({kind, message}) => [
       {
         ...api,
-        problem: checkFailed(clusterUnreachableText(message)),
+        problem: (kind === 'unreachable' ? noAnswer : checkFailed)(clusterUnreachableText(message)),
         ...(isDeployed && NEW_LOGIN.has(kind) && {fix: DEPLOY_STEP}),
       },
     ],

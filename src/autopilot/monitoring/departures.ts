@@ -5,7 +5,7 @@
 
 import type {Autopilot} from '../core/autopilot.js'
 import {isChecked} from '../core/settings/health-check.js'
-import {serviceOf, type Monitored, type MonitoredKind} from '../core/settings/monitored.js'
+import {isOfService, serviceOf, type Monitored, type MonitoredKind} from '../core/settings/monitored.js'
 import type {AutopilotSettings, ServiceSettings, ServiceChecks} from '../core/settings/settings.js'
 import {copyTargets, isActive, withExport, targetNamed} from '../core/settings/target.js'
 import type {Problem} from '../problems/problem.js'
@@ -16,6 +16,7 @@ import type {ClusterHealthFacts} from './cluster-health.js'
 import {hasLeftCluster} from './cluster-observations.js'
 import {hasComponents} from './components.js'
 import {dockerDaemons} from './docker-daemons.js'
+import {forgetTimeline} from './stability.js'
 import {targetsByFolder} from './this-machine.js'
 
 /**
@@ -38,6 +39,8 @@ export function closeUnconfigured(autopilot: Autopilot): void {
   const unwatched = [...health.last().values()].filter((item) => !isWatched(item))
   const failed = unwatched.filter(({kind, problem}) => kind === 'service' && problem !== undefined)
   for (const service of failed) health.reset(service)
+
+  for (const item of unwatched.filter(isOfService)) forgetTimeline(state, item)
 
   health.forget(unwatched.filter(({kind}) => kind !== 'service'))
   ledger.report(hasLeft, [], {text: 'it is no longer in the config file'})
@@ -106,6 +109,7 @@ function watchedTest(autopilot: Autopilot): (item: Monitored) => boolean {
     capacity: usesCluster,
     storage: usesCluster,
     internet: () => services.some(usesInternet),
+    network: () => usesCluster() || services.some(isChecked),
     memory: () => true,
     file: ({key}) => key === settings.file,
     heartbeat: () => settings.heartbeat !== undefined,

@@ -1,9 +1,9 @@
 /** Turns the results of health checks into reports for the ledger. */
 
-import {prose, type Prose} from '../../domain/text/advice.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {shortList} from '../../domain/text/lines.js'
 import {formatDuration} from '../../domain/time/duration.js'
-import {healthStep} from '../core/alert.js'
+import {healthStep, nextStep} from '../core/alert.js'
 import {checkText, isInconclusive} from '../core/settings/check-outcome.js'
 import type {Health} from '../core/settings/health.js'
 import {SPACE} from '../core/settings/monitored.js'
@@ -11,6 +11,7 @@ import {recovered, type Ledger} from '../problems/ledger.js'
 import type {Report} from '../problems/problem.js'
 import {healthSubject} from '../problems/subject.js'
 import {NO_RESPONSE} from './this-machine.js'
+import type {Timeline} from './unstable.js'
 import type {Observation} from './up-or-down.js'
 
 const MAX_NAMED = 10
@@ -21,11 +22,13 @@ const TOGETHER_MS = 60_000
 export interface Judged {
   readonly observation: Observation
   readonly health: Health
+  readonly unstable?: Timeline['unstable']
 }
 
 /**
- * Reports the confirmed failures, and ends the problem of everything that is up. That includes an outage which only a
- * run has noticed. Any other result, such as one during maintenance, says nothing about an open problem.
+ * Reports the confirmed failures, and ends the problem of everything that is up and stable. That includes an outage
+ * which only a run has noticed. Any other result, such as one during maintenance, says nothing about an open
+ * problem.
  * @param before the health from before these results, by name
  * @param noteAbout returns what else the outage of a service must say, such as its last update
  */
@@ -45,11 +48,26 @@ export function reportHealth(
   const all = new Map([...before, ...results.map(({health}) => [health.name, health] as const)])
   const passed = results.map(({health}) => health).filter(({state}) => state === 'up')
   const failed = results.filter(isConfirmedFailure)
+  const unstable = results.filter((result) => result.unstable !== undefined && result.health.state === 'up')
   ledger.report(
     passed,
-    failed.map((result) => reportOf(result, all, before.get(result.health.name))).map(withNote),
-    ({subject}) => recovered(recoveryText(all.get(subject.name)!, before.get(subject.name))),
+    [
+      ...failed.map((result) => reportOf(result, all, before.get(result.health.name))),
+      ...unstable.map((result) => instabilityReport(result, ledger)),
+    ].map(withNote),
+    ({isUnstable, subject}) =>
+      recovered(isUnstable ? 'it is stable again' : recoveryText(all.get(subject.name)!, before.get(subject.name))),
   )
+}
+
+function instabilityReport({health, observation, unstable}: Judged, ledger: Ledger): Report {
+  const {container, since, text} = unstable!
+  const subject = healthSubject(health)
+  const waiver = homelab`autopilot ignore ${`${health.key}/${container}`}`
+  const step =
+    container === undefined ? healthStep(health) : nextStep('Read its log. If it restarts on purpose', waiver)
+  const isNew = ledger.find(subject)?.isUnstable !== true
+  return {subject, code: observation.event, title: 'unstable', text, nextStep: step, since, isUnstable: true, isNew}
 }
 
 function isConfirmedFailure({health: {cause, state}, observation: {problem}}: Judged): boolean {
@@ -61,7 +79,6 @@ function reportOf({health, observation}: Judged, all: ReadonlyMap<string, Health
   const {event, fix, isFull, kind} = observation
   const problem = observation.problem!
   const facts = {subject: healthSubject(health), since: health.since, isNew: last?.state !== health.state}
-  const nextStep = fix ?? healthStep(health)
   if (health.state === 'unknown') {
     const isRedirect = problem.kind === 'redirected'
     return {...facts, code: 'check_failed', text: checkText(problem), nextStep: healthStep(health), isRedirect}
@@ -71,7 +88,7 @@ function reportOf({health, observation}: Judged, all: ReadonlyMap<string, Health
     .filter(({cause, checkedAt}) => cause?.name === health.name && checkedAt >= health.since - TOGETHER_MS)
     .map(({name}) => name)
   const names = affected.length === 0 ? '' : `\nAffected: ${shortList(affected, MAX_NAMED)}`
-  const report = {...facts, code: event, text: problem.reason + names, nextStep}
+  const report = {...facts, code: event, text: problem.reason + names, nextStep: fix ?? healthStep(health)}
   if (kind === 'folder' && problem.reason === NO_RESPONSE) return {...report, title: 'not responding'}
   if (isFull) return {...report, severity: 'critical', title: 'full'}
   if (kind === 'heartbeat') return {...report, severity: 'warning'}

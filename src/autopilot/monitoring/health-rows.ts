@@ -8,8 +8,11 @@ import {isMonitored, isSameSubject} from '../problems/subject.js'
 
 export interface HealthRow {
   readonly name: string
-  /** The health state. `warning` means that space is running out, or that a certificate expires soon. */
-  readonly state: HealthState | 'warning'
+  /**
+   * The health state. `warning` means that space is running out, or that a certificate expires soon.
+   * `unstable` means that the service is up, but keeps failing or crashing.
+   */
+  readonly state: HealthState | 'unstable' | 'warning'
   readonly problem?: Prose
   /** The name of the failing dependency that makes this health check fail. */
   readonly cause?: string
@@ -22,6 +25,7 @@ export interface HealthRow {
 const ORDER: readonly HealthRow['state'][] = [
   'down',
   'failing',
+  'unstable',
   'unreachable',
   'unknown',
   'warning',
@@ -42,6 +46,15 @@ export function healthRows(checked: readonly Health[], uptime: ReadonlyMap<strin
     .sort((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state))
 }
 
+/** Marks the rows of the services that are up, but have an open problem because they are unstable. */
+export function withUnstable(rows: readonly HealthRow[], open: readonly Problem[]): HealthRow[] {
+  const marked = rows.map((row) => {
+    const problem = open.find(({isUnstable, subject}) => isUnstable && subject.name === row.name)
+    return problem === undefined || row.state !== 'up' ? row : {...row, ...problemRow(problem)}
+  })
+  return marked.sort((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state))
+}
+
 /** Returns a row for each open problem that no current result covers, such as that of a certificate behind an outage. */
 export function uncheckedRows(open: readonly Problem[], checked: readonly Health[]): HealthRow[] {
   return open
@@ -52,9 +65,10 @@ export function uncheckedRows(open: readonly Problem[], checked: readonly Health
 export function problemRow(problem: Problem): HealthRow {
   const {code, openedAt, subject, text} = problem
   const outage = code === 'check_failed' ? 'unknown' : 'down'
+  const other = problem.isUnstable ? 'unstable' : 'warning'
   return {
     name: subject.name,
-    state: isOutage(problem) ? outage : 'warning',
+    state: isOutage(problem) ? outage : other,
     problem: text,
     since: new Date(openedAt).toISOString(),
   }

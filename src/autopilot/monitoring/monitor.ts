@@ -1,6 +1,7 @@
 import type {Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
+import {groupBy} from '../../domain/group-by.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {isNameUnknown} from '../../domain/guest/nameless.js'
 import type {Clock} from '../../domain/time/clock.js'
@@ -11,9 +12,11 @@ import {
   checkFailed,
   checkText,
   isInconclusive,
+  noAnswer,
   type CheckOutcome,
   type CheckProblem,
 } from '../core/settings/check-outcome.js'
+import type {ContainerNews, CrashWatch} from '../core/settings/crashes.js'
 import {isChecked, type HealthCheck} from '../core/settings/health-check.js'
 import type {Health} from '../core/settings/health.js'
 import {CLUSTER_KINDS, monitored, serviceOf, type Monitored, type MonitoredKind} from '../core/settings/monitored.js'
@@ -30,6 +33,8 @@ import {closeLeftCluster} from './departures.js'
 import {dockerDaemons, observeDocker} from './docker-daemons.js'
 import {reportHealth, type Judged} from './health-problems.js'
 import {LateResults} from './late-results.js'
+import {OwnNetwork} from './own-network.js'
+import {judgeStability, mergeNews, providingServices, seenContainers} from './stability.js'
 import {isStoppableApplication, reviewStop, declareStopStep} from './stops.js'
 import {observeThisMachine} from './this-machine.js'
 import {isOpen, isUndecided, isOlder, evaluateHealth, type HealthRules, type Observation} from './up-or-down.js'
@@ -48,12 +53,14 @@ interface ObserveOptions {
   readonly waitMs: number
   /** True if health checks may use an open SSH connection. */
   readonly sharesLogin?: boolean | undefined
+  /** True to also ask what containers have done since the last recorded check. */
+  readonly watchesCrashes?: boolean | undefined
 }
 
 const FRESH = {maxAgeMs: 0, withCluster: false} as const
 
 /** The state of the cluster and of the internet connection. Both are read before the services are checked. */
-interface CheckContext extends Pick<ObserveOptions, 'sharesLogin'> {
+interface CheckContext extends Pick<ObserveOptions, 'sharesLogin' | 'watchesCrashes'> {
   /** Why the internet connection is down. Absent if the connection works. */
   readonly offline?: CheckProblem
   readonly cluster?: Result<ClusterHealthFacts, Failure>
@@ -75,10 +82,13 @@ export class Monitor {
   private readonly stops = new LateResults<boolean>()
   private readonly daemons = new LateResults<Observation[]>()
   private readonly uplink: Cache<CheckOutcome>
+  /** The same test for `OwnNetwork`, which must not use up the new results of the internet connection. */
+  private readonly wayOut: Cache<CheckOutcome>
   private readonly cluster: Cache<Result<ClusterHealthFacts, Failure>>
 
   constructor(private readonly autopilot: Autopilot) {
     this.uplink = new Cache(() => this.offline(), autopilot.timing)
+    this.wayOut = new Cache(() => this.offline(), autopilot.timing)
     this.cluster = new Cache(() => autopilot.part(ClusterWatch).read(), autopilot.timing)
   }
 
@@ -100,14 +110,17 @@ export class Monitor {
     const {health: records, settings, state, timing} = this.autopilot
     const {failureThreshold, successThreshold} = settings.monitoring
     const checked = new Map<string, Health>()
-    const observations = new Map<string, Observation>()
+    const attempts: Judged[] = []
     let open: Selection | undefined
     const rounds = repeat ? failureThreshold + successThreshold : 1
     for (let round = 0; round < rounds && open?.size !== 0; round++) {
       if (round > 0) await timing.sleep(RETRY_MS, signal)
 
       const waitMs = repeat ? Infinity : settings.monitoring.intervalMs / 2
-      const all = await this.observe(services, {only: open, maxAgeMs, withCluster, waitMs})
+      const found = await this.observe(services, {only: open, maxAgeMs, withCluster, waitMs, watchesCrashes: true})
+      const all = await this.autopilot
+        .part(OwnNetwork)
+        .judge(found, async () => (await this.wayOut.get(maxAgeMs / 4)).value)
       // Discard the results of interrupted health checks.
       if (signal.aborted) break
 
@@ -116,10 +129,7 @@ export class Monitor {
       const observed = repeat ? all : all.filter((result) => !this.isSameFailure(result, known.get(result.name)))
       const judged = evaluateHealth(observed, known, this.rules(), timing.now())
       for (const result of judged) {
-        observations.set(
-          result.name,
-          observed.find(({name}) => name === result.name)!,
-        )
+        attempts.push({health: result, observation: observed.find(({name}) => name === result.name)!})
         known.set(result.name, result)
         checked.set(result.name, result)
       }
@@ -127,8 +137,7 @@ export class Monitor {
       open = byName([...checked.values()].filter((result) => isUndecided(result, known)))
     }
 
-    const results = [...checked.values()].map((health) => ({health, observation: observations.get(health.name)!}))
-    state.transaction(() => this.record(results, !repeat))
+    state.transaction(() => this.record(attempts, !repeat))
     return [...checked.values()]
   }
 
@@ -138,14 +147,37 @@ export class Monitor {
    */
   private isSameFailure({at, problem}: Observation, last: Health | undefined): boolean {
     const {intervalMs} = this.autopilot.settings.monitoring
-    return problem !== undefined && last?.state === 'failing' && Math.abs(at - last.checkedAt) < intervalMs / 2
+    return (
+      problem !== undefined &&
+      !problem.isReported &&
+      last?.state === 'failing' &&
+      Math.abs(at - last.checkedAt) < intervalMs / 2
+    )
   }
 
-  /** Records results and their problems, unless another process has recorded newer ones. */
-  private record(results: readonly Judged[], mayWait: boolean): void {
+  /**
+   * Records results and their problems, unless another process has recorded newer ones.
+   * @param attempts oldest first, with each retry
+   */
+  private record(attempts: readonly Judged[], mayWait: boolean): void {
     const {health: records, ledger, settings, timing} = this.autopilot
     const recorded = records.last()
-    const fresh = results.filter(({health}) => !isOlder(health.checkedAt, recorded.get(health.name), timing.now()))
+    const current = newest(
+      recorded,
+      attempts.map(({health}) => health),
+    )
+    const {inMaintenance} = this.rules()
+    const hasFailed = ({name}: Monitored): boolean => !['unknown', 'up'].includes(current.get(name)?.state ?? 'up')
+    const fresh: Judged[] = []
+    for (const [name, own] of groupBy(attempts, ({health}) => health.name)) {
+      const result = own.at(-1)!
+      if (isOlder(result.health.checkedAt, recorded.get(name), timing.now())) continue
+
+      const {dependsOn} = result.observation
+      const isExcused = [result.health, ...dependsOn].some(inMaintenance) || dependsOn.some(hasFailed)
+      fresh.push({...result, unstable: judgeStability(this.autopilot, own, recorded.get(name), isExcused)})
+    }
+
     records.add(
       fresh.map(({health}) => health),
       timing.now(),
@@ -156,8 +188,9 @@ export class Monitor {
     // Keep a very recent mute, because the user may be just about to take the service down.
     const {failureThreshold, intervalMs} = settings.monitoring
     const graceMs = MUTE_GRACE_MS + failureThreshold * intervalMs
-    for (const {health} of fresh) {
-      if (health.state === 'up') ledger.mutes.endAtRecovery(health.name, health.checkedAt - graceMs)
+    for (const {health, unstable} of fresh) {
+      const hasRecovered = health.state === 'up' && unstable === undefined
+      if (hasRecovered) ledger.mutes.endAtRecovery(health.name, health.checkedAt - graceMs)
     }
   }
 
@@ -225,7 +258,7 @@ export class Monitor {
   private async observeNow(
     services: readonly ServiceChecks[],
     only: Selection | undefined,
-    {maxAgeMs, sharesLogin, waitMs, withCluster}: ObserveOptions = {...FRESH, waitMs: Infinity},
+    {maxAgeMs, sharesLogin, waitMs, watchesCrashes, withCluster}: ObserveOptions = {...FRESH, waitMs: Infinity},
   ): Promise<Observation[]> {
     const isDue = (subject: Monitored): boolean => only?.has(subject.name) ?? true
     const due = services.filter((service) => isChecked(service) && isDue(monitored('service', service.name)))
@@ -248,7 +281,13 @@ export class Monitor {
       usesCluster ? this.cluster.get(maxAgeMs) : undefined,
     ])
     const offline = uplinkFound?.value
-    const context = defined({offline, cluster: clusterFound?.value, clusterAt: clusterFound?.at, sharesLogin})
+    const context = defined({
+      offline,
+      cluster: clusterFound?.value,
+      clusterAt: clusterFound?.at,
+      sharesLogin,
+      watchesCrashes,
+    })
     const observed = [
       ...(await this.results.of(due, (service) => this.service(service, context), waitMs)).flat(),
       ...(await this.outside.of(outside, (service) => this.external(service, context), waitMs)),
@@ -306,7 +345,11 @@ export class Monitor {
     const isDeployed = cluster.isErr() && (await installation.isDeployed(this.autopilot))
     if (cluster.isOk()) closeLeftCluster(this.autopilot, cluster.value)
 
-    return clusterObservations(cluster, health.last(), at, isDeployed).map((result) => ({...result, at}))
+    return clusterObservations(cluster, health.last(), at, isDeployed).map((result) => {
+      // The autopilot may run on the node, which then answers without a network. So only a failure says something.
+      const contact = result.kind === 'api' ? result.problem?.unanswered : undefined
+      return {...result, at, ...defined({contact})}
+    })
   }
 
   /**
@@ -341,6 +384,7 @@ export class Monitor {
       ...dependsOn.map((dependency) => monitored('service', dependency)),
       ...(guestHealth?.dependsOn ?? []),
       ...dockerDaemons([checked]),
+      ...providingServices(this.autopilot, name),
     ]
     const service = {...monitored('service', name), event: DOWN} as const
     // If the cluster is unreachable, the guest's state is unknown, so rely on the service's other health checks.
@@ -348,11 +392,21 @@ export class Monitor {
     const {clusterAt: at = this.autopilot.timing.now()} = context
     if (guestHealth?.problem !== undefined && isKnown) return [{...service, ...guestHealth, dependsOn: needed, at}]
 
-    const {outcomes, verdict} = await this.probeAll(checks, needed, context)
+    const known = seenContainers(this.autopilot.state, name)
+    const news: ContainerNews[] = []
+    const crashWatch = context.watchesCrashes
+      ? {known, report: (found: ContainerNews) => void news.push(found)}
+      : undefined
+    const {outcomes, verdict} = await this.probeAll(checks, needed, context, crashWatch)
+    const containers = news.length === 0 ? undefined : {...mergeNews(news), known}
+    const contact = this.autopilot.part(OwnNetwork).contactOf(outcomes)
     const certificates = observeCertificates(this.autopilot, name, outcomes)
     const configured = this.autopilot.settings.services.find((candidate) => candidate.name === name)
     const fix = configured && isStoppableApplication(configured) ? declareStopStep(name) : undefined
-    return [{...service, ...verdict, ...defined({fix}), ...(checks.length === 0 && {at})}, ...certificates]
+    return [
+      {...service, ...verdict, ...defined({contact, containers, fix}), ...(checks.length === 0 && {at})},
+      ...certificates,
+    ]
   }
 
   private async external({external, name}: ServiceChecks, context: CheckContext): Promise<Observation> {
@@ -370,6 +424,7 @@ export class Monitor {
     checks: readonly HealthCheck[],
     dependsOn: readonly Monitored[],
     {offline, sharesLogin}: CheckContext,
+    crashWatch?: CrashWatch,
   ): Promise<{outcomes: ProbedCheck[]; verdict: Pick<Observation, 'at' | 'dependsOn' | 'problem' | 'responseMs'>}> {
     const {timing} = this.autopilot
     const checker = this.autopilot.part(Checker)
@@ -381,8 +436,12 @@ export class Monitor {
         const certificates: (string | undefined)[] = []
         const isCutOff = offline !== undefined && this.isExternal(check)
         const problem = isCutOff
-          ? checkFailed(`no ${UPLINK.name}`)
-          : await checker.probe(check, {onCertificate: (warning) => certificates.push(warning), sharesLogin})
+          ? noAnswer(`no ${UPLINK.name}`)
+          : await checker.probe(check, {
+              crashWatch,
+              onCertificate: (warning) => certificates.push(warning),
+              sharesLogin,
+            })
         return {check, problem, certificates}
       }),
     )
@@ -391,7 +450,11 @@ export class Monitor {
     // explain that failure.
     const certain = failed.filter(({problem}) => !isInconclusive(problem))
     const unchecked = failed.find(({problem}) => problem?.kind !== 'redirected') ?? failed[0]
-    const first = certain.find(({check}) => !this.isExternal(check)) ?? certain[0] ?? unchecked
+    const first =
+      certain.find(({problem}) => problem?.isReported) ??
+      certain.find(({check}) => !this.isExternal(check)) ??
+      certain[0] ??
+      unchecked
     const reasons = failed.map(({problem}) => problem?.reason).join('\n')
     const reported = first?.problem?.kind === 'redirected' ? {...first.problem, reason: reasons} : first?.problem
     const responseMs = first === undefined && checks.length > 0 ? Math.round(timing.now() - started) : undefined

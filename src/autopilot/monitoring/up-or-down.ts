@@ -2,9 +2,13 @@ import {defined} from '../../domain/defined.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 import {checkText, isInconclusive, type CheckProblem} from '../core/settings/check-outcome.js'
+import type {ContainerNews, SeenContainer} from '../core/settings/crashes.js'
 import type {Health, MaintenanceWindow} from '../core/settings/health.js'
 import {monitored, type Monitored} from '../core/settings/monitored.js'
 import type {NextStep, ProblemEvent} from '../core/settings/notification.js'
+
+/** What the checks of a subject say about the local network. */
+export type Contact = NonNullable<CheckProblem['unanswered']> | 'answered'
 
 /** The result of one health check. */
 export interface Observation extends Monitored {
@@ -27,6 +31,9 @@ export interface Observation extends Monitored {
   readonly isFull?: true
   /** The command that fixes the problem. By default, the alert suggests one that diagnoses it. */
   readonly fix?: NextStep
+  /** What the containers of a service have done since they were seen as `known`. */
+  readonly containers?: ContainerNews & {readonly known: readonly SeenContainer[]}
+  readonly contact?: Contact
 }
 
 type RootCause = Monitored & Pick<Observation, 'isExpected'>
@@ -71,14 +78,15 @@ export function evaluateHealth(
    * Follows the chain of failed dependencies to the root cause of an outage. If all dependencies are healthy, the
    * failed service or node is itself the cause.
    */
-  const rootOf = (failed: Monitored): RootCause => {
+  const rootOf = (failed: Monitored, path: readonly string[] = []): RootCause => {
     const result = results.get(failed.name)
     if (result === undefined) return before.get(failed.name)?.cause ?? failed
 
     // The storages of a node cannot be checked while the node cannot, which is one problem.
     const isFolded = result.kind === 'storage' && isUnchecked(result)
-    const broken = result.dependsOn.find((dependency) => isFolded || fails(dependency))
-    return broken === undefined ? result : rootOf(broken)
+    // The containers of two services can use each other's networks.
+    const broken = result.dependsOn.find((needed) => !path.includes(needed.name) && (isFolded || fails(needed)))
+    return broken === undefined ? result : rootOf(broken, [...path, failed.name])
   }
 
   return observed.map((observation): Health => {
@@ -118,7 +126,8 @@ function next(
   if (observation.isStopped) return {state: 'stopped', count: 0}
   if (last?.state === 'down') {
     const count = problem === undefined ? last.count + 1 : 0
-    return count >= rules.successThreshold ? {state: 'up', count: 0} : {state: 'down', count}
+    const isLooping = observation.containers?.seen.some(({isBetweenCrashes}) => isBetweenCrashes) === true
+    return count >= rules.successThreshold && !isLooping ? {state: 'up', count: 0} : {state: 'down', count}
   }
 
   if (problem === undefined) return {state: 'up', count: 0}
@@ -132,7 +141,7 @@ function next(
   if (last?.state === 'unknown' && isUnchecked(observation)) return {state: 'unknown', count: 0}
 
   const count = (last?.state === 'failing' ? last.count : 0) + 1
-  if (count < rules.failureThreshold) return {state: 'failing', count}
+  if (count < rules.failureThreshold && !problem.isReported) return {state: 'failing', count}
   return {state: isUnchecked(observation) ? 'unknown' : 'down', count: 0}
 }
 

@@ -16,7 +16,9 @@ export function reportChannel({ledger}: Autopilot, {name}: Channel, failed?: Fai
   const part = channelSubject('recipient', name)
   const ending = recovered('alerts are delivered again')
   if (failed === undefined) return void ledger.report([whole, part], [], ending)
-  if (failed.kind === 'unreachable' && ledger.find(monitored('internet')) !== undefined) return
+
+  const isOffline = [monitored('internet'), monitored('network')].some((link) => ledger.find(link) !== undefined)
+  if (failed.kind === 'unreachable' && isOffline) return
 
   const subject = failed.kind === 'partial' ? part : whole
   const step = nextStep('To test the channel', homelab`autopilot notify ${name}`)

@@ -5,6 +5,7 @@ import {DAY_MS, formatDuration} from '../../domain/time/duration.js'
 import {
   highestSeverity,
   kindOfEvent,
+  quietPeriodMs,
   type Notification,
   type Phase,
   type GoodNewsEvent,
@@ -18,6 +19,8 @@ export interface Episode {
   readonly closed?: (Closing & {readonly event: GoodNewsEvent}) | undefined
   /** True if the problem ended while its alert was held back on purpose, so that it is not reported afterwards. */
   readonly isSuppressed?: boolean
+  /** True if the problem itself keeps its alert from arriving. The all-clear alone then tells the whole story. */
+  readonly blocksAlerts?: boolean
 }
 
 /** The last notification that a channel received about a thread of problems. */
@@ -46,11 +49,6 @@ interface AlertRules {
  * alert is sent instead of one each time.
  */
 const UNSTABLE_COUNT = 3
-/**
- * How long a flapping service must keep the same state to count as stable again, as a fraction of the alert cooldown
- * (the minimum time between alerts).
- */
-const STABLE_FRACTION = 1 / 4
 /**
  * A problem may end before its alert could be sent. It is then reported afterwards, unless it began more than this many
  * ms ago.
@@ -88,7 +86,8 @@ export function dueMessage(
   const past = (at: number): number => (at <= now + CLOCK_TOLERANCE_MS ? at : now - cooldownMs - 1)
   const sent = last !== undefined && past(last.sentAt) === last.sentAt ? {...last, at: past(last.at)} : undefined
   const knownPhase = sent?.isCertain === true ? sent.phase : undefined
-  const occurrences = newest.occurrences.map((occurrence) => ({...occurrence, at: past(occurrence.at)}))
+  const parts = partsOf(newest)
+  const occurrences = parts.at(-1)!.map((occurrence) => ({...occurrence, at: past(occurrence.at)}))
   const closed = newest.closed && {...newest.closed, at: past(newest.closed.at)}
   const first = occurrences[0]!
   const {title, topic} = kindOfEvent(first.code)
@@ -97,10 +96,17 @@ export function dueMessage(
   // What `homelab doctor` detects may have existed long before.
   const since = (): string => `${topic === 'finding' ? 'Found' : 'Since'} ${timeText(from)}.`
 
-  const starts = episodes.filter(({isSuppressed}) => !isSuppressed).map((episode) => past(episode.occurrences[0]!.at))
+  if (first.isUnstable && closed === undefined) {
+    return knownPhase === 'unstable' ? undefined : alert('unstable', occurrences, texts, since())
+  }
+
+  const outages = episodes.filter(({isSuppressed}) => !isSuppressed).flatMap((episode) => partsOf(episode))
+  const starts = outages.filter(([start]) => !start!.isUnstable).map(([start]) => past(start!.at))
   const recent = starts.filter((at) => now - at < cooldownMs)
-  const isUnstable = (recent.length >= UNSTABLE_COUNT && !newest.isSuppressed) || knownPhase === 'unstable'
-  if (isUnstable && now - (closed ?? first).at < cooldownMs * STABLE_FRACTION) {
+  // The alert about an unstable service does not stand for an outage that follows, unless those keep coming too.
+  const wasFlapping = knownPhase === 'unstable' && parts.length === 1
+  const isFlapping = !first.isUnstable && ((recent.length >= UNSTABLE_COUNT && !newest.isSuppressed) || wasFlapping)
+  if (isFlapping && now - (closed ?? first).at < quietPeriodMs(cooldownMs)) {
     const often = `${recent.length} times in ${formatDuration((now - (recent[0] ?? now)) / 1000)}`
     return knownPhase === 'unstable' ? undefined : alert('unstable', occurrences, [`${title} ${often}`, ...texts])
   }
@@ -110,7 +116,9 @@ export function dueMessage(
     if (last !== undefined && !(last.isCertain && last.phase === 'ends')) return allClear(occurrences, closed, timeText)
 
     const isUnreported = !newest.isSuppressed && first.at > Math.max(sent?.at ?? -Infinity, now - LATE_REPORT_MS)
-    return isUnreported ? alert('begins', occurrences, texts, periodText(from, closed.at, timeText)) : undefined
+    if (!isUnreported) return undefined
+    if (newest.blocksAlerts) return allClear(occurrences, closed, timeText)
+    return alert('begins', occurrences, texts, periodText(from, closed.at, timeText))
   }
 
   if (sent === undefined || knownPhase === undefined || knownPhase === 'ends' || knownPhase === 'unstable') {
@@ -123,6 +131,18 @@ export function dueMessage(
   const newTexts = occurrences.filter(isNew).map(({text}) => String(text))
   const isDue = newTexts.length > 0 && now - sent.sentAt >= cooldownMs
   return isDue ? alert('begins', occurrences, newTexts, since()) : undefined
+}
+
+/** Splits the occurrences of a problem wherever an unstable service went down, or came back. */
+function partsOf({occurrences}: Episode): Occurrence[][] {
+  const parts: Occurrence[][] = []
+  for (const occurrence of occurrences) {
+    const part = parts.at(-1)
+    if (part !== undefined && part[0]!.isUnstable === occurrence.isUnstable) part.push(occurrence)
+    else parts.push([occurrence])
+  }
+
+  return parts
 }
 
 function alert(

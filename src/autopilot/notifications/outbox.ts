@@ -234,7 +234,13 @@ export class Outbox {
       const wasHeldBack =
         closed.wasMuted === true || isChannel(subject) || isExplained(autopilot, problem, closed.at, on)
       const isSuppressed = wasHeldBack && this.deliveriesOf(problem).every(({sentAt}) => sentAt === undefined)
-      return {occurrences, closed: {...closed, event: closed.event, text: autopilot.adapt(closed.text)}, isSuppressed}
+      const blocksAlerts = subject.kind === 'network' && on.has(problem.code)
+      return {
+        occurrences,
+        closed: {...closed, event: closed.event, text: autopilot.adapt(closed.text)},
+        isSuppressed,
+        blocksAlerts,
+      }
     })
     return episodes.filter(({occurrences}) => occurrences.length > 0)
   }

@@ -10,7 +10,7 @@ import {push} from '../monitoring/checks/push.js'
 import {systemd} from '../monitoring/checks/systemd.js'
 import {tcp} from '../monitoring/checks/tcp.js'
 import {compose} from './docker/compose/check.js'
-import {docker} from './docker/container-check.js'
+import {docker, isContainerCheck} from './docker/container-check.js'
 import {unraid} from './unraid/check.js'
 
 /** All types of health checks, in the order in which the documentation lists them. */
@@ -30,7 +30,10 @@ export const CHECKS: readonly CheckKind[] = [
 ]
 
 /** Returns the implementation of a health check. The config schema guarantees that it exists. */
-export function checkKindOf({type}: Pick<HealthCheck, 'type'>): CheckKind {
+export function checkKindOf(check: Partial<HealthCheck> & Pick<HealthCheck, 'type'>): CheckKind {
+  if (isContainerCheck(check)) return docker
+
+  const {type} = check
   return CHECKS.find((kind) => kind.type === type || kind.otherTypes?.includes(type))!
 }
 

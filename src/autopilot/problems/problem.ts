@@ -32,6 +32,8 @@ interface Description {
   readonly needsNightlyRun?: boolean
   /** True if a login portal answers a health check in place of the application. */
   readonly isRedirect?: boolean
+  /** True if the subject works at the moment, but keeps failing or crashing. */
+  readonly isUnstable?: boolean
 }
 
 /** A problem as its source reports it to the ledger. */
@@ -107,6 +109,6 @@ export function changedAt({closed, occurrences, openedAt}: Problem): number {
  * can last for weeks while everything works, so they are only warnings.
  */
 export function isOutage(problem: Problem): boolean {
-  if (!isMonitored(problem.subject) || problem.subject.kind === 'heartbeat') return false
+  if (!isMonitored(problem.subject) || problem.subject.kind === 'heartbeat' || problem.isUnstable) return false
   return severityOf(problem) === 'critical' || (problem.code === 'check_failed' && problem.isRedirect !== true)
 }

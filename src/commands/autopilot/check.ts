@@ -2,7 +2,13 @@ import {Args} from '@oclif/core'
 import {reviewGuestDisks} from '../../autopilot/backup/guest-disks.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {haErrors} from '../../autopilot/monitoring/ha.js'
-import {healthRows, resultsAbout, uncheckedRows, type HealthRow} from '../../autopilot/monitoring/health-rows.js'
+import {
+  healthRows,
+  resultsAbout,
+  uncheckedRows,
+  withUnstable,
+  type HealthRow,
+} from '../../autopilot/monitoring/health-rows.js'
 import {Monitor, withDependencies} from '../../autopilot/monitoring/monitor.js'
 import {listFlags} from '../../cli/flags.js'
 import {asPercent, asTime} from '../../cli/output/human.js'
@@ -10,7 +16,7 @@ import {EXIT_CODES} from '../../domain/failure.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 
 const MONTH_MS = 30 * 86_400_000
-const BROKEN: ReadonlySet<string> = new Set(['down', 'failing', 'unknown', 'unreachable'])
+const BROKEN: ReadonlySet<string> = new Set(['down', 'failing', 'unknown', 'unreachable', 'unstable'])
 
 export default class AutopilotCheck extends AutopilotCommand {
   static override summary = 'Run the health checks of services.'
@@ -49,7 +55,11 @@ export default class AutopilotCheck extends AutopilotCommand {
     const open = ledger
       .open()
       .filter(({subject}) => argv.length === 0 || chosen.some(({name}) => name === subject.service))
-    const rows: (Omit<HealthRow, 'since'> & Partial<HealthRow>)[] = [...ha, ...results, ...uncheckedRows(open, checked)]
+    const rows: (Omit<HealthRow, 'since'> & Partial<HealthRow>)[] = [
+      ...ha,
+      ...withUnstable(results, open),
+      ...uncheckedRows(open, checked),
+    ]
     if (rows.some(({state}) => BROKEN.has(state))) this.endWith(EXIT_CODES['check-failed'])
     return this.present(rows, {
       columns: [

@@ -8,6 +8,7 @@ import {
   editableContext,
   saveAuditEntries,
 } from '../../autopilot/config/ignore-audit.js'
+import {containerEntry} from '../../autopilot/config/ignore-container.js'
 import {
   checkAuditProposal,
   checkServiceProposal,
@@ -41,6 +42,7 @@ export default class AutopilotIgnore extends AutopilotCommand {
   static override description = [
     'Adds the folder of a finding to the `volatile` list of its service, or a missing disk or mount to `not_backed_up`. Comments in the config file are kept. All findings that the entry covers are listed. Notices are then acknowledged, which releases their held backups, and problems end with the next backup.',
     'A finding of the backup audit, or about a full disk in a guest, goes to `audit.ignore` of the context, with its guests and its reason. Another guest or another reason is still reported.',
+    'With `SERVICE/CONTAINER`, the container goes to the `ignore` list of its Docker service. The built-in health check then leaves it out.',
     'In a terminal, the command lets you choose the folder and asks for confirmation. To undo it, remove the entry with `homelab autopilot edit`.',
     'If the autopilot is deployed, its container proposes the entry, and the config file on this machine is edited. You must confirm the entry, or pass `--yes`. Choose another folder with `--path`. Then run `homelab autopilot deploy`.',
   ].join('\n\n')
@@ -50,8 +52,11 @@ export default class AutopilotIgnore extends AutopilotCommand {
       description: 'Ignore a parent folder',
       command: '<%= config.bin %> <%= command.id %> 3fa91c --path /srv/downloads',
     },
+    {description: 'Stop watching one container', command: '<%= config.bin %> <%= command.id %> shop/importer'},
   ]
-  static override args = {id: Args.string({description: 'ID of the finding.', ignoreStdin: true, required: true})}
+  static override args = {
+    id: Args.string({description: 'ID of the finding, or SERVICE/CONTAINER.', ignoreStdin: true, required: true}),
+  }
   static override flags = {
     path: textFlag(
       'Folder to ignore: that of the finding, or one of its parents. Default: the nearest that still exists.',
@@ -67,6 +72,7 @@ export default class AutopilotIgnore extends AutopilotCommand {
   protected override async questions({args, flags}: Typed): Promise<readonly Question[]> {
     const isAnswered = flags['path'] !== undefined || flags['yes'] === true
     if (isAnswered || typeof args['id'] !== 'string' || this.deploymentRecord() !== undefined) return []
+    if (args['id'].includes('/')) return []
 
     const autopilot = await this.open()
     if (auditFinding(autopilot, args['id']) !== undefined) return []
@@ -80,6 +86,8 @@ export default class AutopilotIgnore extends AutopilotCommand {
 
   async run() {
     const {args, flags} = await this.parse(AutopilotIgnore)
+    if (args.id.includes('/')) return this.ignoreContainer()
+
     const words = [args.id, '--dry-run', ...(flags.path === undefined ? [] : [`--path=${flags.path}`])]
     const proposal = await this.askDeployment(words, proposalSchema)
     if (proposal?.setting === 'audit.ignore') {
@@ -126,6 +134,27 @@ export default class AutopilotIgnore extends AutopilotCommand {
         nameKey: 'id',
       },
     )
+  }
+
+  private async ignoreContainer() {
+    const {args, flags} = await this.parse(AutopilotIgnore)
+    if (flags.path !== undefined) this.fail('usage', `--path: ${args.id} is a container, not a folder`)
+
+    const autopilot = await this.open()
+    this.unwrap(await checkNotDeployed(autopilot, args))
+    const planned = this.unwrap(await containerEntry(autopilot, args.id))
+    const {entry, isListed, service, setting} = planned
+    const {file} = await this.unwrap(previewEntry(autopilot, planned, this.environment))
+    const describe = (verb: string): string => describeEntry(verb, planned, file).join('\n')
+    const result = {id: args.id, service: service.name, file, setting, entry}
+    if (flags['dry-run']) {
+      return this.present({...result, changed: false, dryRun: true}, {text: describe('would add'), nameKey: 'id'})
+    }
+
+    await this.unwrap(saveEntry(autopilot, planned, this.environment))
+    const isDeployed = this.deploymentRecord() !== undefined
+    const text = joinProse(compact([describe('added'), isDeployed && DEPLOY_STEP]), '\n')
+    return this.present({...result, changed: !isListed, ...(isDeployed && {next: DEPLOY})}, {text, nameKey: 'id'})
   }
 
   /** Saves the entry that the container of a deployed autopilot has proposed for a service. */

@@ -17,7 +17,7 @@ export function outageText(problem: Problem, health: Health | undefined): string
   const {subject, text} = problem
   if (!isMonitored(subject) || severityOf(problem) !== 'critical' || health?.state === 'maintenance') return undefined
 
-  const reason = firstLineOf(String(text))
+  const reason = (problem.isUnstable ? 'unstable: ' : '') + firstLineOf(String(text))
   return subject.kind === 'external' ? `not reachable from outside: ${reason}` : reason
 }
 

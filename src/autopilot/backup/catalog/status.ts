@@ -85,7 +85,7 @@ export interface ServiceStatus {
   /** Result of the last health check. */
   readonly health?: HealthState
   readonly checkedAt?: string
-  /** The certificates that expire within their `certificate_days`. They do not affect `state`. */
+  /** The certificates that expire soon. They do not affect `state`. */
   readonly certificateWarnings?: readonly string[]
   /** The notification channels whose last delivery failed. They concern every service, and do not affect `state`. */
   readonly alertWarnings?: readonly Prose[]

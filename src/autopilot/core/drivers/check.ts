@@ -3,6 +3,7 @@ import type {Plugin} from '../programs/plugin.js'
 import type {Programs} from '../programs/program.js'
 import type {RemoteHost} from '../programs/remote-host.js'
 import type {CheckOutcome} from '../settings/check-outcome.js'
+import type {CrashWatch} from '../settings/crashes.js'
 import type {HealthCheck} from '../settings/health-check.js'
 
 /**
@@ -38,8 +39,10 @@ export interface HealthCheckContext {
   readonly signal: AbortSignal
   /** Runs a `guest` check. The checks of several guests share one login to their hypervisor. */
   readonly askHypervisor?: ((check: HealthCheck, signal: AbortSignal) => Promise<CheckOutcome>) | undefined
-  /** Called for each certificate that a check with `certificate_days` sees, with a warning if it expires too soon. */
+  /** Called for each certificate that a check sees, with a warning if it expires too soon. */
   readonly onCertificate?: ((warning: string | undefined) => void) | undefined
+  /** Set if the check should report the crashes of its containers. */
+  readonly crashWatch?: CrashWatch | undefined
   /** Returns the last status report that a user's script sent to the service's push (check-in) URL. */
   lastReport(service: string): Report
 }
@@ -102,4 +105,6 @@ export interface CheckKind {
 export interface Report {
   readonly agoMs: number
   readonly isGood: boolean
+  /** True if the script has reported a failure since the last recorded check, whatever it has reported afterwards. */
+  readonly hasNewFailure?: boolean
 }

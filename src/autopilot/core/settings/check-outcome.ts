@@ -7,12 +7,17 @@ export interface CheckProblem {
    */
   readonly kind: 'failed' | 'redirected' | 'unchecked'
   readonly reason: string
+  /** Set if the check got no connection to its target: that was `refused`, or nothing answered. */
+  readonly unanswered?: 'refused' | 'silent'
+  /** Set if the service itself has reported the failure, so that no retry needs to confirm it. */
+  readonly isReported?: true
 }
 
 /** The outcome of a health check. Undefined if it passed. */
 export type CheckOutcome = CheckProblem | undefined
 
 export const checkFailed = (reason: string): CheckProblem => ({kind: 'failed', reason})
+export const noAnswer = (reason: string): CheckProblem => ({kind: 'failed', reason, unanswered: 'silent'})
 export const cannotCheck = (reason: string): CheckProblem => ({kind: 'unchecked', reason})
 
 /** Returns a failed outcome, or a pass if there is no reason. */

@@ -8,6 +8,7 @@ const NAMES = {
   component: (key: string) => `${key.replace('/', ' (')})`,
   certificate: (key: string) => `${key.replace('/', ' (certificate of ')})`,
   internet: () => 'internet connection',
+  network: () => 'network of this machine',
   api: () => 'Proxmox VE API',
   quorum: () => 'cluster quorum',
   node: (node: string) => `node ${node}`,

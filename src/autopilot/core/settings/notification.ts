@@ -244,3 +244,8 @@ function textOf(group: readonly Notification[]): string {
   const affected = `Affected: ${nameList(group.map(({service}) => service))}`
   return compact([...shared, affected, first.nextStep]).join('\n')
 }
+
+/** Returns how long an unstable service must keep its state to count as stable again. Both times are in ms. */
+export function quietPeriodMs(cooldownMs: number): number {
+  return cooldownMs / 4
+}

@@ -74,6 +74,8 @@ export interface ServiceSettings {
   readonly allowedLinkTargets?: readonly string[]
   /** False if a backup must not pause a Docker service's containers to copy changing files. Default: true. */
   readonly autoPause?: boolean
+  /** The Compose services or containers that the built-in health check of a Docker service leaves out. */
+  readonly ignoredContainers?: readonly string[]
   /**
    * Paths and name patterns of directories whose contents change routinely. They are backed up, but deletions there
    * raise no data loss alert.

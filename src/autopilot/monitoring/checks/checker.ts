@@ -9,7 +9,7 @@ import {PushReports} from './reports.js'
 
 const MAX_PROGRAMS = 16
 
-interface ProbeOptions extends Pick<HealthCheckContext, 'onCertificate'> {
+interface ProbeOptions extends Pick<HealthCheckContext, 'crashWatch' | 'onCertificate'> {
   /** True to use an open SSH connection. By default, a check logs in, so that it also notices a broken login. */
   readonly sharesLogin?: boolean | undefined
 }
@@ -21,14 +21,15 @@ export class Checker {
   constructor(private readonly autopilot: Autopilot) {}
 
   /** Runs a health check. Never throws. */
-  probe(check: HealthCheck, {onCertificate, sharesLogin}: ProbeOptions = {}): Promise<CheckOutcome> {
+  probe(check: HealthCheck, {crashWatch, onCertificate, sharesLogin}: ProbeOptions = {}): Promise<CheckOutcome> {
     const {autopilot} = this
     const programs = sharesLogin ? autopilot.programs : autopilot.programs.withNewLogins()
     const kind = autopilot.checkKind(check)
     const lastReport = (service: string): Report => autopilot.part(PushReports).last(service)
     const askHypervisor = (guest: HealthCheck, signal: AbortSignal): Promise<CheckOutcome> =>
       (guest as GuestCheck & HealthCheck).findProblem(autopilot, signal)
-    const run = (): Promise<CheckOutcome> => probe(kind, check, programs, lastReport, {askHypervisor, onCertificate})
+    const run = (): Promise<CheckOutcome> =>
+      probe(kind, check, programs, lastReport, {askHypervisor, crashWatch, onCertificate})
     return kind.usesPrograms === true ? this.limit.run('programs', run) : run()
   }
 }

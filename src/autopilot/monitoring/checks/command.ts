@@ -6,7 +6,7 @@ import {lacksPrivilege} from '../../../domain/shell/system-messages.js'
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
-import {cannotCheck, checkFailed, type CheckProblem} from '../../core/settings/check-outcome.js'
+import {cannotCheck, checkFailed, noAnswer, type CheckProblem} from '../../core/settings/check-outcome.js'
 import {sshHost, words, commandArguments} from '../../core/settings/fields.js'
 import type {HealthCheck} from '../../core/settings/health-check.js'
 
@@ -81,5 +81,6 @@ export function problemOf(failed: Failure): CheckProblem {
   const output = errorOutput(failed)
   const cannotRun =
     kind === 'not-supported' || kind === 'permission' || lacksPrivilege(output) || isHostKeyRefused(output)
-  return cannotRun ? cannotCheck(message) : checkFailed(message)
+  if (cannotRun) return cannotCheck(message)
+  return kind === 'unreachable' ? noAnswer(message) : checkFailed(message)
 }

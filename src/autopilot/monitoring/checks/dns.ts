@@ -2,7 +2,7 @@ import {described, optional} from '../../../domain/described.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 import {cannotCheck, checkFailed} from '../../core/settings/check-outcome.js'
 import {hostName, text} from '../../core/settings/fields.js'
-import {describeSocketError} from './socket.js'
+import {describeSocketError, socketProblem} from './socket.js'
 
 const settings = {
   name: described(hostName, 'DNS name to resolve.'),
@@ -32,7 +32,7 @@ export const dns: CheckKind = {
       const {code} = error as NodeJS.ErrnoException
       return code === 'ERR_INVALID_IP_ADDRESS'
         ? cannotCheck(`the DNS server must be an IP address, not ${server}`)
-        : checkFailed(`${name} ${describeSocketError(error as Error)}`)
+        : socketProblem(error as Error, `${name} ${describeSocketError(error as Error)}`)
     }
   },
 }

@@ -6,13 +6,13 @@ import {namedScript} from '../../../domain/shell/script-name.js'
 import {shellScript} from '../../../domain/shell/script.js'
 import {isRedirect, MAX_REDIRECTS, RedirectChain} from '../../../domain/text/redirect.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
-import {DAY_MS} from '../../../domain/time/duration.js'
 import {jsonOf} from '../../../domain/unknown-value.js'
 import type {CheckKind, HealthCheckContext, CheckWith, InsideCheck} from '../../core/drivers/check.js'
 import {checkFailed, outcomeFor, type CheckOutcome} from '../../core/settings/check-outcome.js'
-import {count, text, webAddress} from '../../core/settings/fields.js'
+import {text, webAddress} from '../../core/settings/fields.js'
 import checkHttp from './check-http.sh'
-import {lookupOf, describeSocketError} from './socket.js'
+import {expiryWarning} from './expiry.js'
+import {lookupOf, describeSocketError, socketProblem} from './socket.js'
 
 const settings = {
   url: described(webAddress, 'URL that the health check requests with GET.'),
@@ -26,8 +26,8 @@ const settings = {
     'Values that the JSON response must contain, by dotted path, such as `{data.state: ready}`.',
   ),
   certificate_days: optional(
-    count,
-    'Send a warning if the TLS certificate expires in fewer than this number of days. The service stays up.',
+    z.int().check(z.minimum(0)),
+    'Send a warning if the TLS certificate expires in fewer than this number of days. The service stays up. `0` turns the warning off. Default: 14 days, or a fifth of the lifetime of the certificate if that is less.',
   ),
   verify_ssl: optional(
     z.boolean(),
@@ -71,11 +71,12 @@ async function find(check: HttpCheck, {onCertificate, signal}: HealthCheckContex
 
   for (;;) {
     const response = await get(chain, check, signal)
-    if (response instanceof Error) return outcomeFor(describe(describeSocketError(response)))
+    if (response instanceof Error) return socketProblem(response, describe(describeSocketError(response))!)
 
     try {
-      if (check.certificate_days !== undefined && chain.url.protocol === 'https:') {
-        onCertificate?.(describe(expiryWarning(response.socket as TLSSocket, check.certificate_days)))
+      if (check.certificate_days !== 0 && chain.url.protocol === 'https:') {
+        const certificate = (response.socket as TLSSocket).getPeerCertificate()
+        onCertificate?.(describe(expiryWarning(certificate, check.certificate_days, Date.now())))
       }
 
       const otherHost = check.expected_status === undefined ? chain.otherHost(response) : undefined
@@ -102,12 +103,6 @@ async function get(chain: RedirectChain, check: HttpCheck, signal: AbortSignal):
   const headers = {accept: '*/*', 'user-agent': 'homelab', ...chain.headers}
   const options = {agent: false, headers, rejectUnauthorized: check.verify_ssl !== false, signal, ...lookup}
   return new Promise((resolve) => void client.get(chain.url, options, resolve).on('error', resolve))
-}
-
-function expiryWarning(socket: TLSSocket, minDays: number): string | undefined {
-  const days = (Date.parse(socket.getPeerCertificate().valid_to) - Date.now()) / DAY_MS
-  if (days < 0) return 'has an expired certificate'
-  return days < minDays ? `has a certificate that expires in ${Math.floor(days)} days` : undefined
 }
 
 async function responseProblem(check: HttpCheck, response: IncomingMessage): Promise<string | undefined> {

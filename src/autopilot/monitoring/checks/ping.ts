@@ -2,7 +2,7 @@ import {described} from '../../../domain/described.js'
 import {errorOutput} from '../../../domain/failure.js'
 import {lacksPrivilege} from '../../../domain/shell/system-messages.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
-import {cannotCheck, checkFailed} from '../../core/settings/check-outcome.js'
+import {cannotCheck, noAnswer} from '../../core/settings/check-outcome.js'
 import {hostName} from '../../core/settings/fields.js'
 
 const settings = {host: described(hostName, 'Host name or IP address to ping.')}
@@ -28,6 +28,6 @@ export const ping: CheckKind = {
       )
     }
 
-    return checkFailed(`${host} does not answer`)
+    return noAnswer(`${host} does not answer`)
   },
 }

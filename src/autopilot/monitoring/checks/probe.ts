@@ -1,7 +1,7 @@
 import {isLoopbackHost} from '../../../domain/shell/simulation.js'
 import type {HealthCheckContext, CheckKind} from '../../core/drivers/check.js'
 import type {Programs} from '../../core/programs/program.js'
-import {cannotCheck, checkFailed, type CheckOutcome} from '../../core/settings/check-outcome.js'
+import {cannotCheck, noAnswer, type CheckOutcome} from '../../core/settings/check-outcome.js'
 import {isPublic, type HealthCheck} from '../../core/settings/health-check.js'
 
 /**
@@ -13,11 +13,11 @@ export async function probe(
   check: HealthCheck,
   programs: Programs,
   lastReport: HealthCheckContext['lastReport'] = () => ({agoMs: 0, isGood: true}),
-  hooks: Pick<HealthCheckContext, 'askHypervisor' | 'onCertificate'> = {},
+  hooks: Pick<HealthCheckContext, 'askHypervisor' | 'crashWatch' | 'onCertificate'> = {},
 ): Promise<CheckOutcome> {
   return programs.within(check.timeoutMs, (limited, signal) => {
     const late = new Promise<CheckOutcome>((resolve) => {
-      signal.addEventListener('abort', () => resolve(checkFailed(`no answer within ${check.timeoutMs / 1000} s`)), {
+      signal.addEventListener('abort', () => resolve(noAnswer(`no answer within ${check.timeoutMs / 1000} s`)), {
         once: true,
       })
     })
@@ -38,7 +38,7 @@ function simulate(kind: CheckKind, check: HealthCheck, programs: Programs): Prom
     ?.answers(host)
     .then((answered) =>
       answered.match(
-        (answers) => (answers ? undefined : checkFailed(`${host} does not answer`)),
+        (answers) => (answers ? undefined : noAnswer(`${host} does not answer`)),
         ({message}) => cannotCheck(message),
       ),
     )

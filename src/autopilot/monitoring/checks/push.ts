@@ -28,8 +28,9 @@ export const push: CheckKind = {
   }),
   targetOf: () => undefined,
   async find({intervalMs, service}: PushCheck, {lastReport}) {
-    const {agoMs, isGood} = lastReport(service)
-    if (!isGood) return checkFailed('the monitored script reported a failure')
+    const {agoMs, hasNewFailure, isGood} = lastReport(service)
+    if (!isGood || hasNewFailure) return {...checkFailed('the monitored script reported a failure'), isReported: true}
+
     return agoMs > intervalMs
       ? checkFailed(`the monitored script has not checked in for ${formatDuration(agoMs / 1000)}`)
       : undefined

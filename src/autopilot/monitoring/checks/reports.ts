@@ -3,8 +3,16 @@ import type {Autopilot} from '../../core/autopilot.js'
 import type {Report} from '../../core/drivers/check.js'
 import {StoredValue} from '../../core/state/stored-value.js'
 
-/** The last check-in, by service name. `at` is in ms since 1970. */
-const PUSH_REPORT = new StoredValue<{readonly at: number; readonly isGood: boolean}>('push-report')
+/** Times are in ms since 1970. */
+interface StoredReport {
+  readonly at: number
+  readonly isGood: boolean
+  /** When the script last reported a failure. */
+  readonly failedAt?: number | undefined
+}
+
+/** The last check-in, by service name. */
+const PUSH_REPORT = new StoredValue<StoredReport>('push-report')
 
 /** Records the requests that users' scripts send to the URLs of `push` health checks. */
 export class PushReports {
@@ -12,7 +20,9 @@ export class PushReports {
 
   add(service: string, isGood: boolean): void {
     const {state, timing} = this.autopilot
-    PUSH_REPORT.set(state, service, {at: timing.now(), isGood})
+    const at = timing.now()
+    const failedAt = isGood ? PUSH_REPORT.get(state, service)?.failedAt : at
+    PUSH_REPORT.set(state, service, {at, isGood, failedAt})
   }
 
   /**
@@ -23,7 +33,15 @@ export class PushReports {
     const {state, timing} = this.autopilot
     const now = timing.now()
     const {at, isGood = true} = PUSH_REPORT.get(state, service) ?? {}
-    if (at === undefined || isInFuture(at, now)) this.add(service, isGood)
-    return {agoMs: Math.max(0, now - (at ?? now)), isGood}
+    if (at === undefined || isInFuture(at, now)) PUSH_REPORT.set(state, service, {at: now, isGood})
+    return {agoMs: Math.max(0, now - (at ?? now)), isGood, hasNewFailure: this.hasNewFailure(service)}
+  }
+
+  /** True if a script has reported a failure after the last recorded check of its service began. */
+  hasNewFailure(service: string): boolean {
+    const {health, state, timing} = this.autopilot
+    const failedAt = PUSH_REPORT.get(state, service)?.failedAt
+    if (failedAt === undefined || isInFuture(failedAt, timing.now())) return false
+    return failedAt > (health.last().get(service)?.checkedAt ?? -Infinity)
   }
 }

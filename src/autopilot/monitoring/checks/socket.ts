@@ -1,6 +1,7 @@
 import type {LookupFunction} from 'node:net'
 import {dictionary} from '../../../domain/dictionary.js'
 import {publicLookup} from '../../core/programs/lookup.js'
+import {checkFailed, noAnswer, type CheckProblem} from '../../core/settings/check-outcome.js'
 import {isPublic} from '../../core/settings/health-check.js'
 
 /** Descriptions of socket error codes. The host name is put in front of a description to form a sentence. */
@@ -22,6 +23,19 @@ const DESCRIPTIONS = dictionary<string>({
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: 'has a certificate from an unknown authority. To accept it, set verify_ssl: false',
 })
 
+/** The errors that a machine without a network gets. Its resolver may claim that a name does not exist. */
+const NO_ANSWER = new Set([
+  'EADDRNOTAVAIL',
+  'EAI_AGAIN',
+  'EHOSTDOWN',
+  'EHOSTUNREACH',
+  'ENETDOWN',
+  'ENETUNREACH',
+  'ENOTFOUND',
+  'ETIMEDOUT',
+  'ETIMEOUT',
+])
+
 /**
  * Returns the socket option that selects the DNS resolver for a host. Public host names use a lookup that can be
  * aborted.
@@ -33,4 +47,10 @@ export async function lookupOf(host: string, signal: AbortSignal): Promise<{read
 /** Describes a socket error. The caller puts the host name in front of this text to form a sentence. */
 export function describeSocketError(error: NodeJS.ErrnoException): string {
   return DESCRIPTIONS[error.code ?? ''] ?? `fails (${error.code ?? error.message})`
+}
+
+/** Returns the outcome of a check whose connection has failed. */
+export function socketProblem({code = ''}: NodeJS.ErrnoException, reason: string): CheckProblem {
+  if (code === 'ECONNREFUSED') return {...checkFailed(reason), unanswered: 'refused'}
+  return NO_ANSWER.has(code) ? noAnswer(reason) : checkFailed(reason)
 }

@@ -1,9 +1,8 @@
 import {described} from '../../../domain/described.js'
 import {namedScript} from '../../../domain/shell/script-name.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
-import {checkFailed} from '../../core/settings/check-outcome.js'
 import {hostName, port} from '../../core/settings/fields.js'
-import {lookupOf, describeSocketError} from './socket.js'
+import {lookupOf, describeSocketError, socketProblem} from './socket.js'
 
 const settings = {
   host: described(hostName, 'Host name or IP address to connect to.'),
@@ -28,7 +27,9 @@ export const tcp: CheckKind = {
         resolve(undefined)
       })
       socket.on('error', (error) =>
-        resolve(checkFailed(`${host.includes(':') ? `[${host}]` : host}:${port} ${describeSocketError(error)}`)),
+        resolve(
+          socketProblem(error, `${host.includes(':') ? `[${host}]` : host}:${port} ${describeSocketError(error)}`),
+        ),
       )
     })
   },

@@ -1,9 +1,14 @@
+import {compact} from '../../../domain/compact.js'
 import {described} from '../../../domain/described.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
+import {checkFailed} from '../../core/settings/check-outcome.js'
 import {sshHost, text} from '../../core/settings/fields.js'
-import {command} from '../../monitoring/checks/command.js'
+import {command, type CommandCheck} from '../../monitoring/checks/command.js'
+import {inspectContainers} from './containers.js'
+import {reportCrashes} from './crashes.js'
 
 const STATE = '{{.State.Status}}{{if .State.Health}} {{.State.Health.Status}}{{end}}'
+const PASSING = ['running', 'running starting', 'running healthy']
 const settings = {container: described(text, 'Name or ID of the Docker container.'), host: sshHost}
 
 export const docker: CheckKind = {
@@ -16,6 +21,20 @@ export const docker: CheckKind = {
     ...containerCheck(container),
     ...service.hostOf(host),
   }),
+  async find(check: CommandCheck, context) {
+    const {crashWatch, programs} = context
+    const {host} = check
+    const reference = check.command.at(-1)!
+    const filters = [`name=^/?${reference.replaceAll(/[^\w-]/g, '.')}$`]
+    const listed = crashWatch === undefined ? [] : (await inspectContainers(filters, host, programs)).unwrapOr([])
+    const container = listed.find(({name}) => name === reference)
+    // Docker's own answer explains a container that is missing, and finds one by its ID.
+    if (container === undefined) return command.find(check, context)
+
+    await reportCrashes([container], crashWatch, {host, programs})
+    const state = compact([container.status, container.health]).join(' ')
+    return container.isRepeatingJob || PASSING.includes(state) ? undefined : checkFailed(`${reference} is ${state}`)
+  },
 }
 
 /**
@@ -25,6 +44,11 @@ export function containerCheck(container: string) {
   return {
     type: command.type,
     command: ['docker', 'inspect', `--format=${STATE}`, '--', container],
-    outputs: ['running', 'running starting', 'running healthy'],
+    outputs: PASSING,
   }
+}
+
+/** True for a check that `containerCheck` has created. */
+export function isContainerCheck({command: words}: Readonly<Record<string, unknown>>): boolean {
+  return Array.isArray(words) && words.includes(`--format=${STATE}`)
 }

@@ -30,6 +30,7 @@ const containersSchema = z.array(
       Status: z.string(),
       ExitCode: z.int(),
       StartedAt: z.string(),
+      FinishedAt: z.optional(z.string()),
       Health: z.nullish(z.object({Status: z.string()})),
     }),
     HostConfig: z.object({
@@ -39,7 +40,12 @@ const containersSchema = z.array(
       IpcMode: z.optional(z.string()),
       RestartPolicy: z.object({Name: z.string()}),
     }),
-    Config: z.object({Image: z.string(), Labels: labelsSchema, Healthcheck: z.nullish(healthCheckSchema)}),
+    Config: z.object({
+      Image: z.string(),
+      Labels: labelsSchema,
+      Healthcheck: z.nullish(healthCheckSchema),
+      ExposedPorts: z.nullish(z.record(z.string(), z.unknown())),
+    }),
     Mounts: z.nullish(
       z.array(
         z.object({
@@ -55,6 +61,8 @@ const containersSchema = z.array(
 )
 type Labels = Container['labels']
 type Inspected = z.infer<typeof containersSchema>[number]
+
+const MIN_JOB_MS = 1000
 
 const INSPECT = shellScript([inspectMatching])
 /** Shell script that inspects images and ignores missing ones, because a container can outlive its image. */
@@ -164,6 +172,13 @@ function ownLabels(labels: Labels, inherited: Labels): Labels {
   return Object.fromEntries(entries.filter(([name]) => isOwn(name) || (isFromCompose && MEMBER_LABELS.includes(name))))
 }
 
+/** A server whose program puts itself into the background also exits with 0, but at once, or it has a port. */
+function isRepeatingJob({Config, State}: Pick<Inspected, 'Config' | 'State'>): boolean {
+  const ranMs = Date.parse(State.FinishedAt ?? '') - Date.parse(State.StartedAt)
+  const hasPorts = Object.keys(Config.ExposedPorts ?? {}).length > 0
+  return State.Status === 'restarting' && State.ExitCode === 0 && ranMs >= MIN_JOB_MS && !hasPorts
+}
+
 function toContainer(
   {Config, HostConfig, Id, Image, Mounts, Name, RestartCount, State}: Inspected,
   image: InspectedImage | undefined,
@@ -184,6 +199,7 @@ function toContainer(
     isAutoRemoved: HostConfig.AutoRemove === true,
     restarts: !['', 'no'].includes(HostConfig.RestartPolicy.Name),
     restartPolicy: HostConfig.RestartPolicy.Name,
+    ...(isRepeatingJob({Config, State}) && {isRepeatingJob: true}),
     labels,
     mounts: (Mounts ?? []).map((mount) => ({
       type: mount.Type,

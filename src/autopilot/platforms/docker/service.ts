@@ -18,6 +18,8 @@ import {discoverApplications, hasData, type DiscoveredApplication} from './disco
 import {blamePodman, IS_PODMAN} from './podman.js'
 import {applicationActivity, startApplication, stopApplication} from './power/application.js'
 
+const CONTAINER_NAME = /^[A-Za-z\d][\w.-]*$/
+
 const {backup_paths: _listed, moved_paths: _moved, ...settings} = fileSettings
 
 /** The service type for a Compose project, or for a container that was started with `docker run`. */
@@ -36,12 +38,16 @@ export const compose: ServiceKind = {
       'Name of the Docker Compose project, as in `docker compose -p`. Required if several projects were started from the `compose` folder. Default: the name in the labels of the containers.',
     ),
     container: optional(
-      z.string().check(z.regex(/^[A-Za-z\d][\w.-]*$/)),
+      z.string().check(z.regex(CONTAINER_NAME)),
       'Name of a Docker container that was started with `docker run`. Use `container` instead of `compose`.',
     ),
     auto_pause: optional(
       z.boolean(),
       'Whether a backup may pause the containers of a `docker` service for up to 30 seconds, to copy files that keep changing. Default: `true`.',
+    ),
+    ignore: optional(
+      z.array(z.string().check(z.regex(CONTAINER_NAME))),
+      'Containers that the built-in health check of a `docker` service leaves out, by the name of their Compose service or by their own name. They may stop or crash without an alert, and are still backed up.',
     ),
     exclude_mounts: optional(
       z.array(path),
@@ -55,15 +61,24 @@ export const compose: ServiceKind = {
     // Normalize the paths, because tar would restore files elsewhere if a path contained `..`.
     const excludedMounts = (fields['exclude_mounts'] as string[] | undefined)?.map((mount) => posix.resolve(mount))
     const autoPause = fields['auto_pause'] as boolean | undefined
-    return defined({compose: composePath && posix.resolve(composePath), container, project, excludedMounts, autoPause})
+    const ignoredContainers = fields['ignore'] as string[] | undefined
+    return defined({
+      compose: composePath && posix.resolve(composePath),
+      container,
+      project,
+      excludedMounts,
+      autoPause,
+      ignoredContainers,
+    })
   },
   missing: ({compose: composePath, container}) =>
     composePath === undefined && container === undefined
       ? [{path: ['compose'], remedy: 'add the folder of the Compose project, e.g. /srv/paperless, or container: NAME'}]
       : [],
-  checks: ({compose: composePath, container, project}) => [
-    container === undefined ? {type: 'compose', path: composePath, ...defined({project})} : containerCheck(container),
-  ],
+  checks({compose: composePath, container, ignoredContainers: ignored, project}) {
+    if (container === undefined) return [{type: 'compose', path: composePath, ...defined({ignored, project})}]
+    return ignored?.includes(container) ? [] : [containerCheck(container)]
+  },
   finder: {
     script: `if docker ps --quiet >/dev/null 2>&1 && ! ${IS_PODMAN}; then echo docker daemon; fi`,
     read: (_place, host, programs) =>

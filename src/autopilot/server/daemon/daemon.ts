@@ -12,6 +12,8 @@ import {refreshTargets} from '../../backup/verify.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceChecks, ServiceSettings} from '../../core/settings/settings.js'
 import {primaryTargets} from '../../core/settings/target.js'
+import {pushServices} from '../../monitoring/checks/push.js'
+import {PushReports} from '../../monitoring/checks/reports.js'
 import {DoctorMonitor} from '../../monitoring/doctor-monitor.js'
 import {Monitor} from '../../monitoring/monitor.js'
 import {Outbox} from '../../notifications/outbox.js'
@@ -23,6 +25,7 @@ import {StateOutage} from './state-outage.js'
 
 /** The alerts of health checks wait for this timer, so that those of one outage leave as a few digests. */
 const DELIVERY_MS = 15_000
+const PUSH_MS = 2000
 /** How often the daemon tries to reopen its state database after it had to fall back to memory. */
 const RECONNECT_MS = 15_000
 /** How often the daemon scans the destinations to confirm that the backups still exist. */
@@ -161,6 +164,7 @@ export class Daemon {
             this.every(COPY_MS, current, async () => this.begin(this.runs.copies(SCAN_MS), signal)),
           ]),
       ...(settings.monitoring.cluster ? [this.examine(current)] : []),
+      ...(pushServices(settings).length === 0 ? [] : [this.every(PUSH_MS, current, () => this.checkReported(current))]),
       this.monitor(current),
     ])
   }
@@ -204,6 +208,17 @@ export class Daemon {
         await this.every(intervalMs, signal, () => check(chosen, part))
       }),
     )
+  }
+
+  /** Alerts about the failures that scripts have reported, without waiting for the next health checks. */
+  private async checkReported(signal: AbortSignal): Promise<void> {
+    const {settings} = this.autopilot
+    const names = pushServices(settings).filter((name) => this.autopilot.part(PushReports).hasNewFailure(name))
+    if (names.length === 0) return
+
+    const chosen = settings.monitoring.services.filter(({name}) => names.includes(name))
+    await this.autopilot.part(Monitor).check(chosen, signal, {repeat: false, withCluster: false})
+    await this.outbox.deliver()
   }
 
   /**

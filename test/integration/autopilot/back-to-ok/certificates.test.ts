@@ -22,11 +22,12 @@ describe('the way back to ok: a certificate that expires soon', () => {
   beforeEach(async () => {
     site = new FolderSite()
     isBroken = false
-    server = https.createServer(await selfSigned('127.0.0.1'), (_, response) =>
+    // Five hours are left of two days.
+    server = https.createServer(await selfSigned('127.0.0.1', Date.now() - 0.8 * DAY_MS), (_, response) =>
       isBroken ? response.destroy() : response.end(),
     )
     await once(server.listen(0, '127.0.0.1'), 'listening')
-    configure({certificate_days: 14})
+    configure({})
     await check()
   })
   afterEach(() => {
@@ -55,8 +56,8 @@ describe('the way back to ok: a certificate that expires soon', () => {
     expect(alerts()).to.deep.equal(['warning certificate_expiring', 'critical service_down'])
   })
 
-  it('ends when certificate_days is removed, and warns again when it is back', async () => {
-    configure({})
+  it('ends with certificate_days: 0, and warns again when that is changed', async () => {
+    configure({certificate_days: 0})
     expect(await statusOf(site)).not.to.have.property('certificateWarnings')
     await check()
     site.days += 1

@@ -57,7 +57,7 @@ describe('the autopilot config file', () => {
   }
 
   it('searches the keys of a service for an unknown key in services.d', async () => {
-    const failed = expectErr(await load('', {'a.yaml': '{name: a, type: generic, backup_paths: [/a], ignore: [b]}'}))
+    const failed = expectErr(await load('', {'a.yaml': '{name: a, type: generic, backup_paths: [/a], skip: [b]}'}))
     expect(String(failed.hint)).to.include('did you mean exclude?')
   })
 

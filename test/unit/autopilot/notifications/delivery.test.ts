@@ -228,9 +228,9 @@ describe('messages', () => {
     clock.advance(1000 * DAY_MS)
     reports.add('db', false)
     clock.advance(-1000 * DAY_MS)
-    expect(reports.last('db')).to.deep.equal({agoMs: 0, isGood: false})
+    expect(reports.last('db')).to.include({agoMs: 0, isGood: false})
     clock.advance(DAY_MS)
-    expect(reports.last('db')).to.deep.equal({agoMs: DAY_MS, isGood: false})
+    expect(reports.last('db')).to.include({agoMs: DAY_MS, isGood: false})
   })
 
   it('say that heartbeats do not arrive, which nobody else would notice', async () => {

@@ -29,7 +29,12 @@ function episodesOf(turns: readonly Turn[]): Episode[] {
     episodes.push(
       kindOfEvent(event).severity === 'info'
         ? {occurrences, closed: {at, event: event as GoodNewsEvent, text}}
-        : {occurrences: [...occurrences, {at, code: event as ProblemEvent, text, nextStep: SEE}]},
+        : {
+            occurrences: [
+              ...occurrences,
+              {at, code: event as ProblemEvent, text, nextStep: SEE, isUnstable: text === CRASHES},
+            ],
+          },
     )
   }
 
@@ -56,6 +61,8 @@ function story(events: Readonly<Record<number, [NotificationEvent, string]>>, mi
   return said
 }
 
+const CRASHES = 'web crashed 3 times'
+const unstable: [NotificationEvent, string] = ['service_down', CRASHES]
 const down: [NotificationEvent, string] = ['service_down', 'refuses connections']
 const up: [NotificationEvent, string] = ['service_recovered', 'was down']
 const failed: [NotificationEvent, string] = ['backup_failed', 'the disk is full']
@@ -68,6 +75,41 @@ describe('when a channel sends an alert', () => {
       '5 ends: was down; From minute 1 to minute 5.',
       `6 begins: refuses connections; Since minute 6.; ${SEE}`,
     ])
+  })
+
+  const phases = (events: Parameters<typeof story>[0]) => story(events, 200).map((text) => text.split(':')[0])
+
+  it('an unstable service alerts once, and its all-clear needs no second quiet period', () => {
+    expect(phases({1: unstable, 30: up})).to.deep.equal(['1 unstable', '30 ends'])
+  })
+
+  it('an outage of an unstable service alerts at once, until those repeat too', () => {
+    expect(story({1: unstable, 3: down}, 5).at(-1)).to.equal(`3 begins: refuses connections; Since minute 3.; ${SEE}`)
+    const changes = {1: unstable, 2: down, 3: unstable, 4: down, 5: unstable, 6: down, 7: unstable, 8: down}
+    expect(phases(changes)).to.deep.equal([
+      '1 unstable',
+      '2 begins',
+      '3 unstable',
+      '4 begins',
+      '5 unstable',
+      '23 begins',
+    ])
+  })
+
+  it('a flapping service that also keeps crashing is called unstable only once', () => {
+    const changes = {1: down, 2: up, 3: down, 4: up, 5: down, 6: up, 9: unstable, 40: up}
+    expect(phases(changes).slice(4)).to.deep.equal(['5 unstable', '40 ends'])
+  })
+
+  it('an outage that has kept its own alert from arriving sends only the all-clear', () => {
+    const [episode] = episodesOf([
+      {at: MINUTE_MS, event: 'service_down', text: 'nothing answers'},
+      {at: 9 * MINUTE_MS, event: 'service_recovered', text: 'was down'},
+    ])
+    const episodes = [{...episode!, blocksAlerts: true}]
+    const at = 9 * MINUTE_MS
+    expect(dueMessage(episodes, undefined, at, RULES)).to.include({text: 'was down\nFrom minute 1 to minute 9.'})
+    expect(dueMessage(episodes, {at, sentAt: at, phase: 'ends', isCertain: true}, at, RULES)).to.equal(undefined)
   })
 
   it('a flapping service alerts once, and again when it is stable', () => {

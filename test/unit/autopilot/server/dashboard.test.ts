@@ -17,6 +17,7 @@ import {HealthRecords} from '../../../../src/autopilot/core/state/health-records
 import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
 import {StorageEstimates} from '../../../../src/autopilot/destinations/estimate/storage.js'
 import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
+import {PushReports} from '../../../../src/autopilot/monitoring/checks/reports.js'
 import {ClusterWatch, type ClusterHealthFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import {newChannel} from '../../../../src/autopilot/notifications/channels/kind.js'
 import {ntfy} from '../../../../src/autopilot/notifications/channels/ntfy.js'
@@ -462,11 +463,12 @@ describe('dashboard', () => {
       ['?status=down&msg=OK', '?status=up&msg=OK&ping='],
     ]) {
       expect((await ask(pathname + failure, {}, {method: 'POST'})).status).to.equal(200)
-      expect(await problem(), failure).to.equal('the monitored script reported a failure')
+      expect(own.part(PushReports).last('db').isGood, failure).to.equal(false)
       expect((await ask(pathname + success, {})).status).to.equal(200)
-      expect(await problem(), success).to.equal(undefined)
+      expect(own.part(PushReports).last('db').isGood, success).to.equal(true)
     }
 
+    expect(await problem()).to.equal('the monitored script reported a failure')
     for (const wrong of ['/push/wrong', `${pathname}/start`]) expect((await ask(wrong, {})).status).to.equal(404)
 
     const secretWord = pathname.split('/').at(-1)

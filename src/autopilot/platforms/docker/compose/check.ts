@@ -4,6 +4,7 @@ import {checkFailed} from '../../../core/settings/check-outcome.js'
 import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {problemOf} from '../../../monitoring/checks/command.js'
 import {readApplication, type Application} from '../application.js'
+import {reportCrashes} from '../crashes.js'
 import {isAwaitedJob} from './dependencies.js'
 import {containerProblems, problemsWithoutProject, type Container, type ContainerProblem} from './types.js'
 
@@ -12,6 +13,8 @@ interface ComposeCheck extends HealthCheck {
   readonly path: string
   readonly project?: string
   readonly host?: RemoteHost
+  /** The names of the Compose services and containers to leave out. */
+  readonly ignored?: readonly string[]
 }
 
 /** The built-in health check for a Docker Compose project. */
@@ -20,26 +23,40 @@ export const compose: CheckKind = {
   description: 'The health check passes if all containers of a Compose project are running and none is unhealthy.',
   usesPrograms: true,
   targetOf: ({path}: ComposeCheck) => path,
-  async find({host, path, project}: ComposeCheck, {programs}) {
+  async find({host, ignored = [], path, project}: ComposeCheck, {crashWatch, programs}) {
     const application = await readApplication({compose: path, host, project}, programs)
     if (application.isErr()) return problemOf(application.error)
 
-    const lasting = problemsOf(application.value).filter(({state}) => state !== 'starting')
+    const isWatched = ({name, service = name}: Container): boolean =>
+      !ignored.includes(name) && !ignored.includes(service)
+    await reportCrashes(application.value.containers.filter(isWatched), crashWatch, {host, programs})
+
+    const lasting = problemsOf(application.value, isWatched, ignored).filter(({state}) => state !== 'starting')
     return lasting.length === 0 ? undefined : checkFailed(lasting.map(({text}) => text).join(', '))
   },
 }
 
-function problemsOf({containers, project}: Application): ContainerProblem[] {
+function problemsOf(
+  {containers: all, project}: Application,
+  isWatched: (container: Container) => boolean,
+  ignored: readonly string[],
+): ContainerProblem[] {
+  const containers = all.filter(isWatched)
   const own = containers.filter(({service}) => service !== undefined)
+  const waived = all.filter((container) => !isWatched(container)).map(({service}) => service)
+  const isWaived = (name: string): boolean =>
+    ignored.includes(name) || (waived.includes(name) && !own.some(({service}) => service === name))
+  const services = project?.services.filter(({name}) => !isWaived(name))
+  const isAllWaived = services === undefined ? own.length === 0 && waived.length > 0 : services.length === 0
+
   // Some applications start and stop extra containers themselves, outside of Compose. It is normal for those to be
   // stopped, so check only the running or restarting ones.
   const siblings = containers.filter(
     ({service, status}) => service === undefined && ['restarting', 'running'].includes(status),
   )
-  return [
-    ...(project === undefined ? problemsWithoutProject(withJobs(own)) : containerProblems(project.services, own)),
-    ...(siblings.length === 0 ? [] : problemsWithoutProject(siblings)),
-  ]
+  const composed = () =>
+    services === undefined ? problemsWithoutProject(withJobs(own)) : containerProblems(services, own)
+  return [...(isAllWaived ? [] : composed()), ...(siblings.length === 0 ? [] : problemsWithoutProject(siblings))]
 }
 
 /** Marks the jobs that only the Compose files would otherwise reveal. */

@@ -102,6 +102,8 @@ export interface Container {
   readonly restartPolicy?: string
   /** True for a one-off container, such as a database migration, that has exited with code 0. See `finishedJobs`. */
   readonly isFinishedJob?: boolean
+  /** Set for a job that has ended with code 0, and waits for its restart policy to run it again. */
+  readonly isRepeatingJob?: true
   /** True if Docker deletes the container when it exits (`--rm`). */
   readonly isAutoRemoved?: boolean
   /** When the container last started. A change means that it was restarted. */
@@ -195,6 +197,7 @@ function problemOf({isJob, isOptional, name}: ExpectedService, container: Contai
     case 'created':
       return {text: `${name} was not started`, state: 'failed', isUnstarted: true}
     case 'restarting':
+      if (container.isRepeatingJob) return undefined
       return {text: `${name} keeps restarting, with exit code ${exitCode}`, state: 'restarting', exitCode}
     case 'exited':
       if ((isJob || isOptional || container.isFinishedJob === true) && exitCode === 0) return undefined

@@ -11,7 +11,7 @@ import {labeledDependencies} from '../compose/dependencies.js'
 import type {Container} from '../compose/types.js'
 
 /** Returns the providers of a container that are among `containers`. */
-export function providersOf({providers = []}: Container, containers: readonly Container[]): Container[] {
+function providersOf({providers = []}: Container, containers: readonly Container[]): Container[] {
   const find = (reference: string): Container | undefined =>
     containers.find(({name}) => name === reference) ?? containers.find(({id}) => id.startsWith(reference))
   return compact(providers.map((reference) => find(reference)))

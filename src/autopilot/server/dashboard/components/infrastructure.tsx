@@ -51,7 +51,7 @@ export function Infrastructure({cluster, rows}: InfrastructureProps) {
       <ul class="checks">
         {listed.map(({name, problem: reason, state}) => (
           <li class={reason === undefined ? undefined : 'with-reason'}>
-            <State tone={toneOfHealth(state)}>{checkLabel(name, state)}</State>
+            <State tone={toneOfHealth(state === 'unstable' ? 'failing' : state)}>{checkLabel(name, state)}</State>
             {reason !== undefined && (
               <p class="detail">
                 <Text text={reason} />

@@ -318,6 +318,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
   const {
     allowedLinkTargets,
     autoPause,
+    ignoredContainers,
     consistency,
     databases,
     esxi,
@@ -375,6 +376,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     databases: databases?.map(({engine, path, server}) => ({engine, path, server})),
     consistency,
     auto_pause: autoPause,
+    ignore: ignoredContainers,
     pre: hidden(pre),
     post: hidden(post),
     command_timeout: commandMs && time(commandMs),

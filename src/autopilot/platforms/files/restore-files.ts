@@ -27,7 +27,7 @@ import {checkFolderSpace, isDiskFull} from './folder-space.js'
 import {changedDatabases, isWritten, newerDatabaseText, storedDatabases} from './in-place/ages.js'
 import {findMissing, missingText, restoreMissing} from './in-place/missing.js'
 import {withPreview} from './in-place/preview.js'
-import {reportOf, type RestoreEffects, type Report} from './in-place/report.js'
+import {reportOf, type RestoreEffects, type InPlaceReport} from './in-place/report.js'
 import {restoreFiles} from './in-place/restore.js'
 import {remediesFor} from './in-place/skipped.js'
 import {restorableOf, rootsOf, type Context} from './in-place/steps.js'
@@ -44,7 +44,7 @@ import {foreignFile, isReplicaAtFault, pipeInto, tryFiles} from './unpack.js'
 import {checkUsualDisks} from './usual-disk.js'
 
 /** The JSON output of a file restore. */
-export interface RestoredFiles extends Report {
+export interface RestoredFiles extends InPlaceReport {
   readonly service: string
   readonly backup: string
   readonly time: string

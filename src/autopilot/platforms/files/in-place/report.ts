@@ -55,7 +55,7 @@ export function countDisplaced(host: Host, stores: readonly ByteString[]): Resul
 }
 
 /** The JSON output for the side effects of an in-place restore. Empty fields are omitted. */
-export interface Report {
+export interface InPlaceReport {
   readonly displaced?: readonly Displaced[]
   readonly undoCommand?: Prose
   readonly databases?: readonly string[]
@@ -66,7 +66,10 @@ export interface Report {
 }
 
 /** Returns the JSON fields of a restore's outcome, and the `lines` to print. */
-export function reportOf(outcome: RestoreEffects, {host, name}: ServiceSettings): Report & {readonly lines?: Prose[]} {
+export function reportOf(
+  outcome: RestoreEffects,
+  {host, name}: ServiceSettings,
+): InPlaceReport & {readonly lines?: Prose[]} {
   const {canUndo, databases, displaced, lacksOwners, leftStopped, problems = [], warnings} = outcome
   const undo = canUndo ? undoCommand(name) : undefined
   const where = host === undefined ? '' : ` on ${host.destination}`

@@ -49,6 +49,7 @@ const EVENT_MEANINGS = {
   update_success: 'An update succeeded.',
   update_failed: 'A service update or a node upgrade failed.',
   rollback_executed: 'An update was rolled back.',
+  image_mismatch: 'After a rollback or a restore, a container runs another image than its definition names.',
   service_down: 'A service failed its health checks.',
   check_failed: 'A health check could not run, for example because a program is missing.',
   service_recovered: 'A service passes its health checks again.',

@@ -13,6 +13,7 @@ import {withImages, type ComposeProject} from '../compose/project.js'
 import {servicesToStart} from '../compose/selection.js'
 import {isRunning, type ComposeService, type Container} from '../compose/types.js'
 import {LABEL} from '../containers.js'
+import {isIgnored} from '../ignored.js'
 import {startContainers} from '../power/stop-start.js'
 import {resumeRestarts} from '../restart-policy.js'
 import {StartupJudge} from '../startup.js'
@@ -103,7 +104,14 @@ export function startApplication(restoring: RestoredApplication, daemon: Docker)
 
     const present = yield* membersOf(labeled, daemon)
     const ids = watched.map(({id}) => id)
-    yield* waitUntilHealthy({...restoring, record: labeled}, ids, project?.services ?? [], daemon)
+    const awaited = watched
+      .filter((container) => !isIgnored(container, service.ignoredContainers ?? []))
+      .map(({id}) => id)
+    const isAllIgnored = awaited.length === 0 && watched.length > 0
+    if (!isAllIgnored) {
+      yield* waitUntilHealthy({...restoring, record: labeled}, awaited, project?.services ?? [], daemon)
+    }
+
     for (const {image, name} of containers) {
       if (present.some((container) => container.name === name && container.image !== images.get(image.id))) {
         warnings.push(

@@ -5,6 +5,7 @@ import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {problemOf} from '../../../monitoring/checks/command.js'
 import {readApplication, type Application} from '../application.js'
 import {reportCrashes} from '../crashes.js'
+import {isIgnored, watchedServices} from '../ignored.js'
 import {isAwaitedJob} from './dependencies.js'
 import {containerProblems, problemsWithoutProject, type Container, type ContainerProblem} from './types.js'
 
@@ -27,27 +28,20 @@ export const compose: CheckKind = {
     const application = await readApplication({compose: path, host, project}, programs)
     if (application.isErr()) return problemOf(application.error)
 
-    const isWatched = ({name, service = name}: Container): boolean =>
-      !ignored.includes(name) && !ignored.includes(service)
-    await reportCrashes(application.value.containers.filter(isWatched), crashWatch, {host, programs})
+    const watched = application.value.containers.filter((container) => !isIgnored(container, ignored))
+    await reportCrashes(watched, crashWatch, {host, programs})
 
-    const lasting = problemsOf(application.value, isWatched, ignored).filter(({state}) => state !== 'starting')
+    const lasting = problemsOf(application.value, ignored).filter(({state}) => state !== 'starting')
     return lasting.length === 0 ? undefined : checkFailed(lasting.map(({text}) => text).join(', '))
   },
 }
 
-function problemsOf(
-  {containers: all, project}: Application,
-  isWatched: (container: Container) => boolean,
-  ignored: readonly string[],
-): ContainerProblem[] {
-  const containers = all.filter(isWatched)
+function problemsOf({containers: all, project}: Application, ignored: readonly string[]): ContainerProblem[] {
+  const containers = all.filter((container) => !isIgnored(container, ignored))
   const own = containers.filter(({service}) => service !== undefined)
-  const waived = all.filter((container) => !isWatched(container)).map(({service}) => service)
-  const isWaived = (name: string): boolean =>
-    ignored.includes(name) || (waived.includes(name) && !own.some(({service}) => service === name))
-  const services = project?.services.filter(({name}) => !isWaived(name))
-  const isAllWaived = services === undefined ? own.length === 0 && waived.length > 0 : services.length === 0
+  const services = project && watchedServices(project.services, all, ignored)
+  const isAllWaived =
+    services === undefined ? own.length === 0 && containers.length < all.length : services.length === 0
 
   // Some applications start and stop extra containers themselves, outside of Compose. It is normal for those to be
   // stopped, so check only the running or restarting ones.

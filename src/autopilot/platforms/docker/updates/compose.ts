@@ -40,7 +40,10 @@ interface Runner {
  * adds how Compose starts the containers.
  */
 export function composeUpdater(
-  service: Pick<ServiceSettings, 'compose' | 'host' | 'name' | 'notBackedUp' | 'project' | 'update'>,
+  service: Pick<
+    ServiceSettings,
+    'compose' | 'host' | 'ignoredContainers' | 'name' | 'notBackedUp' | 'project' | 'update'
+  >,
   programs: Programs,
   clock: Clock,
 ): Updater {

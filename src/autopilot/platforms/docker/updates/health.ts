@@ -5,6 +5,7 @@ import type {Clock} from '../../../../domain/time/clock.js'
 import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {isApplicationCheck, type Baseline, type ProbeFailure} from '../../../core/settings/update.js'
 import type {ComposeService, Container} from '../compose/types.js'
+import {watchedServices} from '../ignored.js'
 import {StartupJudge, type StartupState} from '../startup.js'
 import type {Stack} from './stack.js'
 
@@ -37,6 +38,7 @@ export class StackHealth {
     private readonly stack: Pick<Stack, 'containers' | 'startExisting'>,
     private readonly clock: Clock,
     private readonly configuredMs: number,
+    private readonly ignored: readonly string[] = [],
   ) {
     this.startup = new StartupJudge(clock)
   }
@@ -106,7 +108,7 @@ export class StackHealth {
       // For a server, even exit code 0 is a failure.
       return running.includes(service) ? {...container, isFinishedJob: false} : container
     })
-    const state = this.startup.judge(expected, seen)
+    const state = this.startup.judge(watchedServices(expected, containers, this.ignored), seen)
     this.graceMs = state.graceMs
     return state
   }

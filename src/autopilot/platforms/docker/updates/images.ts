@@ -61,7 +61,7 @@ export class ImageUpdates implements Updater {
   #stopped: readonly string[] | undefined
 
   constructor(
-    service: Pick<ServiceSettings, 'host' | 'name' | 'notBackedUp' | 'update'>,
+    service: Pick<ServiceSettings, 'host' | 'ignoredContainers' | 'name' | 'notBackedUp' | 'update'>,
     stack: Stack,
     programs: Programs,
     clock: Clock,
@@ -72,7 +72,7 @@ export class ImageUpdates implements Updater {
     this.#waitingRepository = waitingImages(storedName(service))
     this.#store = new ImageStore(this.#daemon.host, programs)
     this.#rollbackImages = new RollbackImages(this.#store, storedName(service))
-    this.#health = new StackHealth(stack, clock, startTimeoutOf(service))
+    this.#health = new StackHealth(stack, clock, startTimeoutOf(service), service.ignoredContainers)
   }
 
   get startTimeoutMs(): number {

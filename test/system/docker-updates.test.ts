@@ -159,6 +159,17 @@ for (const generation of ['current', 'classic'] as const) {
       })
 
       if (generation === 'current') {
+        it('neither a job that restarts on purpose nor an ignored container fails the watch', async () => {
+          configure({ignore: ['broken']}, {watch: '10s'})
+          publish('web', '1')
+          publish('loop', '1', '/busybox sleep 2; exit 0')
+          publish('broken', '1', 'exit 1')
+          start({web: {}, loop: {restart: 'always'}, broken: {}})
+          docker.run('docker', 'wait', 'loop')
+          publish('web', '2')
+          await run('update')
+        })
+
         it('an awaited job that never ends is rolled back', async () => {
           configure({}, {start_timeout: '30s'})
           publish('web', '1')

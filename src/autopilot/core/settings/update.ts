@@ -210,6 +210,8 @@ export interface Baseline {
   readonly running: readonly string[]
   /** The Compose services that were finished jobs. */
   readonly jobs?: readonly string[]
+  /** The Compose services that Docker had restarted, perhaps because they end on purpose. */
+  readonly repeating?: readonly string[]
 }
 
 export interface ProbeFailure extends Failure {

@@ -1,10 +1,13 @@
 import {err, ok, type Result} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
-import {failure} from '../../../../domain/failure.js'
+import {failure, type Failure} from '../../../../domain/failure.js'
 import type {Clock} from '../../../../domain/time/clock.js'
+import type {ContainerNews, SeenContainer} from '../../../core/settings/crashes.js'
 import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {isApplicationCheck, type Baseline, type ProbeFailure} from '../../../core/settings/update.js'
+import type {Docker} from '../backup/definitions.js'
 import type {ComposeService, Container} from '../compose/types.js'
+import {reportCrashes} from '../crashes.js'
 import {watchedServices} from '../ignored.js'
 import {StartupJudge, type StartupState} from '../startup.js'
 import type {Stack} from './stack.js'
@@ -22,52 +25,71 @@ export function baselineOf(containers: readonly Container[]): Baseline {
   return {
     running: servicesOf(containers.filter(({status}) => status === 'running')),
     jobs: servicesOf(containers.filter(({isFinishedJob}) => isFinishedJob)),
+    repeating: servicesOf(containers.filter(({restartCount = 0}) => restartCount > 0)),
   }
+}
+
+/** A start that Compose has given up. */
+interface UnfinishedStart {
+  /** The services that Compose has stopped along with a dependency, and not started again. */
+  readonly stopped: readonly string[]
+  /** How long Compose has waited for a dependency. That counts towards the deadline. */
+  readonly waitedMs: number
+  /** Repeats the start. Set if containers still have to be replaced. */
+  readonly again: (() => PromiseLike<Result<void, Failure>>) | undefined
+}
+
+interface HealthSettings {
+  readonly daemon: Docker
+  readonly timeoutMs: number
+  /** The service's `ignore`: the names of Compose services and containers that may fail. */
+  readonly ignored: readonly string[]
 }
 
 /** Checks the containers of a stack, and finishes a start that Compose has given up. */
 export class StackHealth {
   private startup: StartupJudge
   private graceMs = 0
-  /** How long Compose has waited for a dependency. That counts towards the deadline. */
+  private unfinished: UnfinishedStart | undefined
   private waitedMs = 0
-  /** The services that Compose has stopped along with a dependency, and not started again. */
-  private postponed: readonly string[] = []
+  private seen: readonly SeenContainer[] = []
 
   constructor(
     private readonly stack: Pick<Stack, 'containers' | 'startExisting'>,
     private readonly clock: Clock,
-    private readonly configuredMs: number,
-    private readonly ignored: readonly string[] = [],
+    private readonly settings: HealthSettings,
   ) {
     this.startup = new StartupJudge(clock)
   }
 
   /** How long the containers may take after the start has returned, in ms. */
   get timeoutMs(): number {
-    return Math.max(this.configuredMs, this.graceMs) - this.waitedMs
+    return Math.max(this.settings.timeoutMs, this.graceMs) - this.waitedMs
+  }
+
+  /** True while containers wait to be replaced. */
+  get isHalfReplaced(): boolean {
+    return this.unfinished?.again !== undefined
   }
 
   /** Announces a deliberate restart, which the next check must not report. */
   expectRestart(): void {
     this.startup = new StartupJudge(this.clock)
     this.waitedMs = 0
-    this.postponed = []
+    this.unfinished = undefined
   }
 
   /**
    * Compose gives up as soon as a dependency is unhealthy, as it is during a migration. Returns true if the checks can
    * take such a start over, because the containers may still come up.
    */
-  takeOver(
-    services: readonly ComposeService[],
-    containers: readonly Container[],
-    {stopped, waitedMs}: {readonly stopped: readonly string[]; readonly waitedMs: number},
-  ): boolean {
-    this.postponed = stopped
-    this.waitedMs = waitedMs
+  takeOver(services: readonly ComposeService[], containers: readonly Container[], start: UnfinishedStart): boolean {
+    this.unfinished = start
+    this.waitedMs = start.waitedMs
     const {isFinal, problem} = this.judge(services, containers, undefined)
-    return problem !== undefined && !isFinal
+    const mayComeUp = problem !== undefined && !isFinal
+    if (!mayComeUp) this.unfinished = undefined
+    return mayComeUp
   }
 
   /**
@@ -75,25 +97,43 @@ export class StackHealth {
    * @param baseline set after an update or a rollback. The containers whose dependencies are ready are then started.
    */
   async check(services: readonly ComposeService[], baseline?: Baseline): Promise<Result<void, ProbeFailure>> {
+    const before = await this.read(services, baseline)
+    if (before.isErr()) return err(before.error)
+
+    const {problem, startable} = before.value
+    const again = problem === undefined || startable.length > 0 ? this.unfinished?.again : undefined
+    if (baseline === undefined || (again === undefined && startable.length === 0)) return verdictOf(before.value)
+
+    const {waitedMs} = this
+    this.unfinished = undefined
+    const started = await (again?.() ?? this.stack.startExisting?.(startable))
+    // The wait itself has counted the time of this start.
+    this.waitedMs = waitedMs
+    const after = await this.read(services, baseline)
+    if (after.isErr()) return err(after.error)
+
+    const cannotStart = started?.isErr() && (again !== undefined || after.value.startable.length > 0)
+    return cannotStart
+      ? err({...failure('check-failed', started.error.message), isFinal: true})
+      : verdictOf(after.value)
+  }
+
+  private async read(services: readonly ComposeService[], baseline?: Baseline): Promise<Result<StartupState, Failure>> {
     const containers = await this.stack.containers()
     if (containers.isErr()) return err(containers.error)
 
-    const {isFinal, isStarting, problem, startable} = this.judge(services, containers.value, baseline)
-    if (problem === undefined) return ok()
+    // A job that restarts on purpose has restarted before the update too. For it, only an exit with an error counts.
+    let repeating = containers.value.filter(({service = ''}) => baseline?.repeating?.includes(service))
+    const report = ({crashes, seen}: ContainerNews): void => {
+      this.seen = seen
+      repeating = repeating.filter(({id}) => !crashes.some((crash) => crash.id === id))
+    }
 
-    const started = baseline && startable.length > 0 ? await this.stack.startExisting?.(startable) : undefined
-    if (started === undefined) return err({...failure('check-failed', problem), isFinal, isStarting})
-
-    this.postponed = []
-    const after = await this.stack.containers()
-    if (after.isErr()) return err(after.error)
-
-    const state = this.judge(services, after.value, baseline)
-    if (state.problem === undefined) return ok()
-
-    const cannotStart = started.isErr() && state.startable.length > 0
-    const text = cannotStart ? `${state.problem}: ${started.error.message}` : state.problem
-    return err({...failure('check-failed', text), isFinal: cannotStart || state.isFinal})
+    await reportCrashes(repeating, {known: this.seen, report}, this.settings.daemon)
+    const steady = containers.value.map((one) =>
+      repeating.includes(one) ? {...one, startedAt: '', restartCount: 0} : one,
+    )
+    return ok(this.judge(services, steady, baseline))
   }
 
   private judge(
@@ -104,12 +144,16 @@ export class StackHealth {
     const expected = services.map((service) => (jobs.includes(service.name) ? {...service, isJob: true} : service))
     const seen = containers.map((container): Container => {
       const {service = '', status} = container
-      if (status === 'exited' && this.postponed.includes(service)) return {...container, status: 'created'}
+      if (status === 'exited' && this.unfinished?.stopped.includes(service)) return {...container, status: 'created'}
       // For a server, even exit code 0 is a failure.
       return running.includes(service) ? {...container, isFinishedJob: false} : container
     })
-    const state = this.startup.judge(watchedServices(expected, containers, this.ignored), seen)
+    const state = this.startup.judge(watchedServices(expected, containers, this.settings.ignored), seen)
     this.graceMs = state.graceMs
     return state
   }
+}
+
+function verdictOf({isFinal, isStarting, problem}: StartupState): Result<void, ProbeFailure> {
+  return problem === undefined ? ok() : err({...failure('check-failed', problem), isFinal, isStarting})
 }

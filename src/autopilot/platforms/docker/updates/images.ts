@@ -72,7 +72,11 @@ export class ImageUpdates implements Updater {
     this.#waitingRepository = waitingImages(storedName(service))
     this.#store = new ImageStore(this.#daemon.host, programs)
     this.#rollbackImages = new RollbackImages(this.#store, storedName(service))
-    this.#health = new StackHealth(stack, clock, startTimeoutOf(service), service.ignoredContainers)
+    this.#health = new StackHealth(stack, clock, {
+      daemon: this.#daemon,
+      timeoutMs: startTimeoutOf(service),
+      ignored: service.ignoredContainers ?? [],
+    })
   }
 
   get startTimeoutMs(): number {
@@ -158,6 +162,7 @@ export class ImageUpdates implements Updater {
         const held = only === undefined ? [] : services.filter(({image = ''}) => !newer.has(image))
         const older = currentImages(held, yield* await this.#stack.containers())
         yield* this.#switch({services, stopped, newer, older, areNewest: only === undefined})
+        if (this.#health.isHalfReplaced) return ok({warnings: []})
 
         const containers = yield* await this.#stack.containers()
         const previous = yield* this.#rollbackImages.find(run, namesOf(services))
@@ -188,7 +193,7 @@ export class ImageUpdates implements Updater {
       async function* (this: ImageUpdates) {
         const {change, previous} = yield* this.#planRollback(run)
         yield* this.#switch(change)
-        return checkRolledBack(yield* await this.#stack.containers(), previous)
+        return this.#health.isHalfReplaced ? ok() : checkRolledBack(yield* await this.#stack.containers(), previous)
       }.bind(this),
     )
   }

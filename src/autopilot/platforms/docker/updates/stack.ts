@@ -6,7 +6,7 @@ interface StackDefinition {
   readonly services: readonly ComposeService[]
 }
 
-interface StartOrder {
+export interface StartOrder {
   /** The image ID to run for each image name. The caller has already tagged these images. */
   readonly images: ReadonlyMap<string, string>
   /** The image names that replace those of the definitions, by service. */

@@ -10,7 +10,7 @@ import {stoppedServices} from '../power/stopped-by-hand.js'
 import type {StackHealth} from './health.js'
 import {ImageStore, type ImageIds} from './image-store.js'
 import type {DataContext} from './replaced-data.js'
-import type {Stack} from './stack.js'
+import type {Stack, StartOrder} from './stack.js'
 
 /** The images that the services of a stack are to run. */
 export interface ImageChange {
@@ -37,8 +37,8 @@ interface SwitchContext extends DataContext {
  * unfinished afterwards, and `StackHealth` then completes it. Passes on the failures of the stack.
  */
 export function switchImages(change: ImageChange, context: SwitchContext): ResultAsync<void, Failure> {
-  const {areNewest, newer, older, services, stopped} = change
-  const {clock, health, host, programs, stack} = context
+  const {areNewest, newer, older, stopped} = change
+  const {host, programs, stack} = context
   return safeTry(async function* () {
     const byConfiguredName = new Map([...[...older.values()].map(({id, name}) => [name, id] as const), ...newer])
     yield* (await stack.checkOutsiders?.(byConfiguredName)) ?? ok()
@@ -55,16 +55,26 @@ export function switchImages(change: ImageChange, context: SwitchContext): Resul
 
     const images = new Map([...named.map((image) => [image.chosen, image.id] as const), ...newer])
     yield* new ImageStore(host, programs).tag(images)
-    health.expectRestart()
+    return start({images, renamed, areNewest, skipped: [...stopped, ...untouched]}, change, context)
+  })
+}
+
+function start(order: StartOrder, change: ImageChange, context: SwitchContext): ResultAsync<void, Failure> {
+  const {clock, health, host, programs, stack} = context
+  return safeTry(async function* () {
     const startedAt = awakeTime(clock)
-    const started = await stack.start({images, renamed, areNewest, skipped: [...stopped, ...untouched]})
+    const started = await stack.start(order)
+    health.expectRestart()
     if (started.isOk() || stack.startExisting === undefined) return started
 
     const after = yield* await stack.containers()
-    if (outdatedContainers(after, change).length > 0) return started
-
-    const halted = (yield* stoppedServices(after, host, programs)).filter((name) => !stopped.includes(name))
-    const mayComeUp = health.takeOver(services, after, {stopped: halted, waitedMs: awakeTime(clock) - startedAt})
+    const halted = yield* stoppedServices(after, host, programs)
+    const mayComeUp = health.takeOver(change.services, after, {
+      stopped: halted.filter((name) => !change.stopped.includes(name)),
+      waitedMs: awakeTime(clock) - startedAt,
+      // Compose v1 does not even replace a container before its dependencies are healthy.
+      again: outdatedContainers(after, change).length > 0 ? () => start(order, change, context) : undefined,
+    })
     return mayComeUp ? ok() : err(started.error)
   })
 }

@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
+import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
 import type {ComposeService, Container} from '../../../../../../src/autopilot/platforms/docker/compose/types.js'
 import {StackHealth} from '../../../../../../src/autopilot/platforms/docker/updates/health.js'
 import {expectErr, expectOk} from '../../../../../helpers/result.js'
@@ -18,7 +19,11 @@ describe('the check of an updated project', () => {
     {id: '2', name: 'shop-importer-1', service: 'importer', status: 'exited', exitCode: 1},
   ] as Container[]
   const check = (...ignored: string[]) =>
-    new StackHealth({containers: async () => ok(containers)}, new FakeClock(), 0, ignored).check(services)
+    new StackHealth({containers: async () => ok(containers)}, new FakeClock(), {
+      daemon: {host: undefined, programs: new Programs({})},
+      timeoutMs: 0,
+      ignored,
+    }).check(services)
 
   it('does not wait for a container that is ignored by either of its names', async () => {
     expect(expectErr(await check()).message).to.equal('importer exited with code 1')

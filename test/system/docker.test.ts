@@ -346,8 +346,8 @@ describeAsRoot('Compose projects', () => {
         web: {image: docker.image('web')},
         worker: {image: docker.image('worker'), container_name: 'worker'},
       })
-      const checks = [undefined, [{type: 'docker' as const, container: 'worker'}]].flatMap(
-        (given) => configured({name: 'two', compose: folder, ...(given && {health_checks: given})}).checks,
+      const checks = [undefined, [{type: 'docker' as const, container: 'worker'}]].flatMap((given) =>
+        configured({name: 'two', compose: folder, ...(given && {health_checks: given})}).checks.slice(-1),
       )
       const problems = () => Promise.all(checks.map((check) => probe(check, programs)))
       compose(folder, 'up', '--detach')

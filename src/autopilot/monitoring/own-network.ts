@@ -10,7 +10,7 @@ import {monitored} from '../core/settings/monitored.js'
 import type {ProbedCheck} from './certificates.js'
 import type {Contact, Observation} from './up-or-down.js'
 
-export const NETWORK = monitored('network')
+const NETWORK = monitored('network')
 
 /** One silent service is its own problem, whatever else has happened. */
 const MIN_SILENT = 2

@@ -11,6 +11,7 @@ import {autopilotSettings} from '../../src/autopilot/config/settings.js'
 import {checkFile} from '../../src/autopilot/config/validation.js'
 import type {ConfigContext} from '../../src/autopilot/core/config-context.js'
 import {EVENT_GROUPS} from '../../src/autopilot/core/settings/notification.js'
+import {startTimeoutOf, watchTimeOf} from '../../src/autopilot/core/settings/update.js'
 import {COMMAND_MS} from '../../src/autopilot/platforms/files/hooks.js'
 import {dashboard} from '../../src/autopilot/server/dashboard/app.js'
 import type {Site} from '../../src/autopilot/server/dashboard/site.js'
@@ -210,9 +211,9 @@ describe('the documented defaults', () => {
     drills: [{name: 'fire'}],
   })
 
-  /** Defaults that apply only when a check runs or a notification is sent, and `command_timeout`, which has its own test. */
+  /** Defaults that apply only when a check runs or a notification is sent, and the time limits, which have their own tests. */
   const APPLIED_LATER =
-    /(?:verify_ssl|smtp_port|notifications\.format|restore_testing\.health_checks\.interval|command_timeout)$/
+    /(?:verify_ssl|smtp_port|notifications\.format|restore_testing\.health_checks\.interval|command_timeout|updates\.(?:start_timeout|watch))$/
 
   /** Returns the settings for the sample with one more key. Uses the first entry of each list. */
   function settingsWith(key?: string, value?: unknown) {
@@ -243,6 +244,17 @@ describe('the documented defaults', () => {
     const {key, value} = defaultsIn(autopilotSchema).find((entry) => entry.key === 'backup.command_timeout')!
     expect(settingsWith(key, value).services[0]!.commandMs).to.equal(COMMAND_MS)
   })
+
+  for (const [key, timeOf] of [
+    ['updates.start_timeout', startTimeoutOf],
+    ['updates.watch', watchTimeOf],
+  ] as const) {
+    it(`the documented default of ${key} is the real one`, () => {
+      const {value} = defaultsIn(autopilotSchema).find((entry) => entry.key === key)!
+      expect(timeOf(settingsWith(key, value).services[0]!)).to.equal(timeOf(settingsWith().services[0]!))
+      expect(timeOf(settingsWith(key, '7s').services[0]!)).to.equal(7000)
+    })
+  }
 
   it('the documented config.yaml defaults match the values that the client uses', () => {
     const documented = Object.fromEntries(defaultsIn(configurationSchema).map(({key, value}) => [key, value]))

@@ -86,7 +86,7 @@ export function dueMessage(
   const past = (at: number): number => (at <= now + CLOCK_TOLERANCE_MS ? at : now - cooldownMs - 1)
   const sent = last !== undefined && past(last.sentAt) === last.sentAt ? {...last, at: past(last.at)} : undefined
   const knownPhase = sent?.isCertain === true ? sent.phase : undefined
-  const parts = partsOf(newest)
+  const parts = phasesOf(newest)
   const occurrences = parts.at(-1)!.map((occurrence) => ({...occurrence, at: past(occurrence.at)}))
   const closed = newest.closed && {...newest.closed, at: past(newest.closed.at)}
   const first = occurrences[0]!
@@ -100,7 +100,7 @@ export function dueMessage(
     return knownPhase === 'unstable' ? undefined : alert('unstable', occurrences, texts, since())
   }
 
-  const outages = episodes.filter(({isSuppressed}) => !isSuppressed).flatMap((episode) => partsOf(episode))
+  const outages = episodes.filter(({isSuppressed}) => !isSuppressed).flatMap((episode) => phasesOf(episode))
   const starts = outages.filter(([start]) => !start!.isUnstable).map(([start]) => past(start!.at))
   const recent = starts.filter((at) => now - at < cooldownMs)
   // The alert about an unstable service does not stand for an outage that follows, unless those keep coming too.
@@ -134,7 +134,7 @@ export function dueMessage(
 }
 
 /** Splits the occurrences of a problem wherever an unstable service went down, or came back. */
-function partsOf({occurrences}: Episode): Occurrence[][] {
+function phasesOf({occurrences}: Episode): Occurrence[][] {
   const parts: Occurrence[][] = []
   for (const occurrence of occurrences) {
     const part = parts.at(-1)

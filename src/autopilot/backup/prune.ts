@@ -292,7 +292,9 @@ function report(autopilot: Autopilot, target: BackupTarget, pruned: Result<strin
 
   const backupsOrCopies = target.destination.isPrimary ? 'backups' : `copies in ${target.destination.name}`
   const warnings = pruned.isErr() ? [`old ${backupsOrCopies} could not be deleted: ${pruned.error.message}`] : []
-  const drafts = warnings.map((message): FindingDraft => {
+  // A database that is unavailable has an alert of its own, and the destination is not at fault.
+  const blamed = autopilot.state.isTemporary ? [] : warnings
+  const drafts = blamed.map((message): FindingDraft => {
     const nextStep =
       'The destination will keep filling up until old backups can be deleted again. Check its permissions and free space'
     return {code: 'prune-failed', subject: '', severity: 'warning', message, advice: nextStep}

@@ -74,6 +74,15 @@ describe('the backup job', () => {
     expect([lab.primary.of('db').length, lab.primary.of('git').length]).to.deep.equal([3, 2])
   })
 
+  it('without a state database, old backups are kept, and the destination is not blamed', async () => {
+    await lab.nights(2)
+    Object.defineProperty(lab.autopilot.state, 'isTemporary', {value: true})
+    const {results} = await lab.night()
+    const warnings = ['old backups could not be deleted: the state database is unavailable']
+    expect(results[0]).to.have.property('value').that.deep.includes({deleted: [], warnings})
+    expect(lab.findings()).to.deep.equal([])
+  })
+
   it('a failure to prune keeps the old backups with a warning and one alert', async () => {
     await lab.nights(2)
     for (const operation of ['delete', 'list'] as const) {

@@ -1,5 +1,6 @@
 /** Judges the recent results of a service, which may work at this moment and still fail half of the time. */
 
+import {defined} from '../../domain/defined.js'
 import {groupBy} from '../../domain/group-by.js'
 import {CRASH_WINDOW_MS} from '../core/settings/crashes.js'
 
@@ -80,11 +81,11 @@ export function withResult(timeline: Timeline, result: CheckResult, quietMs: num
   const next = {checks, crashes, ...(timeline.unstable && {unstable: timeline.unstable})}
   if (outcome === 'failed') return next
 
-  const instability = instabilityOf(next, at)
-  if (timeline.unstable === undefined) return {...compacted(next), ...(instability && {unstable: instability})}
+  if (timeline.unstable === undefined) return {...compacted(next), ...defined({unstable: instabilityOf(next, at)})}
 
   // The end of an outage is the owner's all-clear, unless the earlier trouble is still recent.
-  const isOver = timeline.checks.at(-1)?.outcome === 'outage' ? instability === undefined : isQuiet(next, at, quietMs)
+  const isOver =
+    timeline.checks.at(-1)?.outcome === 'outage' ? !hasRecentTrouble(next, at, quietMs) : isQuiet(next, at, quietMs)
   return isOver ? CALM : next
 }
 
@@ -121,6 +122,10 @@ function instabilityOf({checks, crashes}: Timeline, now: number): Timeline['unst
 
   const text = `${failures.length} of the last ${RECENT_CHECKS} health checks failed: ${failures.at(-1)!.reason}`
   return {text, since: failures[0]!.at}
+}
+
+function hasRecentTrouble({checks, crashes}: Timeline, now: number, quietMs: number): boolean {
+  return [...checks.filter(({outcome}) => outcome === 'failed'), ...crashes].some(({at}) => now - at < quietMs)
 }
 
 function isQuiet({checks, crashes}: Timeline, now: number, quietMs: number): boolean {

@@ -54,6 +54,8 @@ describe('the rule for unstable services', () => {
     ['crashes stop, and a quiet period follows', 'ccc' + passes(20), [3, 18]],
     ['a crash restarts the quiet period', `ccc${passes(10)}c${passes(20)}`, [3, 29]],
     ['a short outage interrupts the trouble', 'cccxxD....', [3]],
+    ['failures go on after a short outage', 'x.x.x.x.x.' + 'xxD.'.repeat(2) + 'xx.'.repeat(6), [10]],
+    ['a short outage is the last of the failures', 'xx.xx.x.xxD' + passes(20), [8, 26]],
     ['a long outage ends the trouble', `ccc${'D'.repeat(20)}..`, [3, 24]],
   ]
   for (const [title, checks, changes, intervalMs] of alerting) {
@@ -78,6 +80,8 @@ describe('the rule for unstable services', () => {
     ['a container crashes during an update', '.MMMM..'],
     ['the first check after an update finds its crashes', '.mm3..'],
     ['the crashes make an outage', '.XXXD..'],
+    ['one failure follows each outage', 'xxD.x.'.repeat(4)],
+    ['one restart by hand follows each crash', '.cm.'.repeat(2) + passes(20)],
     ['hourly checks find one crash each', 'cccccc', 60 * MINUTE],
   ]
   for (const [title, checks, intervalMs] of quiet) {

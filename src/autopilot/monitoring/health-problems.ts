@@ -98,6 +98,7 @@ function reportOf({health, observation}: Judged, all: ReadonlyMap<string, Health
 function recoveryText({kind, since}: Health, last: Health | undefined): string {
   if (last?.state === 'unknown') return 'the health check can run again, and it passes'
   if (last?.state !== 'down') return 'the health check passes again'
+  if (kind === 'file') return 'the daemon has loaded the file'
   if (kind === 'certificate') return 'the certificate no longer expires soon'
 
   const duration = formatDuration((since - last.since) / 1000)

@@ -311,6 +311,15 @@ describe('alerts', () => {
     expect(weeklySummary(lab.autopilot).body).to.contain('Copied to usb: 0 of 1 service.')
   })
 
+  it('the weekly summary counts a failing external URL once, and marks it as muted', async () => {
+    await lab.night()
+    raise(lab.autopilot, outageOf(monitored('external', 'db'), 'answers 502', 'external_access_failed'))
+    lab.autopilot.ledger.mutes.set('db', undefined)
+    const {body, title} = weeklySummary(lab.autopilot)
+    expect(title).to.equal('1 open problem')
+    expect(body).to.contain('Open problems:\n- db (external URL): answers 502 (muted)')
+  })
+
   it('the weekly summary names the services that deleted many new files without a notice', async () => {
     for (const count of [50, 35]) {
       const files = Array.from({length: count}, (_, index) => {

@@ -81,7 +81,8 @@ describe('searching the help for an unknown word', () => {
     '--bwlimit': 'backup.copies[].rate',
     'quiet hours': 'monitoring.maintenance',
     cron: 'backup.schedule',
-    ignore: 'services[].exclude',
+    ignore: 'services[].ignore',
+    skip: 'services[].exclude',
     disable: 'services[].enabled',
     timezone: 'timezone',
   })) {

@@ -85,6 +85,8 @@ export interface ServiceStatus {
   /** Result of the last health check. */
   readonly health?: HealthState
   readonly checkedAt?: string
+  /** Set while the service keeps failing or crashing without being down. `health` has only its last result. */
+  readonly isUnstable?: true
   /** The certificates that expire soon. They do not affect `state`. */
   readonly certificateWarnings?: readonly string[]
   /** The notification channels whose last delivery failed. They concern every service, and do not affect `state`. */
@@ -159,12 +161,15 @@ function statusOf(view: TestView, service: ServiceSettings, records: Records): S
   const {health, healthState} = healthOf(state, service, records.checked)
   const open = records.open.filter(({subject}) => subject.service === name)
   const certificates = open.filter(({subject}) => subject.kind === 'certificate')
+  const unstable = open.find(({isUnstable, subject}) => isUnstable && subject.kind === 'service')
+  const instability = unstable && outageText(unstable, health)
   const {current, latest} = testHistory(view, service, records.tests)
   const update = readUpdateFacts(view, service, health, records.now)
 
   // The most urgent comes first.
   const problems = compact([
     interruptedRestore(state, name),
+    health?.state === 'failing' && instability,
     health?.state !== 'maintenance' && health?.problem,
     stepProblem(failedStep(state, service, facts.isOwn ? 0 : facts.savedAt)),
     update.problem,
@@ -187,6 +192,7 @@ function statusOf(view: TestView, service: ServiceSettings, records: Records): S
     ...testStatus(current, latest, facts.savedAt),
     ...backupDetails(facts, records.now),
     ...muteOf(state, name),
+    ...(instability !== undefined && {isUnstable: true}),
     ...defined({
       updates: (service.update && records.updates.get(name))?.filter((found) => found.state === undefined).length,
       updateWarning: update.warning,
@@ -304,6 +310,11 @@ function muteOf({ledger}: AutopilotState, service: string): Pick<ServiceStatus, 
   const until = ledger.mutedUntil(serviceSubject('backup', service))
   if (until === undefined) return {}
   return until === Infinity ? {isMuted: true} : {isMuted: true, mutedUntil: iso(until)}
+}
+
+/** Returns the health to show. That of an unstable service would alternate between `up` and `failing`. */
+export function healthText({health, isUnstable}: Pick<ServiceStatus, 'health' | 'isUnstable'>): string | undefined {
+  return isUnstable && (health === undefined || health === 'up' || health === 'failing') ? 'unstable' : health
 }
 
 export function needsAttention({state}: Pick<ServiceStatus, 'state'>): boolean {

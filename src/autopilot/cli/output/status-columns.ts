@@ -1,6 +1,6 @@
 import type {Column} from '../../../cli/output/columns.js'
 import {asBytes, asTime, asUptime} from '../../../cli/output/human.js'
-import type {ServiceStatus} from '../../backup/catalog/status.js'
+import {healthText, type ServiceStatus} from '../../backup/catalog/status.js'
 import type {Component} from '../../core/settings/component.js'
 import {backupText, copiesText, problemText, stateText} from './findings.js'
 
@@ -23,7 +23,11 @@ export function statusColumns(
     {key: 'state', default: rows.some((row) => stateText(row) !== 'ok'), format: (_state, row) => stateText(row)},
     {key: 'daemon', default: false},
     // Hide the health column until the daemon or `autopilot check` has recorded a result.
-    {key: 'health', default: rows.some(({health}) => health !== undefined)},
+    {
+      key: 'health',
+      default: rows.some(({health}) => health !== undefined),
+      format: (_health, row) => healthText(row) ?? '',
+    },
     {key: 'checkedAt', format: asTime, default: false},
     {key: 'backup', format: (_backup, row) => backupText(row)},
     {key: 'backupAgeSeconds', header: 'AGE', format: asUptime, align: 'right'},

@@ -3,6 +3,7 @@ import {homelab} from '../../../domain/text/advice.js'
 import {counted, firstLineOf} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {namesGuests, countsAsProblem} from '../../backup/catalog/findings.js'
+import {outageText} from '../../backup/catalog/problem-status.js'
 import {backupVerdict, copyVerdict, hasBackups, serviceStatus, type ServiceStatus} from '../../backup/catalog/status.js'
 import type {FileHistory} from '../../backup/changes/files.js'
 import {allCopyTargets} from '../../backup/copy.js'
@@ -152,20 +153,29 @@ function openProblems(autopilot: Autopilot, services: readonly ServiceStatus[]):
   const {ledger} = autopilot
   // The status of a service has room for only one problem, which its own outage would take.
   const ofParts = ledger.open().filter(({subject}) => isChannel(subject) || PARTS.has(subject.kind))
-  const infrastructure = [...ledger.infrastructure(), ...ofParts].map((problem) => problemLine(problem))
+  const infrastructure = [...ledger.infrastructure(), ...ofParts].map((problem) =>
+    markMuted(problemLine(problem), ledger.mutedUntil(problem.subject) !== undefined),
+  )
+  const isListed = ({name, problem}: ServiceStatus): boolean =>
+    ofParts.some(
+      (part) => part.subject.service === name && problem !== undefined && outageText(part, undefined) === problem,
+    )
   const withoutFinding = services
     .filter((status) => status.state === 'problem' || status.state === 'unknown')
+    .filter((status) => !isListed(status))
     .filter(
       ({findings = [], problem}) =>
         !findings.some((finding) => countsAsProblem(finding) && finding.message === problem),
     )
-    .map(({backup, name, problem}) => {
+    .map(({backup, isMuted = false, name, problem}) => {
       const fallback = backup === 'stale' ? 'no recent backup' : 'no backup'
-      return `${name}: ${firstLineOf(String(autopilot.adapt(problem ?? fallback)))}`
+      return markMuted(`${name}: ${firstLineOf(String(autopilot.adapt(problem ?? fallback)))}`, isMuted)
     })
   const findings = findingLines(autopilot, services, countsAsProblem)
   return [...new Set([...infrastructure, ...findings, ...withoutFinding])]
 }
+
+const markMuted = (line: string, isMuted: boolean): string => (isMuted ? `${line} (muted)` : line)
 
 /** Returns one line for each selected finding. A finding of the audit names its guests, so it is listed once. */
 function findingLines(

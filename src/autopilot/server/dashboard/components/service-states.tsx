@@ -1,6 +1,6 @@
 import type {Prose} from '../../../../domain/text/advice.js'
 import type {CopyStatus} from '../../../backup/catalog/backup-facts.js'
-import {backupVerdict, copyVerdict, needsAttention} from '../../../backup/catalog/status.js'
+import {backupVerdict, copyVerdict, healthText, needsAttention} from '../../../backup/catalog/status.js'
 import type {ServiceRow} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {ServiceView} from '../data/service-views.js'
@@ -45,14 +45,19 @@ export function overallTone(service: ServiceView): Tone {
   return isUnwatched || health === 'maintenance' || health === 'unknown' ? 'idle' : 'good'
 }
 
-export function healthLabel({health, isNodeOffline, power}: ServiceView): string {
+export function healthLabel(service: ServiceView): string {
+  const {health, isNodeOffline, power} = service
   if (isNodeOffline && health === undefined) return 'node offline'
-  return power === 'stopped' && !isNodeOffline ? 'stopped' : (health ?? 'not monitored')
+  return power === 'stopped' && !isNodeOffline ? 'stopped' : (healthText(service) ?? 'not monitored')
 }
 
 export function HealthState({service}: Pick<StateProps, 'service'>) {
   const label = healthLabel(service)
-  return <State tone={label === 'stopped' ? 'stopped' : toneOfHealth(service.health)}>{label}</State>
+  return (
+    <State tone={label === 'stopped' ? 'stopped' : toneOfHealth(label === 'unstable' ? 'failing' : service.health)}>
+      {label}
+    </State>
+  )
 }
 
 export function BackupState({clock, service}: StateProps) {

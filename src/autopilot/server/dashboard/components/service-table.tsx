@@ -1,3 +1,4 @@
+import {compact} from '../../../../domain/compact.js'
 import type {ClusterNode} from '../../../../domain/node/node.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {findingCounts} from '../../../backup/catalog/findings.js'
@@ -147,16 +148,19 @@ function ServiceRows({clock, columns, destinations, explained, hoursOf, offline,
 
 function Badges({service}: {readonly service: ServiceView}) {
   const {held, isMuted, leftOut = [], name, type, updates = 0} = service
-  const badges = [
+  const badges = compact([
     ...findingCounts(service.findings),
     isMuted && 'muted',
     held.size > 0 && 'held backup',
     updates > 0 && counted(updates, 'update'),
     leftOut.length > 0 && counted(leftOut.length, 'excluded component'),
-  ]
+  ])
   return (
     <>
-      <small>{type}</small> {badges.map((badge) => badge !== false && <span class="badge">{badge}</span>)}
+      <small>{type}</small>{' '}
+      {badges.map((badge) => (
+        <span class="badge">{badge}</span>
+      ))}
       {canAct() && hasInstallableUpdate(service) && (
         <a class="badge" href={actionUrl(name, 'update')} aria-label={`Update ${name}`}>
           Update

@@ -148,7 +148,14 @@ describe('pages of the dashboard', () => {
     expect(page).to.contain('All 2 services are backed up').and.contain('Backups 2/2 · Copies 2/2 · Restore tests 1/2')
     expect(page).to.match(/data-label="Backup".*?9h ago.*?data-label="usb".*?9h ago.*?data-label="Test".*?2d ago/)
     expect([iconOf(page, 'db'), iconOf(page, 'lab')]).to.deep.equal(['good', 'stopped'])
-    expect(page.match(/>muted</g)).to.have.length(1)
+    expect(page.match(/<span class="badge">[^<]*/g)).to.deep.equal(['<span class="badge">muted'])
+  })
+
+  it('the overview and status call an unstable service unstable', async () => {
+    store(NOW - 9 * HOUR_MS)
+    autopilot.ledger.report([], [{...outageOf(monitored('service', 'db'), 'it crashed'), isUnstable: true}])
+    expect(serviceStatus(autopilot, NOW)[0]).to.include({isUnstable: true, problem: 'unstable: it crashed'})
+    expect(await get('/')).to.contain('>unstable</span>')
   })
 
   it('the overview does not count a backup as good after its restore test has failed', async () => {

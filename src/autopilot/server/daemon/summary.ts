@@ -151,7 +151,7 @@ function quietChanges({catalog, timing}: Autopilot, services: readonly ServiceSt
  */
 function openProblems(autopilot: Autopilot, services: readonly ServiceStatus[]): string[] {
   const {ledger} = autopilot
-  // The status of a service has room for only one problem, which its own outage would take.
+  // The status of a service shows only one problem, and its own outage comes first.
   const ofParts = ledger.open().filter(({subject}) => isChannel(subject) || PARTS.has(subject.kind))
   const infrastructure = [...ledger.infrastructure(), ...ofParts].map((problem) =>
     markMuted(problemLine(problem), ledger.mutedUntil(problem.subject) !== undefined),

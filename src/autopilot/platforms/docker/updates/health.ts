@@ -130,8 +130,8 @@ export class StackHealth {
     }
 
     await reportCrashes(repeating, {known: this.seen, report}, this.settings.daemon)
-    const steady = containers.value.map((one) =>
-      repeating.includes(one) ? {...one, startedAt: '', restartCount: 0} : one,
+    const steady = containers.value.map((container) =>
+      repeating.includes(container) ? {...container, startedAt: '', restartCount: 0} : container,
     )
     return ok(this.judge(services, steady, baseline))
   }

@@ -49,7 +49,7 @@ export function switchImages(change: ImageChange, context: SwitchContext): Resul
     const chosen = yield* namesOnHost([...older.values()], isMember, context)
     const named = [...older].map(([service, image], index) => ({service, ...image, chosen: chosen[index]!}))
     const renamed = new Map(
-      named.filter((image) => image.chosen !== image.name).map((one) => [one.service, one.chosen]),
+      named.filter((image) => image.chosen !== image.name).map((image) => [image.service, image.chosen]),
     )
     const untouched = await servicesToLeaveAlone(containers, change, renamed, context)
 

@@ -72,7 +72,9 @@ for (const generation of ['current', 'classic'] as const) {
         publish('web', '2')
         expect(await run('update --check --json')).to.match(/"refused".*SQLite in \/config\/state/s)
         expect(await run('update --dry-run', 8)).to.contain('needs a mount at /config')
-        expect(await run('update', 8)).to.contain('docker cp --archive web:/config ./config')
+        expect(await run('update', 8)).to.contain(
+          'mkdir web-data && docker cp web:/config - | tar -x --numeric-owner -C web-data',
+        )
         expect(versionOf('web')).to.equal('1')
 
         configure({not_backed_up: ['/config/']})

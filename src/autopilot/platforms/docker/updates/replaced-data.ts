@@ -85,10 +85,14 @@ function layerText(name: string, found: readonly LayerData[]): string {
 function layerLoss({name}: Container, found: readonly LayerData[], {host}: Docker): Omit<DataLoss, 'name'> {
   const mountPoints = found.map(({mountPoint}) => mountPoint)
   const [first = ''] = mountPoints
-  const copy = `./${posix.basename(first)}`
+  // `docker cp` itself gives the files to its caller, even with --archive. `mkdir` refuses a folder that is in use.
+  const folder = `${name}-data`
+  const copy = runOnHost(
+    host,
+  )`mkdir ${folder} && docker cp ${`${name}:${first}`} - | tar -x --numeric-owner -C ${folder}`
   return {
     problem: `${layerText(name, found)}, and needs a mount at ${listed(mountPoints)}`,
-    hint: prose`Stop the container, and copy the data to a new folder: ${runOnHost(host)`docker cp --archive ${`${name}:${first}`} ${copy}`}. Then add the mount ${copy}:${first}, and recreate the container. If the data may be lost, add ${first} to not_backed_up`,
+    hint: prose`Stop the container. In the folder of the application, copy the data as root: ${copy}. Then add the mount ./${folder}/${posix.basename(first)}:${first}, and recreate the container. If the data may be lost, add ${first} to not_backed_up of the service`,
   }
 }
 

@@ -42,6 +42,6 @@ export async function containerEntry(
     entry,
     line: `ignore: ${inline([entry])}`,
     isListed: service.ignoredContainers?.includes(entry) === true,
-    effect: `${entry} may then stop or crash without an alert. It is still backed up.`,
+    effect: `${entry} may then stop or crash without an alert. Backups do not change.`,
   })
 }

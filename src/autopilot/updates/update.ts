@@ -9,7 +9,7 @@ import {formatDuration} from '../../domain/time/duration.js'
 import {zonedTimeFormatter} from '../../domain/time/format.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 import {acceptVersions, rejectedAmong, rejectLastFailure, rejectVersions} from '../backup/catalog/rejected-versions.js'
-import {settleUpdates} from '../backup/catalog/update-status.js'
+import {settleUpdates, unfinishedUpdateRun} from '../backup/catalog/update-status.js'
 import {reviewMisnamedImages} from '../backup/misnamed-images.js'
 import {nextStep} from '../core/alert.js'
 import {type Notice, type RunOptions} from '../core/runs/service-runs.js'
@@ -415,6 +415,18 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     rejectLastFailure(autopilot.state, name)
     const rejected = isScheduled ? rejectedAmong(autopilot.state, name, offered) : []
     const updates = offered.filter((update) => !rejected.includes(update))
+    // The newest version may be installed only because a run has stopped before it could test that version.
+    const unfinished = updates.length === 0 ? unfinishedUpdateRun(autopilot.state, name, run) : undefined
+    if (unfinished !== undefined) {
+      return fail(
+        'refused',
+        `run ${unfinished} has changed ${name}, and was interrupted before its checks had passed`,
+        {
+          hint: prose`To finish it: ${homelab`autopilot resume ${unfinished}`}`,
+        },
+      )
+    }
+
     if (rejected.length > 0 && (updates.length === 0 || !installsSingly(service.update))) {
       autopilot.state.putUpdates(
         name,

@@ -14,6 +14,7 @@ import {listFlags} from '../../cli/flags.js'
 import {asPercent, asTime} from '../../cli/output/human.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {counted} from '../../domain/text/lines.js'
 
 const MONTH_MS = 30 * 86_400_000
 const BROKEN: ReadonlySet<string> = new Set(['down', 'failing', 'unknown', 'unreachable', 'unstable'])
@@ -37,7 +38,7 @@ export default class AutopilotCheck extends AutopilotCommand {
     const {health, ledger, settings} = autopilot
     const {cluster, services} = settings.monitoring
     const chosen = argv.length === 0 ? services : await this.named(services, argv as string[])
-    this.progress.start(`check ${chosen.length} services`)
+    this.progress.start(`check ${counted(chosen.length, 'service')}`)
     const withCluster = cluster && argv.length === 0
     const checked = await autopilot.part(Monitor).check(withDependencies(chosen, services), this.signal, {withCluster})
     const isReachable = checked.some(({kind, state}) => kind === 'api' && state === 'up')

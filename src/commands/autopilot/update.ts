@@ -1,4 +1,5 @@
 import {Flags} from '@oclif/core'
+import {heldBackUpdates} from '../../autopilot/backup/catalog/update-status.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/command.js'
 import {updatePreviewText, UPDATES} from '../../autopilot/cli/output/runs.js'
 import {offerUpdates} from '../../autopilot/cli/update-offer.js'
@@ -98,6 +99,11 @@ export default class AutopilotUpdate extends AutopilotCommand {
     this.endWith(exitCodeOfResults(outcomes, services.length))
     const failed = outcomes.filter((result) => !result.ok)
     for (const {error, target} of failed) await this.warning(sentences(`${target}: ${error.message}`, error.hint))
+
+    for (const service of autopilot.settings.updates.mode === 'apply' ? services : []) {
+      const heldBack = heldBackUpdates(autopilot.state, service)
+      if (heldBack !== undefined) await this.warning(prose`${service.name}: ${heldBack}`)
+    }
 
     const unchecked = services.length - (outcomes.length - failed.length)
     const rows = checked.flatMap((result) =>

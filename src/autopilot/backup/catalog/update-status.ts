@@ -1,6 +1,7 @@
 /** Decides what the updates and rollbacks of a service mean for its status. */
 
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
+import {isMidChange} from '../../core/runs/history.js'
 import type {Health} from '../../core/settings/health.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {installsSingly, updatesText} from '../../core/settings/update.js'
@@ -44,12 +45,18 @@ function wasSkipped({outcome, result}: ServiceStep<'update'>): boolean {
   return outcome === 'ok' && result?.updates?.length === 0 && result.warnings !== undefined
 }
 
+/** Returns the run that was interrupted in the middle of a service's last change, before the given run. */
+export function unfinishedUpdateRun(state: AutopilotState, service: string, before: string): string | undefined {
+  const step = lastChange(state, service, before)
+  return step !== undefined && isMidChange(step) ? step.run : undefined
+}
+
 /**
  * Returns the latest update or rollback. Skips updates that never began, so that they hide no earlier failure. Returns
  * undefined after a successful automatic rollback, because the service has passed its health checks since.
  */
-export function lastChange(state: AutopilotState, service: string): ServiceStep | undefined {
-  let update = state.lastStep(service, 'update')
+export function lastChange(state: AutopilotState, service: string, before?: string): ServiceStep | undefined {
+  let update = state.lastStep(service, 'update', before)
   while (update !== undefined && neverBegan(update)) update = state.lastStep(service, 'update', update.run)
   const rollback = state.lastStep(service, 'rollback')
   if ((update?.run ?? '') <= (rollback?.run ?? '')) return rollback

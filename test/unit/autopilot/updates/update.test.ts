@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import sinon from 'sinon'
 import {shortBackupId} from '../../../../src/autopilot/backup/catalog/selection.js'
+import {serviceStatus} from '../../../../src/autopilot/backup/catalog/status.js'
 import {knownBackups} from '../../../../src/autopilot/backup/lookup.js'
 import {updatePreviewText, UPDATES} from '../../../../src/autopilot/cli/output/runs.js'
 import {checkFailed, type CheckOutcome} from '../../../../src/autopilot/core/settings/check-outcome.js'
@@ -394,6 +395,20 @@ describe('update runs', () => {
       sinon.assert.calledOnceWithExactly(startLeftStopped, obstacle)
     })
   }
+
+  it('a service is not up to date while its update is stopped during the watch', async () => {
+    const stop = new AbortController()
+    await update({signal: stop.signal, onPhase: (text) => text.includes('watch it') && stop.abort()})
+    const {run} = lab.state.lastStep('db', 'update')!
+    for (const again of [await update(), await update()]) {
+      expect(again.kind).to.equal('refused')
+      expect(again.text).to.contain(`autopilot resume ${run}`)
+    }
+
+    expect(serviceStatus(lab.autopilot, lab.clock.now())[0]!.state).to.equal('problem')
+    expectOk(await new UpdateRuns(lab.autopilot).resume(run, RUN_OPTIONS))
+    expect((await update()).kind).to.equal('ok')
+  })
 
   describe('an update that was stopped during its backup', () => {
     const resumable = () => new DaemonRuns(lab.autopilot, () => {}).unfinished(true)

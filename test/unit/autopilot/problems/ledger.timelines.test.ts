@@ -226,8 +226,7 @@ async function expectReaders({autopilot, clock, truth}: Home): Promise<void> {
 
   const summary = String(weeklySummary(autopilot).body)
   for (const name of [...SUBJECTS, ...CHANNELS.map((channel) => `channel ${channel}`)]) {
-    const isNamed = problems.includes(name) || problems.includes(outside(name))
-    expect(summary.includes(`- ${name}: `), `the summary names ${name}`).to.equal(isNamed)
+    expect(summary.includes(`- ${name}: `), `the summary names ${name}`).to.equal(problems.includes(name))
   }
 
   const facts = new Facts(autopilot)

@@ -135,7 +135,7 @@ function closedEntry(autopilot: Autopilot, problem: Problem): Entry {
   if (event !== undefined) return {...base, ...allClear(occurrences, {at, event, text: ending}, timeText)}
 
   // Only the first line says what happened. The rest is advice that no longer applies.
-  const summary = `${firstLineOf(String(text))}\nEnded: ${ending}.`
+  const summary = `${firstLineOf(String(text))}\nEnded: ${String(ending)}.`
   const cause = sharedCause([problem])
   return {...base, event: code, severity: severityOf(problem), text: summary, ...defined({title, cause})}
 }

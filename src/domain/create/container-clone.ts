@@ -11,6 +11,7 @@ import {parsePropertyString, formatPropertyString} from '../text/property-string
 import type {Secret} from '../text/secret.js'
 import type {ContainerSetup} from './container-setup.js'
 import type {CreationDefaults} from './defaults.js'
+import {withInheritedTags} from './inherited.js'
 import {plainOptions} from './memory.js'
 
 /** The maximum number of mount points and NICs of a container. */
@@ -63,7 +64,7 @@ export function containerCloneOptions(
   const mountKeys = freeKeys('mp', mounts.length, new Set(Object.keys({...config, ...setup.options})))
   if (mountKeys.isErr()) return err(mountKeys.error)
   return ok({
-    ...plainOptions(setup.options, creation),
+    ...plainOptions(setup.options, withInheritedTags(creation, config)),
     ...nics.value,
     ...Object.fromEntries(mounts.map((spec, index) => [mountKeys.value[index] ?? '', diskValue(spec, storage)])),
     ...mergeFeatures(setup, config),

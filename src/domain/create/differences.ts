@@ -9,9 +9,11 @@ import {plainValue, readConfigValue, sameConfigValue, type ConfigValue} from '..
 import {isDiskKey} from '../guest-config/keys.js'
 import type {GuestOptions} from '../guest-config/options.js'
 import type {Guest, GuestType} from '../guest.js'
+import {parseTags} from '../guest.js'
 import {formatPropertyString, parsePropertyString} from '../text/property-string.js'
 import type {ContainerSetup} from './container-setup.js'
 import type {CreationDefaults} from './defaults.js'
+import {missingKeys, missingTags, sshKeyLines} from './inherited.js'
 import {plainOptions} from './memory.js'
 import {variablesToSet} from './variables.js'
 import type {VmHardware} from './vm-hardware.js'
@@ -158,8 +160,10 @@ function satisfies(type: GuestType, key: string, wanted: ConfigValue, actual: Co
   if (typeof wanted === 'boolean') return wanted === (actual ?? false)
 
   const [asked, found] = [String(wanted), String(actual ?? '')]
-  if (key === 'tags') return sameConfigValue(key, asked.toLowerCase(), found.toLowerCase())
-  if (key === 'description' || key === 'sshkeys') return sameConfigValue(key, asked, found)
+  // A clone also has the tags and keys of its template.
+  if (key === 'tags') return missingTags(parseTags(asked), parseTags(found)).length === 0
+  if (key === 'sshkeys') return missingKeys(sshKeyLines(asked), sshKeyLines(found)).length === 0
+  if (key === 'description') return sameConfigValue(key, asked, found)
   if (/^net\d+$/.test(key)) return actual !== undefined && includes(netOptions(type, found), netOptions(type, asked))
 
   const defaultKey = DEFAULT_KEYS[key] ?? ''

@@ -10,6 +10,7 @@ import type {GuestOptions} from '../guest-config/options.js'
 import {attachedSeed} from '../guest-config/seed-volume.js'
 import type {Secret} from '../text/secret.js'
 import type {CreationDefaults} from './defaults.js'
+import {withInheritedKeys, withInheritedTags} from './inherited.js'
 import {plainOptions} from './memory.js'
 import type {VmHardware} from './vm-hardware.js'
 
@@ -95,7 +96,7 @@ function requestedOptions(
 
     if (hardware.tpm && !keys.has('tpmstate0')) add({tpmstate0: `${storage}:1,version=v2.0`})
 
-    const cloudInitOptions = yield* cloudInitValues(cloudInit, config)
+    const cloudInitOptions = yield* cloudInitValues(withInheritedKeys(cloudInit, config), config)
     if (needsCloudInitDrive(changes, config)) {
       const slot = yield* cloudInitSlot({...config, ...hardware.options, ...devices})
       add({[slot]: `${storage}:cloudinit`})
@@ -104,7 +105,7 @@ function requestedOptions(
     const order =
       hardware.boot === undefined ? undefined : yield* bootOrder(hardware.boot, keys, {disk: boot, net: 'net0'})
     return ok({
-      ...plainOptions(hardware.options, creation),
+      ...plainOptions(hardware.options, withInheritedTags(creation, config)),
       ...(hardware.serial === true && {serial0: 'socket'}),
       ...devices,
       ...(order !== undefined && {boot: order}),

@@ -43,7 +43,7 @@ const FIELDS = dictionary<Field>({
   searchDomain: settingField('searchdomain', TEXT, 'DNS search domain.'),
   custom: settingField('cicustom', listType(','), 'Custom cloud-init files, e.g. user=local:snippets/web.yml.'),
   upgrade: settingField('ciupgrade', FLAG, 'Upgrade packages on the first boot.'),
-  sshKeys: settingField('sshkeys', SSH_KEYS, 'Public SSH keys to authorize: the keys themselves, not file names.'),
+  sshKeys: settingField('sshkeys', SSH_KEYS, 'All public SSH keys to authorize: the keys themselves, not file names.'),
 })
 
 export const CLOUD_INIT: Field = {

@@ -12,6 +12,22 @@ import type {ConfigChange, ConfigPreview} from '../../../../services/guest-confi
 
 type SetFlags = AccessFlags & GuestActionFlags & {readonly 'allow-duplicate'?: boolean}
 
+const replacingKeyFlags = {
+  'ssh-key': {
+    ...cloudInitFlags['ssh-key'],
+    description: 'Replace all SSH keys with the public keys in this file, or - to read them from stdin; repeatable.',
+  },
+  'ssh-key-agent': {
+    ...cloudInitFlags['ssh-key-agent'],
+    description: 'Replace all SSH keys with the public keys from your SSH agent.',
+  },
+  'ssh-key-url': {
+    ...cloudInitFlags['ssh-key-url'],
+    description:
+      'Replace all SSH keys with those from GitHub (gh:USER), GitLab (gl:USER), Launchpad (lp:USER) or an HTTPS URL; repeatable.',
+  },
+}
+
 export default class VmCloudinitSet extends GuestActionCommand<SetFlags, ConfigChange, ConfigPreview> {
   static override summary = 'Set the cloud-init user, SSH keys, password or network of VMs.'
   static override description = `Only the settings that you pass are changed. The --ssh-key flag replaces all SSH keys in the cloud-init settings. If you change the IP address, the gateway is kept as long as it is in the new subnet.
@@ -25,7 +41,7 @@ After changing the cloud-init settings of a running VM, run "vm cloudinit regene
     '<%= config.bin %> <%= command.id %> -l tag=lab --ssh-key-agent --ssh-key-url gh:octocat',
     '<%= config.bin %> <%= command.id %> web --cicustom user=local:snippets/web.yml --no-upgrade',
   ]
-  static override flags = {...guestActionFlags, ...cloudInitFlags, ...duplicateAddressFlag}
+  static override flags = {...guestActionFlags, ...cloudInitFlags, ...replacingKeyFlags, ...duplicateAddressFlag}
 
   protected readonly verb = 'set cloud-init of'
   protected readonly past = 'set'

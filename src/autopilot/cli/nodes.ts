@@ -48,12 +48,21 @@ export async function nodeUpgradeService(
   )
 }
 
-export function upgradePlanText({byHa, moves, node, shutdowns, tasks, updates}: NodeUpgradePlan): string {
+export function upgradePlanText({
+  byHa,
+  moves,
+  node,
+  shutdowns,
+  tasks,
+  updates,
+  warnings = [],
+}: NodeUpgradePlan): string {
   return [
     `${node}: ${updates.length === 0 ? 'no known updates' : updatesText(updates)}`,
     ...(tasks.length === 0 ? [] : [`Running tasks that must finish first: ${tasks.join(', ')}`]),
     ...section('Guests that HA will migrate off the node and back:', byHa, () => ''),
     ...section('Guests to migrate off the node and back:', moves, moveText),
     ...section('Guests to shut down and restart:', shutdowns, () => ''),
+    ...warnings.map((warning) => `Warning: ${warning}`),
   ].join('\n  ')
 }

@@ -29,6 +29,7 @@ export abstract class PoolMembersCommand extends BaseCommand {
       done: (change) =>
         change.changed ? `${members(change)} ${verb.replace(/e?$/, 'ed')} ${end}` : 'nothing to change',
       nameKey: 'pool',
+      ...(this.isRemoval && plan.destructive && {question: `Remove ${members(plan.preview)} ${end}?`}),
     })
   }
 }

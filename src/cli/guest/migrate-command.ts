@@ -6,6 +6,7 @@ import type {MoveRequest} from '../../domain/migration/preconditions.js'
 import {formatSize} from '../../domain/text/size.js'
 import {MigrateService, type MovedGuest, type MovePreview} from '../../services/migration/migrate.js'
 import {PlacementService, type AlternativeNode} from '../../services/placement/explain.js'
+import {BackupLosses} from '../../services/storage/backup-losses.js'
 import {countFlag, durationFlag, nativeFlag, bandwidthFlag, textFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 import {overcommitFlag, memoryCeilingFlag, policyOf} from '../placement-flags.js'
@@ -78,9 +79,10 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
   protected readonly verb = 'move'
   protected readonly past = 'moved'
   private places: ReadonlyMap<number, Result<AlternativeNode, Failure>> = new Map()
+  private losesBackups = false
 
   protected override get ask(): AskWhen {
-    return 'selection'
+    return this.losesBackups ? 'always' : 'selection'
   }
 
   /** `migrate web pve2` is short for `migrate web --to pve2`, unless a guest is named pve2. */
@@ -95,12 +97,26 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
 
   protected override async prepare(guests: readonly Guest[], flags: MigrateFlags): Promise<void> {
     if (flags.to === AUTO) await this.choosePlaces(guests, flags)
+
+    const targets = new Map<number, string>()
+    for (const guest of guests) {
+      const place = this.placeOf(guest, flags)
+      if (place.isOk() && place.value.node !== guest.node) targets.set(guest.vmid, place.value.node)
+    }
+
+    const {isLoss, warnings} = await (await this.use(BackupLosses)).ofMigrations(targets)
+    for (const warning of warnings) await this.warning(warning)
+
+    this.losesBackups = isLoss
+  }
+
+  private placeOf({vmid}: Guest, flags: MigrateFlags): Result<{readonly node: string}, Failure> {
+    return this.places.get(vmid) ?? ok({node: flags.to})
   }
 
   protected async plan(guest: Guest, flags: MigrateFlags) {
     const service = await this.use(MigrateService)
-    const place: Result<{readonly node: string}, Failure> = this.places.get(guest.vmid) ?? ok({node: flags.to})
-    return place.asyncAndThen(({node}) => service.plan(guest, requestFrom(flags, node)))
+    return this.placeOf(guest, flags).asyncAndThen(({node}) => service.plan(guest, requestFrom(flags, node)))
   }
 
   private async choosePlaces(guests: readonly Guest[], flags: MigrateFlags): Promise<void> {

@@ -3,7 +3,7 @@
 import type {ClusterResources} from '../cluster/resources.js'
 import {compact} from '../compact.js'
 import {defined} from '../defined.js'
-import type {GuestType} from '../guest.js'
+import {guestLabel, type GuestType} from '../guest.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {guestsOfJob, type BackupJob} from './job.js'
 
@@ -13,6 +13,8 @@ export interface JobChanges {
   readonly jobs?: ReadonlyMap<string, BackupJob | undefined>
   /** The new pool of guests, by VMID. Undefined is no pool. */
   readonly pools?: ReadonlyMap<number, string | undefined>
+  /** The new node of guests, by VMID. */
+  readonly nodes?: ReadonlyMap<number, string>
 }
 
 /** What the login sees of the cluster. */
@@ -33,6 +35,10 @@ interface Subject {
 
 /** The enabled jobs of a guest, sorted by ID, with the changed ones last. */
 export interface GuestJobs extends Pick<Subject, 'node' | 'vmid'> {
+  /** The guest, for messages. */
+  readonly label: string
+  /** The guest's node after the change. */
+  readonly newNode: string
   readonly before: readonly BackupJob[]
   readonly after: readonly BackupJob[]
   /** True if these jobs prune a backup. */
@@ -47,13 +53,14 @@ const OTHER_VMID = 0
  * guest on any node. Otherwise those guests are deleted, and jobs leave their backups alone.
  */
 export function jobsOfGuests(present: readonly BackupJob[], changes: JobChanges, view: View): GuestJobs[] {
-  const {jobs = new Map<string, BackupJob | undefined>(), pools} = changes
+  const {jobs = new Map<string, BackupJob | undefined>(), nodes, pools} = changes
   const planned = [...present.filter(({id}) => !jobs.has(id)), ...compact([...jobs.values()])]
   const subjects = [...view.resources.guests, ...standIns([...present, ...planned], view)]
   const vmids = new Set(subjects.map(({vmid}) => vmid))
 
   return subjects.map((subject: Subject) => {
     const {node, pool, type, vmid} = subject
+    const newNode = nodes?.get(vmid) ?? node
     const isMoved = pools?.has(vmid) === true
     const isHidden = (name: string) => type === undefined || view.hiddenPools.includes(name)
     // An unknown membership is assumed only where it can cause a loss: in the pool that a changed job will have.
@@ -62,16 +69,20 @@ export function jobsOfGuests(present: readonly BackupJob[], changes: JobChanges,
       return name !== undefined && isHidden(name) ? name : undefined
     }
 
-    const including = (all: readonly BackupJob[], poolIn: (job: BackupJob) => string | undefined) =>
+    const including = (all: readonly BackupJob[], on: string, poolIn: (job: BackupJob) => string | undefined) =>
       all
-        .filter((job) => job.enabled && guestsOfJob(job, [{node, vmid, ...defined({pool: poolIn(job)})}]).length > 0)
+        .filter(
+          (job) => job.enabled && guestsOfJob(job, [{node: on, vmid, ...defined({pool: poolIn(job)})}]).length > 0,
+        )
         .toSorted((a, b) => Number(jobs.has(a.id)) - Number(jobs.has(b.id)) || naturalOrder(a.id, b.id))
 
     return {
       node,
+      newNode,
+      label: type === undefined ? `guest ${vmid}` : guestLabel({...subject, type}),
       vmid,
-      before: including(present, (job) => pool ?? assumedPool(job)),
-      after: including(planned, (job) => (isMoved ? pools.get(vmid) : (pool ?? assumedPool(job)))),
+      before: including(present, node, (job) => pool ?? assumedPool(job)),
+      after: including(planned, newNode, (job) => (isMoved ? pools.get(vmid) : (pool ?? assumedPool(job)))),
       includes(backup) {
         if (vmid === OTHER_VMID) return backup.vmid !== undefined && !vmids.has(backup.vmid)
         return backup.vmid === vmid && (type === undefined || backup.type === type)

@@ -56,7 +56,7 @@ export class PoolService extends Service {
   }
 
   /**
-   * The plan warns if a backup job of the pool would delete backups of its new guests.
+   * The plan warns if backups would then be deleted, or if a guest leaves its only backup job.
    * @param names guests, by name or VMID
    */
   planMembers(
@@ -77,12 +77,12 @@ export class PoolService extends Service {
         const others = storages.filter((storage) => differs(members.storages.includes(storage)))
         const changed = vmids.length + others.length > 0
         const change: PoolChange = {pool, vmids, storages: others, changed}
-        const pools = new Map(vmids.map((vmid) => [vmid, pool]))
-        const joins = !remove && vmids.length > 0
-        const warnings = joins ? await this.pve.service(BackupLosses).ofPoolMembers(vmids, {pools}) : []
+        const pools = new Map(vmids.map((vmid) => [vmid, remove ? undefined : pool]))
+        const losses = vmids.length > 0 ? await this.pve.service(BackupLosses).ofPoolMembers(vmids, {pools}) : undefined
         return makePlan<PoolChange, PoolChange>({
           preview: change,
-          warnings,
+          warnings: losses?.warnings ?? [],
+          destructive: losses?.isLoss === true,
           changes: changed,
           apply: () =>
             (changed ? this.pools.changeMembers(pool, change, remove) : okAsync(undefined)).map(() => change),

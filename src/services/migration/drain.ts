@@ -33,6 +33,7 @@ import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {PlacementFactsService} from '../placement/facts.js'
 import {Service} from '../service.js'
+import {drainLosses} from './drain-losses.js'
 import {JournalKeeper, type JournalStore} from './journal.js'
 import {JournalledMoves} from './journalled-moves.js'
 import {MaintenanceMode, type RootShell} from './maintenance.js'
@@ -145,7 +146,7 @@ export class DrainService extends Service {
       options.plan === undefined
         ? ok(planDrain(node, facts, kept, mode, policy))
         : fitSavedPlan(options.plan, node, facts, kept, mode, policy).mapErr((problems) => outdated(node, problems))
-    return planned.map(({plan, steps}) => {
+    return planned.asyncMap(async ({plan, steps}) => {
       const preview = {...plan, resumed}
       const journalled = {
         plan: preview,
@@ -154,8 +155,11 @@ export class DrainService extends Service {
         held: obstacle === undefined || plan.possible ? undefined : heldBy(obstacle, preview, facts, policy),
         ...(journal !== undefined && {begunAt: journal.begunAt}),
       }
+      const {isLoss, warnings} = await drainLosses(this.pve, plan, facts)
       return makePlan({
         preview,
+        warnings,
+        destructive: isLoss,
         changes: plan.possible && plan.moves.length + plan.shutdowns.length + plan.byHa.length > 0,
         apply: (applyOptions) => new ResultAsync(this.execute(journalled, options.parallel, applyOptions)),
       })

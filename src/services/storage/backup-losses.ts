@@ -1,4 +1,4 @@
-import {ok, ResultAsync, type Result} from 'neverthrow'
+import {ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {hasPrivilege} from '../../domain/access/permissions.js'
 import {keepsLess, lostBackups, retentionIn, type Pruner} from '../../domain/backup/retention-change.js'
 import {formatRetention, keepsAll, type Retention} from '../../domain/backup/retention.js'
@@ -24,6 +24,16 @@ import {isOffline, KEEP_ALL, RetentionService, type Options, type PlannedStorage
 export interface PlannedChanges extends JobChanges {
   readonly storages?: PlannedStorages
 }
+
+/** What a new pool or node means for the backups of guests. */
+export interface GuestLosses {
+  readonly warnings: readonly string[]
+  /** True if the user should be asked. A login that cannot read the jobs only gets a warning. */
+  readonly isLoss: boolean
+}
+
+/** Selects the guests and storages to report, by a job that they have before or after the change. */
+type JobFilter = (job: BackupJob, vmid: number) => boolean
 
 /** A pruner whose policy may be unreadable. */
 interface StoragePruner extends Omit<Pruner, 'keep'> {
@@ -60,15 +70,29 @@ export class BackupLosses extends Service {
 
   /** The losses that a new, changed or deleted job causes. Passes on the failures of reading the cluster's configuration. */
   ofJob(id: string, planned: PlannedChanges): ResultAsync<string[], Failure> {
-    return this.#ofJobs(planned, (job) => job.id === id)
+    return this.#guestJobs(planned).andThen((guests) => this.#deletions(guests, planned, (job) => job.id === id))
   }
 
-  /** The losses of guests that join a pool. */
-  async ofPoolMembers(vmids: readonly number[], planned: PlannedChanges): Promise<string[]> {
-    const losses = await this.#ofJobs(planned, (job, vmid) => job.pool !== undefined && vmids.includes(vmid))
-    return losses.match(
-      (warnings) => warnings,
-      ({message}) => [`if the pool has a backup job, it may delete older backups of its new guests (${message})`],
+  /** The losses of guests that join or leave a pool. */
+  ofPoolMembers(vmids: readonly number[], planned: PlannedChanges): Promise<GuestLosses> {
+    const isOfInterest = (job: BackupJob, vmid: number) => job.pool !== undefined && vmids.includes(vmid)
+    return this.#ofGuests(
+      planned,
+      isOfInterest,
+      'if the pool has a backup job, it may delete older backups of its new guests, and skips those that leave',
+    )
+  }
+
+  /**
+   * The losses of guests that migrate.
+   * @param nodes the target node of each guest, by VMID
+   */
+  async ofMigrations(nodes: ReadonlyMap<number, string>): Promise<GuestLosses> {
+    if (nodes.size === 0) return {warnings: [], isLoss: false}
+    return this.#ofGuests(
+      {nodes},
+      (_job, vmid) => nodes.has(vmid),
+      'cannot check whether the migration affects backups',
     )
   }
 
@@ -104,13 +128,41 @@ export class BackupLosses extends Service {
     })
   }
 
-  /** @param isOfInterest selects the guests and storages to report, by a job that they have before or after the change */
-  #ofJobs(
+  #ofGuests(planned: PlannedChanges, isOfInterest: JobFilter, unreadable: string): Promise<GuestLosses> {
+    const losses = this.steps<string[]>(async function* () {
+      const guests = yield* this.#guestJobs(planned)
+      const covered = guests.filter(({before, vmid}) => before.some((job) => isOfInterest(job, vmid)))
+      return ok([...(yield* this.#leftWithoutJob(covered)), ...(yield* this.#deletions(guests, planned, isOfInterest))])
+    })
+    return losses.match(
+      (warnings) => ({warnings, isLoss: warnings.length > 0}),
+      ({message}) => ({warnings: [`${unreadable} (${message})`], isLoss: false}),
+    )
+  }
+
+  /** A job does not count on a node that may not use its storage. */
+  #leftWithoutJob(guests: readonly GuestJobs[]): ResultAsync<string[], Failure> {
+    if (guests.length === 0) return okAsync([])
+
+    return this.#definitions.list().map((storages) => {
+      const worksOn = (node: string) => (job: BackupJob) =>
+        storages.find(({storage}) => storage === job.storage)?.nodes?.includes(node) !== false
+      const left = guests.filter(
+        ({after, before, newNode, node}) => before.some(worksOn(node)) && !after.some(worksOn(newNode)),
+      )
+      return left.map(({before, label}) => {
+        const jobs = before.map(({id}) => id).join(', ')
+        return `after this change, no backup job backs up ${label} (now: ${jobs})`
+      })
+    })
+  }
+
+  #deletions(
+    guests: readonly GuestJobs[],
     planned: PlannedChanges,
-    isOfInterest: (job: BackupJob, vmid: number) => boolean,
+    isOfInterest: JobFilter,
   ): ResultAsync<string[], Failure> {
     return this.steps(async function* () {
-      const guests = yield* this.#guestJobs(planned)
       const idsOf = ({after, before, vmid}: GuestJobs): string[] =>
         [...before, ...after].filter((job) => isOfInterest(job, vmid)).map(({id}) => id)
       const affected = guests.filter((guest) => guest.after.length > 0 && idsOf(guest).length > 0)
@@ -128,15 +180,16 @@ export class BackupLosses extends Service {
       const known = new Map<string, Promise<StoragePruner>>()
       const prunersOf = (guest: GuestJobs, time: 'after' | 'before') =>
         guest[time].map((job) => {
-          const key = `${time} ${job.id} ${guest.node}`
-          const pruner = known.get(key) ?? readPruner(job, guest.node, time === 'after' ? planned.storages : undefined)
+          const node = time === 'after' ? guest.newNode : guest.node
+          const key = `${time} ${job.id} ${node}`
+          const pruner = known.get(key) ?? readPruner(job, node, time === 'after' ? planned.storages : undefined)
           known.set(key, pruner)
           return pruner
         })
 
       const changes: PruningChange[] = []
       for (const guest of affected) {
-        const {includes, node} = guest
+        const {includes, newNode: node} = guest
         const before = await Promise.all(prunersOf(guest, 'before'))
         const after = await Promise.all(prunersOf(guest, 'after'))
         const added = after.filter((pruner) => !isAmong(pruner, before))

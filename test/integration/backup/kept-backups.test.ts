@@ -78,6 +78,15 @@ const ROUTES: readonly Route[] = [
     prepare: after(['pool create fresh', POOL_JOB], 'fresh db'),
   },
   {
+    command: 'proxmox pool remove',
+    guard: 'asks',
+    says: /no backup job backs up .*db/,
+    prepare: after(
+      ['pool create fresh', 'pool add fresh db', `${POOL_JOB} --yes`, 'job delete nightly --yes'],
+      'fresh db',
+    ),
+  },
+  {
     command: 'proxmox apply',
     guard: 'asks',
     says: PRUNES,
@@ -203,7 +212,7 @@ const UNGUARDED: Record<string, readonly string[]> = {
     'proxmox pool show',
   ],
   'it prunes only as the schedule would': ['autopilot backup copy', 'autopilot backup run'],
-  'it only takes guests out of the jobs of a pool': ['proxmox pool delete', 'proxmox pool remove'],
+  'it only takes guests out of the jobs of a pool': ['proxmox pool delete'],
   'it changes no policy, and no guest of a job': [
     ...['adopt', 'test', 'verify'].map((name) => `autopilot backup ${name}`),
     ...['alert', 'check', 'updates'].map((name) => `autopilot add ${name}`),
@@ -219,7 +228,7 @@ const UNGUARDED: Record<string, readonly string[]> = {
   'it protects the upload, which then counts towards no rule': ['proxmox backup upload'],
   'it restores jobs with pruning off': ['autopilot recover-settings'],
   'it prunes snapshots': ['proxmox snapshot create', 'proxmox snapshot prune'],
-  'it is a direct edit of the config file, which is the documented exception': ['autopilot edit'],
+  'it needs an editor, and is tested with the other edits': ['autopilot edit'],
 }
 
 const TOPICS = /^(?:proxmox:(?:backup|job|pool)|autopilot:(?:add|backup)):|^proxmox:undo$|^autopilot:edit$/

@@ -30,7 +30,7 @@ export interface UpgradingNodes {
    */
   inspect(node: string, withBackups: boolean): Promise<NodeView>
   available(node: string): Promise<Result<readonly AvailableUpdate[], Failure>>
-  drain(node: string, rules: UpgradeRules): Promise<Result<void, Failure>>
+  drain(node: string, rules: UpgradeRules, onWarnings: (warnings: string[]) => void): Promise<Result<void, Failure>>
   install(node: string, run: string): Promise<Result<Applied, Failure>>
   /** Reboots the node. Does nothing if its boot ID has changed, because then it has already rebooted. */
   restart(node: string, bootId: string): Promise<Result<void, Failure>>
@@ -201,13 +201,17 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
         continue
       }
 
-      const {installed = [], updates = [], warnings = []} = progress
+      const {installed = [], updates = []} = progress
+      const warnings = [...(progress.warnings ?? []), ...(progress.drainWarnings ?? [])]
       let done: Result<void, Failure> = ok(undefined)
       switch (step.act) {
         case 'drain': {
           const {activeStorages} = view.activity ?? {}
           enter({phase: 'drain', storages: progress.storages ?? activeStorages ?? []}, 'migrate guests to other nodes')
-          done = await nodes.drain(node, progress.rules)
+          done = await nodes.drain(node, progress.rules, (found) => {
+            for (const warning of found)
+              enter({drainWarnings: [...new Set([...(progress.drainWarnings ?? []), warning])]}, warning)
+          })
           if (done.isOk()) enter({phase: 'install'}, 'drained')
 
           break
@@ -277,8 +281,8 @@ export function upgradedText({restarted, updates, warnings = []}: Omit<UpgradedN
 }
 
 /** Extracts the saved progress of a node upgrade, without the error of the previous attempt. */
-function progressOf({bootId, installed, storages, updates, warnings}: Partial<UpgradeProgress>): object {
-  return defined({bootId, installed, storages, updates, warnings})
+function progressOf({bootId, drainWarnings, installed, storages, updates, warnings}: Partial<UpgradeProgress>): object {
+  return defined({bootId, drainWarnings, installed, storages, updates, warnings})
 }
 
 function timeoutFailure(

@@ -63,6 +63,8 @@ export interface NodeUpgradePlan extends Pick<DrainPlan, 'byHa' | 'moves' | 'shu
   readonly updates: readonly AvailableUpdate[]
   /** The Proxmox tasks that are running and must finish before the upgrade. */
   readonly tasks: readonly string[]
+  /** What the migrations mean for the backups of the guests. */
+  readonly warnings?: readonly string[]
 }
 
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'
@@ -118,7 +120,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
       if (obstacle !== undefined && cluster.value.hasHa) return err(noMaintenance(node, obstacle))
     }
 
-    return drain.andThen(({preview: {blocked, byHa, moves, possible, shutdowns}}) =>
+    return drain.andThen(({preview: {blocked, byHa, moves, possible, shutdowns}, warnings}) =>
       possible
         ? ok({
             node,
@@ -127,6 +129,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
             shutdowns,
             tasks: activity.value.tasks,
             updates: updates.value,
+            ...(warnings.length > 0 && {warnings: awayWarnings(node, warnings)}),
           })
         : fail(
             'refused',
@@ -186,8 +189,14 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     return this.installer(node).apply(run, true)
   }
 
-  async drain(node: string, rules: UpgradeRules): Promise<Result<void, Failure>> {
+  /** @param onWarnings gets the warnings about the backups of the guests, before any guest moves */
+  async drain(
+    node: string,
+    rules: UpgradeRules,
+    onWarnings: (warnings: string[]) => void,
+  ): Promise<Result<void, Failure>> {
     const plan = await this.drainPlan(node, rules)
+    if (plan.isOk()) onWarnings(awayWarnings(node, plan.value.warnings))
     return plan.asyncAndThen((planned) => planned.apply(this.settings.waitOptions())).map(() => undefined)
   }
 
@@ -336,4 +345,8 @@ function noMaintenance(node: string, {message}: Failure): Failure {
   return failure('refused', `cannot put ${node} into maintenance mode, so HA keeps its guests there: ${message}`, {
     hint: prose`Run this on a node as root, then try again: ${runOn('node')`${maintenanceCommand(node, true)}`}`,
   })
+}
+
+function awayWarnings(node: string, warnings: readonly Prose[]): string[] {
+  return warnings.map((warning) => `while the guests are off ${node}: ${String(warning)}`)
 }

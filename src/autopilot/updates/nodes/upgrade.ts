@@ -29,6 +29,8 @@ export interface UpgradeProgress {
   readonly installed?: readonly AvailableUpdate[]
   /** Warnings about updates that were not installed, with the reasons. */
   readonly warnings?: readonly string[]
+  /** Warnings about the backups of the migrated guests. */
+  readonly drainWarnings?: readonly string[]
   /** Storages that were active before the node upgrade. They must be active again before the guests are moved back. */
   readonly storages?: readonly string[]
   /** The node's boot ID before the reboot. A different ID means that the node has rebooted. */

@@ -13,7 +13,7 @@ export default class NodeDrain extends NodeMoveCommand {
   static override summary = 'Migrate all running guests off a node.'
   static override description = [
     'Running VMs are live-migrated, and running containers are restarted on their new nodes. Stopped guests stay unless you use --with-stopped. Templates always stay. To move the guests back, use `homelab proxmox node return`.',
-    'The command first plans all migrations, based on memory, storage, bridges, devices and HA rules. In a terminal, it shows the plan and asks for confirmation. If a running guest cannot be migrated, nothing moves unless you set --blocked.',
+    'The command first plans all migrations, based on memory, storage, bridges, devices and HA rules. In a terminal, it shows the plan and asks for confirmation. Scripts need --yes if a guest would leave its only backup job, or if backups would then be deleted. If a running guest cannot be migrated, nothing moves unless you set --blocked.',
     'To move HA guests, the command enables maintenance mode on the node over SSH, using the `ssh` settings of your context. Without SSH access, it skips maintenance mode and migrates them one by one. It then cannot move a guest that an HA rule would send straight back.',
     'The plan is checked again before each guest moves. If it is no longer valid, the drain stops with exit code 8, and if the state of a guest is unknown, with 12. To resume after an interruption, run the same command again.',
   ].join('\n\n')
@@ -64,13 +64,14 @@ export default class NodeDrain extends NodeMoveCommand {
       this.note(prose`plan saved to ${file}; to run it: ${homelab`proxmox node drain ${node} --plan ${file}`}`)
     }
 
-    if (plan.changes && !flags.yes && !flags['dry-run'] && !this.prompt.possible) this.note(planText(plan.preview))
+    // Scripts need --yes only if backups are at stake, because `node return` undoes the rest of a drain.
+    const asks = this.prompt.possible || plan.destructive
+    if (plan.changes && !flags.yes && !flags['dry-run'] && !asks) this.note(planText(plan.preview))
     return runChange(this, plan, flags, {
       planned: planText,
       done: doneText,
       check: () => homelab`proxmox node drain ${node} --dry-run`,
-      // Prompt only in a terminal. Scripts need no --yes, because `node return` undoes a drain.
-      ...(this.prompt.possible && {question: `Drain ${node}?`}),
+      ...(asks && {question: `Drain ${node}?`}),
     })
   }
 }

@@ -63,9 +63,9 @@ export function assessUpdate(change: Change, context: PlanContext): ResultAsync<
     // This is no refusal, because another file of the same run may take the address from its owner.
     warnings.push(...(free.isOk() ? free.value : [free.error.message]))
 
-    if (change.keys.includes('pool') && change.settings['pool'] !== undefined) {
+    if (change.keys.includes('pool')) {
       const losses = reader.pve.service(BackupLosses)
-      warnings.push(...(await losses.ofPoolMembers([state.guest.vmid], pruningChanges(context))))
+      warnings.push(...(await losses.ofPoolMembers([state.guest.vmid], pruningChanges(context))).warnings)
     }
 
     return ok({...assessment, warnings})

@@ -44,7 +44,7 @@ describe('pools', () => {
     const pools = pve.stub(PoolRepository)
     pools.members.returns(okAsync({vmids: [100], storages: ['nas'], others: []}))
     pools.changeMembers.returns(okAsync(undefined) as never)
-    pve.stub(BackupLosses).ofPoolMembers.resolves([])
+    pve.stub(BackupLosses).ofPoolMembers.resolves({warnings: [], isLoss: false})
     const guests = [100, 101].map((vmid) => ({vmid, name: `g${vmid}`, type: 'qemu', tags: [], template: false}))
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], storages: [], guests} as never))
     const change = async (names: readonly string[], storages: readonly string[], remove: boolean) => {

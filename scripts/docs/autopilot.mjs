@@ -27,13 +27,16 @@ services:
 const VALUE_TYPES = [
   [
     'duration',
-    'A number followed by `ms`, `s`, `min` (or `m`), `h`, `d`, `w`, `mo` (30 days) or `y` (365 days), such as `90s` or `1h30m`. `M` means minutes, and causes a warning.',
+    'A number followed by `ms`, `s`, `min` (or `m`), `h`, `d`, `w`, `mo` (30 days) or `y` (365 days), such as `90s` or `1h30m`. `validate`, `edit` and `add` refuse `M`. Other commands read it as minutes.',
   ],
   [
     'schedule',
     'A cron expression with five fields, or a Proxmox calendar event such as `daily`, `03:30` or `sun 03:30`.',
   ],
-  ['rate', 'Bytes per second with a unit, such as `5MiB`. `5Mb` also means bytes, and causes a warning.'],
+  [
+    'rate',
+    'Bytes per second with a unit, such as `5MiB`. `validate`, `edit` and `add` refuse `5Mb`. Other commands read it as bytes.',
+  ],
   ['SSH address', 'A destination for OpenSSH, such as `root@pve1` or `ssh://root@pve1:2222`.'],
   ['event', 'The name of an [event or event group](#events).'],
 ]

@@ -19,6 +19,11 @@ export function problemText({column, file, line, message, path}: ConfigProblem):
   return `${place}: ${path === undefined ? '' : `${path}: `}${message}`
 }
 
+/** A problem with its remedy. */
+export function problemLine(problem: ConfigProblem): string {
+  return `${problemText(problem)} (${String(problem.remedy)})`
+}
+
 /** All problems as one failure (exit 78). */
 export function configurationFailure(problems: readonly ConfigProblem[]): Failure {
   return problemsFailure(
@@ -40,10 +45,7 @@ export function problemsFailure(
   const message =
     lines.length === 1
       ? `invalid ${what}: ${lines[0]?.where}`
-      : [
-          `invalid ${what}: ${lines.length} problems`,
-          ...lines.map(({remedy, where}) => `${where} (${String(remedy)})`),
-        ].join('\n')
+      : [`invalid ${what}: ${lines.length} problems`, ...problems.map((problem) => problemLine(problem))].join('\n')
   return failure(kind, message, {
     hint: lines.length === 1 ? (first?.remedy ?? '') : remedyOfSeveral,
     details: {problems},

@@ -8,7 +8,7 @@ import type {Violation} from '../../config/format/cross-checks.js'
 import {keysAt} from '../../config/format/known-keys.js'
 import {parseChecked, parseEach} from '../../config/format/parse-checked.js'
 import {configFolder, stateFolder, type AppEnvironment} from '../../config/locations.js'
-import {problemsFailure, type ConfigProblem} from '../../config/problem.js'
+import {problemLine, problemsFailure, type ConfigProblem} from '../../config/problem.js'
 import {approvedDigest} from '../../config/project-approval.js'
 import {replaceFile} from '../../config/replace-file.js'
 import type {ApprovedProject} from '../../domain/access/approved-project.js'
@@ -29,7 +29,7 @@ import {CHECKS} from '../platforms/check-kinds.js'
 import {esxiProblems} from '../platforms/esxi/config.js'
 import {PRESET_NAMES} from '../platforms/files/presets.js'
 import {SERVICES} from '../platforms/service-kinds.js'
-import {ambiguousUnitWarnings} from './ambiguous-units.js'
+import {excludeProblems, unitProblems, type ParsedFile} from './ambiguous-values.js'
 import {exportService} from './bundle-service.js'
 import {unusedExcept} from './guest-services.js'
 import {keyMatchesRemedy} from './key-help.js'
@@ -212,7 +212,7 @@ function parseTexts(
     ...listed,
     ...(isExported && {clusterExport: exportService(listed, state)}),
     ...defined({omits: omissionOf(main.value, more.length)}),
-    warnings: [...listed.warnings, ...unitWarnings(texts, main.value, more)],
+    ambiguous: ambiguousValues(texts, main.value, more),
     snapshot: () => snapshotOf(texts, options),
   }
   // With the setting `guests: all`, the list of services changes with the cluster. A reference to an unknown service is
@@ -271,20 +271,35 @@ function omissionOf({global, ...top}: RawAutopilot, serviceFileCount: number): A
 }
 
 /** @param services the services of each file in `texts.services` */
-function unitWarnings(
+function ambiguousValues(
   texts: ConfigTexts,
   main: RawAutopilot,
   services: readonly Result<readonly RawService[], unknown>[],
-): string[] {
-  const ofMain = ambiguousUnitWarnings(
-    {file: texts.file, text: texts.text.unwrapOr(''), values: [main]},
-    autopilotSchema,
-  )
-  const ofServices = texts.services.flatMap(({file, text}, index) => {
-    const values = services[index]?.unwrapOr([]) ?? []
-    return ambiguousUnitWarnings({file, text: text.unwrapOr(''), values}, serviceSchema)
-  })
-  return [...ofMain, ...ofServices]
+): ConfigProblem[] {
+  const ofMain = {file: texts.file, text: texts.text.unwrapOr(''), values: [main]}
+  const ofServices = texts.services.map(({file, text}, index): ParsedFile => ({
+    file,
+    text: text.unwrapOr(''),
+    values: services[index]?.unwrapOr([]) ?? [],
+  }))
+  return [
+    ...unitProblems(ofMain, autopilotSchema),
+    ...ofServices.flatMap((parsed) => unitProblems(parsed, serviceSchema)),
+    ...[ofMain, ...ofServices].flatMap((parsed) => excludeProblems(parsed)),
+  ]
+}
+
+/**
+ * Fails with `config-invalid` for values such as `6M`. Only the commands that check or write the file call this, because
+ * a file that does not load would stop all backups and restores.
+ */
+export function checkUnambiguous({ambiguous = []}: AutopilotSettings): Result<void, Failure> {
+  return ambiguous.length === 0 ? ok() : err(invalid(ambiguous))
+}
+
+/** The warnings about a config file, including its ambiguous values. */
+export function configWarnings({ambiguous = [], warnings}: AutopilotSettings): string[] {
+  return [...warnings, ...ambiguous.map((problem) => problemLine(problem))]
 }
 
 function snapshotOf(

@@ -1,9 +1,12 @@
 import path from 'node:path'
 import {ok, ResultAsync} from 'neverthrow'
+import {mayKeepLess, retentionLosses} from '../../autopilot/backup/retention-losses.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {describeKeys} from '../../autopilot/config/key-help.js'
-import {findAutopilotFile} from '../../autopilot/config/load.js'
+import {checkUnambiguous, findAutopilotFile} from '../../autopilot/config/load.js'
 import {checkEditable, saveConfig} from '../../autopilot/config/save.js'
+import type {KnownGuest} from '../../autopilot/core/settings/known-guest.js'
+import {confirmFlags} from '../../cli/flags.js'
 import {reportFailure} from '../../cli/output/report.js'
 import {editText, type EditedText} from '../../cli/process/editor.js'
 import {failure, type Failure} from '../../domain/failure.js'
@@ -13,9 +16,11 @@ export default class AutopilotEdit extends AutopilotCommand {
   static override summary = 'Edit the autopilot config file, and validate it before saving.'
   static override description = [
     'Opens a copy of the config file in $VISUAL, $EDITOR or vi (Notepad on Windows). When you close the editor, a valid copy replaces the config file, and a running daemon picks up the change. If the copy has errors, the command shows them and offers to edit it again.',
+    'If the new retention policy would delete backups that are kept today, the command lists them and asks first.',
     'If the config file changes while you edit, nothing is saved and the exit code is 6. Whenever your text is not saved, the command names the file that holds it.',
   ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %>', 'EDITOR=nano <%= config.bin %> <%= command.id %>']
+  static override flags = confirmFlags
   /** For the search of the help, which must not import the autopilot (`cli/help-index.ts`). */
   static configKeys = describeKeys()
 
@@ -24,7 +29,7 @@ export default class AutopilotEdit extends AutopilotCommand {
   private edited: EditedText | undefined
 
   async run() {
-    await this.parse(AutopilotEdit)
+    const {flags} = await this.parse(AutopilotEdit)
     const {environment, signal} = this
     const onUnapproved = (ignored: string): void =>
       this.note(prose`ignoring ${ignored}; to approve it: ${homelab`config trust ${ignored}`}`)
@@ -37,6 +42,7 @@ export default class AutopilotEdit extends AutopilotCommand {
       return this.present({file, changed: false}, {text: 'nothing was changed', nameKey: 'file'})
     }
 
+    await this.confirmRetention(file, before, text, flags.yes)
     const saved = await saveConfig(
       {environment, file, signal},
       () => ok([{file, before, after: text}]),
@@ -63,9 +69,9 @@ export default class AutopilotEdit extends AutopilotCommand {
       const {text} = edited.value
       if (text === before) return text
 
-      const settings = await this.load({file, text}).andThrough(
-        (loaded) => new ResultAsync(this.checkNotEmptied(loaded)),
-      )
+      const settings = await this.load({file, text})
+        .andThrough(checkUnambiguous)
+        .andThrough((loaded) => new ResultAsync(this.checkNotEmptied(loaded)))
       if (settings.isOk()) {
         for (const warning of settings.value.warnings) await this.warning(warning)
         return text
@@ -78,6 +84,26 @@ export default class AutopilotEdit extends AutopilotCommand {
       const again = await this.prompt.confirm('Edit the file again?', '--no-input', true)
       if (!again.unwrapOr(false)) this.failAndKeepText(failure(invalid.kind, `${file} was not changed`))
     }
+  }
+
+  /** Shows the backups that the new text expires, and ends the command unless the user agrees. */
+  private async confirmRetention(file: string, before: string, after: string, isConfirmed: boolean): Promise<void> {
+    const load = (text: string, guests: readonly KnownGuest[] = []) =>
+      this.load({file, text, guests, onUnapproved() {}})
+    const edited = await this.unwrap(load(after))
+    if (!mayKeepLess((await load(before)).unwrapOr(undefined), edited)) return
+
+    const autopilot = await this.openWith(edited, 'read')
+    const guests = autopilot.state.guests()
+    const previous = (await load(before, guests)).unwrapOr(undefined)
+    const isDeployed = this.deploymentRecord() !== undefined
+    const losses = retentionLosses(autopilot, previous, await this.unwrap(load(after, guests)), {isDeployed})
+    for (const loss of losses) await this.warning(loss)
+    if (losses.length === 0 || isConfirmed) return
+
+    const agreed = await this.prompt.confirm('Save the new retention policy?', '--yes')
+    if (agreed.isErr()) this.failAndKeepText(agreed.error)
+    if (!agreed.value) this.failAndKeepText(failure('refused', `cancelled: ${file} was not changed`))
   }
 
   private failAndKeepText(failed: Failure): never {

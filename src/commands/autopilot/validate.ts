@@ -2,6 +2,7 @@ import {Flags} from '@oclif/core'
 import {downloadLines, forecastDestinations} from '../../autopilot/backup/forecast.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {immutabilityWarning} from '../../autopilot/cli/output/findings.js'
+import {checkUnambiguous} from '../../autopilot/config/load.js'
 import {checkPlugins} from '../../autopilot/config/plugins.js'
 import {NO_CHANNEL} from '../../autopilot/core/settings/notification.js'
 import {pluginsOf} from '../../autopilot/core/settings/settings.js'
@@ -37,6 +38,7 @@ export default class AutopilotValidate extends AutopilotCommand {
       return this.present(rows, {columns: [{key: 'name'}, {key: 'type'}], empty: 'no services in the config file'})
     }
 
+    this.unwrap(checkUnambiguous(settings))
     for (const warning of [...warnings, ...settings.copies.flatMap(immutabilityWarning)]) await this.warning(warning)
     if (channels.length === 0) await this.warning(NO_CHANNEL)
 

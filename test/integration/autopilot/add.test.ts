@@ -367,6 +367,35 @@ describe('autopilot add and autopilot edit', () => {
     expect(folder.read(FILE)).to.equal('timezone: UTC\n')
   })
 
+  for (const [line, says] of [
+    ['  max_age: 6M', '6mo'],
+    ['  copies: [{name: usb, root: /mnt/usb, rate: 20Mb}]', '2.5MiB'],
+    ['services: [{name: a, type: generic, backup_paths: [/a], exclude: [./cache]}]', '/a/cache'],
+  ] as const) {
+    it(`refuses "${line.trim()}" in edit, validate and add, while status only warns`, async () => {
+      await isRefused('edit', 78, says, editor(`echo "${line}" >> "$1"`))
+      folder.write(FILE, `${original}${line}\n`)
+      await isRefused('validate', 78, says)
+      await isRefused(`add folder ${at('photos')}`, 2, says)
+      const {exitCode, stderr} = await autopilot('status')
+      expect(stderr).to.contain(says)
+      expect(exitCode).to.be.oneOf([0, EXIT_CODES['check-failed']])
+    })
+  }
+
+  it('asks before an edit expires backups, and not before a harmless one', async () => {
+    await succeeds(`add folder ${at('photos')}`)
+    for (let run = 0; run < 3; run++) await succeeds('backup run photos')
+
+    const keep = (count: number) =>
+      editor(`sed -i '/retention/d; s/^backup:/&\\n  retention: {keep_last: ${count}}/' "$1"`)
+    await succeeds('edit', keep(3))
+    const {stderr} = await isRefused('edit', 2, 'deletes 2 backups of photos', keep(1))
+    expect(keptText(stderr)).to.contain('keep_last: 1')
+    await succeeds('edit --yes', keep(1))
+    expect(config().backup.retention).to.deep.equal({keep_last: 1})
+  })
+
   it('keeps an invalid edit out of the config file, and says where the text is', async () => {
     const {stderr} = await isRefused('edit', 78, 'timezone', editor('echo "timezone: Mars" >> "$1"'))
     expect(keptText(stderr)).to.equal(`${original}timezone: Mars\n`)

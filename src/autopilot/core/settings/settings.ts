@@ -1,4 +1,5 @@
 import type {Result, ResultAsync} from 'neverthrow'
+import type {ConfigProblem} from '../../../config/problem.js'
 import type {ApprovedProject} from '../../../domain/access/approved-project.js'
 import type {Retention} from '../../../domain/backup/retention.js'
 import {compact} from '../../../domain/compact.js'
@@ -387,6 +388,8 @@ export interface AutopilotSettings {
   readonly omits?: 'everything' | 'services'
   /** Warnings about the config file, such as settings that have no effect. */
   readonly warnings: readonly string[]
+  /** Values that load, but may not mean what the user thinks, such as `6M`. */
+  readonly ambiguous?: readonly ConfigProblem[]
 }
 
 /** True if the config file permits a deployed autopilot to perform an operation on the guest of a service. */

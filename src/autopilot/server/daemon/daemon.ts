@@ -9,6 +9,7 @@ import {reviewMisnamedImages} from '../../backup/misnamed-images.js'
 import type {RestoreJob} from '../../backup/restore.js'
 import {reviewProblems} from '../../backup/review-problems.js'
 import {refreshTargets} from '../../backup/verify.js'
+import {configWarnings} from '../../config/load.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceChecks, ServiceSettings} from '../../core/settings/settings.js'
 import {primaryTargets} from '../../core/settings/target.js'
@@ -139,7 +140,7 @@ export class Daemon {
     this.outdated.abort()
     this.autopilot.reload(next)
     this.log(`using the new settings: ${counted(next.settings.services.length, 'service')}`)
-    for (const warning of next.settings.warnings) this.log(`warning: ${warning}`)
+    for (const warning of configWarnings(next.settings)) this.log(`warning: ${warning}`)
   }
 
   /**

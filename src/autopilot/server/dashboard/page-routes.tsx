@@ -3,6 +3,7 @@ import os from 'node:os'
 import type {Hono} from 'hono'
 import {ok} from 'neverthrow'
 import {serviceStatus} from '../../backup/catalog/status.js'
+import {configWarnings} from '../../config/load.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {targetsOf} from '../../core/settings/target.js'
@@ -162,7 +163,7 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
     const {settings} = autopilot
     return show(
       c,
-      <ConfigurationPage file={settings.file} warnings={settings.warnings} text={configurationText(settings)} />,
+      <ConfigurationPage file={settings.file} warnings={configWarnings(settings)} text={configurationText(settings)} />,
     )
   })
 }

@@ -11,7 +11,7 @@ import {fanOut, successfulValues} from '../../../services/operation/fan-out.js'
 import {AutopilotCommand} from '../../cli/command.js'
 import {inline} from '../../config/draft.js'
 import type {Insertion} from '../../config/insert.js'
-import {existingText, newAutopilotFile, type AutopilotOptions} from '../../config/load.js'
+import {checkUnambiguous, existingText, newAutopilotFile, type AutopilotOptions} from '../../config/load.js'
 import {
   checkEditable,
   saveConfig,
@@ -272,14 +272,14 @@ export abstract class AddCommand extends AutopilotCommand {
       const current = yield* loaded
       const insertions = yield* addition.insertions(current, secretKeys)
       const change = yield* withInsertions(current.file, insertions, initialText)
-      const settings = yield* settingsAfter({environment, file: current.file, guests, signal}, [change]).mapErr(
-        (invalid): Failure => ({
+      const settings = yield* settingsAfter({environment, file: current.file, guests, signal}, [change])
+        .andThrough(checkUnambiguous)
+        .mapErr((invalid): Failure => ({
           ...invalid,
           kind: 'usage',
           message: `cannot add ${addition.noun} ${addition.name}: ${invalid.message}`,
           hint: prose`Nothing was added; ${invalid.hint}`,
-        }),
-      )
+        }))
       return ok({change, insertions, settings})
     })
   }

@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
-import {loadAutopilot} from '../../../../src/autopilot/config/load.js'
+import {configWarnings, loadAutopilot} from '../../../../src/autopilot/config/load.js'
 import {autopilotJsonSchema} from '../../../../src/autopilot/config/schema.js'
 import {EVENT_GROUPS, EVENTS} from '../../../../src/autopilot/core/settings/notification.js'
 import {pluginsOf} from '../../../../src/autopilot/core/settings/settings.js'
@@ -64,7 +64,9 @@ describe('the autopilot config file', () => {
   it('keeps the meaning of 6M and 20Mb, and warns with the file and line', async () => {
     const text = 'backup:\n  root: /a\n  max_age: 6M\n  copies: [{name: 6M, root: /b, rate: 20Mb, max_age: 6mo}]\n'
     const service = '- {name: a, type: generic, backup: false,\n  health_checks: [{type: push, interval: 5M}]}\n'
-    const {backup, copies, warnings} = expectOk(await load(text, {'a.yaml': service}))
+    const settings = expectOk(await load(text, {'a.yaml': service}))
+    const {backup, copies} = settings
+    const warnings = configWarnings(settings)
     expect([backup.maxAgeMs, copies[0]?.bytesPerSecond]).to.deep.equal([360_000, 20 * 1024 ** 2])
     expect(warnings.map((warning) => String(warning).replace(`${folder}${path.sep}`, ''))).to.deep.equal([
       'homelab-autopilot.yaml:3:3: backup.max_age: "6M" is read as minutes (use 6min for minutes, or 6mo for months)',

@@ -62,6 +62,7 @@ function configurationOf(settings: AutopilotSettings): object {
   // The YAML omits the file name and the warnings, because the configuration page shows them separately.
   const {file: _file, skipped, stateDir, timeZone, updates, warnings: _warnings, ...exports} = others
   const {
+    ambiguous: _ambiguous,
     approved: _approved,
     clusterExport: _service,
     clusterName,

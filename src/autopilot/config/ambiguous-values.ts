@@ -2,9 +2,11 @@ import * as z from 'zod/mini'
 import type {Violation} from '../../config/format/cross-checks.js'
 import {schemasAt} from '../../config/format/known-keys.js'
 import {readValues} from '../../config/format/parse-checked.js'
-import {problemText} from '../../config/problem.js'
+import type {ConfigProblem} from '../../config/problem.js'
 import {parseRate} from '../../domain/text/size.js'
 import {parseDuration} from '../../domain/time/duration.js'
+import {unsupportedExclude} from '../backup/unsupported-excludes.js'
+import type {RawAutopilot, RawService} from './schema.js'
 
 /** The value formats that flags read more strictly than config files do, by their title in the schema. */
 const FORMATS = [
@@ -13,20 +15,44 @@ const FORMATS = [
 ]
 
 /** A valid config file with its values: one for the main file, and one per service for a file in `services.d`. */
-interface ParsedFile {
+export interface ParsedFile {
   readonly file: string
   readonly text: string
   readonly values: readonly unknown[]
 }
 
-/** Returns a warning with file and line for each value that a flag would refuse, such as `6M` or `20Mb`. */
-export function ambiguousUnitWarnings({file, text, values}: ParsedFile, schema: z.ZodMiniType): string[] {
+/** Finds the values that a flag would refuse, such as `6M` or `20Mb`. */
+export function unitProblems(parsed: ParsedFile, schema: z.ZodMiniType): ConfigProblem[] {
+  return locatedProblems(parsed, (value) => ambiguousUnits(value, [], schema))
+}
+
+/** Finds the exclude patterns that a flag would refuse, such as `./cache`. */
+export function excludeProblems(parsed: ParsedFile): ConfigProblem[] {
+  return locatedProblems(parsed, (value) => {
+    const {global, services} = value as RawAutopilot
+    const list = services === undefined ? ['global', 'services'] : ['services']
+    const listed = (services ?? global?.services ?? []).flatMap((service, index) =>
+      unsupportedExcludes(service, [...list, index]),
+    )
+    // A file in `services.d` has the service at its top.
+    return [...unsupportedExcludes(value as RawService, []), ...listed]
+  })
+}
+
+function unsupportedExcludes(service: RawService, path: readonly PropertyKey[]): Violation[] {
+  const {backup_paths: paths = [], exclude = []} = service
+  return exclude.flatMap((pattern, index) => {
+    const found = unsupportedExclude(pattern, paths[0])
+    return found === undefined ? [] : [{path: [...path, 'exclude', index], message: found.message, remedy: found.hint}]
+  })
+}
+
+function locatedProblems({file, text, values}: ParsedFile, find: (value: unknown) => Violation[]): ConfigProblem[] {
   // Only the parser knows the line numbers, and most files need no second parse.
-  if (values.every((value) => ambiguousUnits(value, [], schema).length === 0)) return []
+  if (values.every((value) => find(value).length === 0)) return []
 
   const located = readValues(text, file, {exactNumbers: false, several: true}).unwrapOr([])
-  const problems = located.flatMap(({locate, value}) => ambiguousUnits(value, [], schema).map(locate))
-  return problems.map((problem) => `${problemText(problem)} (${String(problem.remedy)})`)
+  return located.flatMap(({locate, value}) => find(value).map(locate))
 }
 
 function ambiguousUnits(value: unknown, path: readonly PropertyKey[], root: z.ZodMiniType): Violation[] {

@@ -24,13 +24,13 @@ export function parsedBy<T>(parse: (text: string) => Result<T, Failure>) {
 /** A duration flag (`90s`, `5m`, `1h30m`); its value is in milliseconds. */
 export const durationFlag = Flags.custom<number>({helpValue: 'DURATION', parse: parsedBy(parseDuration)})
 
-/** A duration flag for the age of snapshots or backups, which also refuses `6m` and `30`. */
+/** A duration flag for an age, which also refuses `6m` and `30`. */
 export const ageFlag = Flags.custom<number>({helpValue: 'DURATION', parse: parsedBy(parseAge)})
 
-/** A duration flag whose value stays as it was typed, to be saved in a config file. */
-export const durationTextFlag = Flags.custom<string>({
+/** An age flag whose value stays as it was typed, to be saved in a config file. */
+export const ageTextFlag = Flags.custom<string>({
   helpValue: 'DURATION',
-  parse: parsedBy((text) => parseDuration(text).map(() => text)),
+  parse: parsedBy((text) => parseAge(text).map(() => text)),
 })
 
 const sizeFlagIn = (unit: SizeUnit) =>
@@ -56,6 +56,12 @@ export const bandwidthFlag = Flags.custom<number>({
 
 /** A flag for a date or a relative time. `momentAt` converts its value to a Date. */
 export const momentFlag = Flags.custom<Moment>({helpValue: 'WHEN', parse: parsedBy(parseMoment)})
+
+/** Like `momentFlag`, for choosing a backup. A relative time is an age, so `6m` and `30` are refused. */
+export const backupMomentFlag = Flags.custom<Moment>({
+  helpValue: 'WHEN',
+  parse: parsedBy((text) => parseMoment(text, parseAge)),
+})
 
 /** A flag for a comma-separated list of choices. */
 export const choicesFlag = <T extends string>({

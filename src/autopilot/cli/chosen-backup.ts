@@ -2,7 +2,7 @@ import path from 'node:path'
 import {Flags} from '@oclif/core'
 import {ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {runChange} from '../../cli/change.js'
-import {momentFlag, textFlag} from '../../cli/flags.js'
+import {backupMomentFlag, textFlag} from '../../cli/flags.js'
 import type {FlagValues} from '../../cli/list-command.js'
 import {isDamageInLog} from '../../domain/backup/damage.js'
 import {defined} from '../../domain/defined.js'
@@ -39,7 +39,7 @@ import {unusedFolder} from './unused-folder.js'
 
 /** Flags that select which backup a command uses. */
 export const backupFlags = {
-  before: momentFlag({
+  before: backupMomentFlag({
     description: 'Use the latest backup made before this time, e.g. 2d (two days ago) or 2026-01-31.',
   }),
   backup: Flags.string({

@@ -5,7 +5,7 @@ import {formatSize} from '../../domain/text/size.js'
 import {AgeService} from '../../services/guest/age.js'
 import {DeleteService, type DeletionOptions, type DeletionPreview, type GuestJobs} from '../../services/guest/delete.js'
 import {GuestService, type GuestChange} from '../../services/lookup/guests.js'
-import {ifExistsFlag, durationFlag, nativeFlag} from '../flags.js'
+import {ifExistsFlag, ageFlag, nativeFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 import {
   confirmByName,
@@ -20,7 +20,7 @@ const deleteFlags = {
   ...guestActionFlags,
   ...ifExistsFlag,
   ...nativeFlag,
-  'older-than': durationFlag({
+  'older-than': ageFlag({
     description:
       'Delete only guests older than this duration, e.g. 2h. Skips guests not created by homelab, because their age is unknown.',
   }),

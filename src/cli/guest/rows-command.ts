@@ -61,7 +61,9 @@ export abstract class GuestRowsCommand<Row extends object, Single extends object
     }
 
     const {all = false, selector: selectors = []} = flags
-    const selected = await this.unwrap(finder.select(this.guestType, {names, selectors, all, allowEmpty: true}))
+    const selected = await this.unwrap(
+      finder.select(this.guestType, {names, selectors, all, allowEmpty: true, isReadOnly: true}),
+    )
     const skipped = this.skipsStopped && isSelection(flags) ? selected.filter(({status}) => status === 'stopped') : []
     if (skipped.length > 0) this.note(`skipped, not running: ${skipped.map(guestNameOrId).join(', ')}`)
 

@@ -16,7 +16,13 @@ export abstract class GuestStatsCommand extends StatsCommand<Guest, GuestStats> 
   protected async source(names: readonly string[], flags: Record<string, unknown>) {
     const {all = false, selector: selectors = []} = flags as Partial<FlagValues<typeof selectorFlags>>
     const guests = await this.unwrap(
-      (await this.use(GuestService)).select(this.guestType, {names: [...names], selectors, all, allowEmpty: true}),
+      (await this.use(GuestService)).select(this.guestType, {
+        names: [...names],
+        selectors,
+        all,
+        allowEmpty: true,
+        isReadOnly: true,
+      }),
     )
     const service = await this.use(StatsService)
     const source: StatsSource<Guest, GuestStats> = {

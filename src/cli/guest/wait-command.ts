@@ -42,7 +42,12 @@ export abstract class GuestWaitCommand extends BaseCommand {
     const {argv, flags} = await this.parse(GuestWaitCommand)
     const names = argv as string[]
     const guests = await this.unwrap(
-      (await this.use(GuestService)).select(this.guestType, {names, selectors: flags.selector ?? [], all: flags.all}),
+      (await this.use(GuestService)).select(this.guestType, {
+        names,
+        selectors: flags.selector ?? [],
+        all: flags.all,
+        isReadOnly: true,
+      }),
     )
     const waits = await this.use(WaitService)
     const waitOptions = this.waitOptions(flags)

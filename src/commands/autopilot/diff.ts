@@ -3,7 +3,7 @@ import {withCopies} from '../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {readCluster} from '../../autopilot/platforms/proxmox/cluster-export.js'
 import {chooseExport, readExport} from '../../autopilot/restore/browse/exports.js'
-import {momentFlag} from '../../cli/flags.js'
+import {backupMomentFlag} from '../../cli/flags.js'
 import {asTime} from '../../cli/output/human.js'
 import {changesText, planView} from '../../cli/resource/plan-text.js'
 import {EXIT_CODES} from '../../domain/failure.js'
@@ -22,7 +22,10 @@ export default class AutopilotDiff extends AutopilotCommand {
     '<%= config.bin %> <%= command.id %> --since 2026-01-31 --json',
   ]
   static override flags = {
-    since: momentFlag({description: 'Time to compare with, e.g. 7d (seven days ago) or 2026-01-31.', required: true}),
+    since: backupMomentFlag({
+      description: 'Time to compare with, e.g. 7d (seven days ago) or 2026-01-31.',
+      required: true,
+    }),
   }
 
   protected override readonly needsGuests = false

@@ -12,7 +12,7 @@ import {applyLeniently} from '../../autopilot/restore/recover/cluster/apply.js'
 import {planMissingSettings} from '../../autopilot/restore/recover/cluster/missing-settings.js'
 import {sortNotes} from '../../autopilot/restore/recover/report.js'
 import {applyOptions, confirm} from '../../cli/change.js'
-import {confirmFlags, dryRunFlag, momentFlag} from '../../cli/flags.js'
+import {confirmFlags, dryRunFlag, backupMomentFlag} from '../../cli/flags.js'
 import {saveSecret} from '../../cli/resource/secrets.js'
 import {stagedRecords} from '../../cli/resource/staged-records.js'
 import {defined} from '../../domain/defined.js'
@@ -47,7 +47,7 @@ export default class AutopilotRecoverSettings extends AutopilotCommand {
     {description: 'Use an older export', command: '<%= config.bin %> <%= command.id %> --before 2026-01-31'},
   ]
   static override flags = {
-    before: momentFlag({
+    before: backupMomentFlag({
       description: 'Use the newest export from before this time, e.g. 2d (two days ago) or 2026-01-31.',
     }),
     backup: {

@@ -1,5 +1,5 @@
 import {Flags} from '@oclif/core'
-import {momentFlag} from '../../cli/flags.js'
+import {backupMomentFlag} from '../../cli/flags.js'
 import {filesFlag, planFlags} from '../../cli/resource/flags.js'
 import {planText, planView} from '../../cli/resource/plan-text.js'
 import {ResourceCommand} from '../../cli/resource/resource-command.js'
@@ -22,7 +22,7 @@ export default class Diff extends ResourceCommand {
   ]
   static override flags = {
     file: filesFlag({multiple: true}),
-    since: momentFlag({
+    since: backupMomentFlag({
       description:
         'Instead of files, compare with the daily export of the autopilot from this time, e.g. 7d or 2026-01-31.',
       exclusive: ['file', 'all', ...Object.keys(planFlags)],

@@ -1,9 +1,11 @@
 import {err, ok, Result} from 'neverthrow'
 import {ANY_POOL} from '../access/pool-visibility.js'
+import {compact} from '../compact.js'
 import {dictionary} from '../dictionary.js'
 import {fail, type Failure} from '../failure.js'
 import {GUEST_STATUSES, type Guest} from '../guest.js'
 import {shellWord} from '../text/shell-words.js'
+import {closest} from '../text/suggest.js'
 import {isNameUnknown, vmidsByNode} from './nameless.js'
 import {LOWEST_VMID} from './vmid.js'
 
@@ -310,6 +312,48 @@ export function checkExcludedNodes(
   }
 
   return ok()
+}
+
+/**
+ * Fails with `usage` if a `tag!=` or `pool!=` term excludes no guest, but resembles a value in use. Other values are
+ * allowed, because a script may exclude a tag such as `keep` that no guest has today.
+ */
+export function checkMisspelledExclusions(texts: readonly string[], guests: readonly Guest[]): Result<void, Failure> {
+  for (const term of texts.flatMap((text) => text.split(','))) {
+    const [, word, excluded] = /^(tag|pool)!=(.+)$/s.exec(term.trim()) ?? []
+    if (excluded === undefined) continue
+
+    const key = word === 'tag' ? 'tag' : 'pool'
+    const values = [...new Set(guests.flatMap((guest) => valuesOf(guest, key)))]
+    const pattern = wildcardPattern(key, excluded)
+    if (values.some((value) => pattern.test(value))) continue
+
+    const similar = similarValue(excluded, values)
+    if (similar !== undefined) {
+      const hint = `Did you mean "${similar}"? If not, remove this condition`
+      return refuse(term, `no guest has the ${key} "${excluded}", so nothing would be excluded`, hint)
+    }
+  }
+
+  return ok()
+}
+
+/** Finds a value that differs by a typo or an abbreviation, as `production` does from `prodution` and `prod`. */
+function similarValue(pattern: string, values: readonly string[]): string | undefined {
+  const word = pattern.replaceAll('*', '').toLowerCase()
+  // Two changes turn a short word into an unrelated one, such as `keep` into `temp`.
+  const typos = word.length < 6 ? 1 : 2
+  const isShortFor = (short: string, long: string) =>
+    short.length >= 3 && long.startsWith(short) && /^[a-z]+$/.test(long.slice(short.length))
+  const resembles = (value: string): boolean => {
+    const parts = [
+      pattern.endsWith('*') && value.slice(0, word.length),
+      pattern.startsWith('*') && value.slice(-word.length),
+    ]
+    return isShortFor(word, value) || isShortFor(value, word) || closest(word, compact(parts), typos) !== undefined
+  }
+
+  return closest(word, values, typos) ?? values.find((value) => resembles(value.toLowerCase()))
 }
 
 /**

@@ -32,7 +32,7 @@ export function parseDuration(text: string): Result<number, Failure> {
 }
 
 /**
- * Like `parseDuration`, for the age of snapshots and backups. Also refuses `6m`, which means months in restic,
+ * Like `parseDuration`, for an age. Also refuses `6m`, which means months in restic,
  * and a number without a unit, which means days to most people.
  */
 export function parseAge(text: string): Result<number, Failure> {

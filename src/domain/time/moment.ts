@@ -20,9 +20,9 @@ const DATE = /^(\d{4})-(\d{2})-(\d{2})(?:[T ](\d{2}):(\d{2})(?::(\d{2}(?:\.\d{3}
  * Parses `2h`, `3d`, `2026-01-31`, `2026-01-31T10:00`, `2026-01-31 10:00:05Z`. A date without a time zone is in this
  * computer's zone; without a time it means midnight. Fails with `usage` for any other text.
  */
-export function parseMoment(text: string): Result<Moment, Failure> {
+export function parseMoment(text: string, parseAgo = parseDuration): Result<Moment, Failure> {
   const isDuration = parseConfigDuration(text).isOk()
-  if (isDuration) return parseDuration(text).map((agoMs) => ({agoMs}))
+  if (isDuration) return parseAgo(text).map((agoMs) => ({agoMs}))
 
   const period = parsePeriod(text)
   return period === undefined ? notOne(text) : ok({at: period.start})

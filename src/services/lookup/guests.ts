@@ -15,6 +15,7 @@ import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {
   checkExcludedNames,
   checkExcludedNodes,
+  checkMisspelledExclusions,
   checkSingleSelection,
   parseSelector,
   combineSelectors,
@@ -34,6 +35,8 @@ interface Targets extends GuestChoice {
   readonly templates?: boolean
   /** Accept selectors that match no guest, instead of failing with `not-found`. */
   readonly allowEmpty?: boolean
+  /** True if the command changes nothing, so that a misspelled exclusion does no harm. */
+  readonly isReadOnly?: boolean
 }
 
 /**
@@ -117,6 +120,7 @@ export class GuestService extends Service {
       .asyncAndThen(({names}) => this.cluster.current({type, ...(names.length > 0 && {names})}))
       .andThrough(({nodes}) => checkExcludedNodes(targets.selectors, nodes))
       .andThrough(({guests}) => this.visibility.checkSelectors(targets.selectors, guests))
+      .andThrough(({guests}) => (targets.isReadOnly ? ok() : checkMisspelledExclusions(targets.selectors, guests)))
       .andThen(({guests}) =>
         choose(guests, type, targets)
           .asyncMap((chosen) => Promise.resolve(chosen))

@@ -21,7 +21,7 @@ import {copyChoices} from '../../../autopilot/setup/add/disks.js'
 import {confirmExistingCopies} from '../../../autopilot/setup/add/existing-copies.js'
 import {copyQuestions, refusalOf} from '../../../autopilot/setup/add/questions.js'
 import type {Typed} from '../../../cli/ask-missing.js'
-import {bandwidthFlag, confirmFlags, durationTextFlag, textFlag, textsFlag} from '../../../cli/flags.js'
+import {bandwidthFlag, confirmFlags, ageTextFlag, textFlag, textsFlag} from '../../../cli/flags.js'
 import {keepFlags, retentionOf} from '../../../cli/storage/keep-flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {secretFrom} from '../../../cli/terminal/secret.js'
@@ -56,7 +56,7 @@ export default class AutopilotAddCopy extends AddCommand {
     name: textFlag('Name of the destination. Default: derived from its address.', 'NAME'),
     service: textsFlag('Copy only the backups of this service. Can be repeated. Default: all services.', 'NAME'),
     removable: Flags.boolean({description: `The disk may be unplugged. Short for --max-age ${REMOVABLE_MAX_AGE}.`}),
-    'max-age': durationTextFlag({description: 'Let the destination be offline until its newest copy is this old.'}),
+    'max-age': ageTextFlag({description: 'Let the destination be offline until its newest copy is this old.'}),
     place: textFlag('Physical location of the destination, such as home or office.', 'LOCATION'),
     encrypt: Flags.boolean({description: 'Encrypt the copies in a folder with a password that is not on its disk.'}),
     'password-file': textFlag('Read the repository password from this file (- for stdin). Implies --encrypt.', 'FILE'),

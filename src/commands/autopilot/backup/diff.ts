@@ -15,7 +15,7 @@ import type {Autopilot} from '../../../autopilot/core/autopilot.js'
 import type {ServiceSettings} from '../../../autopilot/core/settings/settings.js'
 import type {Backup} from '../../../autopilot/core/state/catalog-records.js'
 import {backupBefore, diffBackups, growthText, totalsText} from '../../../autopilot/restore/browse/diff.js'
-import {listFlags, momentFlag, textFlag} from '../../../cli/flags.js'
+import {listFlags, backupMomentFlag, textFlag} from '../../../cli/flags.js'
 import type {FlagValues} from '../../../cli/list-command.js'
 import type {Column} from '../../../cli/output/columns.js'
 import {asBytes} from '../../../cli/output/human.js'
@@ -79,7 +79,7 @@ export default class AutopilotBackupDiff extends AutopilotCommand {
   static override flags = {
     ...backupFlags,
     against: Flags.string({description: 'Compare with the backup that has this ID.', helpValue: 'ID'}),
-    since: momentFlag({
+    since: backupMomentFlag({
       description: 'Compare with the latest backup made before this time, e.g. 7d (a week ago) or 2026-01-31.',
       exclusive: ['against'],
     }),

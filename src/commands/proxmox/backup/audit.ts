@@ -3,7 +3,7 @@ import {Result} from 'neverthrow'
 import {auditOutput, auditView, type AuditOutput} from '../../../cli/audit/text.js'
 import {TestFiles} from '../../../cli/backup-test/history.js'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {allContextsFlag, durationFlag, listFlags, selectorFlag} from '../../../cli/flags.js'
+import {allContextsFlag, durationFlag, ageFlag, listFlags, selectorFlag} from '../../../cli/flags.js'
 import {parseIgnoreRule} from '../../../domain/audit/ignore.js'
 import {defined} from '../../../domain/defined.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
@@ -43,7 +43,7 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
       multiple: true,
       multipleNonGreedy: true,
     }),
-    'max-age': durationFlag({
+    'max-age': ageFlag({
       description: 'Also require a backup within this duration, e.g. 26h, whatever the jobs say.',
     }),
     templates: Flags.boolean({description: 'Also check the backups of VM and container templates.'}),
@@ -83,7 +83,9 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
     if (names.length === 0 && selectors.length === 0) return undefined
 
     const finder = await this.use(GuestService)
-    const guests = await this.unwrap(finder.select(undefined, {names, selectors, templates, all: false}))
+    const guests = await this.unwrap(
+      finder.select(undefined, {names, selectors, templates, all: false, isReadOnly: true}),
+    )
     return guests.map(({vmid}) => vmid)
   }
 }

@@ -2,7 +2,7 @@ import {Args, Flags} from '@oclif/core'
 import {backupColumns} from '../../../cli/backup/backup-command.js'
 import {backupPlaceFlags, backupPlaces} from '../../../cli/backup/place-flags.js'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {ageFlag, allContextsFlag, durationFlag, listFlags, selectorFlag} from '../../../cli/flags.js'
+import {ageFlag, allContextsFlag, listFlags, selectorFlag} from '../../../cli/flags.js'
 import type {Backup} from '../../../domain/backup/backup.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {checkSingleSelection} from '../../../domain/guest/choose.js'
@@ -29,7 +29,7 @@ export default class BackupList extends BaseCommand<WithCreatedAt<Backup>[]> {
     ...selectorFlag,
     ...backupPlaceFlags,
     'older-than': ageFlag({description: 'Show only backups older than this duration, e.g. 30d.'}),
-    'newer-than': durationFlag({description: 'Show only backups newer than this duration, e.g. 24h.'}),
+    'newer-than': ageFlag({description: 'Show only backups newer than this duration, e.g. 24h.'}),
     type: Flags.string({description: 'Filter by guest type.', options: ['qemu', 'lxc']}),
     protected: Flags.boolean({
       allowNo: true,

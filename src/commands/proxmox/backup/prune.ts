@@ -18,7 +18,7 @@ import {keepsAll} from '../../../domain/backup/retention.js'
 import {defined} from '../../../domain/defined.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {guestNoun} from '../../../domain/guest.js'
-import {checkSingleSelection} from '../../../domain/guest/choose.js'
+import {checkMisspelledExclusions, checkSingleSelection} from '../../../domain/guest/choose.js'
 import type {Prose} from '../../../domain/text/advice.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import type {Owner} from '../../../services/backup/owners.js'
@@ -111,7 +111,9 @@ To prune the backups of a deleted guest, pass its VMID or use --all.`
     const guests = await this.use(GuestService)
     const inventory = await this.use(BackupInventoryService)
     const named = names.length === 0 ? [] : await this.unwrap(inventory.owners(names))
-    const chosen = selectors === undefined ? [] : await this.unwrap(guests.list(undefined, selectors))
+    const select = (texts: string[]) =>
+      guests.listAmong(undefined, texts).andThrough(({all}) => checkMisspelledExclusions(texts, all))
+    const chosen = selectors === undefined ? [] : (await this.unwrap(select(selectors))).guests
     if (selectors !== undefined && chosen.length === 0) this.fail(noMatch(undefined, selectors))
 
     const all = [...named, ...chosen.map(({type, vmid}): Owner => ({vmid, type}))]

@@ -35,6 +35,7 @@ Table, JSON and CSV output have one row per snapshot. The parentOfCurrent field 
     const everywhere = names.length === 0 && flags.selector === undefined
     const selected = await this.unwrap(
       guests.select(undefined, {
+        isReadOnly: true,
         names,
         selectors: flags.selector ?? [],
         all: flags.all || everywhere,

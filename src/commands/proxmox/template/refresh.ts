@@ -1,6 +1,6 @@
 import {Args, Flags} from '@oclif/core'
 import {runChanges} from '../../../cli/change.js'
-import {alwaysWaitFlags, dryRunFlag, durationFlag, parallelFlags, warningsFlag} from '../../../cli/flags.js'
+import {alwaysWaitFlags, dryRunFlag, ageFlag, parallelFlags, warningsFlag} from '../../../cli/flags.js'
 import {imageFileFlags, readTemplateBoot, templateBootFlags} from '../../../cli/template/build-flags.js'
 import {localBuilder} from '../../../cli/template/builder.js'
 import {knownImages} from '../../../cli/template/known-images.js'
@@ -43,7 +43,7 @@ A template cannot be rebuilt if it has extra disks or a cloud-init password, or 
   ]
 
   static override flags = {
-    'older-than': durationFlag({description: 'Also rebuild templates older than this duration, e.g. 30d.'}),
+    'older-than': ageFlag({description: 'Also rebuild templates older than this duration, e.g. 30d.'}),
     'keep-old': Flags.boolean({
       description: 'After a rebuild, keep the old template and add its build date to its name.',
     }),

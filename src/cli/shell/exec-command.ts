@@ -19,7 +19,7 @@ const EXPLAIN_AFTER_MS = 2000
 const MAX_SHARED_INPUT_BYTES = 16 * 1024 ** 2
 
 export const SEVERAL_GUESTS_HELP =
-  "With several guests or a selector, each one gets a copy of stdin, and no terminal. A pipe that sends nothing in the first 2 seconds is ignored, unless you add --stdin. Each guest's output appears when its command ends, with its name before each line. If the command fails in any guest, the exit code is 9."
+  "With several guests or a selector, each one gets a copy of stdin, and no terminal. A pipe that sends nothing in the first 2 seconds is refused, unless you add --stdin or --no-stdin. Each guest's output appears when its command ends, with its name before each line. If the command fails in any guest, the exit code is 9."
 
 export const execFlags = {
   shell: Flags.boolean({
@@ -122,7 +122,7 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
     const {stdin} = this.runtime
     if (!(flags.stdin ?? !stdin.isTTY)) return undefined
 
-    // CI runners often leave stdin open, and never write to it.
+    // CI runners often leave stdin open, and never write to it, so waiting could hang forever.
     let isIdle = false
     const timer = setTimeout(() => {
       isIdle = flags.stdin === undefined && !stdin.readableDidRead
@@ -131,8 +131,9 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
     const read = await readStdinBytes(this.runtime, MAX_SHARED_INPUT_BYTES)
     clearTimeout(timer)
     if (isIdle) {
-      await this.warning('stdin is ignored because it sent nothing; use --stdin to wait for it, or --no-stdin')
-      return undefined
+      this.fail('usage', 'nothing was run, because stdin is open but has sent nothing for 2 seconds', {
+        hint: 'Add --stdin to wait for the input, or --no-stdin to ignore it',
+      })
     }
 
     const input = this.unwrap(read)

@@ -61,6 +61,9 @@ export function loggedDataBytes(lines: readonly string[], volume: string): numbe
   // Such a backup reads only the blocks that have changed.
   if (section.includes('fast incremental mode')) return undefined
 
+  // A file name in a container's log can imitate such a line.
+  if ((section.match(/^INFO: (?:transferred|Total bytes written:) /gm) ?? []).length > 1) return undefined
+
   const readSize = (pattern: RegExp) => parseSize(pattern.exec(section)?.[1] ?? '').unwrapOr(undefined)
   const transferred = readSize(/^INFO: transferred (\S+ \w+) in /m)
   if (transferred === undefined) return readSize(/^INFO: Total bytes written: (\d+)/m)
@@ -83,7 +86,9 @@ export function dataSize(
   }
 
   const isCompressed = /\.(?:bz2|gz|lzo|tgz|zst)$/.test(volume)
-  if (loggedBytes !== undefined) return {bytes: loggedBytes, isKnown: true, archiveBytes: sizeBytes ?? 0, isCompressed}
+  // No archive is twice as large as its data, so such a log was forged.
+  const isPlausible = loggedBytes !== undefined && loggedBytes * 2 >= (sizeBytes ?? 0)
+  if (isPlausible) return {bytes: loggedBytes, isKnown: true, archiveBytes: sizeBytes ?? 0, isCompressed}
   if (sizeBytes === undefined) return undefined
 
   return {bytes: sizeBytes * (isCompressed ? COMPRESSION : 1), isKnown: false, archiveBytes: sizeBytes, isCompressed}

@@ -26,7 +26,8 @@ interface CopiedAddress {
 export function copiedAddresses({config, name, overrides, type}: GuestCopy): CopiedAddress[] {
   const inherited = new Set(parseNics(type, config).flatMap(({addresses}) => addresses))
   const merged = {...config, ...overrides}
-  const atBoot = isTrueWord(merged['onboot']) ? ', and starts at boot' : ''
+  const withoutBoot = isTrueWord(config['onboot']) ? ', and will not start at boot' : ''
+  const atBoot = isTrueWord(merged['onboot']) ? ', and starts at boot' : withoutBoot
   // A name of only digits would select the guest with that VMID.
   const target = /^\d+$/.test(name) ? 'VMID' : name
   const copied: CopiedAddress[] = []

@@ -1,3 +1,5 @@
+import {ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../failure.js'
 import type {Values} from './kind.js'
 
 /**
@@ -15,11 +17,31 @@ export function droppedKeys(values: Values): string[] {
   return dropped.filter((key) => values[key] !== undefined)
 }
 
+/** Fails with `refused` if an update would end DHCP without giving the interface a static address instead. */
+export function checkKeepsAddress(row: Values, changes: Values): Result<void, Failure> {
+  for (const [suffix, family] of [
+    ['', 'IPv4'],
+    ['6', 'IPv6'],
+  ]) {
+    if (row[`method${suffix}`] !== 'dhcp' || changes[`cidr${suffix}`] !== undefined) continue
+
+    return fail(
+      'refused',
+      `any change through the API ends DHCP for ${family}, so the interface would lose its address`,
+      {
+        hint: `Give it a static address with --address${suffix}, or edit /etc/network/interfaces on the node`,
+      },
+    )
+  }
+
+  return ok()
+}
+
 /** Describes the loss of a setting that `droppedKeys` returned. */
 export function lossWarning(key: string, value: unknown): string {
   if (key.startsWith('method') && value === 'dhcp') {
     const family = key === 'method' ? 'IPv4' : 'IPv6'
-    return `this change ends DHCP for ${family}, so the interface loses its leased address; to keep DHCP, edit /etc/network/interfaces on the node instead`
+    return `this change ends DHCP for ${family}, so the interface loses its leased address`
   }
 
   return `Proxmox VE drops "${key}: ${[value].flat().join(', ')}" with this change`

@@ -1,4 +1,6 @@
+import type {Result} from 'neverthrow'
 import type {FilteredList} from '../access/filtered-lists.js'
+import type {Failure} from '../failure.js'
 import {formatPropertyString} from '../text/property-string.js'
 
 /**
@@ -103,6 +105,8 @@ export interface EntryKind {
   readonly constant?: Parameters
   /** Field of the reply to `create` that is shown only once, e.g. the secret of a token. */
   readonly reveals?: string
+  /** Refuses a change of an entry. Both arguments use the API names. */
+  checkChange?(row: Values, changes: Values): Result<void, Failure>
   /** Describes the side effects of changing an entry, given all its values after the change by their API names. */
   sideEffects?(row: Values): string[]
   /** What is lost if an entry is deleted, for the confirmation prompt. */

@@ -1,5 +1,5 @@
 import {storedAddress, withoutHostBits} from './cidr.js'
-import {droppedKeys, lossWarning} from './interface-losses.js'
+import {checkKeepsAddress, droppedKeys, lossWarning} from './interface-losses.js'
 import type {EntryKind} from './kind.js'
 
 const comment = {api: 'comment', flag: 'Free-text comment.'} as const
@@ -55,6 +55,7 @@ export const INTERFACE: EntryKind = {
     mtu: {api: 'mtu', type: 'number', flag: 'Maximum transmission unit (MTU) in bytes.', isMinor: true},
     comment: {api: 'comments', flag: 'Free-text comment.'},
   },
+  checkChange: checkKeepsAddress,
   sideEffects: (row) => droppedKeys(row).map((key) => lossWarning(key, row[key])),
   loss: 'Guests that use it lose their connection.',
 }

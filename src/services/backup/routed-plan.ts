@@ -85,6 +85,8 @@ export function withRoute(pve: Pve, placed: PlacedRestore, saved: SavedConfig): 
       attach: linesToAttach(volumes),
       volume: backup.volume,
       without: dropped,
+      // A test guest is deleted again, and counts as unconfirmed if it does not boot without them.
+      needsInitOptions: request.isIsolatedLater !== true,
       ...defined({vmid: target?.vmid ?? request.vmid}),
     })
     if (route.via === 'refused') return err(route.failure)

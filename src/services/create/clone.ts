@@ -91,7 +91,7 @@ interface CloneSource {
 
 /**
  * `vm clone` and `lxc clone`: clones any guest, on its own node or on one that shares its storage. These are the steps
- * of `planGuests`, without configuring the clone.
+ * of `planGuests`. The only setting that they may change is `onboot`.
  */
 export function planClone(pve: Pve, request: GuestCloneRequest): ResultAsync<Plan<ClonePreview, ClonedGuest>, Failure> {
   const {description, format, linked, name, pool, snapshot, storage, type, vmid} = request
@@ -155,7 +155,8 @@ function clone(
 
     const made = yield* waitForTask(pve, pending, options)
     yield* claimName(pve, made, options)
-    if (guest.request.start) yield* start(pve, made, yield* migrateAndConfigure(pve, made, options))
+    if (guest.request.start || guest.setup.configure !== undefined)
+      yield* start(pve, made, yield* migrateAndConfigure(pve, made, options))
 
     const status = await pve.repository(GuestRepository).status(made.fresh).unwrapOr('unknown')
     return ok({...facts(made.fresh.vmid), status, task: made.task})

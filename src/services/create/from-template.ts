@@ -154,7 +154,8 @@ export function cloneSource(pve: Pve, clones: Clones): CreationSource {
         const config = yield* clones.readConfig(source)
         if (clones.linked) yield* await checkLinkable(pve, source, config)
 
-        const placed = yield* placedClone(pve, clones, guest, choice, resources)
+        const safe = await withoutBootConflict(pve, clones, guest, choice.candidate.node, config, resources)
+        const placed = yield* placedClone(pve, safe, guest, choice, resources)
 
         const {allowDuplicate, hasSiblings, start} = clones.request
         const copy = {type: clones.type, name: guest.name, config, overrides: placed.parameters}
@@ -165,6 +166,26 @@ export function cloneSource(pve: Pve, clones: Clones): CreationSource {
         return ok({...placed, warnings: [...warnings, ...placed.warnings, ...inherited]})
       }),
   }
+}
+
+/** Turns an inherited `onboot` off if the clone has the static address of another guest, so that a reboot starts only one. */
+async function withoutBootConflict(
+  pve: Pve,
+  clones: Clones,
+  {name}: NamedGuest,
+  node: string,
+  config: Config,
+  resources: ClusterResources,
+): Promise<Clones> {
+  const {isExact, options, request, type} = clones
+  const overrides = options(node, config).unwrapOr<GuestOptions>({})
+  if (!isTrueWord(config['onboot']) || 'onboot' in overrides || request.allowDuplicate === true) return clones
+
+  const start = {start: true, isShared: request.hasSiblings === true || isExact}
+  const couldStart = await pve.service(TakenCheck).inherited({type, name, config, overrides}, start, resources)
+  return couldStart.isOk()
+    ? clones
+    : {...clones, options: (at, inherited) => options(at, inherited).map((all) => ({...all, onboot: 0}))}
 }
 
 function bestCandidate(

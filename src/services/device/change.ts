@@ -2,7 +2,7 @@ import {errAsync, ok, okAsync, type Result, ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {diskAt, type GuestDisk} from '../../domain/device/disks.js'
 import {nicAt, type GuestNic} from '../../domain/device/nics.js'
-import {fail, wasChangeMade, withDetails, type Failure} from '../../domain/failure.js'
+import {failAsync, fail, wasChangeMade, withDetails, type Failure} from '../../domain/failure.js'
 import type {GuestSettings} from '../../domain/guest-config/pending.js'
 import {
   commandTopic,
@@ -90,6 +90,8 @@ export interface PlannedChange {
   readonly commands?: readonly string[]
   /** Says what is left undone if the command does not wait for the task. */
   readonly noWaitWarning?: Prose
+  /** Why `--no-wait` is refused. */
+  readonly mustWait?: string
   /** Builds the result after the task has ended. Default: the device's new state. */
   readonly finish?: (now: DeviceTarget) => ResultAsync<DeviceFacts, Failure>
 }
@@ -170,11 +172,25 @@ export class DeviceChanges extends Service {
 
   private apply(
     target: DeviceTarget,
-    {action, copy, facts, finish = (now) => okAsync(deviceIn(now, key)), key, noWaitWarning, send, set}: PlannedChange,
+    {
+      action,
+      copy,
+      facts,
+      finish = (now) => okAsync(deviceIn(now, key)),
+      key,
+      mustWait,
+      noWaitWarning,
+      send,
+      set,
+    }: PlannedChange,
     options: ApplyOptions,
   ): ResultAsync<DeviceChange, Failure> {
     const {guest} = target
     const what = `${action} ${key} of ${guestLabel(guest)}`
+    if (mustWait !== undefined && options.detach === true) {
+      return failAsync('usage', `cannot ${what} with --no-wait: ${mustWait}`, {hint: 'Omit --no-wait'})
+    }
+
     const change = {...guestOnNode(guest), action, key}
     const request = send ?? (set === undefined ? undefined : () => this.change(target, what, set))
     if (request === undefined) return okAsync({...change, changed: false, ...facts})

@@ -109,6 +109,7 @@ export class DiskService extends Service {
           warnings,
           facts: {disk: {...disk, sizeBytes: bytes}, previousSizeBytes},
           commands: [guestCommand(type, 'resize', [guest.vmid, key, size])],
+          ...(disk.next?.volume === disk.volume && {mustWait: 'its pending change would bring the old size back'}),
           send: () => this.changes.devices.resize(guest, key, size, settings.digest),
           finish: (resized) =>
             this.updatePendingSize(resized, key).map(({settings: now}) => ({

@@ -161,6 +161,9 @@ export class EntryService extends Service {
       })
     }
 
+    const allowed = kind.checkChange?.(row, parameters)
+    if (allowed?.isErr() === true) return err(allowed.error)
+
     const all = {...repeatedFrom(kind, entry, unset), ...changes}
     const request = await this.entries.withDigest(requestOf({...all, ...secrets}), row, release.value)
     const before = Object.fromEntries(

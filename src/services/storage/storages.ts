@@ -86,10 +86,17 @@ export class StorageService extends Service {
   private readonly definitions = this.pve.repository(StorageRepository)
   private readonly nodeStorages = this.pve.repository(NodeStorageRepository)
 
-  list(): ResultAsync<StorageRow[], Failure> {
+  /** @param options.splitsLocal gives a local storage one row per node, because no disk can use the sum of their space */
+  list({splitsLocal = false} = {}): ResultAsync<StorageRow[], Failure> {
     return this.known().map(({definitions, rows}) => {
       const byStorage = groupBy(rows, ({storage}) => storage)
-      return definitions.map((definition) => rowOf(definition, byStorage.get(definition.storage) ?? [])).sort(byName)
+      const rowsOf = (definition: StorageDefinition): StorageRow[] => {
+        const own = byStorage.get(definition.storage) ?? []
+        if (!splitsLocal || definition.shared || own.length < 2) return [rowOf(definition, own)]
+        return own.toSorted((a, b) => naturalOrder(a.node, b.node)).map((row) => rowOf(definition, [row]))
+      }
+
+      return definitions.flatMap(rowsOf).sort(byName)
     })
   }
 

@@ -72,14 +72,23 @@ describe('backups of a container from an OCI image', function () {
       expect(output).not.to.match(/differences|lxc\.|skipping/)
       expect(config(vmid)).to.deep.include({env: ENV, lxc: INIT})
     })
+  }
 
-    it(`${route} without SSH keeps the variables, and names the missing options`, async () => {
+  for (const line of [IN_PLACE, 'backup restore 200 --as copy --vmid 555']) {
+    it(`${line} without SSH is refused, because the program would run as root`, async () => {
       await backUp(INIT)
-      const {output} = await runWithoutLeak(`${line} --json`, {env: brokenSsh.env})
-      expect(output).to.contain('lacks lxc.init.uid, lxc.init.gid')
-      expect(config(vmid)).to.include({env: ENV}).and.not.have.property('lxc')
+      expect((await runWithoutLeak(line, {env: brokenSsh.env, exitCode: 8})).output).to.contain('lxc.init.uid')
+      expect(config(200)).to.deep.include({lxc: INIT})
+      expect(guests().get(555)).to.equal(undefined)
     })
   }
+
+  it('a backup test without SSH keeps the variables, and names the missing options', async () => {
+    await backUp(INIT)
+    const {output} = await runWithoutLeak(`${TEST} --json`, {env: brokenSsh.env})
+    expect(output).to.contain('lacks lxc.init.uid, lxc.init.gid')
+    expect(config(900_000)).to.include({env: ENV}).and.not.have.property('lxc')
+  })
 
   it('a recovery without SSH leaves the container to its next run, which restores it whole', async () => {
     await backUp(INIT)

@@ -33,6 +33,12 @@ describe('devices with a pending change', () => {
       .and.include('old size')
   })
 
+  it('disk resize refuses --no-wait, which would leave the old size in the pending change', async () => {
+    expect((await homelab.run('vm disk resize db scsi0 +1G --no-wait', {exitCode: 2})).stderr).to.include('old size')
+    const [disk] = await homelab.json('vm disk list db')
+    expect(disk).to.include({sizeBytes: 64 * 2 ** 30})
+  })
+
   it('disk move is refused, because the restart would attach the old volume', async () => {
     const {error} = await homelab.json('vm disk move db scsi0 nas', {exitCode: 8})
     expect(error).to.nested.include({code: 'refused', 'details.reason': 'change-pending'})

@@ -94,7 +94,8 @@ describe('guards that several commands share', () => {
       const line = `${noun} clone app trial --start --if-not-exists`
       expect((await homelab.run(line, {exitCode: 6})).output).to.contain('--allow-duplicate')
       const {output} = await homelab.run(`${noun} clone app trial`)
-      expect(output).to.contain('198.51.100.53/24, and starts at boot')
+      expect(output).to.contain('198.51.100.53/24, and will not start at boot')
+      expect((await homelab.run(`${noun} config get trial onboot`)).stdout).to.match(/^(?:0|false|no)\b/)
       await homelab.run(line, {exitCode: 6})
       await homelab.run(/address: homelab proxmox (.*)/.exec(output)![1]!)
       expect((await homelab.run(`${line} --json`)).output).to.contain('"running"')

@@ -141,13 +141,13 @@ describe('side effects of firewall, network and access commands', () => {
     })
   }
 
-  it('network set warns that it ends DHCP, also in a dry run', async () => {
+  it('network set ends DHCP only in exchange for a static address', async () => {
     const active = {type: 'eth', method: 'dhcp', method6: 'manual', families: ['inet']}
     homelab.cluster.simulator.world.store.of('network').put('pve1/eno9', {node: 'pve1', iface: 'eno9', active})
     const line = 'network set eno9 --node pve1 --comment uplink'
-    expect((await homelab.run(`${line} --dry-run`)).stderr).to.contain('ends DHCP for IPv4')
-    expect((await homelab.run(line)).stderr).to.contain('ends DHCP for IPv4')
-    expect(await send(homelab.cluster, 'GET /nodes/pve1/network/eno9')).to.include({method: 'manual'})
+    expect((await homelab.run(line, {exitCode: 8})).stderr).to.contain('with --address,')
+    expect(await send(homelab.cluster, 'GET /nodes/pve1/network/eno9')).to.include({method: 'dhcp'})
+    expect((await homelab.run(`${line} --address 198.51.100.9/24`)).stderr).to.contain('ends DHCP for IPv4')
     expect((await homelab.run(line)).stderr).not.to.contain('DHCP')
   })
 

@@ -270,11 +270,11 @@ for (const pveVersion of RELEASES) {
       expect(await exec(['--all', '--', 'cat'], {stdin: Buffer.alloc(17 * 1024 ** 2)})).to.include({exitCode: 2})
     })
 
-    it('lxc exec in several guests ignores an idle pipe with a warning', async () => {
+    it('lxc exec in several guests refuses an idle pipe, instead of running without its input', async () => {
       const stdin = Object.assign(new PassThrough(), {isTTY: false})
       const done = await exec(['dns', 'proxy', '--', 'cat'], {runtime: {stdin}})
-      expect(done.exitCode).to.equal(0)
-      expect(done.stderr).to.contain('stdin is ignored')
+      expect(done.exitCode).to.equal(2)
+      expect(done.stderr).to.contain('Add --stdin to wait')
     })
 
     it('lxc exec passes every byte and argument unchanged', async () => {

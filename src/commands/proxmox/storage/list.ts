@@ -11,7 +11,7 @@ const storageListFlags = {
 
 export default class StorageList extends ListCommand<NodeStorageRow | StorageRow, FlagValues<typeof storageListFlags>> {
   static override summary = 'List storages with their nodes and free space.'
-  static override description = `The size of a local storage is the total across all its nodes. Use --by-node to see the storages of each node separately.
+  static override description = `The table has one line for each node of a local storage. Other formats have one entry with the total across its nodes, unless you use --by-node.
 
 A storage has the status "partly" if only some of its nodes can use it. A storage has the status "unknown" if no node can use it or all its nodes are offline.`
   static override hiddenAliases = ['proxmox:storage:ls']
@@ -29,7 +29,7 @@ A storage has the status "partly" if only some of its nodes can use it. A storag
 
   protected async fetch(flags: FlagValues<typeof storageListFlags>) {
     const storages = await this.use(StorageService)
-    if (!flags['by-node']) return storages.list()
+    if (!flags['by-node']) return storages.list({splitsLocal: this.format === 'table'})
 
     this.columns = nodeStorageColumns
     return storages.listByNode()

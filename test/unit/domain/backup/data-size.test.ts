@@ -16,6 +16,11 @@ describe('the size of the data in a backup', () => {
     ['the transferred bytes less the zeros for a VM', [SPARSE, TRANSFERRED], 3.5 * GIB],
     ['the whole disks for a VM without zeros', [TRANSFERRED], 32 * GIB],
     ['no size after a fast incremental backup', ['using fast incremental mode (dirty-bitmap)', TRANSFERRED], undefined],
+    [
+      'no size if a file name imitates the total',
+      ['Total bytes written: 1', 'Total bytes written: 5201920'],
+      undefined,
+    ],
     ['no size from the sections of other guests', [], undefined],
   ] as const) {
     it(`a log gives ${title}`, () => {
@@ -24,6 +29,10 @@ describe('the size of the data in a backup', () => {
       expect(loggedDataBytes(log, 'nas:backup/103.zst')).to.equal(undefined)
     })
   }
+
+  it('a logged size far below that of the archive is replaced by a guess', () => {
+    expect(dataSize({volume: 'nas:backup/101.tar.zst', sizeBytes: 500}, 1)).to.include({bytes: 1000, isKnown: false})
+  })
 
   it('a backup server lists the data of a container, but not that of a VM', () => {
     const listed = (kind: string) => dataSize({volume: `pbs:backup/${kind}/100/2026-01-02T03:04:05Z`, sizeBytes: 9})

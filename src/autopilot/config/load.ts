@@ -298,8 +298,12 @@ export function checkUnambiguous({ambiguous = []}: AutopilotSettings): Result<vo
 }
 
 /** The warnings about a config file, including its ambiguous values. */
-export function configWarnings({ambiguous = [], warnings}: AutopilotSettings): string[] {
-  return [...warnings, ...ambiguous.map((problem) => problemLine(problem))]
+export function configWarnings(settings: AutopilotSettings): string[] {
+  return [...settings.warnings, ...ambiguityWarnings(settings)]
+}
+
+export function ambiguityWarnings({ambiguous = []}: AutopilotSettings): string[] {
+  return ambiguous.map((problem) => problemLine(problem))
 }
 
 function snapshotOf(

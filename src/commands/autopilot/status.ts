@@ -10,6 +10,7 @@ import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {statusNotes, statusReminders, withBackupProblem} from '../../autopilot/cli/output/findings.js'
 import {statusColumns} from '../../autopilot/cli/output/status-columns.js'
 import {survivorColumns} from '../../autopilot/cli/output/survivors.js'
+import {ambiguityWarnings} from '../../autopilot/config/load.js'
 import {Transfers} from '../../autopilot/core/runs/transfers.js'
 import {typeLabel} from '../../autopilot/core/settings/settings.js'
 import {bundleTargets, copyTargets, primaryTarget} from '../../autopilot/core/settings/target.js'
@@ -19,7 +20,6 @@ import {Survival} from '../../autopilot/restore/survival/survival.js'
 import {reportDaemon} from '../../autopilot/setup/install/daemon-report.js'
 import {reviewReboots} from '../../autopilot/updates/reboots.js'
 import {listFlags, textFlag} from '../../cli/flags.js'
-import {problemLine} from '../../config/problem.js'
 import {compact} from '../../domain/compact.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {homelab, joinProse, prose} from '../../domain/text/advice.js'
@@ -80,8 +80,8 @@ export default class AutopilotStatus extends AutopilotCommand {
     // Unapproved config changes are a problem: a newly added service gets no backups, and without the daemon no alert
     // reports that.
     if (settings.approved?.isCurrent === false) this.endWith(EXIT_CODES['check-failed'])
-    for (const problem of settings.ambiguous ?? []) await this.warning(problemLine(problem))
 
+    for (const warning of ambiguityWarnings(settings)) await this.warning(warning)
     if (flags.lost !== undefined) {
       const only = args.service === undefined ? undefined : asked
       return this.showLeft(await this.unwrap(new Survival(autopilot).after(flags.lost, only)))

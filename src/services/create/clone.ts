@@ -155,8 +155,9 @@ function clone(
 
     const made = yield* waitForTask(pve, pending, options)
     yield* claimName(pve, made, options)
-    if (guest.request.start || guest.setup.configure !== undefined)
+    if (guest.request.start || guest.setup.configure !== undefined) {
       yield* start(pve, made, yield* migrateAndConfigure(pve, made, options))
+    }
 
     const status = await pve.repository(GuestRepository).status(made.fresh).unwrapOr('unknown')
     return ok({...facts(made.fresh.vmid), status, task: made.task})

@@ -1,10 +1,10 @@
 import type {Result, ResultAsync} from 'neverthrow'
-import type {ConfigProblem} from '../../../config/problem.js'
 import type {ApprovedProject} from '../../../domain/access/approved-project.js'
 import type {Retention} from '../../../domain/backup/retention.js'
 import {compact} from '../../../domain/compact.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {VmidSpan} from '../../../domain/guest/vmid.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import type {Secret} from '../../../domain/text/secret.js'
 import type {Plugin} from '../programs/plugin.js'
 import type {Programs} from '../programs/program.js'
@@ -314,6 +314,16 @@ export const DEPLOY_DEFAULTS = {
   storage_passwords: false,
 } as const
 
+/** A value of the config file, with its place and the spellings that are not ambiguous. */
+interface AmbiguousValue {
+  readonly file: string
+  readonly line?: number
+  readonly column?: number
+  readonly path?: string
+  readonly message: string
+  readonly remedy: Prose
+}
+
 /** The settings from a validated config file, with all defaults filled in. */
 export interface AutopilotSettings {
   readonly file: string
@@ -389,7 +399,7 @@ export interface AutopilotSettings {
   /** Warnings about the config file, such as settings that have no effect. */
   readonly warnings: readonly string[]
   /** Values that load, but may not mean what the user thinks, such as `6M`. */
-  readonly ambiguous?: readonly ConfigProblem[]
+  readonly ambiguous?: readonly AmbiguousValue[]
 }
 
 /** True if the config file permits a deployed autopilot to perform an operation on the guest of a service. */

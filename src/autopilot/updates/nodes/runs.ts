@@ -209,8 +209,9 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
           const {activeStorages} = view.activity ?? {}
           enter({phase: 'drain', storages: progress.storages ?? activeStorages ?? []}, 'migrate guests to other nodes')
           done = await nodes.drain(node, progress.rules, (found) => {
-            for (const warning of found)
+            for (const warning of found) {
               enter({drainWarnings: [...new Set([...(progress.drainWarnings ?? []), warning])]}, warning)
+            }
           })
           if (done.isOk()) enter({phase: 'install'}, 'drained')
 

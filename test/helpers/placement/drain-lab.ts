@@ -16,6 +16,7 @@ import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {DrainService, type DrainSettings} from '../../../src/services/migration/drain.js'
 import {ReturnService} from '../../../src/services/migration/return.js'
 import {PlacementFactsService} from '../../../src/services/placement/facts.js'
+import {BackupLosses} from '../../../src/services/storage/backup-losses.js'
 import {StubPve} from '../proxmox/stub-pve.js'
 import {FakeClock} from '../time/fake-clock.js'
 
@@ -284,6 +285,7 @@ export class DrainLab {
       .with(MigrateRepository, migrations)
       .with(TaskRepository, taskList)
       .with(ReleaseGate, {release: () => okAsync('9.2')})
+      .with(BackupLosses, {ofMigrations: async () => ({warnings: [], isLoss: false})})
       .with(PlacementFactsService, {
         read: () => mortal.read(() => okAsync(this.facts())),
         complete: () => okAsync(this.facts()),

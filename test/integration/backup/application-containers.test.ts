@@ -77,7 +77,7 @@ describe('backups of a container from an OCI image', function () {
   for (const line of [IN_PLACE, 'backup restore 200 --as copy --vmid 555']) {
     it(`${line} without SSH is refused, because the program would run as root`, async () => {
       await backUp(INIT)
-      expect((await runWithoutLeak(line, {env: brokenSsh.env, exitCode: 8})).output).to.contain('lxc.init.uid')
+      expect((await runWithoutLeak(line, {env: brokenSsh.env, exitCode: 4})).output).to.contain('lxc.init.uid')
       expect(config(200)).to.deep.include({lxc: INIT})
       expect(guests().get(555)).to.equal(undefined)
     })

@@ -14,7 +14,7 @@ export interface ConfigProblem {
 }
 
 /** A problem without its remedy: `config.yaml:3:5: contexts.lab: is empty`. */
-export function problemText({column, file, line, message, path}: ConfigProblem): string {
+function problemText({column, file, line, message, path}: ConfigProblem): string {
   const place = line === undefined ? file : `${file}:${line}:${column ?? 1}`
   return `${place}: ${path === undefined ? '' : `${path}: `}${message}`
 }

@@ -23,7 +23,7 @@ export const backupTestFlags = {
   keep: Flags.boolean({description: 'Keep the isolated test guest for inspection. Implies --full.'}),
   full: Flags.boolean({
     description:
-      'Read the whole backup of a VM on Proxmox Backup Server, instead of ending a live restore after the boot.',
+      'Read the whole backup of a VM on Proxmox Backup Server, even if the server has verified it. Otherwise such a test ends after the boot.',
   }),
   node: textFlag('Node to test on. Default: the node of the original, or another if the guest does not fit.', 'NODE'),
   storage: textFlag('Storage for the disks of the test guests. Default: the original storages.', 'STORAGE'),

@@ -171,8 +171,9 @@ export class BackupTestService extends Service {
       name: guestNameOrId(guest),
       volume,
       places: shared ? {} : {node: backup.value.node},
-      // A live restore could miss the damage that a verification or an earlier test has found.
-      full: full || keep || verified === false || earlier?.result === 'failed',
+      // A live restore reads only a part, so the server must have verified the rest. It could also miss the damage that
+      // an earlier test has found.
+      full: full || keep || verified !== true || earlier?.result === 'failed',
       ...defined({node}),
       ...more,
     })

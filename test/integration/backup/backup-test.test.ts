@@ -53,8 +53,13 @@ describe('backup test', function () {
       )
     })
 
+    it('a backup that the server has not verified is read in full', async () => {
+      expect((await test('db')).first).to.include({result: 'booted', restore: 'full'})
+    })
+
     it('the VM is checked during its live restore, which is then stopped and leaves nothing', async () => {
       const {simulator} = lab.cluster
+      await simulator.faults.add({kind: 'backup-verify', storage: 'pbs'})
       const before = lab.state()
       // Timers stand still while the VM runs under its lock, so the restore cannot end by itself.
       const {clock} = simulator.world
@@ -69,6 +74,7 @@ describe('backup test', function () {
     })
 
     it('a live restore that meets damage fails, and leaves nothing', async () => {
+      await lab.cluster.simulator.faults.add({kind: 'backup-verify', storage: 'pbs'})
       await lab.cluster.simulator.faults.add({kind: 'backup-damage', vmid: 100, storage: 'pbs', damage: 'bit-flip'})
       const before = lab.state()
       const {first} = await test('db')

@@ -57,9 +57,9 @@ describeAsRoot('SQLite files of a compromised application', () => {
     Object.assign(site.env, docker.environment, {PATH: `${site.at('bin')}:${docker.environment.PATH}`})
   }
 
-  async function autopilot(line: string): Promise<string> {
+  async function autopilot(line: string, expectedCode = 0): Promise<string> {
     const {exitCode, stderr, stdout} = await site.homelab('autopilot', ...line.split(' '))
-    expect(exitCode, `${line}\n${stdout}${stderr}`).to.equal(0)
+    expect(exitCode, `${line}\n${stdout}${stderr}`).to.equal(expectedCode)
     return stdout + stderr
   }
 
@@ -93,7 +93,8 @@ describeAsRoot('SQLite files of a compromised application', () => {
       useHost({hasPython})
 
       await autopilot('backup run')
-      await autopilot('backup test')
+      // The hostile schemas cannot be checked.
+      await autopilot('backup test', 9)
       fs.rmSync(site.at('photos/check.db'))
       await autopilot('restore photos --in-place --yes')
 

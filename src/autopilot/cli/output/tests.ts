@@ -4,13 +4,17 @@ import {joinProse, prose} from '../../../domain/text/advice.js'
 import {oneLine} from '../../../domain/text/lines.js'
 import type {TargetResult} from '../../../services/operation/fan-out.js'
 import {verdictOfFailure} from '../../backup/catalog/test-outcome.js'
-import type {RestoreTestResult} from '../../restore/restore-tests/runs.js'
+import {testLimitation, type RestoreTestResult} from '../../restore/restore-tests/runs.js'
 import {RESTORE_TESTS} from './runs.js'
 
 /** Returns the text, the JSON document and the exit code of restore tests, by the rules of `backup test`. */
 export function testsReport(tested: readonly TargetResult<RestoreTestResult>[]) {
   const results = tested.map((test) => {
-    if (test.ok) return {target: test.target, ok: true, ...test.value}
+    if (test.ok) {
+      const reason = testLimitation(test.value)
+      const passed = {target: test.target, ok: true, ...test.value}
+      return reason === undefined ? passed : {...passed, ok: false, result: 'unconfirmed' as const, reason}
+    }
 
     const {error, target} = test
     const reason = error.details?.obstacle ?? error.message

@@ -1,6 +1,6 @@
 import {randomUUID} from 'node:crypto'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-import {damageInZstdOutput} from '../../../domain/backup/damage.js'
+import {DamagedArchiveError, damageInZstdOutput} from '../../../domain/backup/damage.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
@@ -8,8 +8,9 @@ import type {FileQuery, Listed, Upload, UploadOptions, WrittenData} from '../../
 import {damagedOriginal, type ArchiveFile, type Payload, type Stream} from '../../core/drivers/payload.js'
 import {drain} from '../../core/programs/streams.js'
 import {storedName, type Compression} from '../../core/settings/settings.js'
-import type {Label, Receipt, Summary} from '../../core/state/catalog-records.js'
+import type {Label, Summary} from '../../core/state/catalog-records.js'
 import {isAbandoned} from '../abandoned.js'
+import {findDefect} from '../guest-archives/formats.js'
 import {SharedFolder, UNFINISHED} from '../shared-folder.js'
 import {signingKeyOf} from '../signing.js'
 import {toStoredSummary} from '../summary.js'
@@ -42,6 +43,7 @@ interface UploadContext {
 
 /** An archive that has been written, but not yet verified by reading it back. */
 interface Pending extends Draft, Checksums {
+  readonly format: string
   readonly sizeBytes: number
   /** The writer of the archive's file list. Undefined for the backup of a guest. */
   readonly list: FileListWriter | undefined
@@ -120,7 +122,7 @@ function uploadTo(context: UploadContext): Upload {
       const {seal, sha256, streamBytes, warnings} = yield* writeStream(at, draft, stream, list?.listing)
       const fileList = yield* tryInFolder(at, 'write to', () => list?.finish())
       const sizeBytes = original?.sizeBytes ?? list?.listing.bytes ?? streamBytes
-      pending = {...draft, seal, sha256, sizeBytes, list, fileList}
+      pending = {...draft, format: stream.format, seal, sha256, sizeBytes, list, fileList}
       const files =
         fileList &&
         ((query?: FileQuery) => tryInFolder(at, 'read', () => readFileList(folder, listFile, fileList.seal, query)))
@@ -141,7 +143,7 @@ function uploadTo(context: UploadContext): Upload {
       })
       const checksums = yield* copyArchive(at, draft, source, original?.checksum)
       const sizeBytes = original?.sizeBytes ?? source.storedBytes
-      pending = {...draft, ...checksums, sizeBytes, list}
+      pending = {...draft, ...checksums, format: source.format, sizeBytes, list}
       return ok<WrittenData>({sizeBytes, warnings: []})
     })
   }
@@ -171,7 +173,7 @@ function uploadTo(context: UploadContext): Upload {
         const written = pending
         if (written === undefined) return fail('unexpected', `no archive was written to ${folderAddressOf(at)}`)
 
-        const fileList = yield* tryInFolder(at, 'write to', () => readBack(at, written, original))
+        const fileList = yield* tryInFolder(at, 'write to', () => readBack(at, written, options))
         const manifest = manifestOf(context, {...written, fileList}, summary)
         const listed = yield* tryInFolder(at, 'write to', () => publish(context, manifest))
         listFile = `${id}.files.gz`
@@ -242,19 +244,28 @@ function publish({at, folder, id, options}: UploadContext, manifest: Manifest): 
 
 /**
  * Verifies a new archive by reading it back from the disk and decompressing it. Returns the checksums of its file list.
- * Throws `damagedOriginal` as a `StreamFailure` if zstd rejects the exact copy of a guest's archive.
+ * Throws `damagedOriginal` as a `StreamFailure` if the exact copy of a guest's archive is incomplete or corrupt.
  */
-async function readBack(at: ServiceFolder, pending: Pending, original?: Receipt): Promise<Checksums | undefined> {
-  const {compression, fileList, folder, list, seal} = pending
+async function readBack(
+  at: ServiceFolder,
+  pending: Pending,
+  {isRestorable, original}: UploadOptions,
+): Promise<Checksums | undefined> {
+  const {compression, fileList, folder, format, list, seal} = pending
   const name = `${pending.archive}${UNFINISHED}`
   const {programs} = at.autopilot
   const read = () => decompressed(readSealed(folder, name, seal, {fromMedium: true}), compression, programs)
   const test = () =>
     testedByDecompressor(readSealed(folder, name, seal, {fromMedium: true, reusesMemory: true}), compression, programs)
   const listing = fileList === undefined ? list?.listing : undefined
+  // Only the backups of Proxmox VE guests have a volume. A passed restore test outranks our reader.
+  const checksFormat = original?.volume !== undefined && !isRestorable
+  let defect: Error | undefined
   try {
     let fingerprint = fingerprintOf(folder, name)
-    await drain(listing?.through(read()) ?? test())
+    if (checksFormat) defect = await findDefect(format, read())
+    else await drain(listing?.through(read()) ?? test())
+
     await listing?.end()
     // If the file's size or ctime changed during verification, verify it again instead of failing. A network share can
     // update timestamps late, so the change does not prove that the file was modified.
@@ -278,6 +289,13 @@ async function readBack(at: ServiceFolder, pending: Pending, original?: Receipt)
         () => false,
       ))
     throw new StreamFailure(isExactCopy ? damagedOriginal(reason) : failure('check-failed', error.message))
+  }
+
+  if (defect instanceof DamagedArchiveError) throw new StreamFailure(damagedOriginal(defect.message))
+  if (defect !== undefined) {
+    at.autopilot.installation.onWarning?.(
+      `cannot check the contents of ${original?.volume}: ${defect.message}. If you do not expect that, test a restore of this backup`,
+    )
   }
 
   return fileList ?? list?.finish()

@@ -1,21 +1,11 @@
 /** Makes the copies of Proxmox VE guests incremental, by removing what differs between two archives of the same data. */
 
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
-import {DamagedArchiveError} from '../../../../domain/backup/damage.js'
-import {dictionary} from '../../../../domain/dictionary.js'
-import {fail, type Failure} from '../../../../domain/failure.js'
-import {damagedOriginal, type Sink, type Stream} from '../../../core/drivers/payload.js'
-import type {Chunks} from '../../../core/programs/streams.js'
-import {withoutAccessTimes, withoutProcessIds} from '../../../core/programs/tar-format.js'
-import {sortVma} from './sort-vma.js'
-
-/** Throws a `DamagedArchiveError` if its input is incomplete or corrupt, and another error if it does not understand it. */
-type Rewrite = (chunks: Chunks) => Chunks
-
-const REWRITES = dictionary<Rewrite>({
-  vma: (chunks) => sortVma(chunks),
-  tar: (chunks) => withoutProcessIds(withoutAccessTimes(chunks)),
-})
+import {DamagedArchiveError} from '../../../domain/backup/damage.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {damagedOriginal, type Sink, type Stream} from '../../core/drivers/payload.js'
+import type {Chunks} from '../../core/programs/streams.js'
+import {REWRITES, type Rewrite} from './formats.js'
 
 /**
  * Stores a vzdump archive in the form that restic deduplicates. If its format is not understood, stores it unchanged,

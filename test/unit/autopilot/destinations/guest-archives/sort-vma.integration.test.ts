@@ -5,9 +5,9 @@ import {buffer} from 'node:stream/consumers'
 import {fileURLToPath} from 'node:url'
 import {expect} from 'chai'
 import fc from 'fast-check'
-import type {Chunks} from '../../../../../../src/autopilot/core/programs/streams.js'
-import {sortVma} from '../../../../../../src/autopilot/destinations/restic/guest-archives/sort-vma.js'
-import {MIB} from '../../../../../../src/domain/units.js'
+import type {Chunks} from '../../../../../src/autopilot/core/programs/streams.js'
+import {sortVma} from '../../../../../src/autopilot/destinations/guest-archives/sort-vma.js'
+import {MIB} from '../../../../../src/domain/units.js'
 import {
   CLUSTER,
   HEADER_BYTES,
@@ -18,8 +18,8 @@ import {
   vmaHeader,
   writeVma,
   type Position,
-} from '../../../../../helpers/backup/vma.js'
-import {scaled} from '../../../../../helpers/rounds/scale.js'
+} from '../../../../helpers/backup/vma.js'
+import {scaled} from '../../../../helpers/rounds/scale.js'
 
 const ROUNDS = {numRuns: scaled({small: 25, full: 500})}
 const NOISE = randomBytes(MIB)

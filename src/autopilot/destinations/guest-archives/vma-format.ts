@@ -4,8 +4,8 @@
  */
 
 import {createHash} from 'node:crypto'
-import {DamagedArchiveError} from '../../../../domain/backup/damage.js'
-import type {ByteReader} from '../../../core/programs/tar-entries.js'
+import {DamagedArchiveError} from '../../../domain/backup/damage.js'
+import type {ByteReader} from '../../core/programs/tar-entries.js'
 
 /** An extent has a slot for this many clusters. */
 export const EXTENT_SLOTS = 59

@@ -1,4 +1,4 @@
-import {DamagedArchiveError} from '../../../../domain/backup/damage.js'
+import {DamagedArchiveError} from '../../../domain/backup/damage.js'
 import {EXTENT_SLOTS, type Cluster} from './vma-format.js'
 
 /** Estimates of the memory that the objects take, so that a flood of empty clusters is limited too. */

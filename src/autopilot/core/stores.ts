@@ -13,12 +13,14 @@ export interface StoreKind {
   readonly signs: readonly [string, string]
   /** Set if the store describes no files outside of it, so that it need not be as old as they are. */
   readonly standsAlone?: true
+  /** Set if the store never rewrites its data in place, so that it may be read while it changes. */
+  readonly toleratesChanges?: true
   /** A subfolder whose files are large even in an empty store. */
   readonly preallocated?: string
 }
 
 export const STORE_KINDS: readonly StoreKind[] = [
-  {title: 'Git directory', signs: ['HEAD', 'refs/'], standsAlone: true},
+  {title: 'Git directory', signs: ['HEAD', 'refs/'], standsAlone: true, toleratesChanges: true},
   {title: 'Prometheus database', signs: ['queries.active', 'wal/']},
   {title: 'InfluxDB database', signs: ['meta/meta.db', 'data/']},
   {title: 'InfluxDB database', signs: ['influxd.bolt', 'engine/']},
@@ -82,6 +84,16 @@ export function storeOf(path: string, stores: Pick<Stores, 'has' | 'size'>): str
 
   const folder = foldersAround(path).find((candidate) => stores.has(candidate))
   return folder === undefined || CONFIG_FILE.test(path.slice(folder.length + 1)) ? undefined : folder
+}
+
+/** The folder in which a browser keeps its profiles. */
+const BROWSER = /^.*?\/(?:google-chrome[\w-]*|chromium|BraveSoftware|microsoft-edge[\w-]*|vivaldi|\.mozilla)(?=\/)/
+/** The parent of the stores that every profile of Chromium has, also in an Electron application. */
+const PROFILE = /^.+?(?=\/(?:Local Storage|Session Storage|IndexedDB|Service Worker|Sync Data)(?:\/|$))/
+
+/** Returns the folder of the browser profile that a store belongs to, if any. */
+export function browserProfileOf(store: string): string | undefined {
+  return (BROWSER.exec(store) ?? PROFILE.exec(store))?.[0]
 }
 
 /** Adds up the bytes of the files in some stores. */

@@ -4,8 +4,16 @@ import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {isWithin, overlaps} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
-import {isAboutHiddenFiles} from '../../core/settings/stored-messages.js'
-import type {FileEntry, StoredFinding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
+import {isAboutHiddenFiles, isAboutTornCopy} from '../../core/settings/stored-messages.js'
+import type {
+  FileEntry,
+  StoredFinding,
+  FindingDraft,
+  Hold,
+  IgnoreRule,
+  Receipt,
+} from '../../core/state/catalog-records.js'
+import {browserProfileOf} from '../../core/stores.js'
 import {type Comparison, hasContents, isLossOfFile} from './compare.js'
 import type {InspectionContext} from './context.js'
 import {departureOf, newDepartures} from './departures.js'
@@ -184,8 +192,13 @@ function problemFinding(component: Component, context: ComponentContext): Findin
     message: `${quotedPath(name)} is not protected: ${quoted(problem)}`,
     advice: retryStep(remedy ?? 'Fix the cause', context),
     holds: lastHolds(name, context),
-    ...(database === undefined && {ignore: {setting: 'not_backed_up', subject: name}}),
+    ...(database === undefined && {ignore: waiverOf(component)}),
   }
+}
+
+function waiverOf({name, problem = ''}: Component): IgnoreRule {
+  if (!isAboutTornCopy(problem)) return {setting: 'not_backed_up', subject: name}
+  return {setting: 'volatile', subject: browserProfileOf(name) ?? name}
 }
 
 function excludedFinding(component: Component, context: ComponentContext): FindingDraft | undefined {

@@ -10,6 +10,16 @@ export function isAboutHiddenFiles({message}: {readonly message: string}): boole
   return message.includes(HIDDEN_FILES)
 }
 
+/** The `problem` of a database whose files may be of different instants. */
+export const TORN_DATABASE = 'the database changed while its files were copied'
+/** Ends the `problem` of a store whose files may be of different instants. */
+export const TORN_STORE = 'changed while it was read, so it may come back damaged'
+
+/** True if a component's `problem` is about data that is in the backup, but may be inconsistent. */
+export function isAboutTornCopy(problem: string): boolean {
+  return problem.startsWith(TORN_DATABASE) || problem.endsWith(TORN_STORE)
+}
+
 /** Reads the verdict of a restore test from the message of its step, where versions up to 0.12.0 have stored it. */
 export function verdictInMessage(message: string): Pick<FailureDetails, 'obstacle' | 'verdict'> {
   const [, verdict, obstacle] = /^(skipped|unconfirmed): (.*)/s.exec(message) ?? []

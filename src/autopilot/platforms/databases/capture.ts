@@ -7,6 +7,7 @@ import {NO_FOLLOW} from '../../core/programs/no-follow.js'
 import {isWithin, outermost} from '../../core/programs/paths.js'
 import {inPhase} from '../../core/programs/progress.js'
 import type {Component} from '../../core/settings/component.js'
+import {TORN_DATABASE} from '../../core/settings/stored-messages.js'
 import {filesOf, readActivity, type Activity} from './activity.js'
 import {captureDump} from './capture-server.js'
 import {captureSqlite, checkIdleSqlite, reportHiddenWals} from './capture-sqlite.js'
@@ -84,8 +85,7 @@ export function watchFiles(
             continue
           }
 
-          const changed = 'the database changed while its files were copied'
-          const problem = obstacle === undefined ? changed : `${changed}, and ${obstacle.message}`
+          const problem = obstacle === undefined ? TORN_DATABASE : `${TORN_DATABASE}, and ${obstacle.message}`
           const wasIdle = database.engine === 'sqlite' && obstacle === undefined
           const writers = yield* writersOf(database.path!, host)
           const remedy = wasIdle

@@ -63,7 +63,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       const unreadable = new Map<string, string>()
       const {
         components: databases,
-        value: {moved = [], ...read},
+        value: {moved = [], torn = [], ...read},
         warnings: ofDatabases,
         remedies = new Map(),
         ...cleanup
@@ -73,7 +73,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       const warnings = (await files.warnings?.(service, programs)) ?? []
       const ignored = await ignoredExclusions(service, selection.paths, programs).unwrapOr([])
       const problems = [...hidden, ...moved.map((folder) => movedProblem(folder))]
-      const checked = withProblems(merged(components, databases), problems)
+      const checked = withTornStores(withProblems(merged(components, databases), problems), torn)
       const advise = await unreadableAdvice(unreadable, selection.paths, service.host, programs)
       return ok({
         ...read,
@@ -188,6 +188,17 @@ function withProblems(components: readonly Component[], problems: readonly PathP
     if (found === undefined || component.leftOut !== undefined || component.problem !== undefined) return component
     return {...component, problem: found.problem, remedy: found.remedy}
   })
+}
+
+/** Makes each torn store a component of its own, so that its problem casts no doubt on the files around it. */
+function withTornStores(components: readonly Component[], torn: readonly PathProblem[]): Component[] {
+  const byName = new Map(components.map((component) => [component.name, component]))
+  for (const {path: name, problem, remedy} of torn) {
+    const known = byName.get(name)
+    if (known?.problem === undefined) byName.set(name, {...known, name, problem, remedy})
+  }
+
+  return [...byName.values()]
 }
 
 /**

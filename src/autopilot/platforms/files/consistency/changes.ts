@@ -63,6 +63,12 @@ function isModified(before: ListedFile, after: ListedFile): boolean {
   return !(LOG.test(after.path) && after.sizeBytes > before.sizeBytes)
 }
 
+/** True if a file is new, or is the same file with more bytes. */
+export function hasOnlyGrown(before: ListedFile | undefined, after: ListedFile | undefined): boolean {
+  if (before === undefined || after === undefined) return before === undefined
+  return after.sizeBytes > before.sizeBytes && stateOf(after).inode === stateOf(before).inode
+}
+
 /**
  * Returns the most recently changed files, up to a fixed total size. They are the most likely to change next, and a
  * change to a file that was not copied means that the backup has to start again.

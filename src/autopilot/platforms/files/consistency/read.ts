@@ -16,8 +16,10 @@ import {Shell} from '../../databases/shell.js'
 import {isThisContainer} from '../../docker/this-container.js'
 import {NEW_STAGE} from '../databases.js'
 import {fileSet, stateOf, type FileSetSelection} from '../file-set/file-set.js'
+import type {PathProblem} from '../kind.js'
 import {changedPaths, movedFolders, RECENT_BYTES, recentPaths, type LiveFiles} from './changes.js'
 import {copyFiles, payloadAt, type Instant} from './copy.js'
+import {tornStores} from './torn-stores.js'
 
 const PAUSE_SECONDS = 30
 /** More than this could hardly be copied within the time limit. */
@@ -63,6 +65,8 @@ export interface ConsistentRead<T> {
   readonly warnings: readonly string[]
   /** The folders that were moved during the last attempt, by their former paths. Their files may be missing. */
   readonly moved?: readonly string[]
+  /** The stores that may be inconsistent. */
+  readonly torn?: readonly PathProblem[]
   /** Set if a container might still be paused. */
   readonly cleanupFailure?: Failure
 }
@@ -89,6 +93,7 @@ type Steps<T> = AsyncGenerator<Err<never, Failure>, Result<T, Failure>>
 interface CopiedInstant extends Instant {
   /** The paths that changed during the copy. */
   readonly torn: readonly ByteString[]
+  readonly tornStores: readonly PathProblem[]
 }
 
 class ConsistentReader {
@@ -112,11 +117,17 @@ class ConsistentReader {
 
   async *read<T>(use: (payload: Payload) => ResultAsync<T, Failure>): Steps<ConsistentRead<T>> {
     const {containers, payload, programs, selection} = this.files
-    const done = (value: T, warnings: readonly string[], moved: readonly ByteString[] = []) =>
+    const done = (
+      value: T,
+      warnings: readonly string[],
+      moved: readonly ByteString[] = [],
+      torn: readonly PathProblem[] = [],
+    ) =>
       ok({
         value,
         warnings,
         ...(moved.length > 0 && {moved: moved.map((path) => toText(path))}),
+        ...(torn.length > 0 && {torn}),
         ...defined({cleanupFailure: this.cleanupFailure}),
       })
     const unchecked = (value: T, {message}: Failure) => done(value, [`files were not checked for changes: ${message}`])
@@ -144,7 +155,9 @@ class ConsistentReader {
       )
       const isFinal = moved.length === 0 && missed.every((path) => this.tooLarge.has(path))
       if (isFinal || obstacle !== undefined || attempt === MAX_ATTEMPTS) {
-        return done(value, inconsistencyWarnings([...(instant?.torn ?? []), ...missed], obstacle), moved)
+        const live = tornStores({before: instant?.listing ?? before, after: after.value, paths: missed})
+        const warnings = inconsistencyWarnings([...(instant?.torn ?? []), ...missed], obstacle)
+        return done(value, warnings, moved, [...(instant?.tornStores ?? []), ...live])
       }
 
       // Only a folder was moved. That needs neither a pause nor a copy.
@@ -265,7 +278,8 @@ class ConsistentReader {
 
         // List again even during a pause, because a process outside the containers may write too.
         const after = yield* this.list(programs)
-        return ok({...instant, torn: this.recordChanges(listing, after)})
+        const torn = this.recordChanges(listing, after)
+        return ok({...instant, torn, tornStores: tornStores({before: listing, after, paths: torn})})
       }.bind(this),
     )
   }

@@ -106,6 +106,23 @@ describeAsRoot("a user's login, and data on a NAS", () => {
       expect(shell('stat -c %u photos/data/1.jpg')).to.equal(String(APPLICATION))
     })
 
+    it("another user's files in a plain folder are a problem that can be waived, and root's are none", async () => {
+      for (const name of ['1.jpg', '2.jpg']) site.write(`photos/${name}`, 'purr')
+
+      logInAsUser()
+      configure({type: 'generic', compose: undefined, backup_paths: [site.at('photos')], host: 'ops@apps'})
+      shell('chown 0:0 photos/1.jpg')
+      await run('backup run')
+
+      shell(`chown ${APPLICATION} photos/2.jpg`)
+      expect((await autopilot('backup run')).exitCode).to.equal(10)
+      const {stdout, stderr} = await autopilot('status')
+      expect(stdout + stderr).to.contain('with its owners')
+      await run(`ignore ${/autopilot ignore (\w+)/.exec(stdout + stderr)![1]} --yes`)
+      await run('backup run')
+      await run('status')
+    })
+
     it("a user's own files are no problem, and come back with their group", async () => {
       startApplication(`${USER}:${USERS_GROUP}`)
       await run('backup run')

@@ -47,18 +47,29 @@ export async function reviewRestoreAccess(autopilot: Autopilot): Promise<void> {
 }
 
 /**
- * Reports a login that cannot restore the owners of an application's files, and never fails. The backup itself is
+ * Reports a login that cannot restore the owners of a service's files, and never fails. The backup itself is
  * complete, so the finding is not stored with it, and never sends a restore to an older one.
  */
 export async function reviewOwners(autopilot: Autopilot, service: ServiceSettings): Promise<void> {
   const obstacles = await autopilot.drivers.source(service).obstacles?.('owners').unwrapOr(undefined)
   if (obstacles === undefined || autopilot.signal.aborted) return
 
-  const drafts = obstacles.slice(0, 1).map((obstacle) => ownersFinding(obstacle, service))
+  const unwaived = obstacles.filter(
+    ({isOptional, path}) => !isOptional || !service.notBackedUp?.includes(ownersOf(path)),
+  )
+  const drafts = unwaived.slice(0, 1).map((obstacle) => ownersFinding(obstacle, service))
   reportFindings(autopilot, {service: service.name, codes: ['owners-not-restorable']}, drafts)
 }
 
-function ownersFinding({advice, isRootless, path, reason}: RestoreObstacle, {name}: ServiceSettings): FindingDraft {
+/** The entry in `not_backed_up` that waives the owners of a folder's files. */
+function ownersOf(path: string): string {
+  return `owners in ${path}`
+}
+
+function ownersFinding(
+  {advice, isOptional, isRootless, path, reason}: RestoreObstacle,
+  {name}: ServiceSettings,
+): FindingDraft {
   const finding = {code: 'owners-not-restorable', subject: ''} as const
   if (isRootless) {
     return {
@@ -72,7 +83,8 @@ function ownersFinding({advice, isRootless, path, reason}: RestoreObstacle, {nam
   return {
     ...finding,
     severity: 'problem',
-    message: `${quotedPath(path)} could not be restored, because ${reason}`,
+    message: `${quotedPath(path)} could not be restored${isOptional ? ' with its owners' : ''}, because ${reason}`,
     advice: prose`${advice}. Then run: ${homelab`autopilot backup run ${name}`}`,
+    ...(isOptional && {ignore: {setting: 'not_backed_up', subject: ownersOf(path)}}),
   }
 }

@@ -62,6 +62,8 @@ export interface SharedPath {
 
 /** A folder in which a restore cannot create files, or cannot give them their owners. */
 export interface RestoreObstacle {
+  /** Set if a restore would go ahead, and give the files to the login. */
+  readonly isOptional?: true
   readonly path: string
   /** A clause, such as `this login cannot create files`. */
   readonly reason: string
@@ -218,6 +220,8 @@ export interface RestorePlan {
   /** The steps of the restore, as text to display. */
   readonly text: Prose
   readonly warnings: readonly Prose[]
+  /** True if wanted data would not come back. The warnings name it. */
+  readonly isPartial?: boolean
   /** Set if the request has `missing`. */
   readonly missing?: MissingFiles
   /** Each file and directory that a request with `missing` would put back, by its path in the backup. */

@@ -135,7 +135,7 @@ export function exitCodesPage() {
     '# Exit codes',
     'All commands use the same exit codes, with and without `--json`. With `--json`, the field `error.code` identifies the error more precisely.',
     table(['Exit code', 'Meaning', '`error.code`'], rows),
-    'Commands that run a program in a guest, such as `homelab proxmox vm exec`, pass on the exit code of that program.',
+    'Commands that run a program in a guest, such as `homelab proxmox vm exec`, pass on the exit code of that program. A dry run exits with the code that its plan foresees.',
   ]
 }
 

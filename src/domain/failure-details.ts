@@ -262,6 +262,7 @@ export type FailureReason =
   | 'archive-damaged'
   | 'archive-unreadable'
   | 'attached-elsewhere'
+  | 'backup-in-doubt'
   | 'backup-job'
   | 'backup-limit'
   | 'bind-mount'

@@ -23,7 +23,7 @@ import {
 } from '../core/settings/target.js'
 import type {Receipt, Replica} from '../core/state/catalog-records.js'
 import type {Step} from '../core/state/state.js'
-import {archiveDamage} from './archive-damage.js'
+import {archiveDamage, recordFailedCopy} from './archive-damage.js'
 import type {ServiceResult} from './backup.js'
 import {shortBackupId} from './catalog/selection.js'
 import {targetStatus} from './catalog/target-status.js'
@@ -523,6 +523,7 @@ function attemptCopy(
 
       const damage = archiveDamage(original, failed.message)
       recordDamage(autopilot, primary, original, damage)
+      recordFailedCopy(autopilot, original, failed.message)
       return {...failed, message: damage.message, hint: prose`To back up again: ${storeCommand(primary)}`}
     })
     state.transaction(() => {

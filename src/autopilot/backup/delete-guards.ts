@@ -12,6 +12,7 @@ import {canAcknowledge} from './catalog/findings.js'
 import {heldReplicas, isLastGood} from './catalog/retention.js'
 import {shortBackupId} from './catalog/selection.js'
 import {assess} from './catalog/verdict.js'
+import {flawFinder} from './flaws.js'
 import {knownBackups} from './lookup.js'
 import {checkProtections, releaseCommand} from './protections.js'
 import {isManaged} from './scan.js'
@@ -139,14 +140,24 @@ function checkNotHeld(
 
 /** The primary destination must keep a good backup. If it has none, the copies must. */
 function checkNotLast(
-  {catalog, settings}: Autopilot,
+  autopilot: Autopilot,
   service: ServiceSettings,
   {id, run}: Pick<Backup, 'id' | 'run'>,
   reached: readonly BackupTarget[],
 ): Result<void, Failure> {
-  const originals = catalog.replicas(primaryTarget(settings, service))
-  const all = reached.flatMap((target) => catalog.replicas(target))
-  if (!isLastGood(originals, run) && !isLastGood(all, run)) return ok()
+  const {catalog, settings} = autopilot
+  const flawOf = flawFinder(autopilot, service)
+  const withoutFlaws = (target: BackupTarget) => {
+    const flawed = knownBackups(autopilot, target).filter((backup) => flawOf(backup) !== undefined)
+    return catalog.replicas(target).filter(({receipt}) => !flawed.some((backup) => backup.id === receipt.id))
+  }
+
+  const isLastAt = (targets: readonly BackupTarget[]): boolean =>
+    isLastGood(
+      targets.flatMap((target) => catalog.replicas(target)),
+      run,
+    ) || isLastGood(targets.flatMap(withoutFlaws), run)
+  if (!isLastAt([primaryTarget(settings, service)]) && !isLastAt(reached)) return ok()
 
   const hint = service.isRemoved
     ? prose`To delete all its backups: ${homelab`autopilot remove ${service.name} --delete-backups`}`

@@ -1,7 +1,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
-import {prose} from '../../domain/text/advice.js'
+import {homelab, prose} from '../../domain/text/advice.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -24,8 +24,9 @@ import {
   storeCommand,
   targetsOnSameDevice,
 } from './findings.js'
+import {flawFinder} from './flaws.js'
 import {probeTargets} from './immutability.js'
-import {formerAddressHint} from './lookup.js'
+import {formerAddressHint, knownBackups} from './lookup.js'
 import {missingBundles, reviewBundles} from './missing-bundles.js'
 import {protectedRuns} from './protections.js'
 import {ScanBatch, scanTarget} from './scan.js'
@@ -261,7 +262,7 @@ export function readReplica(
 /**
  * Fully verifies a service's newest backup at a destination, or every backup if `all` is set. If this installation has
  * no backups there, verifies those that other installations made. Fails with `check-failed` if a backup is damaged,
- * missing or unsigned.
+ * missing or unsigned, or has a flaw that `flawFinder` knows.
  */
 export function verifyTarget(
   autopilot: Autopilot,
@@ -281,20 +282,32 @@ export function verifyTarget(
       return fail('check-failed', message, {hint: formerAddressHint(autopilot, target) ?? hint})
     }
 
+    const flawOf = flawFinder(autopilot, target.service, foreign)
+    const listed = [...knownBackups(autopilot, target), ...foreign]
     const problems: string[] = []
+    const flaws: string[] = []
     for (const backup of chosen) {
       const isGone = 'condition' in backup && backup.condition === 'missing'
       const damage = isGone ? backup.reason : yield* readReplica(autopilot, target, destination, backup, 'full')
+      const stored = listed.find(({id}) => id === backup.id)
+      const flaw = stored && flawOf(stored)
       if (damage !== undefined) problems.push(damage)
+      else if (flaw !== undefined) flaws.push(`backup ${backup.id} has a problem: ${flaw}`)
       else if ('isUnsigned' in backup) problems.push(`backup ${backup.id} can be read, but ${UNSIGNED}`)
     }
 
-    if (problems.length === 0) return ok({checked: chosen.map(({id}) => id)})
+    if (problems.length + flaws.length === 0) return ok({checked: chosen.map(({id}) => id)})
+
+    const {name} = target.service
+    const details = {service: name, damaged: problems.length + flaws.length, checked: chosen.length}
+    if (problems.length === 0) {
+      const retry = prose`Fix the cause, then back up again: ${homelab`autopilot backup run ${name}`}`
+      return fail('check-failed', flaws.join('; '), {hint: retry, details})
+    }
 
     // Damage in a repository can affect several backups. Rescan the destination to record all affected ones.
     ignoreFailure(await scanTarget(autopilot, target), 'the scan records its own failure')
-    const details = {service: target.service.name, damaged: problems.length, checked: chosen.length}
-    return fail('check-failed', [...new Set(problems)].join('; '), {hint, details})
+    return fail('check-failed', [...new Set([...problems, ...flaws])].join('; '), {hint, details})
   })
 }
 

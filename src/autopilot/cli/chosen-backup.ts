@@ -14,7 +14,7 @@ import {momentAt} from '../../domain/time/moment.js'
 import type {GuestRestorePlan} from '../../services/backup/restore.js'
 import {makePlan} from '../../services/operation/plan.js'
 import {isDataLoss} from '../backup/catalog/findings.js'
-import {backupWarnings, isNewer, shortBackupId} from '../backup/catalog/selection.js'
+import {backupWarnings, isNewer, isTrusted, shortBackupId} from '../backup/catalog/selection.js'
 import {chooseBackup, copiesOf, heldBackups, knownBackups, targetOf} from '../backup/lookup.js'
 import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -23,6 +23,7 @@ import {restoreOutput} from '../core/runs/output.js'
 import {Transfers} from '../core/runs/transfers.js'
 import {isHostFolder} from '../core/settings/host-folder.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
+import {isInCluster, targetsOf} from '../core/settings/target.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import {confined} from '../platforms/files/confinement/confinement.js'
 import {checkFolderSpace} from '../platforms/files/folder-space.js'
@@ -132,9 +133,11 @@ function requestOf({autopilot, flags}: BackupCommand): {before?: number; id?: st
 export async function backupToRestore(
   context: RestoreCommand,
 ): Promise<{backup: Backup; wasAsked: boolean; folder: string | undefined}> {
-  const {autopilot, command, flags, service} = context
+  const {autopilot, command, service} = context
   const request = {...requestOf(context), paths: pathsOf(context), isMissingOnly: isMissingOnly(context)}
   const {gaps, verdict} = await command.unwrap(chooseForRestore(autopilot, service, request))
+  if (!('offers' in verdict)) refuseBlindOverwrite(context, verdict, gaps)
+
   for (const gap of gaps) await command.warning(gap)
 
   const {choice, folder} = 'offers' in verdict ? await settle(context, verdict) : {choice: verdict}
@@ -143,8 +146,31 @@ export async function backupToRestore(
     await command.warning(warning === problem ? `the restore is incomplete: ${warning}` : warning)
   }
 
-  if (problem !== undefined && !flags['dry-run']) command.endWith(EXIT_CODES.partial)
+  if (problem !== undefined) command.endWith(EXIT_CODES.partial)
   return {backup: await withWarnings(context, backup), wasAsked: 'offers' in verdict, folder}
+}
+
+/** Ends the command if nobody has chosen the backup that would overwrite a service, and it may be the wrong one. */
+function refuseBlindOverwrite(context: RestoreCommand, {backup, doubts}: Choice, gaps: readonly string[]): void {
+  const {autopilot, command, commandFor, flags, service} = context
+  if (!flags['in-place'] || (flags.backup ?? flags.before ?? flags.from) !== undefined) return
+
+  // Only the autopilot makes the backups of other services, so the catalog knows whether a newer one exists.
+  const known = targetsOf(autopilot.settings, service).flatMap((target) => knownBackups(autopilot, target))
+  const mayHaveNewer = isInCluster(service) || known.some((other) => isTrusted(other) && isNewer(other, backup))
+  // Files are moved aside and can be put back. A guest loses its snapshots for good.
+  const failedTest = isInCluster(service) ? doubts.find(({kind}) => kind === 'test') : undefined
+  const reason = failedTest?.message ?? (mayHaveNewer ? gaps[0] : undefined)
+  if (reason === undefined) return
+
+  command.fail(
+    'refused',
+    `cannot overwrite ${service.name} with the backup from ${formatTime(backup.time)}: ${reason}`,
+    {
+      hint: prose`To use this backup anyway: ${commandFor(backup)}`,
+      details: {reason: 'backup-in-doubt'},
+    },
+  )
 }
 
 /** True if a restore only puts back missing files. */
@@ -269,6 +295,8 @@ export async function restoreBackup(context: RestoreCommand, chosen: Backup, whe
       if (result.problems !== undefined) command.endWith(EXIT_CODES.partial)
       return ok(restoreOutput<AnyRestore>(result))
     })
+
+  if (flags['dry-run'] && plan.isPartial) command.endWith(EXIT_CODES.partial)
 
   const {confirmation, text, warnings} = plan
   const preview = restoreOutput<typeof plan.preview | GuestRestorePlan['preview']>(plan.preview)

@@ -65,6 +65,8 @@ export async function putBackMissing(context: RestoreCommand, chosen: Backup, wa
     await command.unwrap(command.prompt.confirm(confirmation.question, '--yes').mapErr((failed) => ({...failed, hint})))
   }
 
+  if (flags['dry-run'] && missing.problems.length > 0) command.endWith(EXIT_CODES.partial)
+
   const asks = command.prompt.possible && missing.folders.length > 0
   const question = confirmation?.question ?? (asks ? 'Put these files back?' : undefined)
   const change = makePlan({preview: restoreOutput(preview), warnings, destructive: confirmation !== undefined, apply})

@@ -3,6 +3,7 @@
 import {isDataLoss} from '../backup/catalog/findings.js'
 import {isNewer} from '../backup/catalog/selection.js'
 import {pathOfSubject} from '../backup/changes/wording.js'
+import type {FailedTests} from '../backup/failed-tests.js'
 import {isWithin, overlaps} from '../core/programs/paths.js'
 import type {Component} from '../core/settings/component.js'
 import {isAnonymousVolumePath} from '../core/settings/volumes.js'
@@ -40,8 +41,7 @@ export interface Evidence {
   readonly now: number
   /** The open findings. */
   readonly findings: readonly StoredFinding[]
-  /** `isUnreadable` means that a real restore failed on the backup's data. */
-  readonly failedTest: (backup: Backup) => {readonly reason: string; readonly isUnreadable?: boolean} | undefined
+  readonly failedTest: FailedTests
 }
 
 export interface ProblemScope {

@@ -91,6 +91,7 @@ export default class AutopilotRecoverSettings extends AutopilotCommand {
     // The changes come last, so that no text from the export can push them off the screen or imitate them.
     const remarks = notes.length === 0 ? [] : [...noteSections(notes).slice(1), '']
     const plan = joinProse([...remarks, ...changes], '\n')
+    if (sortNotes(notes).failures.length > 0) this.endWith(EXIT_CODES.partial)
     if (flags['dry-run']) return this.present({dryRun: true, export: source, steps, ...sortNotes(notes)}, {text: plan})
     if (steps.length === 0) return this.present({export: source, created: [], ...sortNotes(notes)}, {text: plan})
 

@@ -78,6 +78,8 @@ export default class AutopilotRemove extends EntryCommand {
     const planned = service === undefined ? [] : await ownBackups(autopilot, service)
     const preview = describe('would remove', 'would delete', planned)
     if (flags['dry-run']) {
+      if (planned.some(({obstacle}) => obstacle !== undefined)) this.endWith(EXIT_CODES.partial)
+
       const backups = planned.map((stored) => deletionJson(stored))
       return this.present({name, files, settings, backups, changed: false, dryRun: true}, {text: preview.join('\n')})
     }

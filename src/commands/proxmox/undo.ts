@@ -79,12 +79,17 @@ export default class Undo extends ResourceCommand {
   private async revert(record: HistoryRecord, plan: Plan<Diff, Applied>, flags: ChangeFlags) {
     this.undoOf = record.id
     const result = await this.applyPlan(plan, flags, 'Make')
-    if (flags['dry-run'] === true) return result
 
-    const applied = result as Applied
     // A deletion is irreversible itself, but it reverts the creation completely.
     const kept = plan.preview.resources.filter(({action}) => action !== 'delete')
     const notUndone = kept.flatMap(({irreversible = [], title}) => irreversible.map((part) => prose`${title}: ${part}`))
+    if (flags['dry-run'] === true) {
+      const isReadable = plan.preview.resources.every(({action}) => action !== 'unknown')
+      if (!plan.changes && isReadable && notUndone.length > 0) this.endWith(EXIT_CODES.refused)
+      return result
+    }
+
+    const applied = result as Applied
     const isImpossible = !plan.changes && applied.ok && notUndone.length > 0
     // A failed undo stays the latest change. Otherwise a retry would revert an earlier, unrelated change.
     if (isImpossible) this.endWith(EXIT_CODES.refused)

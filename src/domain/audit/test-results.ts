@@ -1,11 +1,19 @@
 /** Applies the results of backup tests to the audit. */
 
 import {parseBackupVolume} from '../backup/backup.js'
-import {currentTest, isFailedRestore, repairAdvice, testWithUnits, type RecordedTest} from '../restore-test/recorded.js'
+import {
+  conclusiveTest,
+  currentTest,
+  isFailedCopy,
+  isFailedRestore,
+  repairAdvice,
+  testWithUnits,
+  type RecordedTest,
+} from '../restore-test/recorded.js'
 import {failedUnitsWarning} from '../restore-test/units.js'
 import {homelab, prose} from '../text/advice.js'
 import {timeOf, type AuditFacts, type GuestFacts} from './facts.js'
-import {problem, warning, type Fault} from './finding.js'
+import {backUpNow, problem, warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'
 
 export interface LastTest extends Pick<RecordedTest, 'reason' | 'testedAt'> {
@@ -38,7 +46,7 @@ export function lastTestOf(
  */
 export function testFaults(subject: GuestFacts, facts: AuditFacts, tests: readonly RecordedTest[]): Fault[] {
   const own = tests.filter((test) => isOwn(test, subject, facts))
-  return [...failedTestFaults(currentTest(own)), ...unitFaults(testWithUnits(own))]
+  return [...failedCopyFaults(subject, own), ...failedTestFaults(currentTest(own)), ...unitFaults(testWithUnits(own))]
 }
 
 /** One fault per unit and without a volume, so that an ignore rule covers this unit in all backups, and no other unit. */
@@ -46,6 +54,15 @@ function unitFaults(test: RecordedTest | undefined): Fault[] {
   const advice =
     'Check the unit in the original guest. If it only needs the network, ignore this finding. Otherwise fix it, then back up and test again.'
   return (test?.failedUnits ?? []).map((unit) => warning('unit-failed', failedUnitsWarning([unit]), {advice}))
+}
+
+function failedCopyFaults({backups: [newest]}: GuestFacts, tests: readonly RecordedTest[]): Fault[] {
+  const test = conclusiveTest(tests.filter(({backup}) => backup?.volume === newest?.volume))
+  if (newest === undefined || test === undefined || !isFailedCopy(test)) return []
+
+  const {storage, volume} = newest
+  const remedy = {advice: `Check the disks of ${storage}.`, fix: backUpNow(storage), volume}
+  return [problem('backup-damaged', `the newest backup on ${storage} is damaged: ${test.reason}`, remedy)]
 }
 
 function failedTestFaults(test: RecordedTest | undefined): Fault[] {

@@ -96,6 +96,11 @@ export function neededVolumes(fates: readonly VolumeFate[]): VolumeFate[] {
   return fates.filter(({fate}) => fate === 'attached' || fate === 'blocked')
 }
 
+/** True if a restore will leave its guest stopped, because it cannot attach a volume. */
+export function staysStopped(fates: readonly VolumeFate[]): boolean {
+  return fates.some(({fate}) => fate === 'blocked')
+}
+
 /** The settings that attach volumes after a restore. */
 export function linesToAttach(fates: readonly VolumeFate[]): Values {
   const attached = fates.filter(({fate}) => fate === 'attached')

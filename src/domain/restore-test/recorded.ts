@@ -22,6 +22,7 @@ export interface TestRecord {
 
 interface DatedTest {
   readonly result: string
+  readonly reason?: string
   readonly testedAt: string
   readonly backup?: {readonly time: string}
 }
@@ -29,9 +30,10 @@ interface DatedTest {
 /**
  * Returns the test that all outputs show for a guest: that of the newest tested backup. A failure stays until the same
  * or a later backup passes. A skipped test is returned only if there is no other.
- * @param tests the tests of one guest, latest first
+ * @param recorded the tests of one guest, latest first
  */
-export function currentTest<T extends DatedTest>(tests: readonly T[]): T | undefined {
+export function currentTest<T extends DatedTest>(recorded: readonly T[]): T | undefined {
+  const tests = recorded.filter((test) => !isFailedCopy(test))
   const conclusive = conclusiveTest(tests)
   if (conclusive?.result === 'failed') return conclusive
   return newestBackupFirst(tests).find(({result}) => result !== 'skipped') ?? tests[0]
@@ -75,6 +77,31 @@ export const RESTORE_FAILED = 'a restore failed: '
 /** True if a failure was recorded by a real restore, not by a test. */
 export function isFailedRestore({reason}: Pick<RecordedTest, 'reason'>): boolean {
   return reason.startsWith(RESTORE_FAILED)
+}
+
+/** Begins the reason of a record that comes from a copy, which has found the archive incomplete or corrupt. */
+export const COPY_FAILED = 'a copy failed: '
+
+/** True if a failure was recorded by a copy. It concerns only that archive, so a new backup needs no test to end it. */
+export function isFailedCopy({reason = ''}: Pick<DatedTest, 'reason'>): boolean {
+  return reason.startsWith(COPY_FAILED)
+}
+
+/**
+ * Says why a guest's backup is in doubt, or returns undefined: it has failed its last conclusive test, or the
+ * verification of its backup server.
+ * @param tests latest first
+ */
+export function doubtAboutBackup(
+  {verified, volume}: {readonly volume: string; readonly verified?: boolean | undefined},
+  tests: readonly RecordedTest[],
+): string | undefined {
+  const test = conclusiveTest(tests.filter(({backup}) => backup?.volume === volume))
+  if (test?.result === 'failed') {
+    return isFailedRestore(test) || isFailedCopy(test) ? test.reason : `it failed its test: ${test.reason}`
+  }
+
+  return verified === false ? 'it failed the verification of its backup server' : undefined
 }
 
 /** Says how to get rid of a failed test. Later snapshots on a backup server reuse a lost chunk until a verification fails. */

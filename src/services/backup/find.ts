@@ -31,6 +31,7 @@ import type {StorageDefinition} from '../../domain/storage/definition.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
+import {formatTime} from '../../domain/time/format.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {BackupRepository, type BackupVolume} from '../../repositories/storage/backups.js'
@@ -49,6 +50,8 @@ export interface BackupPlaces extends StorageAccess {
   readonly onSkipped?: (warning: Prose) => Promise<void>
   /** Receives the other warnings of a search for a guest's backup: unseen storages, and doubts about its owner. */
   readonly onUnseen?: (warning: Prose) => Promise<void>
+  /** Set if the backup will overwrite its guest. A search for the newest one then fails if a storage may hide a newer one. */
+  readonly overwrites?: boolean
 }
 
 /** A storage that could not be listed. */
@@ -214,7 +217,14 @@ export class BackupInventoryService extends Service {
       if (guest !== undefined && !isAutomatic) await this.warnIfForeign(guest, picked.value, resources, places)
 
       const chosen = isAutomatic ? await this.pickOwn(guest, candidates, which, resources, places) : picked
-      await this.reportUnseen(chosen.unwrapOr(picked.value), unseen, resources, places)
+      if (places.onUnseen === undefined && !places.overwrites) return chosen
+
+      const gaps = await this.gapsAround(chosen.unwrapOr(picked.value), unseen, resources, places)
+      if (places.overwrites && which === 'latest' && guest !== undefined && chosen.isOk() && gaps.length > 0) {
+        return err(mayBeOutdated(guest, chosen.value, gaps))
+      }
+
+      for (const gap of gaps) await places.onUnseen?.(gap)
       return chosen
     })
   }
@@ -275,20 +285,16 @@ export class BackupInventoryService extends Service {
   }
 
   /** Names the storages that may hold a better match. `acceptSkipped` has already named the skipped ones. */
-  private async reportUnseen(
+  private async gapsAround(
     chosen: Backup,
     unseen: readonly UnlistedStorage[],
     resources: ClusterResources,
     places: BackupPlaces,
-  ): Promise<void> {
-    const {onUnseen} = places
-    if (onUnseen === undefined) return
-
+  ): Promise<string[]> {
     const failed = unseen.filter(({isSkipped}) => !isSkipped)
     const hidden = await this.hidingStorages(chosen, resources, places)
-    for (const warning of new Set([...failed, ...hidden].map(unlistedWarning))) await onUnseen(warning)
-
-    for (const storage of await this.disabledStorages()) await onUnseen(disabledWarning(storage))
+    const disabled = await this.disabledStorages()
+    return [...new Set([...failed, ...hidden].map(unlistedWarning)), ...disabled.map(disabledWarning)]
   }
 
   /** The storages that may hide newer backups from this login. Proxmox VE leaves those out without an error. */
@@ -603,6 +609,13 @@ function onlyForeignBackups(guest: Guest, {volume}: Backup): Failure {
       prose`To use the newest one with VMID ${String(vmid)} anyway, give its volume ID, as in: ${homelab`proxmox backup restore ${volume} --as NAME`}`,
     ),
     details: {vmid, node, volume, reason: 'other-guest'},
+  })
+}
+
+function mayBeOutdated(guest: Guest, {time, volume}: Backup, gaps: readonly string[]): Failure {
+  return failure('refused', `cannot tell the newest backup of ${guestLabel(guest)}: ${gaps.join('; ')}`, {
+    hint: prose`To overwrite the guest with the backup from ${formatTime(Date.parse(time))} anyway: ${homelab`proxmox backup restore ${volume} --in-place --stop`}`,
+    details: {vmid: guest.vmid, node: guest.node, volume, reason: 'backup-in-doubt'},
   })
 }
 

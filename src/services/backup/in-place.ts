@@ -1,4 +1,5 @@
 import {ok, type Result} from 'neverthrow'
+import type {Backup} from '../../domain/backup/backup.js'
 import type {RestorePlan} from '../../domain/backup/restore-plan.js'
 import type {SavedConfig} from '../../domain/backup/saved-config.js'
 import {erasedVolumes, type VolumeFate} from '../../domain/backup/volume-fates.js'
@@ -89,6 +90,18 @@ export function refusalInPlace(
   }
 
   return undefined
+}
+
+/** Refuses to overwrite a guest with a doubtful backup that the user has not named. */
+export function newestInDoubt(target: Guest, {volume}: Backup, doubt: string): Failure {
+  const {node, vmid} = target
+  return failure('refused', `cannot overwrite ${guestLabel(target)} with its newest backup: ${doubt}`, {
+    hint: sentences(
+      prose`Choose another backup by its volume ID: ${homelab`proxmox backup list ${vmid}`}`,
+      prose`To use this one anyway: ${homelab`proxmox backup restore ${volume} --in-place --stop`}`,
+    ),
+    details: {vmid, node, volume, reason: 'backup-in-doubt'},
+  })
 }
 
 /** Says how to restore a backup that is not of the guest that has its VMID now. */

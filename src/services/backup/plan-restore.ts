@@ -29,6 +29,7 @@ import {checkGuestName} from '../../domain/guest/name.js'
 import {checkVmid} from '../../domain/guest/vmid.js'
 import {startMemory} from '../../domain/placement/facts.js'
 import {missing} from '../../domain/placement/new-guest.js'
+import {doubtAboutBackup} from '../../domain/restore-test/recorded.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {shellWord} from '../../domain/text/shell-words.js'
@@ -41,7 +42,14 @@ import {VolumeUseService} from '../guest/volume-use.js'
 import {ReachCheck} from '../placement/reach.js'
 import {Service} from '../service.js'
 import {BackupInventoryService} from './find.js'
-import {allowingMismatch, checkNodeNotLost, otherGuestHint, otherGuestWarning, refusalInPlace} from './in-place.js'
+import {
+  allowingMismatch,
+  checkNodeNotLost,
+  newestInDoubt,
+  otherGuestHint,
+  otherGuestWarning,
+  refusalInPlace,
+} from './in-place.js'
 import {withMissingIsos} from './missing-isos.js'
 import {checkNotOwnConnection} from './own-connection.js'
 import type {PlacedRestore, PreparedRestore, GuestRestoreRequest, RestoreSpace} from './restore-request.js'
@@ -67,7 +75,7 @@ export class RestorePreparation extends Service {
   prepare(asked: GuestRestoreRequest): ResultAsync<PreparedRestore, Failure> {
     return this.steps(async function* () {
       yield* checkRequest(asked)
-      const backup = yield* this.#inventory.find(asked.backup, asked.places)
+      const backup = yield* this.#inventory.find(asked.backup, {...asked.places, overwrites: asked.inPlace})
       const {type} = backup
       const vmid = originalVmid(backup)
       if (type === undefined || vmid === undefined) return err(unknownOwner(backup))
@@ -86,6 +94,13 @@ export class RestorePreparation extends Service {
 
       const request = yield* withTarget(asked, backup, vmid, resources)
       const kind = yield* kindOf(request, backup, vmid, type, resources)
+      const doubt = doubtAboutBackup(backup, request.testRecord?.list() ?? [])
+      if (doubt !== undefined && kind === 'in-place' && meansNewest(request.backup)) {
+        return err(newestInDoubt(holder!, backup, doubt))
+      }
+
+      if (doubt !== undefined) await request.places.onUnseen?.(`${backup.volume} is in doubt: ${doubt}`)
+
       const unknown = compact(storages.map((storage) => unknownStorage(storage, resources.storages)))[0]
       if (unknown !== undefined) return err(unknown)
 
@@ -420,6 +435,12 @@ function otherName({backup}: GuestRestoreRequest, guest: Guest): string | undefi
 
   const {guest: name} = address.value
   return findGuestsByName([guest], name).length > 0 ? undefined : name
+}
+
+/** True for `GUEST` and `GUEST@latest`, which leave the choice of the backup to us. */
+function meansNewest(text: string): boolean {
+  const address = parseBackupAddress(text)
+  return address.isOk() && 'which' in address.value && address.value.which === 'latest'
 }
 
 function withOptions(plan: RestorePlan, {bandwidthKib, live, pool}: GuestRestoreRequest): RestorePlan {

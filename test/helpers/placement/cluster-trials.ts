@@ -124,7 +124,7 @@ export function drainTrial(seed: number, small: boolean): Promise<string[]> {
     const before = states(oracle)
     const dry = await run('drain', node, '--dry-run', ...flags)
     const plan = dry.json()
-    if (dry.exitCode !== 0 || cluster.requests.some(({method}) => method !== 'GET')) {
+    if (dry.exitCode !== (plan.possible ? 0 : 8) || cluster.requests.some(({method}) => method !== 'GET')) {
       faults.push(`a plan ends with ${dry.exitCode}, or has changed something: ${dry.stdout}`)
     }
 

@@ -35,6 +35,7 @@ describe('autopilot backup delete', () => {
   it('exits with 9 while the disk with a copy is unplugged, and finishes when it is back', async () => {
     await homelab.run('autopilot backup run photos')
     fs.renameSync(at('usb'), at('drawer'))
+    await homelab.run(`${line} --dry-run`, {exitCode: EXIT_CODES.partial})
     const {stderr} = await homelab.run(`${line} --yes -o table`, {exitCode: EXIT_CODES.partial})
     expect(stderr).to.contain('stays in usb')
 

@@ -187,6 +187,7 @@ describe('autopilot remove, rename and uninstall', () => {
     expect(archives('backups/photos')).to.have.length(2)
 
     fs.renameSync(at('usb'), at('drawer'))
+    await homelab.run('autopilot remove photos --delete-backups --dry-run', {exitCode: EXIT_CODES.partial})
     const {stdout} = await homelab.run('autopilot remove photos --delete-backups --yes', {exitCode: EXIT_CODES.partial})
     expect(stdout).to.contain('deleted 1 backup in').and.contain('cannot delete the backups in usb')
     fs.renameSync(at('drawer'), at('usb'))

@@ -3,7 +3,7 @@ import {defined} from '../../../domain/defined.js'
 import {withDetails, type Failure} from '../../../domain/failure.js'
 import type {GuestRef} from '../../../domain/guest.js'
 import {ENVIRONMENT_FAILURES} from '../../../domain/restore-test/blame.js'
-import {currentTest, type TestRecord} from '../../../domain/restore-test/recorded.js'
+import {currentTest, isFailedCopy, type TestRecord} from '../../../domain/restore-test/recorded.js'
 import {NO_BACKUP, type BackupTest, type TestResult} from '../../../domain/restore-test/result.js'
 import {isUnreachableFailure} from '../../core/settings/run.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -108,7 +108,9 @@ export function guestOfService({catalog, settings}: CatalogView, service: Servic
 
 function guestTests(view: TestView, service: ServiceSettings, recorded: readonly BackupTest[]): ServiceTest[] {
   const guest = guestOfService(view, service)
-  const candidates = recorded.filter(({type, vmid}) => vmid === guest?.vmid && type === guest.type)
+  const candidates = recorded.filter(
+    (test) => test.vmid === guest?.vmid && test.type === guest.type && !isFailedCopy(test),
+  )
   if (candidates.length === 0) return []
 
   const volumes = new Set(view.catalog.replicas(primaryTarget(view.settings, service)).map(({receipt}) => receipt.id))

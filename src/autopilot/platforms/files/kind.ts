@@ -51,6 +51,8 @@ export interface RestorePreview {
   readonly stopped: readonly string[]
   readonly replaced: readonly string[]
   readonly warnings: readonly Prose[]
+  /** See `RestorePlan.isPartial`. */
+  readonly isPartial?: boolean
 }
 
 export interface Sharing {

@@ -1,7 +1,7 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {asSavedValues, settingNames} from '../../../domain/backup/root-settings.js'
-import {leftOutVolumes} from '../../../domain/backup/volume-fates.js'
+import {leftOutVolumes, staysStopped} from '../../../domain/backup/volume-fates.js'
 import {volumeLabel} from '../../../domain/backup/volume-text.js'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
@@ -131,6 +131,7 @@ function plan(
       return ok({
         preview,
         text: restoreSteps(prepared),
+        isPartial: staysStopped(prepared.volumes),
         warnings,
         ...defined({confirmation: restoreQuestion(prepared)}),
       })

@@ -6,6 +6,7 @@ import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {PRIMARY} from '../../../autopilot/core/settings/target.js'
 import {runChange, type ChangeOutput} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag} from '../../../cli/flags.js'
+import {EXIT_CODES} from '../../../domain/failure.js'
 import {prose} from '../../../domain/text/advice.js'
 import {formatTime} from '../../../domain/time/format.js'
 
@@ -51,6 +52,7 @@ export default class AutopilotBackupDelete extends AutopilotCommand {
       nameKey: 'id',
     })
     if (!flags['dry-run']) await this.deliver(autopilot)
+    else if (plan.preview.remaining.length > 0) this.endWith(EXIT_CODES.partial)
     return output
   }
 }

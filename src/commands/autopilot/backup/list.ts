@@ -1,4 +1,5 @@
 import {shortBackupId} from '../../../autopilot/backup/catalog/selection.js'
+import {withFlaws, type JudgedBackup} from '../../../autopilot/backup/flaws.js'
 import {
   formerAddressHint,
   knownBackups,
@@ -10,7 +11,6 @@ import {removedServices} from '../../../autopilot/backup/removed.js'
 import {ScanBatch} from '../../../autopilot/backup/scan.js'
 import {AutopilotCommand, serviceArgs} from '../../../autopilot/cli/command.js'
 import {copyTargets, primaryTarget, type BackupTarget} from '../../../autopilot/core/settings/target.js'
-import type {Backup} from '../../../autopilot/core/state/catalog-records.js'
 import {listFlags} from '../../../cli/flags.js'
 import {asBytes, asTime} from '../../../cli/output/human.js'
 import {compact} from '../../../domain/compact.js'
@@ -21,7 +21,7 @@ import {fanOut} from '../../../services/operation/fan-out.js'
 export default class AutopilotBackupList extends AutopilotCommand {
   static override summary = 'List backups, newest first.'
   static override description =
-    'The HELD BY column names the findings that exempt a backup from retention. The value "comparison" means that files have started to disappear, so this earlier backup is kept for comparison. "protected" means that you have protected it.'
+    'The state is "problem" if a backup has failed a test, or has a database or store that changed while it was read. The HELD BY column names the findings that exempt a backup from retention. The value "comparison" means that files have started to disappear, so this earlier backup is kept for comparison. "protected" means that you have protected it.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> photos']
   static override hiddenAliases = ['autopilot:backup:ls']
   static override args = serviceArgs
@@ -42,7 +42,7 @@ export default class AutopilotBackupList extends AutopilotCommand {
     const primaries = services.map((service) => primaryTarget(settings, service))
     const copies = copyTargets(settings, services)
     const batch = new ScanBatch(autopilot, [...primaries, ...copies])
-    const backups: Backup[] = []
+    const backups: JudgedBackup[] = []
     const unsearched = new Set<string>()
     // Scan the primary destination first, because the copy destinations are compared with it.
     for (const targets of [primaries, copies]) {
@@ -63,14 +63,14 @@ export default class AutopilotBackupList extends AutopilotCommand {
           found = withOtherStorages(found, elsewhere).sort((a, b) => b.time - a.time)
         }
 
-        backups.push(...found)
+        backups.push(...withFlaws(autopilot, target.service, found))
       }
     }
 
     for (const message of unsearched) await this.warning(message)
 
     // Avoid duplicates: a copy on another Proxmox storage also appears among the guest's own backups.
-    const isListedAsCopy = ({from, id}: Backup): boolean =>
+    const isListedAsCopy = ({from, id}: JudgedBackup): boolean =>
       from !== undefined &&
       backups.some((copy) => copy.id === id && copy.place !== undefined && copy.from === undefined)
     const rows = backups

@@ -9,7 +9,7 @@ import {fanOut} from '../../../services/operation/fan-out.js'
 export default class AutopilotBackupVerify extends AutopilotCommand {
   static override summary = 'Check stored backups for damage.'
   static override description = [
-    'Reads the latest file backup of each service in full. Exits with code 10 if a backup is damaged.',
+    'Reads the latest file backup of each service in full. Exits with code 10 if a backup is damaged, has failed a restore test, or has a database or store that changed while it was read.',
     "The Proxmox VE API cannot read the contents of VM and container backups. For guest backups, the command only checks that the backup still exists. For backups on Proxmox Backup Server, the command also checks the result of the server's own verification.",
   ].join('\n\n')
   static override examples = [

@@ -1,5 +1,6 @@
 import {resolve} from 'node:path'
 import {Flags} from '@oclif/core'
+import {warnIfInDoubt} from '../../../cli/backup-test/doubt.js'
 import {backupArg, BackupCommand, backupNodeFlag} from '../../../cli/backup/backup-command.js'
 import {localArchive} from '../../../cli/backup/local-archive.js'
 import {runChange} from '../../../cli/change.js'
@@ -34,6 +35,7 @@ The file gets its name once its SHA-256 checksum matches, and the notes are save
   async run() {
     const {args, flags} = await this.parse(BackupDownload)
     const backup = await this.backup(args.backup, flags.node)
+    await warnIfInDoubt(this, backup)
     const localFile = (name: string) =>
       localArchive(resolve(this.runtime.cwd, flags.to ?? '.', name)).andTee((file) =>
         this.onClose(async () => file.close()),

@@ -1,5 +1,6 @@
 import path from 'node:path'
 import {Args} from '@oclif/core'
+import {warnIfInDoubt} from '../../../cli/backup-test/doubt.js'
 import {backupArg, BackupCommand, backupNodeFlag} from '../../../cli/backup/backup-command.js'
 import {downloadedText, planDownload} from '../../../cli/backup/download.js'
 import {listFlags, textFlag} from '../../../cli/flags.js'
@@ -50,6 +51,7 @@ Only backups on Proxmox Backup Server can be browsed. Browsing a backup on any o
   async run() {
     const {args, flags} = await this.parse(BackupFiles)
     const backup = await this.backup(args.backup, flags.node)
+    await warnIfInDoubt(this, backup)
     if (flags.to !== undefined) {
       const folder = path.resolve(this.runtime.cwd, flags.to)
       const plan = await this.unwrap(planDownload(await this.pve(), backup, args.path ?? '/', folder))

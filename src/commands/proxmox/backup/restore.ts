@@ -13,7 +13,9 @@ import {confirmFlags, dryRunFlag, waitFlags, warningsFlag} from '../../../cli/fl
 import {createNodeShell} from '../../../cli/node/node-shell.js'
 import {terminalWidth} from '../../../cli/output/wrap.js'
 import type {Question} from '../../../cli/terminal/questions.js'
+import {staysStopped} from '../../../domain/backup/volume-fates.js'
 import {defined} from '../../../domain/defined.js'
+import {EXIT_CODES} from '../../../domain/failure.js'
 import type {Prose} from '../../../domain/text/advice.js'
 import {withCreatedAt} from '../../../domain/time/output.js'
 import {identifyCluster} from '../../../services/backup-test/identify.js'
@@ -34,7 +36,7 @@ export default class BackupRestore extends BaseCommand {
 
 Restoring as a new guest never affects the original. The new one gets its own MAC addresses. By default, it has its network disconnected, has no bind mounts, and does not start at boot.
 
-An in-place restore overwrites the guest and deletes its snapshots. If it is running, add --stop. The command first makes a protected backup called a safety copy. GUEST and GUEST@latest skip safety copies, so use the volume ID to restore or delete one. If the restore task fails, the command puts the copy back and exits with code 11, or with code 12 if that fails too. If the copy can only go to the Proxmox Backup Server that holds the backup, that backup must have passed a full test within the last day.
+An in-place restore overwrites the guest and deletes its snapshots. If it is running, add --stop. GUEST and GUEST@latest are refused if the newest backup has failed a test or a verification, or if a storage that cannot be listed may have a newer one. Give a volume ID then. The command first makes a protected backup called a safety copy. GUEST and GUEST@latest skip safety copies, so use the volume ID to restore or delete one. If the restore task fails, the command puts the copy back and exits with code 11, or with code 12 if that fails too. If the copy can only go to the Proxmox Backup Server that holds the backup, that backup must have passed a full test within the last day.
 
 Disks that backups leave out are attached again before the guest starts, also those that have outlived a lost guest. If that is not possible, the guest stays stopped, and the exit code is 9. A restore that would erase such a disk is refused, unless you pass --no-safety-copy.
 
@@ -125,6 +127,8 @@ Every disk in the backup is restored. A VM's disks go either to their original s
     const onSkipped = request.inPlace ? undefined : onUnseen
     const places = defined({...request.places, onSkipped, onUnseen})
     const plan = await this.unwrap((await this.use(BackupRestoreService)).plan({...request, places, ssh, testRecord}))
+    if (flags['dry-run'] && staysStopped(plan.prepared.volumes)) this.endWith(EXIT_CODES.partial)
+
     const confirmation = restoreQuestion(plan.prepared)
     const preview = {...plan.preview, source: withCreatedAt(plan.preview.source)}
     const result = await runChange(

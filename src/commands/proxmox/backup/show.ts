@@ -1,3 +1,4 @@
+import {warnIfInDoubt} from '../../../cli/backup-test/doubt.js'
 import {backupArg, BackupCommand, backupFields, backupNodeFlag} from '../../../cli/backup/backup-command.js'
 import {withCreatedAt, type WithCreatedAt} from '../../../domain/time/output.js'
 import {BackupChangeService, type BackupDetails} from '../../../services/backup/change.js'
@@ -18,6 +19,7 @@ export default class BackupShow extends BackupCommand<WithCreatedAt<BackupDetail
   async run(): Promise<WithCreatedAt<BackupDetails>> {
     const {args, flags} = await this.parse(BackupShow)
     const backup = await this.backup(args.backup, flags.node)
+    await warnIfInDoubt(this, backup)
     const changes = await this.use(BackupChangeService)
     const details = await this.unwrap(changes.show(backup))
     return this.present(withCreatedAt(details), {columns: backupFields, nameKey: 'volume'})

@@ -4,6 +4,7 @@ import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {nodeArgument, nodeOf} from '../../../cli/node/argument.js'
 import {readDrainPlan, writeDrainPlan} from '../../../cli/node/drain-plan-file.js'
 import {moveText, NodeMoveCommand, nodeMoveFlags, section} from '../../../cli/node/move-command.js'
+import {EXIT_CODES} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
 import type {DrainPlan} from '../../../domain/migration/drain.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
@@ -63,6 +64,8 @@ export default class NodeDrain extends NodeMoveCommand {
       this.unwrap(writeDrainPlan(this.runtime, file, plan.preview, this.runtime.now().toString(36)))
       this.note(prose`plan saved to ${file}; to run it: ${homelab`proxmox node drain ${node} --plan ${file}`}`)
     }
+
+    if (flags['dry-run'] && !plan.preview.possible) this.endWith(EXIT_CODES.refused)
 
     // Scripts need --yes only if backups are at stake, because `node return` undoes the rest of a drain.
     const asks = this.prompt.possible || plan.destructive

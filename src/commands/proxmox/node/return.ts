@@ -30,6 +30,7 @@ export default class NodeReturn extends NodeMoveCommand {
       planned: planText,
       done: (done) => (plan.preview.known ? doneText(done) : planText(plan.preview)),
     })
+    if (flags['dry-run'] && plan.preview.blocked.length > 0) this.endWith(EXIT_CODES.partial)
     if ('complete' in result && !result.complete) {
       this.endWith(EXIT_CODES.partial)
       this.repeatOnStderr([

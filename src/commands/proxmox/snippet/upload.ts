@@ -7,6 +7,7 @@ import {createNodeShell} from '../../../cli/node/node-shell.js'
 import {parseLocalPath} from '../../../cli/parser-input.js'
 import {readTextFile} from '../../../cli/process/read-file.js'
 import {offerContent} from '../../../cli/storage/offer-content.js'
+import {EXIT_CODES} from '../../../domain/failure.js'
 import {planSnippetUpload} from '../../../services/file/snippets.js'
 
 export default class SnippetUpload extends BaseCommand {
@@ -46,6 +47,7 @@ export default class SnippetUpload extends BaseCommand {
     const unchanged = request.keepsExisting ? 'already exists' : 'is up to date'
     const sentence = (verb: string) =>
       changed ? `${verb} ${volume} as root over SSH to ${nodes.join(', ')}` : `${volume} ${unchanged}`
+    if (flags['dry-run'] && problems.length > 0) this.endWith(EXIT_CODES.partial)
     return runChange(this, plan, flags, {
       progress: `upload ${name}`,
       planned: () => [sentence('would upload'), ...problems].join('\n'),

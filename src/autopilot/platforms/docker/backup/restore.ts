@@ -149,7 +149,7 @@ function preview(
     const used = (await context.files.paths(service, programs)).unwrapOr([])
     const known = storedPaths.filter((stored) => used.some((path) => isWithin(stored, path)))
     const {record, skipped} = yield* withoutRedirected(current.value, wanted, context)
-    const {members, roots, warnings} = yield* survey(context, record, known)
+    const {members, problems, roots, warnings} = yield* survey(context, record, known)
     const stopped = affectedByStop(members, yield* hostContainers(context)).map(({name}) => name)
     const isExcluded = absolutePatternTest(service.exclude)
     const unused = wanted.filter((path) => !known.some((root) => isWithin(path, root)) && !isExcluded(path))
@@ -162,6 +162,7 @@ function preview(
       stopped: stopped.sort(),
       replaced: [...roots.values(), ...others],
       warnings: [...warnings, ...unsafe, ...ignored, ...detached, ...inLayers],
+      isPartial: problems.length + unsafe.length > 0,
     })
   })
 }

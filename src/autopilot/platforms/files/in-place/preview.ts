@@ -45,7 +45,7 @@ export function withPreview(
       database?.method === 'dump' && paths.length > 1 && !paths.some((path) => isKept(path, selection)),
   )
   const stored = {components, storedPaths, selection}
-  return files.previewRestore(service, stored, programs).andThen(({replaced, stopped, warnings}) => {
+  return files.previewRestore(service, stored, programs).andThen(({isPartial = false, replaced, stopped, warnings}) => {
     const steps = [
       ...(stopped.length === 0 ? [] : [`stop ${stopped.join(', ')}`]),
       ...replaced.map((path) => `replace ${path}`),
@@ -57,6 +57,7 @@ export function withPreview(
       preview: {...plan.preview, stopped, replaced},
       text: joinProse([plan.text, ...steps.map((step) => `  ${step}`)], '\n'),
       warnings: [...plan.warnings, ...warnings],
+      isPartial,
     }
     return withChangedFiles(extended, context, request, () => okAsync(new Map(replaced.map((path) => [path, path]))))
   })
@@ -71,7 +72,7 @@ function withSkipped(plan: RestorePlan, context: Context, request: RestoreReques
     if (roots === undefined) return ok(plan)
 
     const {problems} = yield* findSkipped(context, request, {allowed: [...roots.keys()], kept: selection?.kept ?? []})
-    return ok({...plan, warnings: [...plan.warnings, ...problems]})
+    return ok({...plan, warnings: [...plan.warnings, ...problems], isPartial: problems.length > 0})
   })
 }
 

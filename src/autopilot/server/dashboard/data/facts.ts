@@ -13,6 +13,7 @@ import {
   type ServiceStatus,
 } from '../../../backup/catalog/status.js'
 import {testHistory} from '../../../backup/catalog/test-outcome.js'
+import {withFlaws} from '../../../backup/flaws.js'
 import {knownBackups} from '../../../backup/lookup.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import {runHistory, runRow, runSteps, stepRow, type RunRow, type StepRow} from '../../../core/runs/history.js'
@@ -74,7 +75,7 @@ export interface BackupRow {
   readonly run: string
   readonly time: string
   readonly sizeBytes: number
-  readonly state: Condition
+  readonly state: Condition | 'problem'
   readonly reason?: string
   /**
    * The reasons why the backup must not be pruned: the IDs of unresolved problems, or `baseline` if newer backups are
@@ -222,7 +223,9 @@ export class Facts {
     const {health, settings, state, timing} = this.autopilot
     const backups = settings.services
       .filter((service) => service.name === name)
-      .flatMap((service) => knownBackups(this.autopilot, primaryTarget(settings, service)))
+      .flatMap((service) =>
+        withFlaws(this.autopilot, service, knownBackups(this.autopilot, primaryTarget(settings, service))),
+      )
     const to = timing.now()
     const {ms} = RANGES[range]
     const from = to - ms

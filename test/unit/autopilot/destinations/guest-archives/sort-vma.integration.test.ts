@@ -68,7 +68,7 @@ describe('sorting the archive of a VM', () => {
   it("gives two of QEMU's archives of the same disks the same extents", async () => {
     const rewritten: Buffer[] = []
     for (const name of ['idle', 'busy']) {
-      const file = fileURLToPath(new URL(`../../../../../fixtures/vma/${name}.vma.zst`, import.meta.url))
+      const file = fileURLToPath(new URL(`../../../../fixtures/vma/${name}.vma.zst`, import.meta.url))
       const original = execFileSync('zstd', ['--decompress', '--stdout', file], {maxBuffer: 256 * MIB})
       const archive = await sorted(original)
 

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {testsReport} from '../../../../src/autopilot/cli/output/tests.js'
-import {EXIT_CODES} from '../../../../src/domain/failure.js'
+import {testsReport} from '../../../../../src/autopilot/cli/output/tests.js'
+import {EXIT_CODES} from '../../../../../src/domain/failure.js'
 
 describe('the report of restore tests', () => {
   const passed = {

@@ -160,7 +160,8 @@ describe('the fate of a volume', () => {
   async function operate(line: string, exitCode: number, outcome: Outcome): Promise<string[]> {
     const isRefused = outcome === 'refused'
     const before = lab.whereIsData()
-    const plan = await lab.run(`${line} --dry-run`, isRefused ? 8 : 0)
+    const foreseen = exitCode === 9 ? 9 : 0
+    const plan = await lab.run(`${line} --dry-run`, isRefused ? 8 : foreseen)
     const commands = await lab.suggestionsOf(`${line} --yes`, isRefused ? 8 : exitCode)
 
     expect(lab.whereIsData()).to.equal(isRefused ? before : outcome)

@@ -6,6 +6,7 @@
  *     node scripts/build/build.mjs            does nothing if the build is current (also `prepare`)
  *     node scripts/build/build.mjs --force    always builds, as releases do
  *     node scripts/build/build.mjs --types    always builds, with the declarations of homelab/simulator (also `npm pack`)
+ *     node scripts/build/build.mjs --to=DIR   always builds, into a folder inside the package, and leaves dist as it is
  */
 
 import {spawnSync} from 'node:child_process'
@@ -126,7 +127,8 @@ function replace(target, fresh, trash) {
 }
 
 const needsTypes = ['pack', 'publish'].includes(process.env.npm_command ?? '') || process.argv.includes('--types')
-if (!needsTypes && !process.argv.includes('--force') && isBuilt(root)) process.exit(0)
+const target = process.argv.find((word) => word.startsWith('--to='))?.slice('--to='.length) ?? root
+if (target === root && !needsTypes && !process.argv.includes('--force') && isBuilt(root)) process.exit(0)
 
 const inputs = inputsOf(root)
 // The staging folder is inside the package, because importing the commands for the manifest needs node_modules.
@@ -140,9 +142,10 @@ try {
   if (needsTypes) declarations(stage, outdir)
 
   await describeCommands(stage)
-  writeStamp(root, stage, inputs, metafile)
-  replace(path.join(root, 'dist'), outdir, path.join(stage, 'old'))
-  fs.renameSync(path.join(stage, 'oclif.manifest.json'), path.join(root, 'oclif.manifest.json'))
+  if (target === root) writeStamp(root, stage, inputs, metafile)
+
+  replace(path.join(target, 'dist'), outdir, path.join(stage, 'old'))
+  fs.renameSync(path.join(stage, 'oclif.manifest.json'), path.join(target, 'oclif.manifest.json'))
 } finally {
   fs.rmSync(stage, {force: true, recursive: true})
 }

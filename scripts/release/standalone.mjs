@@ -5,7 +5,7 @@
  *     node scripts/release/standalone.mjs                `release/homelab` or `homelab.exe`, for this machine
  *     node scripts/release/standalone.mjs linux-amd64    `release/homelab-linux-amd64`; see `RUNTIMES` for the others
  *
- * `--keep-bundle` uses `dist` as it is, without building it first.
+ * `--keep-bundle` leaves `dist` as it is. If the sources have changed, it bundles them into a temporary folder.
  */
 
 import {execFileSync} from 'node:child_process'
@@ -13,6 +13,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 import {NOTICES_FILE, standaloneNotices} from '../build/notices.mjs'
+import {isBuilt} from '../build/stamp.mjs'
 import {binaryName, HOST, RUNTIMES, runtimeFor, WINDOWS} from './bun-runtime.mjs'
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
@@ -22,17 +23,18 @@ const LEFT_OUT = ['typescript', 'source-map-support', '@photostructure/sqlite']
 /**
  * Copies dist and separates the code, because Bun finds compiled code only through `require` with a fixed name.
  * @param inside the folder in which the binary finds its own files
+ * @param bundle the folder that has dist
  */
-function prepare(stage, inside) {
+function prepare(stage, inside, bundle) {
   const all = fs
-    .readdirSync(path.join(root, 'dist'), {recursive: true, encoding: 'utf8'})
+    .readdirSync(path.join(bundle, 'dist'), {recursive: true, encoding: 'utf8'})
     .map((file) => file.replaceAll(path.sep, '/'))
     .sort()
   const code = all.filter((file) => file.endsWith('.cjs'))
   const assets = []
   let loaders = 0
   for (const file of all) {
-    const [from, to] = [path.join(root, 'dist', file), path.join(stage, 'dist', file)]
+    const [from, to] = [path.join(bundle, 'dist', file), path.join(stage, 'dist', file)]
     if (fs.statSync(from).isDirectory()) continue
 
     fs.mkdirSync(path.dirname(to), {recursive: true})
@@ -99,9 +101,9 @@ function writeNotices(stage) {
   fs.copyFileSync(embedded, path.join(root, 'release', NOTICES_FILE))
 }
 
-async function compile(platform, name, stage) {
+async function compile(platform, name, stage, bundle) {
   const target = path.join(root, 'release', name)
-  const assets = ['package.json', 'oclif.manifest.json'].map((file) => `--asset=${path.join(root, file)}`)
+  const assets = [`--asset=${path.join(root, 'package.json')}`, `--asset=${path.join(bundle, 'oclif.manifest.json')}`]
   const options = [
     ...['--compile', '--bytecode', '--format=cjs', '--minify-syntax', '--minify-whitespace'],
     ...[`--root=${stage}`, '--asset-naming=[dir]/[name].[ext]', ...assets],
@@ -120,12 +122,12 @@ async function compile(platform, name, stage) {
   console.log(`${path.relative(root, target)}: ${(fs.statSync(target).size / 1e6).toFixed(0)} MB`)
 }
 
-async function build(platform, name) {
+async function build(platform, name, bundle) {
   const stage = fs.mkdtempSync(path.join(root, '.build-'))
   try {
-    prepare(stage, platform === WINDOWS ? 'B:/~BUN/root' : '/$bunfs/root')
+    prepare(stage, platform === WINDOWS ? 'B:/~BUN/root' : '/$bunfs/root', bundle)
     writeNotices(stage)
-    await compile(platform, name, stage)
+    await compile(platform, name, stage, bundle)
   } finally {
     fs.rmSync(stage, {force: true, recursive: true})
   }
@@ -135,11 +137,16 @@ const platforms = process.argv.slice(2).filter((word) => word !== '--keep-bundle
 const unknown = [HOST, ...platforms].find((platform) => !(platform in RUNTIMES))
 if (unknown !== undefined) throw new Error(`No runtime for ${unknown}. Known: ${Object.keys(RUNTIMES).join(', ')}.`)
 
-if (!process.argv.includes('--keep-bundle')) {
-  execFileSync(process.execPath, ['scripts/build/build.mjs'], {cwd: root, stdio: 'inherit'})
+const isAside = process.argv.includes('--keep-bundle') && !isBuilt(root)
+const bundle = isAside ? fs.mkdtempSync(path.join(root, '.build-')) : root
+try {
+  const args = ['scripts/build/build.mjs', ...(isAside ? [`--to=${bundle}`] : [])]
+  execFileSync(process.execPath, args, {cwd: root, stdio: 'inherit'})
+
+  fs.mkdirSync(path.join(root, 'release'), {recursive: true})
+  if (platforms.length === 0) await build(HOST, HOST === WINDOWS ? binaryName(HOST) : 'homelab', bundle)
+
+  for (const platform of platforms) await build(platform, binaryName(platform), bundle)
+} finally {
+  if (isAside) fs.rmSync(bundle, {force: true, recursive: true})
 }
-
-fs.mkdirSync(path.join(root, 'release'), {recursive: true})
-if (platforms.length === 0) await build(HOST, HOST === WINDOWS ? binaryName(HOST) : 'homelab')
-
-for (const platform of platforms) await build(platform, binaryName(platform))

@@ -22,8 +22,13 @@ export interface DeploymentRecord {
   readonly context?: string
   /** Checksum (`digestOf`) of the config file at the time of the deployment. */
   readonly digest: string
-  /** The binary that was deployed, and the version of homelab on this machine at that time. */
-  readonly program?: {readonly file: string; readonly sha256: string; readonly version: string}
+  /** The binary that was deployed, and the version and sources of homelab on this machine at that time. */
+  readonly program?: {
+    readonly file: string
+    readonly sha256: string
+    readonly version: string
+    readonly sources?: string
+  }
   /** When `deploy --adopt` took the container over, in ms since 1970. */
   readonly adoptedAt?: number
 }

@@ -201,7 +201,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
       file: program.file,
       version: config.version,
       isAdoption: flags.adopt !== undefined,
-      ...defined({adoptedAt}),
+      ...defined({adoptedAt, sources: program.sources}),
     }
     const {token, ...deployed} = await this.unwrap(deployment.install(install))
     this.progress.stop()

@@ -81,6 +81,8 @@ interface InstallOptions extends Pick<DeploymentRecord, 'adoptedAt'> {
   readonly file: string
   /** The version of homelab on this machine. */
   readonly version: string
+  /** See `ChosenProgram`. */
+  readonly sources?: string
   readonly isAdoption: boolean
 }
 
@@ -110,6 +112,7 @@ export class Deployment {
     adoptedAt,
     file,
     isAdoption,
+    sources,
     version: ownVersion,
   }: InstallOptions): Promise<Result<Deployed, Failure>> {
     const {container, parts, settings} = this
@@ -126,7 +129,7 @@ export class Deployment {
     const [inside, ip] = [opened.value, address.value.address.address]
     const acl = aclOf(apiGrants(withKitNeeds(needs.value, settings, container.vmid)))
     const digest = digestOf(settings.file)
-    const program = {file, sha256: await checksumOf(file), version: ownVersion}
+    const program = {file, sha256: await checksumOf(file), version: ownVersion, ...defined({sources})}
     const record = {...this.identity, digest, program, ...defined({adoptedAt})}
     const problems: string[] = []
     let secret: string | undefined

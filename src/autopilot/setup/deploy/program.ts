@@ -13,6 +13,7 @@ import {trimmedLines} from '../../../domain/text/lines.js'
 
 /** The npm package lacks this script, so only a clone has it. */
 const BUILD_SCRIPT = 'scripts/release/standalone.mjs'
+const SOURCES = ['src', 'scripts/build', 'scripts/release', 'package.json', 'package-lock.json']
 const PLATFORM = 'linux-amd64'
 
 type Installation = Pick<Config, 'root' | 'version'>
@@ -21,6 +22,8 @@ export interface ChosenProgram {
   readonly file: string
   /** Set if `buildProgram` has to create the file first. */
   readonly needsBuild?: true
+  /** Identifies the sources, if this installation is a clone. */
+  readonly sources?: string
 }
 
 /**
@@ -34,17 +37,32 @@ export async function chooseProgram(
   last: DeploymentRecord['program'],
 ): Promise<Result<ChosenProgram, Failure>> {
   const hint = programHint(version)
-  if (named !== undefined) return checkProgram(named, hint)
+  const isClone = fs.existsSync(path.join(root, BUILD_SCRIPT))
+  const origin = isClone ? {sources: sourcesDigest(root)} : {}
+  if (named !== undefined) return checkProgram(named, hint).map(({file}) => ({file, ...origin}))
   if (root.startsWith('/$bunfs/')) return checkProgram(process.execPath, hint)
-  if (last?.version === version && (await checksumOf(last.file).catch(() => undefined)) === last.sha256) {
-    return ok({file: last.file})
+
+  const isCurrent = last?.version === version && (!isClone || last.sources === origin.sources)
+  if (isCurrent && (await checksumOf(last.file).catch(() => undefined)) === last.sha256) {
+    return ok({file: last.file, ...origin})
   }
 
-  if (fs.existsSync(path.join(root, BUILD_SCRIPT))) {
-    return ok({file: path.join(root, 'release', `homelab-${PLATFORM}`), needsBuild: true})
-  }
-
+  if (isClone) return ok({file: path.join(root, 'release', `homelab-${PLATFORM}`), needsBuild: true, ...origin})
   return fail('usage', 'missing --program: the container needs the standalone homelab binary for Linux', {hint})
+}
+
+/** Hashes contents, because the version number stays the same between releases and Git sets no useful file times. */
+function sourcesDigest(root: string): string {
+  const hash = createHash('sha256')
+  function add(name: string): void {
+    const file = path.join(root, name)
+    const stats = fs.statSync(file, {throwIfNoEntry: false})
+    if (stats?.isFile()) hash.update(`${name}\0${stats.size}\0`).update(fs.readFileSync(file))
+    if (stats?.isDirectory()) for (const entry of fs.readdirSync(file).sort()) add(`${name}/${entry}`)
+  }
+
+  for (const name of SOURCES) add(name)
+  return hash.digest('hex')
 }
 
 function checkProgram(file: string, hint: string): Result<ChosenProgram, Failure> {
@@ -70,7 +88,7 @@ export function buildProgram(
   signal: AbortSignal,
 ): ResultAsync<void, Failure> {
   const hint = programHint(version)
-  // A new bundle would replace the files that this process still has to load.
+  // A new bundle in `dist` would replace the files that this process still has to load.
   const args = [path.join(root, BUILD_SCRIPT), '--keep-bundle', PLATFORM]
   const streams = {stdin: 'none', stdout: 'keep', stderr: 'keep'} as const
   return runProcess(runtime, {program: process.execPath, args, ...streams, signal, missing: hint}).andThen(

@@ -40,16 +40,30 @@ describe('chooseProgram', () => {
     })
   }
 
-  it('uses the last file again until it or the version changes, and then builds in a clone', async () => {
-    const file = path.join(downloads, 'homelab-linux-amd64')
-    const last = {file, sha256: await checksumOf(file), version: '1.2.3'}
-    const clone = {root: process.cwd(), version: '1.2.3'}
-    const built = {file: path.resolve('release/homelab-linux-amd64'), needsBuild: true}
-    expect(expectOk(await chooseProgram(undefined, clone, last))).to.deep.equal({file})
-    expect(expectOk(await chooseProgram(undefined, {...clone, version: '1.3.0'}, last))).to.deep.equal(built)
+  it('uses the last file again until it, the version or the sources change, and then builds in a clone', async () => {
+    const clone = {root: path.join(downloads, 'clone'), version: '1.2.3'}
+    for (const name of ['scripts/release/standalone.mjs', 'src/main.ts']) {
+      fs.mkdirSync(path.dirname(path.join(clone.root, name)), {recursive: true})
+      fs.writeFileSync(path.join(clone.root, name), 'one')
+    }
 
+    const file = path.join(downloads, 'homelab-linux-amd64')
+    const last = {
+      ...expectOk(await chooseProgram(file, clone, undefined)),
+      sha256: await checksumOf(file),
+      version: '1.2.3',
+    }
+    const built = {file: path.join(clone.root, 'release/homelab-linux-amd64'), needsBuild: true}
+    expect(expectOk(await chooseProgram(undefined, clone, last))).to.include({file})
+    expect(expectOk(await chooseProgram(undefined, NPM_PACKAGE, last))).to.deep.equal({file})
+    expect(expectOk(await chooseProgram(undefined, {...clone, version: '1.3.0'}, last))).to.include(built)
+
+    fs.writeFileSync(path.join(clone.root, 'src/main.ts'), 'two')
+    expect(expectOk(await chooseProgram(undefined, clone, last))).to.include(built)
+
+    fs.writeFileSync(path.join(clone.root, 'src/main.ts'), 'one')
     fs.appendFileSync(file, 'changed')
-    expect(expectOk(await chooseProgram(undefined, clone, last))).to.deep.equal(built)
+    expect(expectOk(await chooseProgram(undefined, clone, last))).to.include(built)
     expectErr(await chooseProgram(undefined, NPM_PACKAGE, last))
   })
 })

@@ -7,6 +7,7 @@ import {parseConfigDuration} from '../../domain/time/duration.js'
 import {parseReadBack} from '../backup/catalog/read-back.js'
 import {secretOf, variablesOf, type ConfigContext} from '../core/config-context.js'
 import type {BackupSettings, DestinationSettings} from '../core/settings/settings.js'
+import {isEncrypted, storesFiles} from '../core/settings/target.js'
 import type {RawBackup} from './schema.js'
 
 const DEFAULT_SCHEDULE = '03:30'
@@ -79,19 +80,25 @@ const INHERITED = ['compression', 'compression_algorithm', 'compression_level'] 
 export function copyDestinationsOf(raw: RawBackup, reading: ConfigContext): DestinationSettings[] {
   const {copies = []} = raw
   const inherited = {backend: backendOf(raw), ...defined(Object.fromEntries(INHERITED.map((key) => [key, raw[key]])))}
-  const copied = copies.map(({enabled, immutable, name, place, prune, rate, schedule, services, ...own}) => ({
-    name,
-    prune: prune !== false && immutable !== true,
-    ...defined({schedule, location: place}),
-    ...(enabled === false && {isPaused: true as const}),
-    ...(immutable === true && {isImmutable: true as const}),
-    ...(services !== undefined && {services: [services].flat()}),
-    ...(rate !== undefined && {bytesPerSecond: parseSize(rate).unwrapOr(0)}),
-    backup: backupOf(
+  const hasEncryptedSource = isEncrypted(backupOf(raw, reading))
+  const copied = copies.map(({enabled, encrypt, immutable, name, place, prune, rate, schedule, services, ...own}) => {
+    const backup = backupOf(
       {...inherited, ...(own.repository !== undefined && {backend: 'restic' as const}), ...own},
       reading,
-    ),
-  }))
+    )
+    const isReadable = storesFiles(backup) && !isEncrypted(backup)
+    return {
+      name,
+      prune: prune !== false && immutable !== true,
+      ...defined({schedule, location: place}),
+      ...(enabled === false && {isPaused: true as const}),
+      ...(immutable === true && {isImmutable: true as const}),
+      ...(hasEncryptedSource && isReadable && encrypt !== false && {lacksEncryption: true as const}),
+      ...(services !== undefined && {services: [services].flat()}),
+      ...(rate !== undefined && {bytesPerSecond: parseSize(rate).unwrapOr(0)}),
+      backup,
+    }
+  })
   const synced = syncJobs(raw).map(({name, place, schedule, target}): DestinationSettings => ({
     name,
     schedule,

@@ -222,6 +222,10 @@ const copy = z.strictObject({
   ),
   ...destinationKeys,
   backend: optional(backend, `${BACKEND} Default: \`restic\` if \`repository\` is set, otherwise \`backup.backend\`.`),
+  encrypt: optional(
+    z.literal(false),
+    'Set to `false` to allow unencrypted copies of encrypted backups. To encrypt the copies, set `repository_password_file`.',
+  ),
   compression: optional(
     z.boolean(),
     'Set to `false` to turn off compression for this destination. Default: `backup.compression`.',

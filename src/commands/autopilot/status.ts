@@ -14,6 +14,7 @@ import {ambiguityWarnings} from '../../autopilot/config/load.js'
 import {Transfers} from '../../autopilot/core/runs/transfers.js'
 import {typeLabel} from '../../autopilot/core/settings/settings.js'
 import {bundleTargets, copyTargets, primaryTarget} from '../../autopilot/core/settings/target.js'
+import {readableCopyWarnings} from '../../autopilot/destinations/readable-copies.js'
 import {currentHealth} from '../../autopilot/monitoring/current-health.js'
 import {reviewStop} from '../../autopilot/monitoring/stops.js'
 import {Survival} from '../../autopilot/restore/survival/survival.js'
@@ -88,6 +89,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     }
 
     await this.warnAboutUnlistedGuests(autopilot)
+    for (const warning of await readableCopyWarnings(settings, this.environment)) await this.warning(warning)
     for (const reminder of await statusReminders(autopilot, copies, this.environment)) this.note(reminder)
 
     await this.deliver(autopilot)

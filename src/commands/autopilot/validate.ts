@@ -6,6 +6,7 @@ import {checkUnambiguous} from '../../autopilot/config/load.js'
 import {checkPlugins} from '../../autopilot/config/plugins.js'
 import {NO_CHANNEL} from '../../autopilot/core/settings/notification.js'
 import {pluginsOf} from '../../autopilot/core/settings/settings.js'
+import {readableCopyWarnings} from '../../autopilot/destinations/readable-copies.js'
 import {AllGuests} from '../../autopilot/platforms/proxmox/all-guests.js'
 import {Survival} from '../../autopilot/restore/survival/survival.js'
 import {validateOnline} from '../../autopilot/setup/validate-online.js'
@@ -40,6 +41,7 @@ export default class AutopilotValidate extends AutopilotCommand {
 
     this.unwrap(checkUnambiguous(settings))
     for (const warning of [...warnings, ...settings.copies.flatMap(immutabilityWarning)]) await this.warning(warning)
+    for (const warning of await readableCopyWarnings(settings, this.environment)) await this.warning(warning)
     if (channels.length === 0) await this.warning(NO_CHANNEL)
 
     this.unwrap(checkPlugins(pluginsOf(settings)))

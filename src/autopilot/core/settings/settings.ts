@@ -271,6 +271,8 @@ export interface DestinationSettings {
    * checks which copies have arrived.
    */
   readonly isSynced?: true
+  /** Set if the backups are encrypted but their copies here are not, and no `encrypt: false` allows that. */
+  readonly lacksEncryption?: true
   /** Physical location of the destination, such as `office`. Default: derived from its address. */
   readonly location?: string
   /** The storage format and retention rules of this destination. */

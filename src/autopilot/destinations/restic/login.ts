@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {isStorageLogin, withoutOtherStorages} from '../../core/programs/environment.js'
 import type {Programs} from '../../core/programs/program.js'
@@ -38,7 +39,8 @@ export type ResticLogin = Readonly<Record<string, string>>
  * password, one is generated and stored next to it. Anyone who has the disk can then read the backups, as with plain
  * archives.
  *
- * Fails with `config-invalid` if the destination has no repository or the password is missing.
+ * Fails with `config-invalid` if the destination has no repository or the password is missing. New copies of encrypted
+ * backups get no generated password without `encrypt: false`.
  */
 export function repositoryLogin(
   autopilot: Autopilot,
@@ -69,7 +71,14 @@ export function repositoryLogin(
     }
 
     yield* openMarkedFolder(folder.root, destination, autopilot, {create: true})
-    return generatedPassword(folder, address, yield* folder.hasRepository()).map(login)
+    const hasRepository = yield* folder.hasRepository()
+    if (destination.lacksEncryption && !hasRepository) {
+      return fail('config-invalid', `the backups are encrypted, but new copies in ${destination.name} would not be`, {
+        hint: prose`Add repository_password_file to ${destination.name} in backup.copies, or "encrypt: false" to allow readable copies: ${homelab`autopilot edit`}`,
+      })
+    }
+
+    return generatedPassword(folder, address, hasRepository).map(login)
   })
 }
 
@@ -101,8 +110,13 @@ export function packBytes({RESTIC_FROM_REPOSITORY: source, RESTIC_PACK_SIZE: siz
 
 /** Returns the path of the file with a repository's generated password, for use in messages. */
 export function passwordFile(address: string): string {
-  const inside = path.join(address, PASSWORD_INSIDE)
-  return fs.existsSync(inside) || isMountPoint(address) ? inside : `${address}.password`
+  const [inside, beside] = generatedPasswordFiles(address)
+  return fs.existsSync(inside) || isMountPoint(address) ? inside : beside
+}
+
+/** Returns both paths at which a local repository may have its generated password. */
+export function generatedPasswordFiles(address: string): readonly [inside: string, beside: string] {
+  return [path.join(address, PASSWORD_INSIDE), `${address}.password`]
 }
 
 function generatedPassword(folder: RepositoryFolder, address: string, hasRepository: boolean): Result<string, Failure> {

@@ -11,12 +11,13 @@ import {Secret} from '../../../domain/text/secret.js'
 import {existingText} from '../../config/load.js'
 import {writeSecret} from '../../config/save.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {DISK_FOLDER, isSameAddress} from '../../core/backup-folder.js'
+import {DISK_FOLDER, isResticFolder, isSameAddress} from '../../core/backup-folder.js'
 import {localPath} from '../../core/programs/paths.js'
 import {validName} from '../../core/settings/known-guest.js'
 import {hasPasswordInUrl, repositoryAddress} from '../../core/settings/location.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
-import {destinationsOf} from '../../core/settings/target.js'
+import {destinationsOf, isEncrypted} from '../../core/settings/target.js'
+import {hasArchives} from '../../platforms/files/backup-folders.js'
 
 /**
  * How old the newest backup on a removable disk may be before it counts as overdue. It assumes that the disk is
@@ -59,6 +60,33 @@ export function destinationName({address, key}: CopyAddress): string {
 
   const folder = path.basename(address) === DISK_FOLDER ? path.dirname(address) : address
   return validName(path.basename(folder), 'copy')
+}
+
+/**
+ * Decides whether a new destination is encrypted. Without flags, a folder is encrypted if the backups are. Fails with
+ * `usage` if the flags ask for the impossible, and with `conflict` if that default would hide readable copies.
+ */
+export function shouldEncrypt(
+  {address, key}: CopyAddress,
+  flags: {readonly encrypt?: boolean | undefined; readonly 'password-file'?: string | undefined},
+  {backup}: AutopilotSettings,
+): Result<boolean, Failure> {
+  const hasPassword = key === 'repository' || flags['password-file'] !== undefined
+  if (hasPassword && flags.encrypt === false) {
+    return fail('usage', '--no-encrypt works only for a folder, and not with --password-file')
+  }
+
+  const isAsked = hasPassword || flags.encrypt === true
+  if (key === 'storage') return isAsked ? fail('usage', `cannot encrypt the Proxmox VE storage ${address}`) : ok(false)
+  if (isAsked || flags.encrypt === false || !isEncrypted(backup)) return ok(isAsked)
+  if (!hasReadableCopies(address)) return ok(true)
+  return fail('conflict', `the backups are encrypted, but ${address} already has unencrypted copies`, {
+    hint: prose`Choose an empty folder. To go on with the unencrypted copies: ${homelab`autopilot add copy ${address} --no-encrypt`}`,
+  })
+}
+
+function hasReadableCopies(folder: string): boolean {
+  return isResticFolder(path.join(folder, 'restic')) || hasArchives(folder)
 }
 
 function newRepositoryPassword(): Secret {

@@ -72,8 +72,13 @@ interface Passwords {
 /**
  * Returns the `backup.copies` config entry for the `--copy-to` flag, if it was given. Fails with `usage` if the URL
  * contains a password.
+ * @param encrypts true if the backups are encrypted, which they stay if the replaced config file had a password
  */
-export function copyEntriesOf(flags: AnswerFlags, passwords: Passwords): Result<Fields[], Failure> {
+export function copyEntriesOf(
+  flags: AnswerFlags,
+  passwords: Passwords,
+  encrypts = flags.encrypt,
+): Result<Fields[], Failure> {
   if (flags['copy-to'] === undefined) return ok([])
 
   const options = flags.removable ? {max_age: REMOVABLE_MAX_AGE} : {}
@@ -81,7 +86,11 @@ export function copyEntriesOf(flags: AnswerFlags, passwords: Passwords): Result<
     if (key === 'storage') return [{name: address, storage: address, ...options}]
 
     const name = key === 'root' ? 'disk' : 'elsewhere'
-    if (key === 'root' && !flags.encrypt) return [{name, root: address, ...options}]
+    if (key === 'root' && !encrypts) return [{name, root: address, ...options}]
+
+    // A new repository in the same folder would hide the existing copies. `status` warns about them instead.
+    const earlier = repositoryEntry(address, passwords.replaced ?? '') ?? {}
+    if (!flags.encrypt && 'root' in earlier) return [{...(earlier as Fields), name, ...options}]
     return [{name, repository: address, ...passwordSetting('autopilot-copies', address, passwords), ...options}]
   })
 }

@@ -139,7 +139,8 @@ function passwordChoices(
   {isSaved}: {isSaved: boolean},
 ): Pick<DraftChoices, 'copies' | 'password'> {
   const passwords = {replaced: existingText(file), isSaved, environment: command.environment}
-  return {password: rootPassword(root, flags, passwords), copies: command.unwrap(copyEntriesOf(flags, passwords))}
+  const password = rootPassword(root, flags, passwords)
+  return {password, copies: command.unwrap(copyEntriesOf(flags, passwords, flags.encrypt || password !== undefined))}
 }
 
 /** Marks the disks of the copy destinations, and creates their repositories. A failure only causes a warning. */

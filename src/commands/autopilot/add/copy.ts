@@ -2,7 +2,7 @@ import {Args, Flags, type Interfaces} from '@oclif/core'
 import {ok, safeTry} from 'neverthrow'
 import {DEFAULT_RETENTION} from '../../../autopilot/config/backup-settings.js'
 import {localPath} from '../../../autopilot/core/programs/paths.js'
-import {destinationsOf} from '../../../autopilot/core/settings/target.js'
+import {destinationsOf, isEncrypted} from '../../../autopilot/core/settings/target.js'
 import {recommendCopyTest} from '../../../autopilot/restore/restore-tests/copy-advice.js'
 import {AddCommand, addFlags, checkName, type Addition} from '../../../autopilot/setup/add/command.js'
 import {
@@ -13,6 +13,7 @@ import {
   rateText,
   REMOVABLE_MAX_AGE,
   retentionSetting,
+  shouldEncrypt,
   stepAfterCopy,
   type CopyAddress,
 } from '../../../autopilot/setup/add/copy.js'
@@ -40,7 +41,7 @@ export default class AutopilotAddCopy extends AddCommand {
   static override description = [
     'Checks that the destination is writable, large enough and outside the files to back up. Then prepares it, and adds it to the config file. The autopilot then copies each new backup there. The command warns if a folder is on the same disk as the backups.',
     'Copying VMs and containers to a folder or restic repository needs SSH access to the nodes, which the command also tests. To leave the guests out, select other services with --service.',
-    'Copies in a remote repository are always encrypted. Without --password-file, the command generates the password. Print the recovery kit afterwards, because you cannot restore encrypted copies without the password.',
+    'Copies in a remote repository are always encrypted, and so are copies of encrypted backups unless you pass --no-encrypt. Without --password-file, the command generates the password. Print the recovery kit afterwards, because you cannot restore encrypted copies without the password.',
     `The --keep flags replace the default retention policy, ${formatRetention(DEFAULT_RETENTION)}. If the policy would delete copies that are already at the destination, the command asks first.`,
     `Verification ${DOWNLOAD_COST}.`,
   ].join('\n\n')
@@ -58,7 +59,11 @@ export default class AutopilotAddCopy extends AddCommand {
     removable: Flags.boolean({description: `The disk may be unplugged. Short for --max-age ${REMOVABLE_MAX_AGE}.`}),
     'max-age': ageTextFlag({description: 'Let the destination be offline until its newest copy is this old.'}),
     place: textFlag('Physical location of the destination, such as home or office.', 'LOCATION'),
-    encrypt: Flags.boolean({description: 'Encrypt the copies in a folder with a password that is not on its disk.'}),
+    encrypt: Flags.boolean({
+      allowNo: true,
+      description:
+        'Encrypt the copies in a folder with a password that is not on its disk. Default: if the backups are encrypted.',
+    }),
     'password-file': textFlag('Read the repository password from this file (- for stdin). Implies --encrypt.', 'FILE'),
     'environment-file': textFlag('File with credentials for restic, one NAME=value per line.', 'FILE'),
     rate: bandwidthFlag({description: 'Bandwidth limit (bwlimit) per second, e.g. 5MiB. Default: no limit.'}),
@@ -73,17 +78,22 @@ export default class AutopilotAddCopy extends AddCommand {
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
     if (typed.args['destination'] !== undefined) return []
 
-    const choices = await copyChoices(await this.open())
+    const autopilot = await this.open()
+    const choices = await copyChoices(autopilot)
     const refusal = async (answer: string): Promise<string | undefined> => {
       const copy = parseDestination(answer, this.environment)
       if (copy.isErr()) return refusalOf(copy)
+
+      const encrypts = shouldEncrypt(copy.value, typed.flags as CopyFlags, autopilot.settings)
+      if (encrypts.isErr()) return refusalOf(encrypts)
 
       // The name is asked later, and a taken one must not count against the destination.
       const {addition} = await this.additionOf(copy.value, {...(typed.flags as CopyFlags), name: 'new-destination'})
       return this.refusal(addition, typed.flags)
     }
 
-    return copyQuestions(typed, choices, refusal, this.environment)
+    const questions = copyQuestions(typed, choices, refusal, this.environment)
+    return isEncrypted(autopilot.settings.backup) ? questions.filter(({key}) => key !== '--encrypt') : questions
   }
 
   async run() {
@@ -125,8 +135,8 @@ export default class AutopilotAddCopy extends AddCommand {
     const {'environment-file': variables, 'password-file': passwordFile} = flags
     const {address, key} = copy
     const name = flags.name ?? destinationName(copy)
-    const isEncrypted = key === 'repository' || flags.encrypt || passwordFile !== undefined
-    if (key === 'storage' && isEncrypted) this.fail('usage', `cannot encrypt the Proxmox VE storage ${address}`)
+    const {settings} = await this.open()
+    const encrypts = this.unwrap(shouldEncrypt(copy, flags, settings))
     if (key === 'root') this.refuseIfDeployed(address, 'Use a restic URL such as sftp:USER@HOST:/PATH, or a storage')
     if (key === 'root') this.unwrap(await this.checkThisMachine())
     if (passwordFile !== undefined) {
@@ -134,12 +144,12 @@ export default class AutopilotAddCopy extends AddCommand {
     }
 
     const given = this.password
-    const generated = isEncrypted && given === undefined ? new PendingPassword(address, this.environment) : undefined
-    const {settings} = await this.open()
+    const generated = encrypts && given === undefined ? new PendingPassword(address, this.environment) : undefined
     const backedUp = settings.services.filter(({backup}) => backup)
     const services = flags.service === undefined ? backedUp : await this.named(backedUp, flags.service)
     const retention = retentionOf(flags)
     const options = defined({
+      encrypt: key === 'root' && flags.encrypt === false ? false : undefined,
       environment_file: variables && localPath(variables, this.environment),
       max_age: flags['max-age'] ?? (flags.removable ? REMOVABLE_MAX_AGE : undefined),
       place: flags.place,
@@ -152,7 +162,7 @@ export default class AutopilotAddCopy extends AddCommand {
       name,
       secrets: defined({repository_password: given ?? generated?.value}),
       insertions(current, secretKeys) {
-        const entry = {name, [isEncrypted ? 'repository' : key]: address, ...secretKeys, ...options}
+        const entry = {name, [encrypts ? 'repository' : key]: address, ...secretKeys, ...options}
         return checkNewAddress(current, copy)
           .andThen(() => checkName('destination', name, destinationsOf(current)))
           .map(() => [{keys: ['backup', 'copies'], value: [entry]}])

@@ -179,6 +179,7 @@ function copyOf(copy: DestinationSettings): object {
     isImmutable: immutable,
     isPrimary: _isPrimary,
     isSynced,
+    lacksEncryption: _lacksEncryption,
     location,
     name,
     prune,

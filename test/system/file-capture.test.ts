@@ -1,5 +1,7 @@
 import {execFileSync} from 'node:child_process'
+import {once} from 'node:events'
 import fs from 'node:fs'
+import net from 'node:net'
 import os from 'node:os'
 import path from 'node:path'
 import {setTimeout} from 'node:timers/promises'
@@ -261,7 +263,7 @@ describe('capturing the files of a service', () => {
     })
 
     it('a link target cannot pose as the signing key to exclude other files', async () => {
-      const trap = `trap\nkey ${source}/photo`
+      const trap = `trap\nsecret ${source}/photo`
       write('source/photo', trap)
       fs.symlinkSync(at(trap), at('source/link'))
       expect(filesIn(await captureFiles(fileService([source])))).to.include('source/photo')
@@ -269,6 +271,15 @@ describe('capturing the files of a service', () => {
   })
 
   describe('paths and disks', () => {
+    it('a volume that holds only a socket may be empty', async () => {
+      const volume = at('volumes/app/_data')
+      fs.mkdirSync(volume, {recursive: true})
+      const server = net.createServer().listen(path.join(volume, 's'))
+      await once(server, 'listening')
+      const captured = await captureFiles(fileService([volume])).finally(() => server.close())
+      expect(namesWith('mayBeEmpty', captured)).to.deep.equal(['volumes/app/_data'])
+    })
+
     const withTables = (mounts: string, fstab: string): Programs =>
       stubs({cat: `case $1 in /etc/fstab) echo '${fstab}' ;; *) echo '${mounts}' ;; esac`})
 

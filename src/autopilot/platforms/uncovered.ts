@@ -1,10 +1,9 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import {shellScript} from '../../domain/shell/script.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import type {UncoveredData, UncoveredItem} from '../core/drivers/source.js'
-import {isWithin, query} from '../core/programs/paths.js'
+import {isWithin} from '../core/programs/paths.js'
 import type {Programs} from '../core/programs/program.js'
 import {addressOf, hostSetting, type RemoteHost} from '../core/programs/remote-host.js'
 import {validName} from '../core/settings/known-guest.js'
@@ -13,9 +12,8 @@ import {inspectVolumes, readApplication, readVolumes} from './docker/application
 import {isSystemPath, type Container} from './docker/compose/types.js'
 import {runDocker} from './docker/containers.js'
 import {discoverApplications} from './docker/discovery.js'
-import pathsWithData from './paths-with-data.sh'
+import {nonEmptyPaths} from './files/has-data.js'
 
-const WITH_DATA = shellScript([pathsWithData])
 /**
  * Matches Docker volumes that need no backup: anonymous volumes left by deleted containers, and the `docker buildx`
  * cache.
@@ -98,7 +96,7 @@ function uncoveredOn(
           !isSystemPath(path) &&
           !covered.paths.some((root) => isWithin(canonical(path), canonical(root))),
       )
-    const withData = yield* query(WITH_DATA, ['sh', ...new Set(unsaved)], host, programs)
+    const withData = yield* nonEmptyPaths([...new Set(unsaved)], host, programs, true)
     return ok(candidates.filter(({paths}) => paths.some((path) => withData.includes(path))))
   })
 }

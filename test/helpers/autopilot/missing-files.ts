@@ -87,6 +87,45 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
     expect(contents).to.deep.equal(['edited', 'cat', 'dog'])
   })
 
+  describe('a deleted library of hard links', () => {
+    const isLinked = (name: string): boolean =>
+      fs.statSync(at(name)).ino === fs.statSync(at(`library/films/${name}`)).ino
+    const routes = {
+      'missing files': () => lab.putBack(),
+      'missing files of one folder': () => lab.putBack('library'),
+      'a restore in place': () => lab.list().andThen(([backup]) => lab.restore(backup!.id)),
+      'a restore in place of one folder': () => lab.restorePath(at('library')),
+    }
+
+    beforeEach(async () => {
+      lab.write('library/films/poster', 'poster')
+      for (const name of ['zebra', 'private']) lab.write(name, name)
+      for (const name of ['cat', 'dog', 'zebra', 'private']) fs.linkSync(at(name), at(`library/films/${name}`))
+
+      fs.chmodSync(at('library'), 0o750)
+      fs.utimesSync(at('dog'), 1000, 1000)
+      expectOk(await lab.backUp())
+    })
+
+    for (const [route, restore] of Object.entries(routes)) {
+      it(`${route}: links to the surviving names whose contents and metadata match`, async () => {
+        const library = contentsOf(at('library'))
+        const inode = fs.statSync(at('cat')).ino
+        remove('library')
+        fs.writeFileSync(at('dog'), 'DOG')
+        fs.utimesSync(at('dog'), 1000, 1000)
+        fs.chmodSync(at('private'), 0o400)
+        expectOk<unknown>(await restore())
+
+        expect([isLinked('cat'), isLinked('zebra'), fs.statSync(at('cat')).ino]).to.deep.equal([true, true, inode])
+        expect(contentsOf(at('library'))).to.deep.equal(library)
+        expect(fs.statSync(at('library')).mode & 0o777).to.equal(0o750)
+        const rewindsAll = route === 'a restore in place'
+        expect([isLinked('dog'), isLinked('private')]).to.deep.equal([rewindsAll, rewindsAll])
+      })
+    }
+  })
+
   it('a file or folder that appears during the restore stays as it is', async () => {
     expectOk(await lab.backUp())
     for (const name of ['cat', 'dog', 'trip']) remove(name)

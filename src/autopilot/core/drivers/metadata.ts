@@ -26,3 +26,13 @@ export interface Metadata {
   readonly folder: string
   readonly host?: RemoteHost | undefined
 }
+
+/**
+ * Suffix of a marker file that lets a restore overwrite a protected path. For example, the user creates
+ * `/etc/app.homelab-restore` to allow restoring `/etc/app`. A running restore also creates markers, so that a retry may
+ * overwrite its half-restored files. See `inspectPaths` for the markers that do not count.
+ */
+export const PERMIT = '.homelab-restore'
+
+/** The start of the name of a temporary folder in which a dump is loaded. */
+export const LOADING_FOLDER = '.homelab-loading'

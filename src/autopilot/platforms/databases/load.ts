@@ -3,7 +3,7 @@ import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {shellScript} from '../../../domain/shell/script.js'
 import {counted} from '../../../domain/text/lines.js'
-import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
+import {DISPLACED_FOLDER, LOADING_FOLDER} from '../../core/drivers/metadata.js'
 import {NO_FOLLOW} from '../../core/programs/no-follow.js'
 import {toBytes, toText} from '../../core/programs/tar-format.js'
 import {MOVE, withMoveMounts, type Move} from '../files/in-place/private-mount.js'
@@ -17,9 +17,6 @@ import moveContents from './scripts/move-contents.sh'
 import {isRootOn, Shell} from './shell.js'
 
 export const NOBODY = '65534:65534'
-
-/** The start of the name of a temporary folder in which a dump is loaded. */
-export const LOADING_FOLDER = '.homelab-loading'
 
 const NEW_DIRECTORY = shellScript([NO_FOLLOW, enterNewDirectory], {DISPLACED_FOLDER, LOADING_FOLDER})
 const FIND_ACCOUNT = 'echo "$(id -u -- "$1"):$(id -g -- "$1")"'

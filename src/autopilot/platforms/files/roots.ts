@@ -9,6 +9,7 @@ import {runOnHost} from '../../core/programs/sudo.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isVolumePath} from '../../core/settings/volumes.js'
+import {HAS_DATA} from './has-data.js'
 import {disksOf} from './mounts.js'
 import type {FileSelection} from './selection.js'
 import {locateMounts} from './usual-disk.js'
@@ -17,13 +18,14 @@ import {locateMounts} from './usual-disk.js'
  * Shell script that prints four records for each path:
  * 1. its real path
  * 2. its inode and birth time, if it is a directory
- * 3. the name of one file in it, if it is a Docker volume
+ * 3. `data`, if it is a Docker volume that is not empty
  * 4. its device number and exact birth time, if it is a directory
  * The device number is not part of the second record, because it can change with every boot.
  */
-const DESCRIBE = `for path; do
+const DESCRIBE = `${HAS_DATA}
+for path; do
 printf '%s\\0' "$(readlink -f -- "$path")" "$([ -d "$path" ] && stat -L -c '%i:%W' -- "$path")"
-printf '%s\\0' "$(case $path in */volumes/*/_data) find "$path" ! -type d -print -quit ;; esac)"
+printf '%s\\0' "$(case $path in */volumes/*/_data) ! has_data "$path" || echo data ;; esac)"
 printf '%s\\0' "$([ -d "$path" ] && stat -L -c '%d %w' -- "$path")"
 done 2>/dev/null`
 
@@ -172,10 +174,10 @@ function describe(
   if (paths.length === 0) return okAsync(new Map())
   return query(DESCRIBE, ['sh', ...paths], host, programs).map((records) => {
     const entries = paths.map((name, index): [string, Description] => {
-      const [realPath = '', identity = '', anyFile = '', origin = ''] = records.slice(4 * index, 4 * index + 4)
+      const [realPath = '', identity = '', data = '', origin = ''] = records.slice(4 * index, 4 * index + 4)
       const description = {
         realPath: realPath === '' ? name : realPath,
-        isEmptyVolume: isVolumePath(name) && anyFile === '',
+        isEmptyVolume: isVolumePath(name) && data === '',
         origin,
       }
       return [name, identity === '' ? description : {...description, identity}]

@@ -5,12 +5,13 @@ import type {Autopilot} from '../../core/autopilot.js'
 import type {RestoreRequest} from '../../core/drivers/restorer.js'
 import type {Source} from '../../core/drivers/source.js'
 import {absolutePatternTest} from '../../core/programs/exclude-patterns.js'
-import {isWithin, outermost, query} from '../../core/programs/paths.js'
+import {isWithin, outermost} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import {addressOf} from '../../core/programs/remote-host.js'
 import type {Component} from '../../core/settings/component.js'
 import {causedBy} from '../../core/settings/run.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import {nonEmptyPaths} from '../files/has-data.js'
 import type {ServiceFiles} from '../files/kind.js'
 import {disksOf} from '../files/mounts.js'
 import {checkAssignments} from './boot-device.js'
@@ -18,8 +19,6 @@ import {arrayProblem} from './check.js'
 import {destinationFolders} from './destinations.js'
 import {aliasesOf, duplicatePaths, isMerged, isOnShare, missingMount, sharePath, unreadableMounts} from './shares.js'
 import {readServerState, type ServerState} from './state.js'
-
-const WITH_FILES = `for path; do [ -z "$(find "$path" ! -type d -print -quit 2>/dev/null)" ] || printf '%s\\0' "$path"; done`
 
 /**
  * Returns the state of the Unraid server on which a service runs. Fails with `unreachable` if the disk array is not
@@ -102,8 +101,7 @@ export function withArrayChecks(
       .filter((root) => isOnShare(root) && !isMerged(root))
       .flatMap((root) => aliasesOf(root, state))
       .filter((path) => !isMerged(path) && !isExcluded(path) && !covered.some((folder) => isWithin(path, folder)))
-    const stray =
-      candidates.length === 0 ? okAsync([]) : query(WITH_FILES, ['sh', ...candidates], service.host, programs)
+    const stray = nonEmptyPaths(candidates, service.host, programs)
     const inner = destinations.filter((folder) => roots.some((root) => isWithin(folder, sharePath(root))))
     return stray.map((paths) => [
       ...inner.map((name) => ({name, leftOut: 'this folder is a backup destination', isIntended: true as const})),

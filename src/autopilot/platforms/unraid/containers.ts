@@ -3,12 +3,12 @@ import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {shellScript} from '../../../domain/shell/script.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
-import {query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 import {isRunning, type Container} from '../docker/compose/types.js'
 import {inspectContainers, runDocker} from '../docker/containers.js'
 import {reconnectUsers, startContainers, stopContainers} from '../docker/power/stop-start.js'
+import {nonEmptyPaths} from '../files/has-data.js'
 import recreate from './recreate.sh'
 import {readTemplates, templateDrift, templateOf, type Template} from './templates.js'
 
@@ -17,8 +17,6 @@ const RECREATE = shellScript([recreate])
 /** Shell script that prints the name and network mode of each Docker container. */
 const NETWORK_MODES = `ids=$(docker ps --all --quiet) || exit
 [ -z "$ids" ] || docker container inspect --format '{{.Name}} {{.HostConfig.NetworkMode}}' $ids || true`
-
-const WITH_FILES = `for path; do [ -z "$(find "$path" ! -type d -print -quit)" ] || printf '%s\\0' "$path"; done`
 
 /** True for a container that Unraid has created from a template. */
 export function isManaged(labels: unknown): boolean {
@@ -153,8 +151,11 @@ function matchingTemplate(
     if (drift !== undefined) return err(cannotRecreate(name, drift))
 
     const volumes = mounts.filter((mount) => isAnonymousVolume(mount))
-    const filled =
-      volumes.length === 0 ? [] : yield* query(WITH_FILES, ['sh', ...volumes.map(({source}) => source)], host, programs)
+    const filled = yield* nonEmptyPaths(
+      volumes.map(({source}) => source),
+      host,
+      programs,
+    )
     const lost = volumes.find(({source}) => filled.includes(source))
     if (lost === undefined) return ok(template)
 

@@ -1,24 +1,18 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
-import {shellScript} from '../../../domain/shell/script.js'
 import {parseSshAddress} from '../../../domain/shell/ssh-address.js'
 import {openBackup} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
 import {literalPattern} from '../../core/programs/exclude-patterns.js'
 import {isWithin, linkFreePaths, query} from '../../core/programs/paths.js'
 import {toBytes} from '../../core/programs/tar-format.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
-import {LOADING_FOLDER} from '../../platforms/databases/load.js'
 import {readApplication} from '../../platforms/docker/application.js'
-import {PERMIT} from '../../platforms/docker/backup/roots.js'
+import {HAS_DATA} from '../../platforms/files/has-data.js'
 import {queryScript, quote} from '../../platforms/files/in-place/host.js'
 import type {BundledGuest} from '../bundle/bundle.js'
-import hasData from './has-data.sh'
 import {writtenPaths} from './paths.js'
-
-const HAS_DATA = shellScript([hasData], {DISPLACED_FOLDER, LOADING_FOLDER, PERMIT})
 
 /** Shell script that prints the host name, and then each given path that contains data. */
 const SURVEY = `${HAS_DATA}

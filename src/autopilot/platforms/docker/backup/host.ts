@@ -3,6 +3,7 @@ import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
+import {PERMIT} from '../../../core/drivers/metadata.js'
 import {isWithin, query} from '../../../core/programs/paths.js'
 import {SCRATCH_LABEL} from '../../databases/containers.js'
 import type {StoredPaths} from '../../files/kind.js'
@@ -14,7 +15,7 @@ import {docker, type Docker} from './definitions.js'
 import {realPaths} from './describe.js'
 import examinePaths from './examine-paths.sh'
 import {storedPathOf, type ApplicationRecord, type RecordedVolume} from './record.js'
-import {PERMIT, type Neighbor, type RestoreLocation} from './roots.js'
+import {type Neighbor, type RestoreLocation} from './roots.js'
 
 const EXAMINE = shellScript([examinePaths], {PERMIT})
 

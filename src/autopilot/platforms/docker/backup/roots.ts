@@ -2,6 +2,7 @@ import {posix} from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {homelab, prose, type Advice, type Prose} from '../../../../domain/text/advice.js'
+import {PERMIT} from '../../../core/drivers/metadata.js'
 import {isKept, type PathSelection} from '../../../core/drivers/path-selection.js'
 import type {SharedPath} from '../../../core/drivers/restorer.js'
 import {absolutePatternTest} from '../../../core/programs/exclude-patterns.js'
@@ -12,13 +13,6 @@ import type {StorageLayout} from '../../../core/settings/platform.js'
 import type {StoredPaths} from '../../files/kind.js'
 import {isSystemPath} from '../compose/types.js'
 import {isPlainPath, storedPathOf, type ApplicationRecord} from './record.js'
-
-/**
- * Suffix of a marker file that lets a restore overwrite a protected path. For example, the user creates
- * `/etc/app.homelab-restore` to allow restoring `/etc/app`. A running restore also creates markers, so that a retry may
- * overwrite its half-restored files. See `inspectPaths` for the markers that do not count.
- */
-export const PERMIT = '.homelab-restore'
 
 /** Matches system folders and hidden files in home folders. Writing to them gives control over a host. */
 const SENSITIVE_PATH =

@@ -8,12 +8,12 @@ import type {Programs} from '../../../core/programs/program.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {nonEmptyPaths} from '../../files/has-data.js'
 import {redirectionFailure, resolvePaths, type LinkSettings, type OnRedirected} from '../../files/redirection.js'
 import {readVolumes, type Application, type Volume} from '../application.js'
 import {renderedServices} from '../backup/rendered.js'
 import {isSystemPath, type ComposeService} from './types.js'
 
-const NOT_EMPTY = `[ -z "$(ls -A -- "$1" 2>/dev/null)" ] || printf '%s\\0' "$1"`
 const UNMOUNTED = 'for path; do mountpoint -q -- "$path" || printf "%s\\n" "$path"; done'
 
 /** Shell script that prints the type of each given path. Folders count as files. */
@@ -62,7 +62,7 @@ export function applicationPaths(
     // If the Compose files are gone, back up the project folder only if it still has contents. Backing up an empty
     // folder would cause a false alert about an unmounted disk.
     const remains = unreadable && invocation?.folder
-    const leftover = remains === undefined ? [] : yield* query(NOT_EMPTY, ['sh', remains], host, programs)
+    const leftover = remains === undefined ? [] : yield* nonEmptyPaths([remains], host, programs)
     const optional = [
       ...leftover,
       // If a Compose service has no container yet, its bind-mounted folders are allowed to be missing. Docker creates

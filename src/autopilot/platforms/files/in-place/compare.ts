@@ -1,19 +1,12 @@
-import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
-import {dictionary} from '../../../../domain/dictionary.js'
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {collecting} from '../../../core/programs/garbage.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {hasOwnerAndMode} from './attributes.js'
-import {quote, runCommand} from './host.js'
+import {compareChecksums} from './checksums.js'
+import {findRelinks, wholePaths, type Relinks} from './hard-links.js'
 import {checkMovable, survey, type LiveFile, type RestoreSite, type Survey} from './survey.js'
-import {databaseOf, copyString, parentOf, shortChecksum, type Tree, type DesiredFile} from './tree.js'
-
-/** Maximum number of files for one sha256sum process. */
-const BATCH_FILES = 200
-/** The time limit of a batch is this many seconds, plus the time that its bytes take at the slowest expected speed. */
-const BATCH_SECONDS = 30
-const MIN_BYTES_PER_SECOND = 1_000_000
-const ESCAPES = dictionary<string>({n: '\n', r: '\r'})
+import {databaseOf, copyString, innermost, parentOf, type Tree, type DesiredFile} from './tree.js'
 
 /** The changes that a restore has to make. Only topmost paths are listed: a directory stands for its contents. */
 export interface Changes extends Survey {
@@ -25,6 +18,8 @@ export interface Changes extends Survey {
   readonly adjusted: readonly ByteString[]
   /** The paths to extract with all their contents, if some contents of `incoming` must stay in the backup. */
   readonly extracted?: readonly ByteString[]
+  /** The paths that come back as hard links. Their state is `same`, because they need no data from the backup. */
+  readonly relinks: Relinks
   readonly warnings: readonly string[]
 }
 
@@ -75,10 +70,17 @@ export function compareWithHost(
 
       onFile?.(file)
     })
-    yield* compareContents(site, tree, (wanted) => readsContents || touched.has(wanted))
+    yield* compareChecksums(site, tree, (wanted) => readsContents || touched.has(wanted))
 
     replaceDatabases(tree, found.extras)
-    replaceLinkGroups(tree)
+    const lost = new Set<ByteString>()
+    for (const [path, {state, type}] of tree) {
+      if (state !== 'same' && type === 'file' && !found.boundaries.has(path)) lost.add(path)
+    }
+
+    // Without `readsContents`, the result is only an estimate, for which the size and time of a file are enough.
+    const relinks = yield* findRelinks(site, tree, found, {lost, isVerified: true})
+    replaceLinkGroups(tree, relinks)
 
     const incoming: ByteString[] = []
     const warnings: string[] = []
@@ -94,7 +96,13 @@ export function compareWithHost(
 
     const replaced = incoming.filter((path) => tree.get(path)!.state === 'different')
     yield* checkMovable(replaced, found)
-    return ok({...found, displaced: [...found.extras, ...replaced], incoming, adjusted, warnings})
+    const changes = {...found, displaced: [...found.extras, ...replaced], incoming, adjusted, relinks, warnings}
+    if (relinks.size === 0) return ok(changes)
+
+    for (const path of relinks.keys()) tree.get(path)!.state = 'same'
+
+    const arriving = new Set(incoming)
+    return ok({...changes, extracted: wholePaths(tree).filter((path) => innermost(path, arriving) !== undefined)})
   })
 }
 
@@ -104,43 +112,6 @@ export function compareWithHost(
  */
 function isSameTarget(stored: ByteString | undefined, present: ByteString): boolean {
   return stored === present || stored === toBytes(toText(present))
-}
-
-/** Compares file contents by checksums that the host computes, so that no contents cross the network. */
-function compareContents(
-  site: RestoreSite,
-  tree: Tree,
-  isRead: (file: DesiredFile) => boolean,
-): ResultAsync<void, Failure> {
-  const candidates: ByteString[] = []
-  for (const [path, wanted] of tree) {
-    if (wanted.state !== 'same' || wanted.type !== 'file' || wanted.size === 0 || !isRead(wanted)) continue
-
-    wanted.state = 'different'
-    candidates.push(path)
-  }
-
-  if (candidates.length === 0) return okAsync()
-
-  // A file that becomes a FIFO would block sha256sum forever. A file without a checksum counts as changed.
-  function* input(): Generator<ByteString> {
-    // Fail if a program is missing, instead of replacing every file.
-    yield 'timeout --foreground 60 sha256sum /dev/null\n'
-    for (let start = 0; start < candidates.length; start += BATCH_FILES) {
-      const paths = candidates.slice(start, start + BATCH_FILES)
-      const bytes = paths.reduce((sum, path) => sum + (tree.get(path)!.size ?? 0), 0)
-      const seconds = BATCH_SECONDS + Math.ceil(bytes / MIN_BYTES_PER_SECOND)
-      yield `timeout --foreground ${seconds} sha256sum ${paths.map((path) => quote(path)).join(' ')} || :\n`
-    }
-  }
-
-  const action = `read the files of ${site.service}`
-  return runCommand(site, {action, words: ['sh', '-e'], input: input(), separator: '\n'}, (line) => {
-    const [, escaped, checksum = '', name = ''] = /^(\\?)([\da-f]{64}) .(.*)$/s.exec(line) ?? []
-    const path = escaped ? name.replaceAll(/\\(.)/g, (_match, letter: string) => ESCAPES[letter] ?? letter) : name
-    const wanted = tree.get(path)
-    if (wanted?.content === shortChecksum(Buffer.from(checksum, 'hex'))) wanted.state = 'same'
-  })
 }
 
 /**
@@ -158,13 +129,13 @@ function replaceDatabases(tree: Tree, extras: readonly ByteString[]): void {
 }
 
 /**
- * If a hard-linked file has to be restored, marks all of its links for restoring. Restoring just one of them would
+ * If a hard-linked file has to be extracted, marks all of its links for restoring. Restoring just one of them would
  * break the link.
  */
-function replaceLinkGroups(tree: Tree): void {
+function replaceLinkGroups(tree: Tree, relinks: Relinks): void {
   const changed = new Set<string | undefined>()
-  for (const {linkGroup, state} of tree.values()) {
-    if (linkGroup !== undefined && state !== 'same') changed.add(linkGroup)
+  for (const [path, {linkGroup, state}] of tree) {
+    if (linkGroup !== undefined && state !== 'same' && !relinks.has(path)) changed.add(linkGroup)
   }
 
   for (const wanted of tree.values()) {

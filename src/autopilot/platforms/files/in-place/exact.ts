@@ -5,6 +5,7 @@ import type {ByteString} from '../../../core/programs/tar-format.js'
 import {hasAttributes, setAttributes, setExtendedAttributes} from './attributes.js'
 import {compareWithHost} from './compare.js'
 import type {BackupSource} from './contents.js'
+import {foldersWithAttributes} from './hard-links.js'
 import {PackedPaths, type JournalEntry} from './journal.js'
 import {checkWritableOrAdvise} from './owner.js'
 import type {FilePlacement} from './roots.js'
@@ -89,6 +90,7 @@ export function restoreExactly(restore: ExactRestore): ResultAsync<string[], Fai
 
     const unset = yield* setAttributes(site, tree, changes.isSuperuser, restore.onLostOwners)
     const kept = withExtended.filter((path) => tree.get(path)?.state === 'same')
-    return ok([...changes.warnings, ...unset, ...(yield* setExtendedAttributes(site, tree, kept))])
+    const unextracted = [...new Set([...kept, ...foldersWithAttributes(tree, changes.relinks)])]
+    return ok([...changes.warnings, ...unset, ...(yield* setExtendedAttributes(site, tree, unextracted))])
   })
 }

@@ -16,9 +16,11 @@ import {collecting} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {Backup, FileEntry} from '../../../core/state/catalog-records.js'
+import {HAS_DATA} from '../has-data.js'
 import {listPacked, partOf} from '../restore-part.js'
-import {setAttributes} from './attributes.js'
+import {setAttributes, setExtendedAttributes} from './attributes.js'
 import {readContents, withSource, type BackupSource} from './contents.js'
+import {findRelinks, foldersWithAttributes, wholePaths} from './hard-links.js'
 import {queryScript, quote} from './host.js'
 import {hasSizeAndTime, isGarbled, nameLines, treeOfList} from './listed.js'
 import {MovedFiles, withMovedFolders} from './moved.js'
@@ -34,9 +36,8 @@ import {moveIntoGaps} from './swap.js'
 import {databaseOf, innermost, parentOf, storedPath, upwardsFrom, type Tree} from './tree.js'
 
 /** Shell function that prints its argument if nothing exists at that path, or only an empty directory. */
-const IF_GONE = String.raw`if_gone() {
-  if [ ! -e "$1" ] || { [ -d "$1" ] && [ -r "$1" ] && [ -z "$(ls -A -- "$1")" ]; }; then printf '%s\0' "$1"; fi
-}`
+const IF_GONE = String.raw`${HAS_DATA}
+if_gone() { has_data "$1" || printf '%s\0' "$1"; }`
 
 /** Syncthing marks each library with this folder. Its libraries often lie beside its database, in one mount. */
 const SYNC_MARKER = '/.stfolder'
@@ -166,12 +167,15 @@ function fillGaps(
   const {autopilot, service} = context
   return safeTry(async function* () {
     const contents = yield* readContents(source, service.name, {host: service.host, programs: autopilot.programs})
-    const gaps = yield* findGaps(context, request, contents, skipped)
+    const gaps = yield* findGaps(context, request, contents, {source, knownMoves: skipped})
     const {found, placement, site, wanted} = gaps
     const {tree} = placement
     const incoming = [...wanted].filter((path) => !wanted.has(parentOf(path)))
-    const extracted = markForExtraction(tree, wanted)
-    const additions = {...found, adjusted: [], displaced: [], incoming, extracted, warnings: []}
+    const relinks = yield* findRelinks(site, tree, found, {lost: wanted, isVerified: false})
+    markForExtraction(tree, new Set([...wanted].filter((path) => !relinks.has(path))))
+
+    const extracted = wholePaths(tree)
+    const additions = {...found, adjusted: [], displaced: [], incoming, extracted, relinks, warnings: []}
     yield* discardStaged(site, found)
     const {changes, site: writer} = yield* chooseWriter(site, tree, additions)
     const moved = safeTry(async function* () {
@@ -189,11 +193,14 @@ function fillGaps(
     const lacksGroups = writer !== site || (site.needsOwners === true && !found.isSuperuser)
     const unfinished: Tree = new Map()
     for (const [path, file] of tree) {
-      if (restored.has(path) && (file.type === 'directory' || lacksGroups)) unfinished.set(path, file)
+      if (restored.has(path) && !relinks.has(path) && (file.type === 'directory' || lacksGroups))
+        unfinished.set(path, file)
     }
 
     const undated = unfinished.size === 0 ? [] : yield* setAttributes(writer, unfinished, found.isSuperuser)
-    for (const warning of undated) autopilot.installation.onWarning?.(warning)
+    const bare = foldersWithAttributes(tree, relinks).filter((path) => restored.has(path))
+    const unset = yield* setExtendedAttributes(writer, tree, bare)
+    for (const warning of [...undated, ...unset]) autopilot.installation.onWarning?.(warning)
 
     const problems = [...taken]
       .filter((path) => tree.get(path)!.type === 'directory')
@@ -207,12 +214,12 @@ function findGaps(
   context: Context,
   request: Request,
   contents: Tree,
-  knownMoves?: Gaps['moved'],
+  {knownMoves, source}: {readonly knownMoves?: Gaps['moved']; readonly source?: BackupSource} = {},
 ): ResultAsync<Gaps, Failure> {
   return safeTry(async function* () {
     const roots = yield* rootsOf(context, request.backup)
     const allowed = new Map([...roots].map(([stored, current]) => [toBytes(stored), toBytes(current)]))
-    const read = {allowed, contents, dataDirectories: [], kept: [], metadataFolder: undefined}
+    const read = {allowed, contents, dataDirectories: [], kept: [], metadataFolder: undefined, source}
     const {outside, placement, site, skipped} = yield* siteOf(context, request, read)
     const {pathOf, tree} = placement
     for (const file of tree.values()) delete file.isForced
@@ -229,7 +236,7 @@ function findGaps(
       stores.add(file)
       if (seeksMoves) moves.add(file)
 
-      const isData = file.type !== 'directory' && file.type !== 'protected' && !file.path.includes(SYNC_MARKER)
+      const isData = !['directory', 'protected', 'socket'].includes(file.type) && !file.path.includes(SYNC_MARKER)
       if (isData) empty.delete(innermost(file.path, separate) ?? '')
     })
 
@@ -307,21 +314,14 @@ function foldersWithFiles(paths: Iterable<ByteString>, folders: ReadonlySet<Byte
 }
 
 /**
- * Sets the `state` of each path to what `stage` has to extract, and returns the paths that can be extracted with all
- * their contents. A hard link needs the other names of its file too, although they are not moved into place.
+ * Sets the `state` of each path to what `stage` has to extract. A hard link needs the other names of its file too,
+ * although they are not moved into place.
  */
-function markForExtraction(tree: Tree, wanted: ReadonlySet<ByteString>): ByteString[] {
+function markForExtraction(tree: Tree, wanted: ReadonlySet<ByteString>): void {
   const groups = new Set(compact([...wanted].map((path) => tree.get(path)!.linkGroup)))
-  const partial = new Set<ByteString>()
-  const needed = new Set<ByteString>()
   for (const [path, file] of collecting(tree)) {
     file.state = wanted.has(path) || groups.has(file.linkGroup ?? '') ? 'missing' : 'same'
-    if (file.state === 'missing') needed.add(path)
-    else if (!partial.has(parentOf(path))) for (const folder of upwardsFrom(parentOf(path))) partial.add(folder)
   }
-
-  const isWhole = (path: ByteString): boolean => needed.has(path) && !partial.has(path)
-  return [...needed].filter((path) => isWhole(path) && !isWhole(parentOf(path)))
 }
 
 /** Returns the selected data directories that are gone or empty. The backup has a dump instead of their files. */

@@ -98,6 +98,7 @@ function restore(
       contents,
       dataDirectories,
       metadataFolder,
+      source,
       kept: steps.kept ?? [],
     })
 

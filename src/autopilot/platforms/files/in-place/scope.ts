@@ -4,12 +4,15 @@ import {fail, type Failure} from '../../../../domain/failure.js'
 import type {Prose} from '../../../../domain/text/advice.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import {collecting} from '../../../core/programs/garbage.js'
-import {isWithin} from '../../../core/programs/paths.js'
+import {isWithin, linkFreePaths} from '../../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {Component} from '../../../core/settings/component.js'
 import type {RestoreSteps} from '../kind.js'
+import {listPacked} from '../restore-part.js'
 import {foreignFile} from '../unpack.js'
+import type {BackupSource} from './contents.js'
 import {markedPaths, ownPaths} from './exclusions.js'
+import {linkedNames} from './hard-links.js'
 import {planPlacement, type FilePlacement} from './roots.js'
 import {findSkipped, isIncluded, recordedPaths, type Request} from './skipped.js'
 import {rootsOf, type Context} from './steps.js'
@@ -58,6 +61,8 @@ export function claimDataDirectory(
 
 interface Read {
   readonly contents: Tree
+  /** Absent if `contents` came from the file list. */
+  readonly source?: BackupSource | undefined
   readonly allowed: ReadonlyMap<ByteString, ByteString>
   /** The data directories of database servers, by their paths in the backup. */
   readonly dataDirectories: readonly ByteString[]
@@ -84,13 +89,16 @@ interface Scoped {
 export function siteOf(
   context: Context,
   request: Request,
-  {allowed, contents, dataDirectories, kept, metadataFolder}: Read,
+  {allowed, contents, dataDirectories, kept, metadataFolder, source}: Read,
 ): ResultAsync<Scoped, Failure> {
   const {autopilot, files, service} = context
   const {exclude, host, name} = service
   const {programs} = autopilot
   const {backup, part} = request
   return safeTry(async function* () {
+    // A part of a plain tar archive does not show its links to the rest of the backup.
+    const isPlainTar = source !== undefined && source.snapshot === undefined && source.stream.index === undefined
+    const mayHaveLinks = (part !== undefined && isPlainTar) || hasLinks(contents)
     const chosen = toBytes(part?.path ?? '/')
     for (const [path, {type}] of contents) if (!isWithin(path, chosen) && type !== 'directory') contents.delete(path)
     if (part !== undefined && !contents.has(chosen) && ![...contents.keys()].some((path) => isWithin(path, chosen))) {
@@ -139,6 +147,7 @@ export function siteOf(
       if (isDisplaced(path) || innermost(path, protectedPaths) !== undefined) tree.delete(path)
     }
 
+    let links: ReturnType<typeof linksOnHost> | undefined
     const site = {
       host,
       programs,
@@ -147,6 +156,7 @@ export function siteOf(
         rootsOf(context, backup)
           .map(() => backup.id)
           .unwrapOr(undefined),
+      hardLinks: mayHaveLinks ? () => (links ??= linksOnHost(context, request, placement)) : undefined,
       needsOwners: files.needsOwners,
       roots,
       exclude,
@@ -161,6 +171,36 @@ export function siteOf(
           )
     skipped.push(...occupied.map((path) => `${toText(path)} was not restored, because it holds backups now`))
     return ok({placement, site, outside, skipped: [...problems, ...skipped], problems})
+  })
+}
+
+function hasLinks(contents: Tree): boolean {
+  for (const {linkGroup} of contents.values()) if (linkGroup !== undefined) return true
+  return false
+}
+
+/** See `RestoreSite.hardLinks`. Without a file list, hard links come back as copies. Fails like `linkFreePaths`. */
+function linksOnHost(
+  context: Context,
+  {backup}: Request,
+  {pathOf, roots}: FilePlacement,
+): ResultAsync<ByteString[][], Failure> {
+  const {autopilot, service} = context
+  return safeTry(async function* () {
+    const groups = linkedNames(await listPacked(autopilot, service, backup).unwrapOr([]))
+    if (groups.length === 0) return ok([])
+
+    const folders = await rootsOf(context, backup).unwrapOr(new Map<string, string>())
+    const current = yield* linkFreePaths([...folders.values()], {host: service.host, programs: autopilot.programs})
+    const tops = new Map([...folders.keys()].map((stored, index) => [toBytes(stored), toBytes(current[index]!)]))
+    for (const {path, stored, top} of roots) tops.set(stored.slice(0, stored.length - (path.length - top.length)), top)
+
+    function locate(stored: ByteString): ByteString | undefined {
+      const top = innermost(stored, tops)
+      return pathOf(stored) ?? (top && rebase(stored, top, tops.get(top)!))
+    }
+
+    return ok(groups.map((names) => compact(names.map((name) => locate(name)))))
   })
 }
 

@@ -26,6 +26,9 @@ import {unpackToFolders, type RoutedEntry} from './unpack-staged.js'
 
 const BLOCK_BYTES = 4096
 
+/** A pool such as mergerfs may refuse a link between two of its folders, and so does Linux for another user's file. */
+const LINK_OR_COPY = `sh -c 'ln -PT "$0" "$1" 2>/dev/null || cp -aT "$0" "$1"'`
+
 export const SPACE = shellScript([space])
 
 export const DISCARD = shellScript([discard], {DISPLACED_FOLDER})
@@ -191,18 +194,24 @@ export function stage(
     }
 
     const links = [...distantLinks].map(([path, target]): Move => [extractedPath(target), extractedPath(path)])
+    const relinks = [...changes.relinks].map(([path, survivor]): Move => [survivor, extractedPath(path)])
     const renames = changes.incoming
       .filter((path) => extractedPath(path) !== stagedPath(path))
       .map((path): Move => [extractedPath(path), stagedPath(path)])
-    if (implied.length + links.length + renames.length === 0) return okAsync()
+    if (implied.length + links.length + relinks.length + renames.length === 0) return okAsync()
 
-    const moves = (): Move[] => [...links, ...renames]
+    const moves = (): Move[] => [...links, ...relinks, ...renames]
     return withMoveMounts(site, moves, (chooseMount, programs) =>
       runScript({...site, programs}, 'prepare the restored files', [
         NO_FOLLOW,
         MOVE,
         ...implied.map((path) => `make_and_enter ${quote(path)}`),
         ...links.flatMap((link) => [chooseMount(link), betweenFolders('ln -PT', link)]),
+        ...relinks.flatMap((link) => [
+          `make_and_enter ${quote(parentOf(link[1]))}; unlock_here`,
+          chooseMount(link),
+          betweenFolders(LINK_OR_COPY, link),
+        ]),
         ...renames.flatMap((rename) => [chooseMount(rename), betweenFolders('mv -T', rename)]),
       ]),
     )
@@ -221,10 +230,10 @@ export function stage(
       for (const [base, folder] of folders) {
         // Keep all hard links of the same file adjacent in the list, so that they are extracted together. A long list
         // is split across several extract commands.
-        const groups = groupBy(byBase.get(base)!, (path) => tree.get(path)!.linkGroup ?? path)
+        const groups = groupBy(byBase.get(base) ?? [], (path) => tree.get(path)!.linkGroup ?? path)
         const names = [...groups.values()].flat().map((path) => toText(storedPath(path, site.roots)))
         const chosen = names.map((stored) => (isWithin(source.path, stored) ? source.path : stored))
-        yield* snapshot.extract(folder, chosen)
+        if (chosen.length > 0) yield* snapshot.extract(folder, chosen)
       }
 
       return ok()
@@ -232,7 +241,8 @@ export function stage(
   }
 
   return safeTry(async function* () {
-    yield* withStagingFolders(site, [...byBase.keys()], changes.incoming, extract)
+    const bases = new Set([...byBase.keys(), ...[...changes.relinks.keys()].map((path) => baseOf(path))])
+    yield* withStagingFolders(site, [...bases], changes.incoming, extract)
     yield* complete()
     return ok(new Map(changes.incoming.map((path) => [path, stagedPath(path)])))
   })

@@ -38,6 +38,11 @@ export interface RestoreSite extends Host, RestoreScope {
   readonly service: string
   /** Returns the ID of the backup, unless a plain restore could not find the service, as on a new host. */
   readonly plainBackupId?: () => Promise<string | undefined>
+  /**
+   * Returns the names on the host of each hard-linked file in the backup, also those outside `roots`. Absent if the
+   * restored files have no hard links.
+   */
+  readonly hardLinks?: (() => ResultAsync<ByteString[][], Failure>) | undefined
   /** See `ServiceFiles.needsOwners`. */
   readonly needsOwners?: boolean | undefined
 }

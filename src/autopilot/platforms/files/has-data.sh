@@ -1,5 +1,5 @@
-# Defines "has_data PATH [-o -path SKIPPED]...". Empty folders, lost+found and leftovers of restores are no data, but
-# an unreadable folder is.
+# Defines "has_data PATH [-o -path SKIPPED]...", the one test of whether a path is empty. Empty folders, sockets,
+# lost+found and leftovers of restores are no data, but an unreadable folder is.
 #
 # Arguments: none
 # Variables: DISPLACED_FOLDER, LOADING_FOLDER, PERMIT
@@ -13,5 +13,5 @@ has_data() {
   [ -d "$top" ] || return 1
 
   set -- -name lost+found -o -name "$DISPLACED_FOLDER" -o -name "$LOADING_FOLDER-*" -o -name "*$PERMIT" "$@"
-  find "$top/" '(' "$@" ')' -prune -o ! -type d -print 2>&1 | grep -q .
+  find "$top/" '(' "$@" ')' -prune -o ! -type d ! -type s -print 2>&1 | grep -q .
 }

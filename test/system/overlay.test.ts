@@ -47,7 +47,7 @@ describe('staged files in a backup', () => {
       excludedPaths: [],
       backupFolders: [],
       markedFolders: [],
-      keys: [],
+      secrets: [],
       linkTargets: [],
       redirected: [],
       exposure: new Map(),

@@ -533,6 +533,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       // Keep the backup signing key outside the state folder. If that folder is lost, the key is needed to rebuild it
       // from the signed backups.
       keyFile: signingKeyFile(this.environment, settings.file),
+      ownSecrets: async () => (await import('../config/own-secrets.js')).ownSecrets(settings, this.environment),
       destinationsFile: destinationsFile(this.environment, settings.file),
       bundle: async (current, destination) => {
         const {collectBundle} = await import('../restore/bundle/collect.js')

@@ -81,6 +81,8 @@ export interface Installation extends Wiring {
   readonly storageVariables?: Readonly<Record<string, string>>
   /** Path of the key that signs file backups. Absent if backups are not signed. */
   readonly keyFile?: string
+  /** Returns the files and folders with the other secrets of this installation, such as its saved logins. */
+  readonly ownSecrets?: () => Promise<readonly string[]>
   /** Path of the file that keeps the IDs of destinations and bypassed backups in case the state database is lost. */
   readonly destinationsFile?: string
   readonly timing: Timing

@@ -191,12 +191,13 @@ describe('autopilot add and autopilot edit', () => {
     expect(stderr).not.to.contain('usb would be lost with')
   })
 
-  it('add folder warns if the saved logins would be stored unencrypted', async () => {
+  it('add folder says that the backups will leave out the saved logins', async () => {
+    folder.write('photos/config/secrets/home', 'token')
     const options = {configDir: at('photos/config'), cwd: folder.path}
     const line = 'add folder photos --root backups --dry-run'
-    expect((await succeeds(line, options)).stderr).to.contain('gets your saved logins')
+    expect((await succeeds(line, options)).stderr).to.contain('leave out homelab')
     const excluded = await succeeds(`${line} --exclude ${at('photos/config')}`, options)
-    expect(excluded.stderr).not.to.contain('gets your saved logins')
+    expect(excluded.stderr).not.to.contain('leave out homelab')
   })
 
   it('refuses a folder that no schedule would back up', async () => {

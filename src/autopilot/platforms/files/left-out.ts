@@ -1,13 +1,15 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {absolutePatternTest} from '../../core/programs/exclude-patterns.js'
-import {isWithin, outermost, query} from '../../core/programs/paths.js'
+import {isWithin, outermost} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import {canonicalPath} from '../../core/settings/platform.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isSystemPath} from '../docker/compose/types.js'
 import {filesBesideBackups} from './backup-folders.js'
+import {nonEmptyPaths} from './has-data.js'
 import {redirectedComponents} from './redirected-roots.js'
 import {isInContainerStorage} from './redirection.js'
 import type {FileSelection} from './selection.js'
@@ -15,8 +17,6 @@ import type {FileSelection} from './selection.js'
 /** The next backup looks for this text in the stored components, to keep reporting the path. */
 const NO_LONGER_USED = 'this path was in an earlier backup, but the service no longer uses it'
 
-/** Shell script that prints each given path that exists and is not empty. */
-const WITH_DATA = 'for path; do find "$path" -maxdepth 0 ! -empty -print0 2>/dev/null; done; true'
 /** System folders with programs. Symbolic links into them do not point to a service's data, and are not reported. */
 const PROGRAM_FOLDERS = '/bin /etc/alternatives /etc/ssl /gnu /lib /lib64 /nix /sbin /snap /usr'.split(' ')
 /** If more paths than this are missing from a backup, the warning names their parent folders instead. */
@@ -37,11 +37,12 @@ export function leftOutComponents(
   service: ServiceSettings,
   selection: FileSelection,
   {previous, realPaths}: Known,
-  {programs, settings}: Autopilot,
+  {installation, programs, settings}: Autopilot,
 ): ResultAsync<Component[], Failure> {
   return safeTry(async function* () {
     const covered = [
       ...selection.paths,
+      ...selection.secrets,
       ...realPaths,
       ...selection.redirected.flatMap(({location, realPath}) => [location, realPath]),
       ...pathsOfNeighbours(service, settings.services),
@@ -61,15 +62,18 @@ export function leftOutComponents(
       .filter(({leftOut, sizeBytes = 0}) => !hasListedPaths && (sizeBytes > 0 || leftOut === NO_LONGER_USED))
       .map(({name}) => name)
       .filter((name) => isOutside(name) && !isInContainerStorage(name))
-    const abandoned = former.length === 0 ? [] : yield* query(WITH_DATA, ['sh', ...former], service.host, programs)
+    const abandoned = yield* nonEmptyPaths(former, service.host, programs)
     // Report symbolic links that point outside the backup, but only for paths that the user configured. Links in
     // auto-detected Docker volumes may refer to paths inside a container.
     const linked = hasListedPaths ? selection.linkTargets.filter((file) => isOutside(file)) : []
     const beside = yield* filesBesideBackups(selection.backupFolders, settings.services, service.host, programs)
     const mounts = (service.excludedMounts ?? []).filter((mount) => !realPaths.some((root) => isWithin(mount, root)))
 
+    const unannounced = selection.secrets.filter((secret) => !previous.some(({name}) => name === secret))
+    if (unannounced.length > 0) installation.onWarning?.(secretsNote(service.name, unannounced))
+
     return ok([
-      ...explain(selection.keys, {leftOut: 'this file is the key that signs backups', isIntended: true}),
+      ...explain(selection.secrets, {leftOut: "this path holds homelab's own secrets", isIntended: true}),
       ...explain(selection.markedFolders, {leftOut: 'this folder holds backups', isIntended: true}),
       ...explain(summarize(beside), {
         leftOut: 'this path is inside a backup folder',
@@ -87,6 +91,11 @@ export function leftOutComponents(
       ...redirectedComponents(selection.redirected, selection.paths, previous),
     ])
   })
+}
+
+/** Tells the user that the backups of a service lack homelab's own secrets. */
+export function secretsNote(service: string, paths: readonly string[]): Prose {
+  return prose`the backups of ${service} leave out homelab's own secrets (${paths.join(', ')}). To print those that a recovery needs: ${homelab`autopilot recovery-kit`}`
 }
 
 function explain(names: readonly string[], reason: Omit<Component, 'name'>): Component[] {

@@ -1,5 +1,5 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-import type {Failure} from '../../../domain/failure.js'
+import {fail, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Remedies} from '../../core/drivers/destination.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
@@ -7,9 +7,10 @@ import type {FileTree} from '../../core/drivers/payload.js'
 import {literalPattern} from '../../core/programs/exclude-patterns.js'
 import {isWithin, query, tagged} from '../../core/programs/paths.js'
 import {toBytes, type ByteString} from '../../core/programs/tar-format.js'
+import {USUAL_SECRETS} from '../../core/secret-paths.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {backupFolders, excludedFolders, foldersInside, namesOf} from './backup-folders.js'
-import {excludedBy} from './in-place/exclusions.js'
+import {backupFolders, excludedFolders, foldersInside, namesOf, realPath} from './backup-folders.js'
+import {excludedBy, secretPaths} from './in-place/exclusions.js'
 import {innermost} from './in-place/tree.js'
 import type {ServiceFiles} from './kind.js'
 import {markedFolders, PRINT_MARKERS} from './marked-folders.js'
@@ -17,15 +18,20 @@ import type {Redirection} from './redirection.js'
 import {workFolders} from './temporary.js'
 
 /**
- * Shell script that scans the files to back up. It prints the target of each symbolic link, `key PATH` for each
- * backup signing key, and `marker PATH` for each destination.
+ * Shell script that scans the files to back up. It prints the target of each symbolic link, `secret PATH` for each of
+ * homelab's own secrets, and `marker PATH` for each destination.
  * $0: path pattern that matches signing keys
- * $1: path of our own key on this host, if any, to detect hard links and bind mounts to it
+ * $1: the number of the arguments that follow, which are our own secrets on this host. They are also recognized under
+ * other names, such as hard links and bind mounts.
  * Other arguments are passed to `find`.
  */
-const SCAN = `key=$1; shift
-if [ -f "$key" ]; then set -- "$@" '(' -path "$0" -o -samefile "$(readlink -f -- "$key")" ')'; else set -- "$@" -path "$0"; fi
-find "$@" -type f -exec printf 'key %s\\0' {} + -o ${PRINT_MARKERS} \\
+const SCAN = `count=$1; shift
+set -- "$@" '(' -type f -path "$0" ${USUAL_SECRETS.map((name) => `-o -path '*/${name}'`).join(' ')}
+while [ "$count" -gt 0 ]; do
+  if real=$(readlink -e -- "$1") && [ -e "$real" ]; then set -- "$@" -o -samefile "$real"; fi
+  shift; count=$((count - 1))
+done
+find "$@" ')' -prune -exec printf 'secret %s\\0' {} + -o ${PRINT_MARKERS} \\
   -o -type l -exec readlink -ez -- {} + 2>/dev/null | sort -zu`
 
 /**
@@ -42,10 +48,10 @@ export interface FileSelection extends FileTree {
   /** Those of `backupFolders` that were recognized by their marker, and not by the config file. */
   readonly markedFolders: readonly string[]
   /**
-   * The backup signing keys found in the paths to back up. They are excluded, because anyone who read a key from a
-   * backup could forge backups.
+   * homelab's own secrets among the paths to back up. They are excluded, because anyone who read them from a backup
+   * could log in to the cluster, open encrypted copies or forge backups.
    */
-  readonly keys: readonly string[]
+  readonly secrets: readonly string[]
   /** The targets of all symbolic links among the files to back up. */
   readonly linkTargets: readonly string[]
   /** The paths that are left out, because a container may have redirected them. */
@@ -56,7 +62,8 @@ export interface FileSelection extends FileTree {
 
 /**
  * Finds the paths of a service, and the files below them that must never be backed up. Fails with `not-found` for a
- * missing path, and with `config-invalid` if the backups would be stored among the files. Also returns the failures of
+ * missing path, and with `config-invalid` if the backups would be stored among the files or there are only secrets.
+ * Also returns the failures of
  * `Programs.run`.
  */
 export function selectFiles(
@@ -65,15 +72,23 @@ export function selectFiles(
   autopilot: Autopilot,
 ): ResultAsync<FileSelection, Failure> {
   return safeTry(async function* () {
-    const {installation, programs, settings} = autopilot
+    const {programs, settings} = autopilot
     const {host} = service
     const exclude = [...service.exclude, DISPLACED_FOLDER]
     const isLocal = host === undefined
     const redirected: Redirection[] = []
-    const paths = yield* await files.paths(service, programs.outsideView(), (found) => redirected.push(found))
+    const listed = yield* await files.paths(service, programs.outsideView(), (found) => redirected.push(found))
+    const own = isLocal ? await secretPaths(autopilot) : []
+    const secretRoots = listed.filter((root) => own.some((secret) => isWithin(realPath(root), realPath(secret))))
+    const paths = listed.filter((root) => !secretRoots.includes(root))
+    if (paths.length === 0 && secretRoots.length > 0) {
+      return fail('config-invalid', `cannot back up ${service.name}: ${secretRoots[0]} holds homelab's own secrets`, {
+        hint: 'Remove the service. The recovery kit and encrypted recovery bundles have the secrets that a recovery needs',
+      })
+    }
+
     const folders = isLocal ? await backupFolders(settings) : []
     const excluded = yield* excludedFolders(service, paths, folders)
-    const keyFile = isLocal ? installation.keyFile : undefined
     // Exclude the autopilot's own copies of files. Do this on SSH hosts too, in case the SSH host is this machine.
     const cached = (await workFolders(autopilot))
       .flatMap((folder) => namesOf(folder, isLocal ? paths : []))
@@ -88,12 +103,13 @@ export function selectFiles(
     const skipped = [...tree.excludedPaths, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
     const tests = [['-name', DISPLACED_FOLDER], ...skipped.map((file) => ['-path', literalPattern(file)])]
     const pruning = tests.flatMap((test) => [...test, '-prune', '-o'])
-    const args = [isLocal ? LOCAL_KEYS : REMOTE_KEYS, keyFile ?? '', ...paths, ...pruning]
+    const args = [isLocal ? LOCAL_KEYS : REMOTE_KEYS, String(own.length), ...own, ...paths, ...pruning]
     const records = paths.length === 0 ? [] : yield* query(SCAN, args, host, programs)
-    const keys = tagged(records, 'key')
-    // Always exclude the path of the backup signing key, even if no key exists there yet. Another service's backup may
-    // create the key while this one runs.
-    const keyNames = keyFile === undefined ? [] : namesOf(keyFile, paths)
+    const secrets = [...secretRoots, ...tagged(records, 'secret')]
+    // Also exclude the secrets that do not exist yet. Another service's backup may create the signing key meanwhile.
+    const ownNames = own
+      .flatMap((secret) => namesOf(secret, paths))
+      .filter((name) => paths.some((root) => isWithin(name, root)))
     const marked = yield* markedFolders(records, paths, host, programs)
     const isExcluded = excludedBy(
       exclude,
@@ -103,10 +119,10 @@ export function selectFiles(
     return ok({
       paths,
       exclude,
-      excludedPaths: [...new Set([...excluded, ...marked.paths, ...keys, ...keyNames, ...cached])],
+      excludedPaths: [...new Set([...excluded, ...marked.paths, ...secrets, ...ownNames, ...cached])],
       backupFolders: [...foldersInside(paths, folders), ...unlisted],
       markedFolders: unlisted,
-      keys,
+      secrets,
       redirected,
       exposure,
       linkTargets: records.filter((record) => record.startsWith('/')),

@@ -67,7 +67,7 @@ function covers(component: Component, path: string): boolean {
   return [component.name, ...pathsOf(component)].some((own) => isWithin(path, own))
 }
 
-/** Images can be built again. Our own backups and signing keys are left out by design, and nobody has to waive them. */
+/** Images can be built again. Our own backups and secrets are left out by design, and nobody has to waive them. */
 export function isData(
   {isIntended, leftOut, name}: Component,
   {excludedMounts = [], notBackedUp = []}: ServiceSettings,

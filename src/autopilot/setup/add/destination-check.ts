@@ -10,7 +10,7 @@ import {freeSpace, receiptsAt, recordedNeed, spaceWarning} from '../../backup/fo
 import type {Autopilot} from '../../core/autopilot.js'
 import {isFolderResponsive, isResticFolder} from '../../core/backup-folder.js'
 import {patternTest} from '../../core/programs/exclude-patterns.js'
-import {isWithin} from '../../core/programs/paths.js'
+import {isWithin, outermost} from '../../core/programs/paths.js'
 import {resticReports} from '../../core/programs/restic-messages.js'
 import {repositoryAddress} from '../../core/settings/location.js'
 import type {
@@ -24,6 +24,8 @@ import {StorageEstimates} from '../../destinations/estimate/storage.js'
 import {adoptCommand, openMarkedFolder} from '../../destinations/marker.js'
 import {ensureRepository, findRepository, locateRepository} from '../../destinations/restic/open.js'
 import {realPath} from '../../platforms/files/backup-folders.js'
+import {secretPaths} from '../../platforms/files/in-place/exclusions.js'
+import {secretsNote} from '../../platforms/files/left-out.js'
 import {AutopilotInventory} from '../../platforms/proxmox/discovery.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import {checkFolderWritable, isSameDisk} from './folders.js'
@@ -74,7 +76,7 @@ export function checkDestination(
       yield* checkFolderWritable(folder)
       warnings.push(...(yield* await checkSpace(autopilot, targets, folder, medium !== undefined)))
       warnings.push(...(await sameDiskWarnings(autopilot, destination, folder, sources)))
-      warnings.push(...secretWarnings(autopilot, isPrimary ? destinationsOf(settings) : [destination], sources))
+      if (isPrimary) warnings.push(...(await secretNotes(autopilot, sources)))
     }
 
     yield* checkRepository(autopilot, destination)
@@ -162,21 +164,13 @@ function backsUp(source: Source, folder: string): boolean {
   return isWithin(real, root) && !patternTest(patterns, [root])(real)
 }
 
-/** Warns if homelab's own secrets would be stored unencrypted, as they are in a backup of the whole home folder. */
-function secretWarnings(
-  {installation}: Autopilot,
-  destinations: readonly DestinationSettings[],
-  sources: readonly Source[],
-): string[] {
-  if (installation.keyFile === undefined) return []
-
-  const secrets = path.dirname(installation.keyFile)
-  const unencrypted = destinations.filter(({backup}) => !isEncrypted(backup))
-  const readable = compact(unencrypted.map(({backup}) => folderOf(backup)))
-  if (readable.length === 0 || !sources.some((source) => backsUp(source, secrets))) return []
-  return [
-    `the backups include ${secrets}, so anyone who can read ${readable.join(' or ')} gets your saved logins and the passwords of encrypted copies. Encrypt that destination, or exclude the folder`,
-  ]
+/** Says which secrets the backups will lack, as those of a whole home folder do. */
+async function secretNotes(autopilot: Autopilot, sources: readonly Source[]): Promise<Prose[]> {
+  const secrets = outermost(await secretPaths(autopilot)).filter((secret) => fs.existsSync(secret))
+  return sources.flatMap((source) => {
+    const inside = secrets.filter((secret) => backsUp(source, secret))
+    return inside.length === 0 ? [] : [secretsNote(source.path, inside)]
+  })
 }
 
 function checkSeparate(source: Source, folder: string): Result<void, Failure> {

@@ -1,10 +1,12 @@
 import path from 'node:path'
 import type {ResultAsync} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import type {Failure} from '../../../../domain/failure.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import {patternTest} from '../../../core/programs/exclude-patterns.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
+import {USUAL_SECRETS} from '../../../core/secret-paths.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {backupFolders, excludedFolders, namesOf} from '../backup-folders.js'
 import {findMarkedFolders} from '../marked-folders.js'
@@ -14,10 +16,13 @@ import {journalFolder} from './journal.js'
 import type {FilePlacement} from './roots.js'
 import {rebase, type Root} from './tree.js'
 
-/**
- * The path suffix of the key with which each homelab installation signs its backups. These keys are never backed up.
- */
-const KEYS = 'secrets/backup-key'
+/** The path suffixes of the secrets of any homelab installation, which are never backed up. */
+const SECRETS = ['secrets/backup-key', ...USUAL_SECRETS]
+
+/** Returns the local files and folders with this installation's secrets. Some may not exist yet. */
+export async function secretPaths({installation}: Autopilot): Promise<string[]> {
+  return [...new Set(compact([installation.keyFile, ...((await installation.ownSecrets?.()) ?? [])]))]
+}
 
 /** Returns a function that checks whether a path on the host matches a service's `exclude` patterns. */
 export function excludedBy(
@@ -25,12 +30,12 @@ export function excludedBy(
   roots: readonly Pick<Root, 'name' | 'path'>[],
 ): (path: ByteString) => boolean {
   const names = roots.map(({name}) => toText(name))
-  const isKey = patternTest([KEYS], [])
+  const isSecret = patternTest(SECRETS, [])
   const matches = patternTest(patterns, names)
   return (file) => {
     const root = roots.find((candidate) => isWithin(file, candidate.path))
     const name = toText(root === undefined ? file : rebase(file, root.path, root.name))
-    return isKey(name) || matches(name)
+    return isSecret(name) || matches(name)
   }
 }
 
@@ -51,7 +56,9 @@ export async function ownPaths(
 
   const folders = service.host === undefined ? await backupFolders(settings) : []
   const backups = folders.flatMap((folder) => excludedFolders(service, names, [folder]).unwrapOr([]))
-  const state = locate(stateFolder).filter((folder) => !tree.has(folder))
+  // Backups of earlier versions contain the secrets, and restore them.
+  const secrets = service.host === undefined ? await secretPaths(autopilot) : []
+  const state = [stateFolder, ...secrets].flatMap((file) => locate(file)).filter((file) => !tree.has(file))
   const others = [...backups, keyFile, ...(await workFolders(autopilot)), journalFolder(stateFolder)]
   return [...state, ...others.flatMap((file) => locate(file))]
 }

@@ -103,7 +103,7 @@ esac`
       excludedPaths: [],
       backupFolders: [],
       markedFolders: [],
-      keys: [],
+      secrets: [],
       linkTargets: [],
       redirected: [],
       exposure: new Map(),

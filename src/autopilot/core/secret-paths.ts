@@ -1,0 +1,18 @@
+/** Where homelab keeps its own secrets. File backups leave these paths out, because any copy may be unencrypted. */
+
+/** In the state folder: login tickets, and copies of config files. */
+export const STATE_SECRETS = ['approved', 'recovery', 'tickets']
+
+/** In the autopilot's state folder: the dashboard's tokens and TLS key. */
+export const AUTOPILOT_STATE_SECRETS = ['access', 'dashboard-key.pem', 'dashboard-token', 'metrics-token']
+
+/**
+ * The same paths in any home folder, for the installations of other users and hosts. `homelab/secrets` alone would
+ * also match the folder in which many people keep the secrets of their applications.
+ */
+export const USUAL_SECRETS = [
+  '.config/homelab/secrets',
+  '.local/share/homelab/deployed/*.tgz',
+  ...STATE_SECRETS.map((name) => `.local/share/homelab/${name}`),
+  ...AUTOPILOT_STATE_SECRETS.map((name) => `.local/share/homelab/autopilot/${name}`),
+]

@@ -8,13 +8,13 @@ import {closeSuperseded} from '../../autopilot/backup/review-problems.js'
 import {INTERACTIVE_BYTES, listPaused, refreshTargets} from '../../autopilot/backup/verify.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {statusNotes, statusReminders, withBackupProblem} from '../../autopilot/cli/output/findings.js'
+import {readableCopyWarnings} from '../../autopilot/cli/output/readable-copies.js'
 import {statusColumns} from '../../autopilot/cli/output/status-columns.js'
 import {survivorColumns} from '../../autopilot/cli/output/survivors.js'
 import {ambiguityWarnings} from '../../autopilot/config/load.js'
 import {Transfers} from '../../autopilot/core/runs/transfers.js'
 import {typeLabel} from '../../autopilot/core/settings/settings.js'
 import {bundleTargets, copyTargets, primaryTarget} from '../../autopilot/core/settings/target.js'
-import {readableCopyWarnings} from '../../autopilot/destinations/readable-copies.js'
 import {currentHealth} from '../../autopilot/monitoring/current-health.js'
 import {reviewStop} from '../../autopilot/monitoring/stops.js'
 import {Survival} from '../../autopilot/restore/survival/survival.js'
@@ -89,7 +89,9 @@ export default class AutopilotStatus extends AutopilotCommand {
     }
 
     await this.warnAboutUnlistedGuests(autopilot)
+
     for (const warning of await readableCopyWarnings(settings, this.environment)) await this.warning(warning)
+
     for (const reminder of await statusReminders(autopilot, copies, this.environment)) this.note(reminder)
 
     await this.deliver(autopilot)

@@ -2,11 +2,11 @@ import {Flags} from '@oclif/core'
 import {downloadLines, forecastDestinations} from '../../autopilot/backup/forecast.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {immutabilityWarning} from '../../autopilot/cli/output/findings.js'
+import {readableCopyWarnings} from '../../autopilot/cli/output/readable-copies.js'
 import {checkUnambiguous} from '../../autopilot/config/load.js'
 import {checkPlugins} from '../../autopilot/config/plugins.js'
 import {NO_CHANNEL} from '../../autopilot/core/settings/notification.js'
 import {pluginsOf} from '../../autopilot/core/settings/settings.js'
-import {readableCopyWarnings} from '../../autopilot/destinations/readable-copies.js'
 import {AllGuests} from '../../autopilot/platforms/proxmox/all-guests.js'
 import {Survival} from '../../autopilot/restore/survival/survival.js'
 import {validateOnline} from '../../autopilot/setup/validate-online.js'
@@ -41,7 +41,9 @@ export default class AutopilotValidate extends AutopilotCommand {
 
     this.unwrap(checkUnambiguous(settings))
     for (const warning of [...warnings, ...settings.copies.flatMap(immutabilityWarning)]) await this.warning(warning)
+
     for (const warning of await readableCopyWarnings(settings, this.environment)) await this.warning(warning)
+
     if (channels.length === 0) await this.warning(NO_CHANNEL)
 
     this.unwrap(checkPlugins(pluginsOf(settings)))

@@ -100,6 +100,7 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
     beforeEach(async () => {
       lab.write('library/films/poster', 'poster')
       for (const name of ['zebra', 'private']) lab.write(name, name)
+
       for (const name of ['cat', 'dog', 'zebra', 'private']) fs.linkSync(at(name), at(`library/films/${name}`))
 
       fs.chmodSync(at('library'), 0o750)

@@ -9,7 +9,7 @@ import type {RemoteHost} from '../../core/programs/remote-host.js'
 import classifyEntries from './classify-entries.sh'
 
 /** The arguments with which `find` prints `marker PATH` for each marker of a destination. */
-export const PRINT_MARKERS = `-name ${DESTINATION_MARKER} -type f -exec printf 'marker %s\\0' {} +`
+const PRINT_MARKERS = `-name ${DESTINATION_MARKER} -type f -exec printf 'marker %s\\0' {} +`
 
 const ENTRIES = shellScript([classifyEntries])
 

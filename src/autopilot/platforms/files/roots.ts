@@ -1,6 +1,7 @@
 import path from 'node:path'
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {absolutePatternTest} from '../../core/programs/exclude-patterns.js'
 import {isWithin, query} from '../../core/programs/paths.js'
@@ -9,25 +10,13 @@ import {runOnHost} from '../../core/programs/sudo.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isVolumePath} from '../../core/settings/volumes.js'
+import describeRoots from './describe-roots.sh'
 import {HAS_DATA} from './has-data.js'
 import {disksOf} from './mounts.js'
 import type {FileSelection} from './selection.js'
 import {locateMounts} from './usual-disk.js'
 
-/**
- * Shell script that prints four records for each path:
- * 1. its real path
- * 2. its inode and birth time, if it is a directory
- * 3. `data`, if it is a Docker volume that is not empty
- * 4. its device number and exact birth time, if it is a directory
- * The device number is not part of the second record, because it can change with every boot.
- */
-const DESCRIBE = `${HAS_DATA}
-for path; do
-printf '%s\\0' "$(readlink -f -- "$path")" "$([ -d "$path" ] && stat -L -c '%i:%W' -- "$path")"
-printf '%s\\0' "$(case $path in */volumes/*/_data) ! has_data "$path" || echo data ;; esac)"
-printf '%s\\0' "$([ -d "$path" ] && stat -L -c '%d %w' -- "$path")"
-done 2>/dev/null`
+const DESCRIBE = shellScript([HAS_DATA, describeRoots])
 
 interface Description {
   readonly realPath: string

@@ -1,8 +1,9 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {shellScript} from '../../../domain/shell/script.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Remedies} from '../../core/drivers/destination.js'
-import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
+import {DESTINATION_MARKER, DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
 import type {FileTree} from '../../core/drivers/payload.js'
 import {literalPattern} from '../../core/programs/exclude-patterns.js'
 import {isWithin, query, tagged} from '../../core/programs/paths.js'
@@ -13,26 +14,12 @@ import {backupFolders, excludedFolders, foldersInside, namesOf, realPath} from '
 import {excludedBy, secretPaths} from './in-place/exclusions.js'
 import {innermost} from './in-place/tree.js'
 import type {ServiceFiles} from './kind.js'
-import {markedFolders, PRINT_MARKERS} from './marked-folders.js'
+import {markedFolders} from './marked-folders.js'
 import type {Redirection} from './redirection.js'
+import scanFiles from './scan-files.sh'
 import {workFolders} from './temporary.js'
 
-/**
- * Shell script that scans the files to back up. It prints the target of each symbolic link, `secret PATH` for each of
- * homelab's own secrets, and `marker PATH` for each destination.
- * $0: path pattern that matches signing keys
- * $1: the number of the arguments that follow, which are our own secrets on this host. They are also recognized under
- * other names, such as hard links and bind mounts.
- * Other arguments are passed to `find`.
- */
-const SCAN = `count=$1; shift
-set -- "$@" '(' -type f -path "$0" ${USUAL_SECRETS.map((name) => `-o -path '*/${name}'`).join(' ')}
-while [ "$count" -gt 0 ]; do
-  if real=$(readlink -e -- "$1") && [ -e "$real" ]; then set -- "$@" -o -samefile "$real"; fi
-  shift; count=$((count - 1))
-done
-find "$@" ')' -prune -exec printf 'secret %s\\0' {} + -o ${PRINT_MARKERS} \\
-  -o -type l -exec readlink -ez -- {} + 2>/dev/null | sort -zu`
+const SCAN = shellScript([scanFiles], {DESTINATION_MARKER})
 
 /**
  * Path patterns that find backup signing keys, which must stay out of backups. The pattern for SSH hosts is broader,
@@ -103,7 +90,8 @@ export function selectFiles(
     const skipped = [...tree.excludedPaths, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
     const tests = [['-name', DISPLACED_FOLDER], ...skipped.map((file) => ['-path', literalPattern(file)])]
     const pruning = tests.flatMap((test) => [...test, '-prune', '-o'])
-    const args = [isLocal ? LOCAL_KEYS : REMOTE_KEYS, String(own.length), ...own, ...paths, ...pruning]
+    const sought = [...own, ...USUAL_SECRETS.map((name) => `*/${name}`)]
+    const args = [isLocal ? LOCAL_KEYS : REMOTE_KEYS, String(sought.length), ...sought, ...paths, ...pruning]
     const records = paths.length === 0 ? [] : yield* query(SCAN, args, host, programs)
     const secrets = [...secretRoots, ...tagged(records, 'secret')]
     // Also exclude the secrets that do not exist yet. Another service's backup may create the signing key meanwhile.

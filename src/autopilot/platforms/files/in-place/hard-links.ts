@@ -67,6 +67,7 @@ export function findRelinks(
       if (survivor === undefined || gone.some((name) => tree.get(name)!.content !== wanted.content)) continue
 
       if (!isVerified || inside.length === 0) candidates.set(survivor, {...wanted, state: 'same'})
+
       for (const name of gone) relinks.set(name, survivor)
     }
 

@@ -193,8 +193,9 @@ function fillGaps(
     const lacksGroups = writer !== site || (site.needsOwners === true && !found.isSuperuser)
     const unfinished: Tree = new Map()
     for (const [path, file] of tree) {
-      if (restored.has(path) && !relinks.has(path) && (file.type === 'directory' || lacksGroups))
+      if (restored.has(path) && !relinks.has(path) && (file.type === 'directory' || lacksGroups)) {
         unfinished.set(path, file)
+      }
     }
 
     const undated = unfinished.size === 0 ? [] : yield* setAttributes(writer, unfinished, found.isSuperuser)

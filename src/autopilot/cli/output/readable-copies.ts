@@ -2,13 +2,13 @@
 
 import fs from 'node:fs'
 import path from 'node:path'
-import {secretsFolder, type AppEnvironment} from '../../config/locations.js'
-import {homelab, prose, runOn, type Prose} from '../../domain/text/advice.js'
-import {isFolderResponsive} from '../core/backup-folder.js'
-import {repositoryAddress} from '../core/settings/location.js'
-import type {AutopilotSettings, DestinationSettings} from '../core/settings/settings.js'
-import {isEncrypted, localFolder} from '../core/settings/target.js'
-import {generatedPasswordFiles} from './restic/login.js'
+import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
+import {homelab, prose, runOn, type Prose} from '../../../domain/text/advice.js'
+import {isFolderResponsive} from '../../core/backup-folder.js'
+import {repositoryAddress} from '../../core/settings/location.js'
+import type {AutopilotSettings, DestinationSettings} from '../../core/settings/settings.js'
+import {isEncrypted, localFolder} from '../../core/settings/target.js'
+import {generatedPasswordFiles} from '../../destinations/restic/login.js'
 
 /** Returns a warning with the remedy for each destination that its disk alone opens, although it should be encrypted. */
 export async function readableCopyWarnings({copies}: AutopilotSettings, environment: AppEnvironment): Promise<Prose[]> {

@@ -9,7 +9,7 @@ import {homelab, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {writeJsonFile} from '../core/known-ids.js'
 import {storedName, type ServiceSettings} from '../core/settings/settings.js'
-import {targetsOf} from '../core/settings/target.js'
+import {bundleTargets, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import type {Protection, Summary} from '../core/state/catalog-records.js'
 import {shortBackupId} from './catalog/selection.js'
 
@@ -38,6 +38,21 @@ export function protectionSummary(autopilot: Autopilot, service: ServiceSettings
   const all = protectionsOf(autopilot, service)
   const releases = all.filter(({isProtected}) => !isProtected).slice(0, MAX_RELEASES_IN_SUMMARY)
   return all.length === 0 ? {} : {protections: [...all.filter(({isProtected}) => isProtected), ...releases]}
+}
+
+/** Returns the protections of all services for a new recovery bundle, which may be stored long before their backups. */
+export function bundleProtections(autopilot: Autopilot): Protection[] {
+  return autopilot.settings.services.flatMap((service) =>
+    (protectionSummary(autopilot, service).protections ?? []).map((entry) => ({
+      service: storedName(service),
+      ...entry,
+    })),
+  )
+}
+
+/** True if a backup or a recovery bundle records that a run is protected, so that this outlives the state folder. */
+export function isProtectionStored(autopilot: Autopilot, service: ServiceSettings, run: string): boolean {
+  return latestPerRun(storedProtections(autopilot, service)).some((entry) => entry.run === run && entry.isProtected)
 }
 
 /**
@@ -79,10 +94,20 @@ export function releaseCommand({name}: ServiceSettings, id: string): Prose {
 
 /** Merges the file with the metadata of the known backups, which is all that is left after a loss of the state folder. */
 function protectionsOf(autopilot: Autopilot, service: ServiceSettings): Protection[] {
-  const {catalog, settings} = autopilot
   const inFile = entriesOf(readEntries(autopilot).unwrapOr([]), storedName(service))
-  const replicas = targetsOf(settings, service).flatMap((target) => catalog.replicas(target))
-  return latestPerRun([...inFile, ...replicas.flatMap(({receipt}) => receipt.protections ?? [])])
+  return latestPerRun([...inFile, ...storedProtections(autopilot, service)])
+}
+
+function storedProtections({catalog, settings}: Autopilot, service: ServiceSettings): Protection[] {
+  const storedAt = (target: BackupTarget): Protection[] =>
+    catalog.replicas(target).flatMap(({receipt}) => receipt.protections ?? [])
+  const inBundles = bundleTargets(settings).flatMap(storedAt)
+  return [
+    ...targetsOf(settings, service)
+      .flatMap(storedAt)
+      .filter((entry) => entry.service === undefined),
+    ...inBundles.filter((entry) => entry.service === storedName(service)),
+  ]
 }
 
 /** Returns the latest change for each backup, newest first. */

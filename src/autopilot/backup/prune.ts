@@ -1,11 +1,11 @@
-import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Destination} from '../core/drivers/destination.js'
 import {Transfers} from '../core/runs/transfers.js'
-import {targetsOf, type BackupTarget} from '../core/settings/target.js'
+import {bundleTargets, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import type {FindingDraft, Receipt, Replica} from '../core/state/catalog-records.js'
 import {expiredReplicas} from './catalog/retention.js'
 import {assess} from './catalog/verdict.js'
@@ -219,6 +219,7 @@ export function prune(
     let destination: Destination | undefined
     for (const {target, time} of updated) {
       destination = yield* drivers.destination(target)
+      yield* readBundleProtections(autopilot, target)
       // After a loss of the state folder, the expired backups may be the only record of a protection.
       ignoreFailure(saveProtections(autopilot, target.service), 'pruning must work on a full disk')
       yield* protectHeld(autopilot, target, destination)
@@ -245,6 +246,13 @@ export function prune(
 
     return ok(deleted)
   })
+}
+
+/** Lists the recovery bundles beside some backups if they are still unknown, because they record protections. */
+function readBundleProtections(autopilot: Autopilot, {destination}: BackupTarget): ResultAsync<unknown, Failure> {
+  const bundle = bundleTargets(autopilot.settings).find((target) => target.destination.name === destination.name)
+  if (bundle === undefined || autopilot.catalog.replicas(bundle).length > 0) return okAsync()
+  return scanTarget(autopilot, bundle, {isNamed: true})
 }
 
 function isPooled({drivers}: Autopilot, target: BackupTarget): Promise<boolean> {

@@ -1,4 +1,5 @@
 import os from 'node:os'
+import {isDeepStrictEqual} from 'node:util'
 import {errAsync, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
@@ -27,6 +28,7 @@ import {reportFindings, scopeOf} from './findings.js'
 import {newestIntact} from './lookup.js'
 import {bundleWarning, checkNoLostGuests, guestComponents, isLostGuests, LOST_GUESTS_STEP} from './lost-guests.js'
 import {BUNDLE_CHECK, reviewBundles} from './missing-bundles.js'
+import {bundleProtections} from './protections.js'
 import {maintainTarget, type Maintenance} from './prune.js'
 import {copiesAhead} from './running-copies.js'
 import {scanTarget} from './scan.js'
@@ -197,9 +199,12 @@ export function ensureBundle(
     const content = yield* await bundle(autopilot, target.destination)
     const {digest, gaps, payload} = content
     const {destination, foreign} = yield* scanTarget(autopilot, target)
+    const protections = bundleProtections(autopilot)
     const current = (): Receipt | undefined => {
       const newest = newestIntact(autopilot, target)
       if (newest === undefined || isSuperseded(newest, foreign, timing.now())) return undefined
+
+      if (!isDeepStrictEqual(newest.protections ?? [], protections)) return undefined
 
       const isSame = newest.components?.some(({identity, name}) => name === CONTENTS && identity === digest)
       return isSame === true && !isForced && !isExportDue(autopilot, target) ? newest : undefined
@@ -219,7 +224,7 @@ export function ensureBundle(
     const host = addressOf(target.service.host)
     const label: Label = {run, time: timing.now(), configFile: settings.file, computer: os.hostname(), host}
     const components = [{name: CONTENTS, identity: digest}, ...guestComponents(content), ...gaps]
-    const summary = {components, findings: []}
+    const summary = {components, findings: [], ...(protections.length > 0 && {protections})}
     const {stored} = yield* storeReplica(autopilot, target, {label, options: {isResumed: false, summary}}, (upload) =>
       upload
         .write(payload)

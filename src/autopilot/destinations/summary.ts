@@ -52,7 +52,12 @@ const holdSchema = z.object({run: z.string(), time: z.number()})
 
 const ignoreSchema = z.object({setting: z.enum(['not_backed_up', 'volatile']), subject: z.string(), parent: text})
 
-const protectionSchema = z.object({run: z.string(), at: z.number(), isProtected: z.boolean()})
+const protectionSchema = z.object({
+  service: z.optional(z.string()),
+  run: z.string(),
+  at: z.number(),
+  isProtected: z.boolean(),
+})
 
 const findingSchema = z.object({
   id: z.string(),
@@ -134,6 +139,7 @@ const IGNORE = storedMapping<IgnoreRule, z.infer<typeof ignoreSchema>>({
 })
 
 const PROTECTION = storedMapping<Protection, z.infer<typeof protectionSchema>>({
+  service: 'service',
   run: 'run',
   at: 'at',
   isProtected: 'isProtected',

@@ -54,7 +54,14 @@ describe('autopilot backup protect', () => {
     expect(await placesOf(first.run)).to.deep.equal([])
   })
 
-  it('says that a recovery would lose a protection, until a backup has stored it', async () => {
+  it('a protection survives the loss of the state folder before the next backup', async () => {
+    loseState()
+    await backUp()
+    expect(await placesOf(first.run)).to.deep.equal(['primary'])
+  })
+
+  it('without bundles, says that a recovery would lose a protection, until a backup has stored it', async () => {
+    editConfig('backup:', 'backup:\n  export_cluster: false')
     const protect = () => homelab.run(`autopilot backup protect photos --backup ${first.id}`)
     expect((await protect()).stderr).to.contain('homelab autopilot backup run photos')
     await backUp()

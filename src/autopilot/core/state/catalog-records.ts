@@ -49,6 +49,8 @@ export interface Summary {
 
 /** A use of `backup protect`. The latest one for a run counts, so old metadata cannot undo a release. */
 export interface Protection {
+  /** The stored name of the service. Only the metadata of a recovery bundle has it, because that lists all services. */
+  readonly service?: string
   readonly run: string
   /** When the user made the change, in ms since 1970. */
   readonly at: number

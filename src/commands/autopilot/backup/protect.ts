@@ -2,11 +2,13 @@ import {Args, Flags} from '@oclif/core'
 import {shortBackupId} from '../../../autopilot/backup/catalog/selection.js'
 import {knownBackups} from '../../../autopilot/backup/lookup.js'
 import {protectBackup} from '../../../autopilot/backup/protect.js'
-import {releaseCommand} from '../../../autopilot/backup/protections.js'
+import {isProtectionStored, releaseCommand} from '../../../autopilot/backup/protections.js'
+import {storeExport} from '../../../autopilot/backup/recovery-bundle.js'
 import {backupFlags, chosenBackup, warnAboutLosses} from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {copyTargets, isInCluster, primaryTarget} from '../../../autopilot/core/settings/target.js'
 import {dryRunFlag} from '../../../cli/flags.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {formatTime} from '../../../domain/time/format.js'
 
@@ -49,8 +51,14 @@ export default class AutopilotBackupProtect extends AutopilotCommand {
       }
     }
 
-    const [newest] = knownBackups(autopilot, primaryTarget(autopilot.settings, service))
-    const isStored = !isChanged && newest?.protections?.some(({isProtected, run}) => isProtected && run === backup.run)
+    const {clusterExport} = autopilot.settings
+    const needsBundle = flags.off ? isChanged : !isProtectionStored(autopilot, service, backup.run)
+    if (needsBundle && !isDryRun && clusterExport !== undefined) {
+      const stored = await storeExport(autopilot, clusterExport)
+      warnOnFailure(stored, 'store the change in the recovery bundle', autopilot.installation)
+    }
+
+    const isStored = isProtectionStored(autopilot, service, backup.run)
     // Proxmox's own flag survives, but copies have none.
     const hasFlag = isInCluster(service) && copyTargets(autopilot.settings, [service]).length === 0
     if (!flags.off && !isDryRun && !isStored && !hasFlag) {

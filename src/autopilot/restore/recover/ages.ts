@@ -50,8 +50,8 @@ export function findAgeConflict(
       olderDatabase(subject, split, inventory) ??
       unknownAge(subject, split, inventory) ??
       (yield* newerDatabase(subject, split, inventory))
-    // Containers stay stopped after a reboot, because the recovery changes their restart policy.
-    if (conflict === undefined || subject.service.type === 'docker') return ok(conflict)
+    // The recovery keeps a reboot from starting containers and systemd units.
+    if (conflict === undefined || ['docker', 'systemd'].includes(subject.service.type)) return ok(conflict)
     return ok({...conflict, hint: prose`Decide before the next reboot, which may start it.\n${conflict.hint}`})
   })
 }

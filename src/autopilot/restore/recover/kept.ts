@@ -26,6 +26,7 @@ import {suspendRestarts} from '../../platforms/docker/restart-policy.js'
 import {databasePath, storedDatabases} from '../../platforms/files/in-place/ages.js'
 import {listHost} from '../../platforms/files/in-place/survey.js'
 import {identitiesOf} from '../../platforms/files/roots.js'
+import {suspendAtBoot} from '../../platforms/files/systemd-service.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import {findAgeConflict, moveAwayAdvice, type HostFile, type DataInventory} from './ages.js'
 import {inPlaceRestoreCommand} from './backups.js'
@@ -196,10 +197,18 @@ export async function checkSurvivors(
 }
 
 async function keepStopped({autopilot, service}: SplitSubject): Promise<void> {
-  if (service.type !== 'docker') return
+  const {installation, programs} = autopilot
+  const action = `keep the next reboot from starting ${service.name}`
+  if (service.type === 'docker') warnOnFailure(await suspendRestarts(service, programs), action, installation)
+  if (service.type !== 'systemd') return
 
-  const suspended = await suspendRestarts(service, autopilot.programs)
-  warnOnFailure(suspended, `keep the next reboot from starting ${service.name}`, autopilot.installation)
+  const disabled = await suspendAtBoot(service, programs)
+  warnOnFailure(disabled, action, installation)
+  if (disabled.unwrapOr(false)) {
+    installation.onWarning?.(
+      prose`disabled the unit of ${service.name}, so that no reboot starts it. To enable and start it: ${homelab`autopilot start ${service.name}`}`,
+    )
+  }
 }
 
 function detachedNotes({backup, service}: SplitSubject, {detached = []}: Split): Note[] {

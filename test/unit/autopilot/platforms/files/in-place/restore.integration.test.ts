@@ -4,6 +4,7 @@ import {expect} from 'chai'
 import {RestoreRuns} from '../../../../../../src/autopilot/backup/restore.js'
 import {excludedBy} from '../../../../../../src/autopilot/platforms/files/in-place/exclusions.js'
 import type {RestoredFiles} from '../../../../../../src/autopilot/platforms/files/restore-files.js'
+import {suspendAtBoot, systemd} from '../../../../../../src/autopilot/platforms/files/systemd-service.js'
 import {FileLab} from '../../../../../helpers/autopilot/file-lab.js'
 import {contentsOf, displacedContents} from '../../../../../helpers/autopilot/random-trees.js'
 import {expectErr, expectOk} from '../../../../../helpers/result.js'
@@ -166,6 +167,19 @@ describe('restores in place', () => {
     expect(fs.readFileSync(lab.at('log'), 'utf8')).to.equal('stop today\nstart cat\nstop cat\nstart today\n')
     expect(displacedContents(lab.home, 'source')).to.deep.equal(['/cat.jpg: file with cat'])
     expect(expectErr(await lab.undo()).kind).to.equal('not-found')
+  })
+
+  it('a systemd unit that a recovery has disabled is enabled again by its next start, and only once', async () => {
+    const service = {...lab.service, type: 'systemd', unit: 'photos'}
+    fake('systemctl', `echo "$1" >>${lab.at('log')}; echo enabled`)
+    lab.wrap(
+      'sh',
+      `[ "$3" = /var/lib/homelab/disabled-units ] && exec $real -c "$2" ${lab.at('units')} "$4"; exec $real "$@"`,
+    )
+    expect(expectOk(await suspendAtBoot(service, lab.programs))).to.equal(true)
+    expectOk(await systemd.power!('start', service, lab.open()))
+    expectOk(await systemd.power!('start', service, lab.open()))
+    expect(fs.readFileSync(lab.at('log'), 'utf8')).to.equal('is-enabled\ndisable\nstart\nenable\nstart\n')
   })
 
   it('patterns keep the same files during a restore that they exclude from a backup', () => {

@@ -82,6 +82,11 @@ export function maskSavedConfig(text: string): string {
   )
 }
 
+/** Removes a guest's notes, in which people often keep passwords. vzdump's own comments stay. */
+export function withoutNotes(text: string): string {
+  return text.replaceAll(/(?<=^|\n)(?:#(?!qmdump#|vzdump#)|description:)[^\n]*\n?/g, '')
+}
+
 function unescapeNote(line: string): string {
   return line.replaceAll(/(?:%[\dA-Fa-f]{2})+/g, (code) => {
     try {

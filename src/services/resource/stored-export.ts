@@ -6,6 +6,7 @@ import {documentDifferences} from '../../domain/resource/differences.js'
 import {isDocument, keyOf, type Document} from '../../domain/resource/resource.js'
 import {filePaths, fileText} from './export-files.js'
 import {withEarlierValue, type Export, type Exported} from './export.js'
+import {isGuest} from './kinds/checks.js'
 import type {Unreadable} from './read.js'
 import {unknownReport, type ResourceReport} from './report.js'
 import {KINDS} from './stages.js'
@@ -17,14 +18,20 @@ export const EXPORT_INDEX = '.export.json'
 export interface StoredExport {
   /** The kinds that the program knew when it made the export. */
   readonly kinds: readonly string[]
+  /** Set if the notes of guests were left out. */
+  readonly lacksNotes?: true
   readonly resources: readonly Pick<Exported, 'document' | 'id' | 'kind' | 'title'>[]
   readonly unreadable: readonly {readonly kind: string; readonly id?: string; readonly message: string}[]
 }
 
-/** Returns the texts of an export and its index, by relative path. */
-export function exportFiles({resources, unreadable}: Export): Map<string, string> {
-  const paths = [...filePaths(resources)]
+/**
+ * Returns the texts of an export and its index, by relative path.
+ * @param lacksNotes true to leave out the notes of guests, in which people often keep passwords
+ */
+export function exportFiles({resources, unreadable}: Export, lacksNotes = false): Map<string, string> {
+  const paths = [...filePaths(lacksNotes ? resources.map(withoutGuestNotes) : resources)]
   const index = {
+    ...(lacksNotes && {lacksNotes}),
     kinds: KINDS.map(({kind}) => kind),
     resources: paths.map(([{id, kind, title}, file]) => ({kind, id, title, file})),
     unreadable: unreadable.map(({failure: {message}, id, kind}) => ({kind, id, message})),
@@ -35,6 +42,11 @@ export function exportFiles({resources, unreadable}: Export): Map<string, string
   ])
 }
 
+function withoutGuestNotes(resource: Exported): Exported {
+  const {description: _, ...document} = resource.document
+  return isGuest(resource) ? {...resource, document} : resource
+}
+
 /**
  * Parses the files written by `exportFiles`. Treat the result as untrusted: anyone who can write to a backup
  * destination can forge it. Fails with `check-failed` if a file is missing or malformed.
@@ -43,6 +55,7 @@ export function parseExport(files: ReadonlyMap<string, string>): Result<StoredEx
   const read = (): StoredExport => {
     const index = documentIn(files, EXPORT_INDEX, JSON.parse)
     return {
+      ...(index['lacksNotes'] === true && {lacksNotes: true}),
       kinds: listOf(index['kinds']).map(textOf),
       resources: listOf(index['resources']).map((item) => {
         const {file, id, kind, title} = mapOf(item)
@@ -65,7 +78,8 @@ export function parseExport(files: ReadonlyMap<string, string>): Result<StoredEx
 export function changesSince(earlier: StoredExport, present: Export): ResourceReport[] {
   const gaps = [...present.unreadable, ...gapsOf(earlier)]
   const before = new Map(earlier.resources.map((resource) => [keyOf(resource), resource]))
-  const after = new Map(present.resources.map((resource) => [keyOf(resource), resource]))
+  const comparable = earlier.lacksNotes ? present.resources.map(withoutGuestNotes) : present.resources
+  const after = new Map(comparable.map((resource) => [keyOf(resource), resource]))
   const known = new Map([...before, ...after])
   const explained = new Set<Unreadable>()
 

@@ -2,6 +2,7 @@ import {execFileSync, spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
+import {okAsync} from 'neverthrow'
 import sinon from 'sinon'
 import {parse} from 'yaml'
 import {variablesOf} from '../../../src/autopilot/core/config-context.js'
@@ -10,6 +11,7 @@ import {kitYaml, readKit} from '../../../src/autopilot/restore/kit/file.js'
 import {destinationConfig, installSsh, writeFiles} from '../../../src/autopilot/restore/recover/working-config.js'
 import type {AppEnvironment} from '../../../src/config/locations.js'
 import {PRINT_FILES} from '../../../src/domain/shell/node-commands.js'
+import {BackupRepository} from '../../../src/repositories/storage/backups.js'
 import {PROGRAM, RUNTIME} from '../../helpers/cli/program.js'
 import {answer} from '../../helpers/cli/transcript.js'
 import {useHomelab, type Fixture} from '../../helpers/fixture.js'
@@ -59,6 +61,28 @@ describe('the recovery bundle and the kit', () => {
     expect(stdout + stderr).to.contain('usb has no recovery bundle')
     await homelab.run('autopilot backup copy _cluster --to usb')
     expect((await homelab.run('autopilot status')).stderr).not.to.contain('recovery')
+  })
+
+  it('stores no notes of guests at plain destinations, and diff does not call them new', async () => {
+    const lab = {configDir: homelab.folder.path}
+    await homelab.run('vm set db --description SECRET', lab)
+    await homelab.run('proxmox backup run db --storage nas', lab)
+    const backup = {root: at('main'), storage: 'nas', compression: false}
+    const services = [{name: 'db', type: 'vm'}]
+    homelab.folder.write('homelab-autopilot.yaml', JSON.stringify({backup, services}))
+    await homelab.run('autopilot backup run', lab)
+    expect(fs.readFileSync(archives('main').at(-1)!, 'utf8'))
+      .to.contain('name: db')
+      .and.not.contain('SECRET')
+    expect((await homelab.run('autopilot diff --since 1s', lab)).stdout).not.to.contain('SECRET')
+  })
+
+  it("records the exclude-path of a node's vzdump.conf, so that a recovery reports it", async () => {
+    sinon.stub(BackupRepository.prototype, 'defaults').returns(okAsync({excludePath: ['/var/lib/docker']}))
+    const backup = {root: at('main'), storage: 'nas', compression: false}
+    homelab.folder.write('homelab-autopilot.yaml', JSON.stringify({backup, services: [{name: 'dns', type: 'lxc'}]}))
+    await homelab.run('autopilot backup run _cluster', {configDir: homelab.folder.path})
+    expect(fs.readFileSync(archives('main').at(-1)!, 'utf8')).to.match(/"excludedPaths": \[\s*"\/var\/lib\/docker"/)
   })
 
   it('stores its bundle again, once, after a trial of the kit has stored a newer one', async () => {

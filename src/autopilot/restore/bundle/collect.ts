@@ -6,6 +6,7 @@ import type {ContextSettings} from '../../../config/configuration.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {ignoreRuleText} from '../../../domain/audit/ignore.js'
 import {DEPLOYED_TAG} from '../../../domain/backup/autopilot-disk.js'
+import {withoutNotes} from '../../../domain/backup/saved-config.js'
 import {defined} from '../../../domain/defined.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
@@ -98,12 +99,16 @@ export function collectBundle(
     const {identityFile: _, ...ssh} = context?.ssh ?? {}
     const ignored = (await autopilot.installation.auditIgnore?.()) ?? []
     const nodeFiles = withSecrets ? nodes.files : withoutSecrets(nodes.files)
+    // An export in the state folder does not leave this machine.
+    const withNotes =
+      withSecrets || (destination.isPrimary === true && autopilot.settings.clusterExport?.primary !== undefined)
+    const guests = yield* bundledGuests(autopilot)
     const index: BundleIndex = {
       version: 1,
       destination: destination.name,
       config: config.files.map(CONFIG_FILE.toStored),
       home: environment.home,
-      guests: yield* bundledGuests(autopilot),
+      guests: withNotes ? guests : guests.map((guest) => ({...guest, savedConfig: withoutNotes(guest.savedConfig)})),
       auditIgnore: ignored.filter(({code}) => WAIVER_CODES.has(code)).map((rule) => ignoreRuleText(rule)),
       storages: storages.map(STORAGE.toStored),
       nodeFiles: nodeFiles.map(NODE_FILE.toStored),
@@ -116,7 +121,7 @@ export function collectBundle(
       }),
     }
     const files = new Map([
-      ...(exported === undefined ? [] : exportFiles(exported)),
+      ...(exported === undefined ? [] : exportFiles(exported, !withNotes)),
       [BUNDLE_INDEX, `${JSON.stringify(index, undefined, 2)}\n`],
       // Add a copy of the config file at an obvious path, for users who unpack the recovery bundle by hand.
       [`${BUNDLE_FOLDER}/${AUTOPILOT_FILE}`, config.files.find(({path}) => path === AUTOPILOT_FILE)?.text ?? ''],

@@ -60,7 +60,7 @@ export function bundledGuests(autopilot: Autopilot): ResultAsync<IndexedGuest[],
 
       if (guest !== undefined && guest.status !== 'unknown') {
         const controllers = await passedThroughControllers(pve, guest, parseSavedConfig(known.savedConfig).values)
-        const excludedPaths = makesBackups(autopilot, service) ? [] : await pathsExcludedByJobs(pve, guest)
+        const excludedPaths = await pathsExcluded(pve, guest, makesBackups(autopilot, service), newest?.split(':')[0])
         known = {...known, controllers, excludedPaths}
       }
 
@@ -82,11 +82,19 @@ export function bundledGuests(autopilot: Autopilot): ResultAsync<IndexedGuest[],
   })
 }
 
-/** Returns the `exclude-path` of a container's jobs. A second job without that option saves everything. */
-async function pathsExcludedByJobs(pve: Pve, guest: Guest): Promise<string[]> {
-  const jobs = guest.type === 'lxc' ? await ClusterReads.of(pve).scheduledJobs().unwrapOr([]) : []
-  const byJob = enabledJobs(guest, {jobs}).map(({options}) =>
-    [options['exclude-path'] ?? []]
+/**
+ * Returns the `exclude-path` of a container's jobs, or else of its node's /etc/vzdump.conf. A second job without any
+ * saves everything.
+ * @param storage one that the login may read, without which Proxmox VE shows no defaults
+ */
+async function pathsExcluded(pve: Pve, guest: Guest, isByAutopilot: boolean, storage?: string): Promise<string[]> {
+  if (guest.type !== 'lxc') return []
+
+  const jobs = isByAutopilot ? [] : enabledJobs(guest, {jobs: await ClusterReads.of(pve).scheduledJobs().unwrapOr([])})
+  const defaults = await pve.repository(BackupRepository).defaults(guest.node, storage).unwrapOr(undefined)
+  const options = jobs.length === 0 ? [undefined] : jobs.map((job) => job.options['exclude-path'])
+  const byJob = options.map((option) =>
+    [option ?? defaults?.excludePath ?? []]
       .flat()
       .flatMap((text) => String(text).split(/[\0\n]/))
       .filter((path) => path !== ''),

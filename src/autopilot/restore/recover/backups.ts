@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
-import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
+import {parseSavedConfig, withoutNotes} from '../../../domain/backup/saved-config.js'
 import {NAMED} from '../../../domain/cluster/stalled.js'
 import {compact} from '../../../domain/compact.js'
 import {failure, type Failure} from '../../../domain/failure.js'
@@ -197,7 +197,7 @@ async function isUnfit(autopilot: Autopilot, backup: Backup, guest: BundledGuest
   })
   const isStarted = guest.discovery !== undefined && guest.wasRunning
   if (saved.isErr()) return isStarted
-  if (saved.value === guest.savedConfig) return false
+  if (withoutNotes(saved.value) === withoutNotes(guest.savedConfig)) return false
   if (isStarted && startRisk({type: guest.type, savedConfig: saved.value}) !== undefined) return true
   return !isSameGuest(guest.type, parseSavedConfig(guest.savedConfig).values, parseSavedConfig(saved.value).values)
 }

@@ -2,7 +2,7 @@ import {DEPLOYED_TAG} from '../../../domain/backup/autopilot-disk.js'
 import {runIn} from '../../../domain/backup/autopilot-mark.js'
 import type {Backup as Volume} from '../../../domain/backup/backup.js'
 import {riskySettings, settingNames} from '../../../domain/backup/root-settings.js'
-import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
+import {parseSavedConfig, withoutNotes} from '../../../domain/backup/saved-config.js'
 import {defined} from '../../../domain/defined.js'
 import {commandTopic, type Guest, type GuestType} from '../../../domain/guest.js'
 import {isSameGuest} from '../../../domain/guest/identity.js'
@@ -54,7 +54,9 @@ export function withStoredGuests(bundle: Bundle, stored: readonly StoredGuest[],
     if (found === undefined || found.problem !== undefined) return guest
 
     const savedConfig = guest.savedConfig || found.savedConfig
-    const isSame = savedConfig === found.savedConfig || isSameGuest(guest.type, valuesOf(guest), valuesOf(found))
+    const isSame =
+      withoutNotes(savedConfig) === withoutNotes(found.savedConfig) ||
+      isSameGuest(guest.type, valuesOf(guest), valuesOf(found))
     if (isSame && guest.type === found.type) return {...guest, savedConfig, ...backupsOf(found, guest.service)}
 
     const message = `this backup has the VMID of ${guest.service}, but belongs to another guest`

@@ -183,7 +183,10 @@ describe('copies', () => {
   }
   for (const [what, damage] of Object.entries(DAMAGES)) {
     it(`a copy restores everything if restic reports that ${what}`, async () => {
-      lab.configure([lab.usb], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
+      lab.configure([{...lab.usb, encrypt: false}], {
+        repository: lab.at('main/restic'),
+        repository_password_file: lab.at('cloud.password'),
+      })
       putQuickRepository(lab.at('main/restic'))
       for (let number = 0; number < 40; number++) lab.write(`photos/${number}.jpg`, randomBytes(20_000))
 
@@ -206,7 +209,10 @@ describe('copies', () => {
   }
 
   it('a restore falls back to a copy for any read error of restic, unless the target is at fault', async () => {
-    lab.configure([lab.usb], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
+    lab.configure([{...lab.usb, encrypt: false}], {
+      repository: lab.at('main/restic'),
+      repository_password_file: lab.at('cloud.password'),
+    })
     putQuickRepository(lab.at('main/restic'))
     await lab.run('backup', 'run')
     const restic = execFileSync('sh', ['-c', 'command -v restic'], {encoding: 'utf8'}).trim()

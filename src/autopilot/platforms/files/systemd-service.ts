@@ -75,8 +75,8 @@ async function stopUnit(service: UnitService, programs: Programs): Promise<Resul
   let stopped = await systemctl('stop')
   // A signal to all processes has also ended systemctl.
   if (stopped.isErr() && stopped.error.kind === 'task-failed') stopped = await systemctl('stop')
-  if (stopped.isOk())
-    return ok(() => new ResultAsync(systemctl('start')).andThen(() => resumeAtBoot(service, lasting)).map(() => []))
+  const start = () => new ResultAsync(systemctl('start')).andThen(() => resumeAtBoot(service, lasting))
+  if (stopped.isOk()) return ok(() => start().map(() => []))
   if (stopped.error.kind === 'unreachable' || (await systemctl('is-active')).isOk()) return err(stopped.error)
   return ok(() => okAsync([`${unit} was not started: ${stopped.error.message}`]))
 }

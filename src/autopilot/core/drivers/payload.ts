@@ -162,6 +162,8 @@ export interface Snapshot {
       path: string,
       onFile: (entry: SnapshotEntry, take: Take | undefined) => Promise<void>,
     ): ResultAsync<void, Failure>
+    /** Returns the names of each hard-linked file in the whole snapshot. Reads no contents. */
+    hardLinks(): ResultAsync<ByteString[][], Failure>
   }
 }
 

@@ -3,12 +3,13 @@ import {err, ok, Result, ResultAsync, safeTry} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
+import {groupBy} from '../../../domain/group-by.js'
 import {sinkFailure, type Sink, type SnapshotEntry} from '../../core/drivers/payload.js'
 import {literalPattern} from '../../core/programs/exclude-patterns.js'
 import {parseJson, resticReports} from '../../core/programs/restic-messages.js'
 import {drain, type Chunks} from '../../core/programs/streams.js'
 import {ByteReader, readEntries, type Take, type TarEntry} from '../../core/programs/tar-entries.js'
-import {toBytes, toText} from '../../core/programs/tar-format.js'
+import {toBytes, toText, type ByteString} from '../../core/programs/tar-format.js'
 import {AT_ONCE, planExtraction, type ExtractionPlan} from './extraction-plan.js'
 import {PiecePlanner, type Piece} from './mirror/pieces.js'
 import type {Restic} from './restic.js'
@@ -63,7 +64,7 @@ type OnFile = (entry: SnapshotEntry, take: Take | undefined) => Promise<void>
 interface Commands {
   /** True if the data comes over a connection that can be lost. */
   readonly isRemote: boolean
-  find(pattern: string, sink: Sink): ResultAsync<void, Failure>
+  readonly find: (pattern: string, sink: Sink) => ResultAsync<void, Failure>
   /** Runs `restic dump`, which outputs a directory as an archive, and a regular file as its plain contents. */
   dump(path: string, sink: Sink, format?: 'zip'): ResultAsync<void, Failure>
 }
@@ -95,11 +96,7 @@ export function extractFiles(
  */
 export function readFiles(path: string, onFile: OnFile, commands: Commands): ResultAsync<ExtractionPlan, Failure> {
   return safeTry(async function* () {
-    // Keep the output of `restic find` compressed in memory, because a list of 400,000 files takes 130 MB.
-    const found: Buffer[] = []
-    yield* commands.find(path === '/' ? '*' : literalPattern(path), async (bytes) => {
-      for await (const chunk of bytes) found.push(Buffer.from(deflateRawSync(chunk, {level: 1})))
-    })
+    const found = yield* findNodes(path, commands.find)
     const nodes = nodesIn(found)
     const first = yield* ResultAsync.fromThrowable(async () => nodes.next().value, sinkFailure)()
     let next = first
@@ -162,6 +159,28 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Res
     const paths = pieces.map((piece) => piece.path)
     return ok(paths.length > 1 ? planExtraction(paths, nodesIn(found)) : AT_ONCE)
   })
+}
+
+/** Returns the names of each hard-linked file in a snapshot, which `restic ls` does not show. Fails like `readFiles`. */
+export function findHardLinks(find: Commands['find']): ResultAsync<ByteString[][], Failure> {
+  function group(found: readonly Buffer[]): ByteString[][] {
+    const linked: SnapshotEntry[] = []
+    for (const node of nodesIn(found)) if (node.inode !== undefined) linked.push(node)
+
+    return [...groupBy(linked, ({inode, size}) => `${inode} ${size}`).values()].map((nodes) =>
+      nodes.map(({path}) => path),
+    )
+  }
+
+  return findNodes('/', find).andThen(Result.fromThrowable(group, sinkFailure))
+}
+
+/** Keeps the output of `restic find` compressed in memory, because a list of 400,000 files takes 130 MB. */
+function findNodes(path: string, find: Commands['find']): ResultAsync<Buffer[], Failure> {
+  const found: Buffer[] = []
+  return find(path === '/' ? '*' : literalPattern(path), async (bytes) => {
+    for await (const chunk of bytes) found.push(Buffer.from(deflateRawSync(chunk, {level: 1})))
+  }).map(() => found)
 }
 
 async function* takeNothing(): Chunks {}

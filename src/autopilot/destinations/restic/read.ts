@@ -11,7 +11,7 @@ import {filesInTar} from '../../platforms/files/unpack.js'
 import type {DownloadConnection} from './download.js'
 import {AT_ONCE, narrowPlan, type ExtractionPlan} from './extraction-plan.js'
 import {entryOf, listNodes, type Node} from './file-list.js'
-import {extractFiles, readFiles} from './files.js'
+import {extractFiles, findHardLinks, readFiles} from './files.js'
 import {indexedFiles, indexedStream, type SnapshotReader} from './mirror/read.js'
 import type {OpenRepository} from './open.js'
 import type {RepackCheck} from './repacking.js'
@@ -84,13 +84,16 @@ export function listSnapshotFiles(
 
 function filesOf(reading: SnapshotRead): NonNullable<Snapshot['files']> {
   const {connection, record} = reading
+  const find = (pattern: string, sink: Sink) =>
+    pipe(reading, ['find', '--json', `--snapshot=${record.id}`, '--', pattern], sink)
   // A restore in place reads the files before it extracts them, and so learns the pieces.
   let known: {readonly path: string; readonly plan: ExtractionPlan} = {path: '/', plan: AT_ONCE}
   return {
+    hardLinks: () => findHardLinks(find),
     read: (path, onFile) =>
       readFiles(path, onFile, {
         isRemote: connection !== undefined,
-        find: (pattern, sink) => pipe(reading, ['find', '--json', `--snapshot=${record.id}`, '--', pattern], sink),
+        find,
         dump: (piece, sink, format) => dump(reading, sink, piece, format),
       }).map((plan) => {
         known = {path, plan}

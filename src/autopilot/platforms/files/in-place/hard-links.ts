@@ -11,9 +11,8 @@ import type {FileEntry} from '../../../core/state/catalog-records.js'
 import {hasOwnerAndMode} from './attributes.js'
 import {compareChecksums} from './checksums.js'
 import {queryScript, quote} from './host.js'
-import {isGarbled} from './listed.js'
 import {displacementBase, listHost, type LiveFile, type RestoreSite, type Survey} from './survey.js'
-import {copyString, innermost, isPlainPath, parentOf, upwardsFrom, type DesiredFile, type Tree} from './tree.js'
+import {copyString, innermost, parentOf, upwardsFrom, type DesiredFile, type Tree} from './tree.js'
 
 /** Maps each path that is restored as a hard link to the surviving name of its file. */
 export type Relinks = ReadonlyMap<ByteString, ByteString>
@@ -27,9 +26,7 @@ export function linkedNames(files: Iterable<FileEntry>): ByteString[][] {
   for (const {link = '', path, type} of files) if (type === 'link') links.push({name: path, first: absoluteName(link)})
 
   return [...groupBy(links, ({first}) => first)].map(([first, others]) =>
-    [first, ...others.map(({name}) => name)]
-      .filter((name) => isPlainPath(name) && !isGarbled(name))
-      .map((name) => toBytes(name)),
+    [first, ...others.map(({name}) => name)].map((name) => toBytes(name)),
   )
 }
 

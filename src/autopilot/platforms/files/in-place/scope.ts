@@ -13,6 +13,7 @@ import {foreignFile} from '../unpack.js'
 import type {BackupSource} from './contents.js'
 import {markedPaths, ownPaths} from './exclusions.js'
 import {linkedNames} from './hard-links.js'
+import {isGarbled} from './listed.js'
 import {planPlacement, type FilePlacement} from './roots.js'
 import {findSkipped, isIncluded, recordedPaths, type Request} from './skipped.js'
 import {rootsOf, type Context} from './steps.js'
@@ -156,7 +157,7 @@ export function siteOf(
         rootsOf(context, backup)
           .map(() => backup.id)
           .unwrapOr(undefined),
-      hardLinks: mayHaveLinks ? () => (links ??= linksOnHost(context, request, placement)) : undefined,
+      hardLinks: mayHaveLinks ? () => (links ??= linksOnHost(context, request, placement, source)) : undefined,
       needsOwners: files.needsOwners,
       roots,
       exclude,
@@ -184,10 +185,12 @@ function linksOnHost(
   context: Context,
   {backup}: Request,
   {pathOf, roots}: FilePlacement,
+  source: BackupSource | undefined,
 ): ResultAsync<ByteString[][], Failure> {
   const {autopilot, service} = context
   return safeTry(async function* () {
-    const groups = linkedNames(await listPacked(autopilot, service, backup).unwrapOr([]))
+    const listed = source?.snapshot?.hardLinks() ?? listPacked(autopilot, service, backup).map(linkedNames)
+    const groups = await listed.unwrapOr([])
     if (groups.length === 0) return ok([])
 
     const folders = await rootsOf(context, backup).unwrapOr(new Map<string, string>())
@@ -195,12 +198,13 @@ function linksOnHost(
     const tops = new Map([...folders.keys()].map((stored, index) => [toBytes(stored), toBytes(current[index]!)]))
     for (const {path, stored, top} of roots) tops.set(stored.slice(0, stored.length - (path.length - top.length)), top)
 
+    const isUsable = (stored: ByteString): boolean => isPlainPath(stored) && !isGarbled(toText(stored))
     function locate(stored: ByteString): ByteString | undefined {
       const top = innermost(stored, tops)
       return pathOf(stored) ?? (top && rebase(stored, top, tops.get(top)!))
     }
 
-    return ok(groups.map((names) => compact(names.map((name) => locate(name)))))
+    return ok(groups.map((names) => compact(names.filter(isUsable).map((name) => locate(name)))))
   })
 }
 

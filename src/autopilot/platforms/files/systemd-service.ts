@@ -75,6 +75,7 @@ async function stopUnit(service: UnitService, programs: Programs): Promise<Resul
   let stopped = await systemctl('stop')
   // A signal to all processes has also ended systemctl.
   if (stopped.isErr() && stopped.error.kind === 'task-failed') stopped = await systemctl('stop')
+
   const start = () => new ResultAsync(systemctl('start')).andThen(() => resumeAtBoot(service, lasting))
   if (stopped.isOk()) return ok(() => start().map(() => []))
   if (stopped.error.kind === 'unreachable' || (await systemctl('is-active')).isOk()) return err(stopped.error)

@@ -162,7 +162,7 @@ describe('copies', () => {
 
   it('a restore falls back to a copy before a damaged backup overwrites anything', async () => {
     lab.prepareCloud()
-    lab.configure([lab.usb], {...lab.cloud, name: undefined})
+    lab.configure([{...lab.usb, encrypt: false}], {...lab.cloud, name: undefined})
     await lab.run('backup', 'run')
     const photo = fs.readFileSync(lab.at('photos/cat.jpg'))
     damageCloud()

@@ -25,7 +25,8 @@ export const storageColumns: readonly Column<NodeStorageRow | StorageRow>[] = [
   {key: 'type', rank: 1},
   {key: 'status'},
   {key: 'shared', rank: 4},
-  {key: 'nodes', rank: 3},
+  // Only the node tells the rows of a local storage apart.
+  {key: 'nodes', dropLast: true},
   ...facts,
 ]
 

@@ -379,6 +379,14 @@ export default defineConfig(
     },
     ['autopilot/notifications/records.ts'],
   ),
+  {
+    // Both audit the backups, so they must know what the autopilot's config file waives.
+    ...importsOf('commands', {
+      ...LAYERS.commands,
+      imports: ['commands', 'autopilot/cli/audit-waivers.ts', ...LAYERS.commands.imports],
+    }),
+    files: ['src/commands/doctor.ts', 'src/commands/proxmox/backup/audit.ts'],
+  },
   importsOf('commands/simulator', {
     imports: ['commands', 'simulator', ...LAYERS.commands.imports],
     not: LAYERS.commands.not,

@@ -53,6 +53,10 @@ export default class Doctor extends BaseCommand<DoctorReport> {
       timeoutMs: flags.timeout ?? TIMEOUT_MS,
       login: login?.kind === 'token' ? login.id : (login?.username ?? ''),
       auditIgnore,
+      auditWaivers: async (facts) => {
+        const {configuredWaivers} = await import('../autopilot/cli/audit-waivers.js')
+        return configuredWaivers(this, endpoints, facts)
+      },
       backupTests: testRecord.list(),
       ...(ssh !== undefined && {ssh}),
     })

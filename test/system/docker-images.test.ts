@@ -66,6 +66,25 @@ describeAsRoot('Docker images', () => {
     fs.writeFileSync(daemon.at('app/Dockerfile'), lines.join('\n'))
   }
 
+  function itNamesUnavailableImages(): void {
+    const leftOut = async () => expectOk(await lab.backUp()).leftOut?.map(({name}) => name)
+
+    it('a backup names an image that came from no registry', async () => {
+      const imported = startWithImportedImage()
+      expect(await leftOut()).to.deep.equal([`image ${imported}`])
+    })
+
+    it('a backup names a built image only if it lacks the files to build it', async () => {
+      writeDockerfile(1)
+      startProject({build: '.', image: 'tool'})
+      expect(await leftOut()).to.equal(undefined)
+
+      fs.cpSync(daemon.at('app'), daemon.at('sources'), {recursive: true})
+      startProject({build: daemon.at('sources'), image: 'tool'})
+      expect(await leftOut()).to.deep.equal(['image tool'])
+    })
+  }
+
   function startWithImportedImage(): string {
     const image = daemon.image('imported')
     docker('import', daemon.at('root.tar'), image)
@@ -185,6 +204,8 @@ describeAsRoot('Docker images', () => {
       await updateAndRollBack()
     })
 
+    itNamesUnavailableImages()
+
     it('an update skips a hand-made image, but fails if the registry has lost one that it served before', async () => {
       const imported = startWithImportedImage()
       publish('web', '2')
@@ -208,11 +229,6 @@ describeAsRoot('Docker images', () => {
       await restoreAfterTagHasMoved()
     })
 
-    it('a backup lists an image that came from no registry as not backed up, without a finding', async () => {
-      const imported = startWithImportedImage()
-      const made = expectOk(await lab.backUp())
-      expect(made.leftOut?.map(({name}) => name)).to.deep.equal([`image ${imported}`])
-      expect(made).not.to.have.property('findings')
-    })
+    itNamesUnavailableImages()
   })
 })

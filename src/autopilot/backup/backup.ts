@@ -22,13 +22,13 @@ import {
 } from '../core/settings/target.js'
 import {toRecord, type Label, type Receipt} from '../core/state/catalog-records.js'
 import type {ServiceStep, Step} from '../core/state/state.js'
-import {reconcile, type FindingChanges} from './catalog/findings.js'
+import {isOmission, reconcile, type FindingChanges} from './catalog/findings.js'
 import {findingStatus, type FindingStatus} from './catalog/status.js'
 import type {ChangeCounts} from './changes/diff.js'
 import {succession} from './changes/moves.js'
 import {pathOfSubject} from './changes/wording.js'
 import type {CopyDeletion} from './deleted-copies.js'
-import {applyFindings, expireNotices, reviewTarget} from './findings.js'
+import {applyFindings, expireNotices, reviewTarget, reviewUnsavedParts} from './findings.js'
 import {reviewSpace, type DestinationForecast} from './forecast.js'
 import {reportUnstoredLosses, writeOrList} from './full-destination.js'
 import {CONTENT_FINDINGS, earlierBackups, inspectBackup} from './inspect.js'
@@ -195,6 +195,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
       const maintenance = maintained.get(name)
       return maintenance && withMaintenance(autopilot, value, maintenance)
     })
+    reviewUnsavedParts(autopilot)
     await reviewUncovered(autopilot, services)
     await reviewRestoreAccess(autopilot)
     const hasFirstBackup = added.some(({name}) => autopilot.catalog.hasReplicas(name))
@@ -274,7 +275,10 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
 function withMaintenance({catalog}: Autopilot, result: ServiceResult, maintenance: Maintenance): ServiceResult {
   const {findings: _findings, leftOut, warnings: earlier = [], ...backup} = result
   const warnings = [...earlier, ...maintenance.warnings]
-  const findings = catalog.openFindings(result.service).filter(({destination}) => destination === undefined)
+  // `leftOut` has the unsaved parts of this backup. Their findings are reviewed only after the run.
+  const findings = catalog
+    .openFindings(result.service)
+    .filter((finding) => finding.destination === undefined && !isOmission(finding))
   return {
     ...backup,
     deleted: maintenance.deleted,

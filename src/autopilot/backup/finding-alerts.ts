@@ -1,6 +1,7 @@
 import type {AuditCode} from '../../domain/audit/codes.js'
 import {compact} from '../../domain/compact.js'
 import {homelab, joinProse, type Prose} from '../../domain/text/advice.js'
+import {DAY_MS} from '../../domain/time/duration.js'
 import {alertAdvice, nextStep} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {causeOfStep} from '../core/runs/outages.js'
@@ -8,12 +9,16 @@ import {monitored} from '../core/settings/monitored.js'
 import {DATA_LOSS_TITLES, highestSeverity, type ProblemEvent, type Severity} from '../core/settings/notification.js'
 import type {StoredFinding, FindingCode} from '../core/state/catalog-records.js'
 import {withCauses} from '../problems/causes.js'
-import type {Report} from '../problems/problem.js'
+import {audibleOccurrences, type Report} from '../problems/problem.js'
 import {findingSubject, lockSubject, type Subject} from '../problems/subject.js'
-import {canAcknowledge} from './catalog/findings.js'
+import {canAcknowledge, isOmission, namesGuests} from './catalog/findings.js'
 
 /** The most notices that one alert lists, because alerts are read on a phone. */
 const MAX_LISTED = 10
+
+const UNSAVED_TITLE = 'some data is in no backup'
+/** How long an alert about unsaved parts also stands for those that are found after it. */
+const UNSAVED_ALERT_MS = DAY_MS
 
 /** The alert title for each kind of backup problem. A title must make sense on its own, on a lock screen. */
 const TITLES: Readonly<Record<FindingCode, (noun: 'backup' | 'copy') => string>> = {
@@ -40,6 +45,7 @@ const TITLES: Readonly<Record<FindingCode, (noun: 'backup' | 'copy') => string>>
   'not-immutable': () => 'copies are not protected from deletion',
   'not-restorable': () => 'guests cannot be restored with the current credentials',
   'owners-not-restorable': () => 'files cannot be restored with their owners',
+  'part-unsaved': () => UNSAVED_TITLE,
   'pool-hidden': () => 'the autopilot cannot see the members of a pool',
   'prune-failed': (noun) => `old ${plural(noun)} not deleted`,
   'replica-damaged': (noun) => `damaged ${noun}`,
@@ -70,9 +76,39 @@ const AUDIT_TITLES: Partial<Record<AuditCode, string>> = {
 export function findingReports(autopilot: Autopilot, findings: readonly StoredFinding[]): Report[] {
   const notices = findings.filter((finding) => canAcknowledge(finding) && finding.destination === undefined)
   const [first, ...more] = notices.toSorted((a, b) => Number(b.holds !== undefined) - Number(a.holds !== undefined))
-  const others = findings.filter((finding) => !notices.includes(finding))
-  const reports = others.map((finding) => findingReport(autopilot, finding))
-  return first === undefined ? reports : [...reports, findingReport(autopilot, first, more)]
+  const others = findings.filter((finding) => !notices.includes(finding) && !isOmission(finding))
+  return compact([
+    ...others.map((finding) => findingReport(autopilot, finding)),
+    first && findingReport(autopilot, first, more),
+    omissionReport(autopilot, findings),
+  ])
+}
+
+/** The audit and the backups find unsaved parts at different times. The owner gets one alert, which leads to `status`. */
+function omissionReport(autopilot: Autopilot, findings: readonly StoredFinding[]): Report | undefined {
+  const {catalog, ledger, timing} = autopilot
+  const first = findings.find((finding) => isOmission(finding))
+  if (first === undefined) return undefined
+
+  const open = catalog.openFindings().filter((finding) => isOmission(finding))
+  const wasAnnounced = open.some((finding) => {
+    const subject = findingSubject(finding)
+    const problem = ledger.find(subject)
+    const isAudible = problem !== undefined && audibleOccurrences(problem).length > 0
+    return isAudible && ledger.mutedUntil(subject) === undefined && timing.now() - finding.openedAt < UNSAVED_ALERT_MS
+  })
+  if (wasAnnounced) return undefined
+  if (open.length === 1) return findingReport(autopilot, first)
+
+  // The mute of one service must not hide the parts of the others.
+  const keyed = findings.find((finding) => isOmission(finding) && !ledger.mutedUntil(findingSubject(finding))) ?? first
+  const lines = open.map(({code, message, service}) => (namesGuests(code) ? message : `${service}: ${message}`))
+  const more = lines.length > MAX_LISTED ? [`and ${lines.length - MAX_LISTED} more`] : []
+  return {
+    ...findingReport(autopilot, keyed),
+    text: [...lines.slice(0, MAX_LISTED), ...more].join('\n'),
+    nextStep: nextStep('To see how to include or waive each part', homelab`autopilot status`),
+  }
 }
 
 /**
@@ -84,7 +120,7 @@ export function findingReport(
   finding: StoredFinding,
   more: readonly StoredFinding[] = [],
 ): Report {
-  const {audit, destination, holds = [], id, code, message} = finding
+  const {audit, holds = [], id, code, message} = finding
   const {explanations, hasCommand, step} = alertAdvice(finding.advice)
   const messages = [message, ...more.slice(0, MAX_LISTED - 1).map((notice) => notice.message)]
   if (more.length >= MAX_LISTED) messages.push(`and ${more.length - MAX_LISTED + 1} more`)
@@ -112,11 +148,17 @@ export function findingReport(
     subject: findingSubject(finding),
     code: eventOf(finding),
     severity: highestSeverity([finding, ...more].map((each) => severityOf(each))),
-    title: (audit && AUDIT_TITLES[audit.code]) ?? TITLES[code](destination === undefined ? 'backup' : 'copy'),
+    title: titleOf(finding),
     text: joinProse(lines, '\n'),
     nextStep: step ?? fallback,
     ...possibleOutages(autopilot, finding),
   })
+}
+
+function titleOf(finding: StoredFinding): string {
+  const {audit, code, destination} = finding
+  if (isOmission(finding)) return UNSAVED_TITLE
+  return (audit && AUDIT_TITLES[audit.code]) ?? TITLES[code](destination === undefined ? 'backup' : 'copy')
 }
 
 /** Returns the outages that would explain a finding. */
@@ -141,8 +183,9 @@ function auditCauses({health, ledger}: Autopilot, {audit}: StoredFinding): Subje
   return found.map(({key, kind, name}) => ({kind, key, name}))
 }
 
-function eventOf({audit, code, severity}: StoredFinding): ProblemEvent {
-  if (audit?.code === 'no-job') return 'backup_notice'
+function eventOf(finding: StoredFinding): ProblemEvent {
+  const {audit, code, severity} = finding
+  if (audit?.code === 'no-job' || isOmission(finding)) return 'backup_notice'
   if ((audit?.code ?? code) === 'backup-too-old') return 'backup_stale'
   if (code === 'guest-disk-full') return 'disk_space_warning'
   if (code === 'prune-failed') return 'copies_kept'
@@ -150,12 +193,13 @@ function eventOf({audit, code, severity}: StoredFinding): ProblemEvent {
 }
 
 /** Returns how urgent a finding is. It is critical only if data is at risk now. */
-function severityOf({audit, destination, isCritical, code, severity}: StoredFinding): Severity {
+function severityOf(finding: StoredFinding): Severity {
+  const {audit, code, destination, isCritical, severity} = finding
   if (severity !== 'problem') return isCritical ? 'critical' : 'warning'
 
-  // A guest without a job and missing permissions are gaps in the setup, and no reason to wake anybody.
+  // A guest without a job, an unsaved part and missing permissions are gaps in the setup, and no reason to wake anybody.
   const gaps = ['access-missing', 'not-restorable', 'owners-not-restorable', 'pool-hidden']
-  if (audit?.code === 'no-job' || gaps.includes(code)) return 'warning'
+  if (audit?.code === 'no-job' || isOmission(finding) || gaps.includes(code)) return 'warning'
   // If a copy has a problem, the primary destination still has the backup.
   return destination === undefined ? 'critical' : 'warning'
 }

@@ -29,6 +29,7 @@ import {
   adviceFor,
   ALL_SERVICES,
   canAcknowledge,
+  isOmission,
   noticeExpiry,
   reconcile,
   type FindingChanges,
@@ -39,6 +40,7 @@ import {assess} from './catalog/verdict.js'
 import {plural, findingReport, findingReports} from './finding-alerts.js'
 import {dismissPaused, isAboutPaused, isJustResumed} from './paused-destinations.js'
 import {hasDeletedRecentBackup} from './requested-deletions.js'
+import {unsavedPartChanges} from './unsaved-parts.js'
 import {excludeFindings} from './unsupported-excludes.js'
 
 /** The kinds of findings that the stored backups at a destination can have: too old, deleted or damaged. */
@@ -81,6 +83,9 @@ export function applyFindings(
       .filter(({id}) => !alerts.some(({subject}) => subject.key === id))
 
     const deservesAllClear = (finding: StoredFinding): boolean => {
+      // Several parts share one alert, so the end of one is no all-clear.
+      if (isOmission(finding)) return false
+
       const isAwaited = finding.severity === 'problem' || finding.audit?.job !== undefined
       const isGone = !isReplaced(finding, open) && !opened.some((other) => isSuccessor(other, finding))
       const isSilenced = isIntended(autopilot, finding) || isAboutPaused(autopilot, finding)
@@ -235,7 +240,13 @@ export function reviewAll(autopilot: Autopilot): void {
     for (const target of targets) review(autopilot, target, () => true)
 
     reviewDisks(autopilot)
+    reviewUnsavedParts(autopilot)
   })
+}
+
+/** Reports the unsaved parts of all services at once, so that they share one alert. */
+export function reviewUnsavedParts(autopilot: Autopilot): void {
+  autopilot.state.transaction(() => applyFindings(autopilot, unsavedPartChanges(autopilot)))
 }
 
 /** Looks up a notice by its ID. Fails with `not-found` for an unknown ID, and with `refused` for a problem or warning. */

@@ -47,6 +47,7 @@ export const CONTENT_FINDINGS = FINDING_CODES.filter(
       'not-immutable',
       'not-restorable',
       'owners-not-restorable',
+      'part-unsaved',
       'prune-failed',
       'shared-disk',
       'storage-setting',

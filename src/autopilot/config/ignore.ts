@@ -4,7 +4,7 @@ import type {AppEnvironment} from '../../config/locations.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {didYouMean} from '../../domain/text/suggest.js'
-import {adviceFor, canAcknowledge} from '../backup/catalog/findings.js'
+import {adviceFor, canAcknowledge, isOmission} from '../backup/catalog/findings.js'
 import {pathOfSubject} from '../backup/changes/wording.js'
 import {acknowledge} from '../backup/findings.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -14,6 +14,7 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import type {StoredFinding, IgnoreRule} from '../core/state/catalog-records.js'
 import {isDeployed} from '../platforms/proxmox/deployed.js'
 import {inline} from './draft.js'
+import {closeIgnored} from './ignore-audit.js'
 import type {Insertion} from './insert.js'
 import {
   checkEditable,
@@ -124,7 +125,8 @@ export function isAboveSources({paths}: ServiceSettings, folder: string): boolea
 /** Returns a line for each finding that the entry would close. */
 export function previewClosing({covered}: IgnorePlan): string[] {
   return covered.map((finding) => {
-    const outcome = canAcknowledge(finding) ? 'would acknowledge' : 'the next backup would close'
+    const closing = isOmission(finding) ? 'would close' : 'the next backup would close'
+    const outcome = canAcknowledge(finding) ? 'would acknowledge' : closing
     return `${outcome} finding ${finding.id}: ${finding.message}`
   })
 }
@@ -202,7 +204,10 @@ export function applyIgnore(
   return previewIgnore(autopilot, plan, environment)
     .andThen(() => saveEntry(autopilot, plan, environment))
     .map(() => {
-      for (const finding of plan.covered) if (canAcknowledge(finding)) acknowledge(autopilot, finding)
+      for (const finding of plan.covered) {
+        if (canAcknowledge(finding)) acknowledge(autopilot, finding)
+        else if (isOmission(finding)) closeIgnored(autopilot, finding)
+      }
     })
 }
 

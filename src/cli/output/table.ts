@@ -1,5 +1,6 @@
 import {compact} from '../../domain/compact.js'
 import {Advice, joinProse, mapText, prose, type Prose} from '../../domain/text/advice.js'
+import {withoutLabel} from '../../domain/text/lines.js'
 import {fieldAt, columnHeader, type Column} from './columns.js'
 import type {Hints} from './hints.js'
 import {asTime} from './human.js'
@@ -93,7 +94,11 @@ function footnotes<Row>(
   }
 
   return [...notes.values()]
-    .map(({names, text}) => wrapProse(prose`\n${names.join(', ')}: ${text}\n`, maxWidth))
+    .map(({names, text}) => {
+      const label = names.join(', ')
+      const unlabeled = typeof text === 'string' ? withoutLabel(text, label) : text
+      return wrapProse(prose`\n${label}: ${unlabeled}\n`, maxWidth)
+    })
     .join('')
 }
 

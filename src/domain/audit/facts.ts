@@ -113,6 +113,23 @@ export interface AuditFacts extends ClusterFacts {
   readonly reportedAddresses: ReadonlyMap<number, readonly string[]>
   /** What the names of servers resolve to. Only the autopilot looks them up. */
   readonly lookups?: ReadonlyMap<string, Lookup>
+  /** What the nodes have told over SSH, by node. Only the disaster forecast asks them. */
+  readonly nodeViews?: ReadonlyMap<string, NodeView>
+}
+
+export interface NodeView {
+  /** What is mounted under some folders, by path. A folder that was not found is absent. */
+  readonly folders: ReadonlyMap<string, MountedFolder>
+  /** The MAC addresses of the machines in the node's networks, in capitals, by IP address. */
+  readonly neighbours: ReadonlyMap<string, string>
+}
+
+export interface MountedFolder {
+  /** For a network share: the name of its server, and the address that the node uses. */
+  readonly servers: readonly string[]
+  /** The ZFS pool or the volume group of a local file system. */
+  readonly pool?: string
+  readonly isOnSystemDisk?: true
 }
 
 export interface Lookup {

@@ -32,6 +32,8 @@ export interface Fault {
   readonly guest?: Guest
   /** Set for `no-job` during the guest's first day. */
   readonly isNew?: true
+  /** Set for a part that backups leave out. That casts no doubt on the backups of the other parts. */
+  readonly isOmission?: true
   /** The ID of the job, if the fault is that its runs fail or do not happen. */
   readonly job?: string
 }

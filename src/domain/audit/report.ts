@@ -11,6 +11,7 @@ import {isIgnored, type IgnoreRule} from './ignore.js'
 import {integrityFaults} from './integrity.js'
 import {leftoverFaults} from './leftovers.js'
 import {notificationFaults} from './notifications.js'
+import {withOmissionAsProblem} from './omissions.js'
 import {ageFaults, runFaults, scheduleFaults} from './runs.js'
 import {savedBeforeSleep} from './sleeping.js'
 import {survivalFaults} from './survival.js'
@@ -86,7 +87,11 @@ export function auditReport(facts: AuditFacts, options: AuditOptions = {}): Audi
   const {ignore = [], tests = []} = options
   const faults = auditFaults(facts, options)
   const isSilenced = (fault: Fault) => isIgnored(ignore, fault)
-  const findings = findingsOf(withoutConsequences(faults.filter((fault) => !isSilenced(fault))), facts.guests)
+  const open = withoutConsequences(faults.filter((fault) => !isSilenced(fault)))
+  const findings = findingsOf(
+    open.map((fault) => withOmissionAsProblem(fault, facts)),
+    facts.guests,
+  )
   return {
     guests: facts.audited.map((subject) => rowOf(subject, findings, facts, tests)),
     findings,

@@ -15,6 +15,8 @@ const SYSTEM_DISK = 'the system disk'
 const SYSTEM_POOLS: ReadonlySet<string> = new Set(['pve', 'rpool'])
 /** Folders that are on the system disk of a node, unless a storage says otherwise. */
 const SYSTEM_FOLDER = /^\/(?:etc|home|opt|root|srv|usr|var)(?:\/|$)/
+/** Nobody mounts a share or a data disk in these folders. */
+const NEVER_MOUNTED = /^\/(?:dev|etc|usr)(?:\/|$)/
 const LOOPBACK = /^(?:localhost$|127\.|::1$)/
 /** On ZFS, the size of the root file system changes slightly between two requests. */
 const SIZE_TOLERANCE = 0.0005
@@ -30,9 +32,19 @@ export interface Whereabouts {
   readonly guests: readonly Guest[]
   /** True if a guest's disks or folder mappings could not be read, so that the lists may be incomplete. */
   readonly isUncertain: boolean
+  /** What the lists take for granted. If one of these is wrong, the data depends on more. */
+  readonly guesses: readonly Guess[]
 }
 
-const NOWHERE: Whereabouts = {nodes: [], storages: [], servers: [], guests: [], isUncertain: false}
+export type Guess =
+  /** A folder or a directory storage is taken to be on a disk of its node, but anything may be mounted there. */
+  | {readonly kind: 'folder'; readonly node: string; readonly path: string; readonly storage?: StorageDefinition}
+  /** A server is taken to be a machine of its own, because no guest or node is known to have its address. */
+  | {readonly kind: 'server'; readonly server: string}
+  /** A server has a share or an iSCSI target. Those rarely cross the internet, so a public address proves little. */
+  | {readonly kind: 'share'; readonly server: string}
+
+const NOWHERE: Whereabouts = {nodes: [], storages: [], servers: [], guests: [], isUncertain: false, guesses: []}
 
 /**
  * Locates the data on a storage.
@@ -52,9 +64,49 @@ export function whereIsStorage(
   const server = serverOf(base)
   const isOnNode = !base.shared || LOOPBACK.test(server ?? '')
   const own = {...NOWHERE, storages: [name, ...storagesBeside(name, node, facts)], nodes: compact([isOnNode && node])}
+  if (base.type === 'dir') return withMountOf(base, own, node, facts, visited)
   if (server === undefined || LOOPBACK.test(server)) return merged([own])
 
-  return merged([own, whereIsServer(server, facts, visited, base.options['export']?.toString())])
+  const guesses: Guess[] = base.type === 'pbs' ? [] : [{kind: 'share', server}]
+  return merged([{...own, guesses}, whereIsServer(server, facts, visited, base.options['export']?.toString())])
+}
+
+/** Adds what is mounted at the path of a directory storage. Proxmox VE creates those in `/mnt/pve` on a local disk. */
+function withMountOf(
+  storage: StorageDefinition,
+  own: Whereabouts,
+  user: string | undefined,
+  facts: AuditFacts,
+  visited: readonly Guest[],
+): Whereabouts {
+  const path = String(storage.options['path'])
+  const node = user ?? storage.nodes?.[0] ?? [...facts.nodes.keys()][0]
+  const isUsual = !storage.shared && (path === `/mnt/pve/${storage.storage}` || path === '/var/lib/vz')
+  if (node === undefined || isUsual || (!storage.shared && isUnmounted(storage, node, facts))) return merged([own])
+
+  const mounted = whereIsMounted(path, node, facts, visited)
+  if (mounted === undefined) return merged([{...own, guesses: [{kind: 'folder', node, path, storage}]}])
+  return merged([{...own, nodes: []}, mounted])
+}
+
+/** Locates a folder by the mount table of its node. Undefined if that was not read, or does not tell. */
+function whereIsMounted(
+  path: string,
+  node: string,
+  facts: AuditFacts,
+  visited: readonly Guest[],
+): Whereabouts | undefined {
+  const mounted = facts.nodeViews?.get(node)?.folders.get(path)
+  if (mounted === undefined) return undefined
+
+  const {isOnSystemDisk, pool = '', servers} = mounted
+  if (servers.length > 0) {
+    const guesses = servers.map((server): Guess => ({kind: 'share', server}))
+    return merged([{...NOWHERE, guesses}, ...servers.map((server) => whereIsServer(server, facts, visited))])
+  }
+
+  const carrier = isOnSystemDisk || SYSTEM_POOLS.has(pool) ? SYSTEM_DISK : `the pool ${pool}`
+  return {...NOWHERE, nodes: [node], storages: storagesOn([carrier], node, facts)}
 }
 
 /** The storages on the same disk, pool or server as this one. */
@@ -63,7 +115,7 @@ export function storagesBeside(name: string, node: string | undefined, facts: Au
   return storage === undefined ? [] : storagesOn(carriersOf(baseOf(storage, facts), node, facts), node, facts)
 }
 
-/** Locates a folder or device of a node. Only the storages tell what is mounted there. */
+/** Locates a folder or device of a node. Without SSH, only the storages tell what is mounted there. */
 export function whereIsFolder(
   path: string,
   node: string,
@@ -73,7 +125,12 @@ export function whereIsFolder(
   const outer = storageAround(path, availableOn(node, facts))
   if (outer !== undefined) return whereIsStorage(outer.storage, node, facts, visited)
 
-  return {...NOWHERE, nodes: [node], storages: SYSTEM_FOLDER.test(path) ? storagesOn([SYSTEM_DISK], node, facts) : []}
+  const mounted = whereIsMounted(path, node, facts, visited)
+  if (mounted !== undefined) return mounted
+
+  const storages = SYSTEM_FOLDER.test(path) ? storagesOn([SYSTEM_DISK], node, facts) : []
+  const guesses: Guess[] = path.startsWith('/') && !NEVER_MOUNTED.test(path) ? [{kind: 'folder', node, path}] : []
+  return {...NOWHERE, nodes: [node], storages, guesses}
 }
 
 /** Locates a disk or bind mount of a guest on a node. */
@@ -99,23 +156,50 @@ export function whereIsServer(
   visited: readonly Guest[] = [],
   folder?: string,
 ): Whereabouts {
-  const subjects = guestsAt(server, facts).filter(({guest}) => !visited.includes(guest))
+  const matching = guestsAt(server, facts)
+  const subjects = matching.filter(({guest}) => !visited.includes(guest))
   const guests = subjects.map(({guest}) => guest)
   const seen = [...visited, ...guests]
-  const inside = subjects.flatMap((subject) => {
-    const {config, guest} = subject
-    return [
-      {...NOWHERE, nodes: [guest.node], isUncertain: config === undefined},
-      ...dataDisks(guest.type, config ?? {}).map((disk) => whereIsDisk(disk, guest.node, facts, seen)),
-      ...dataFolders(config ?? {}).map((name) => whereIsSharedFolder(name, subject, facts, seen)),
-    ]
-  })
+  const inside = subjects.map((subject) => whereIsGuest(subject, facts, seen))
 
   const node = nodeAt(server, facts)
   // A node can mount its own export at the exported path.
   const local = {...facts, storages: facts.storages.filter((storage) => serverOf(storage) === undefined)}
   const onNode = node === undefined ? [] : [whereIsFolder(folder ?? '', node, local)]
-  return merged([{...NOWHERE, servers: [server], guests}, ...onNode, ...inside])
+  const isKnown = node !== undefined || matching.length > 0
+  const guesses: Guess[] = isKnown ? [] : [{kind: 'server', server}]
+  return merged([{...NOWHERE, servers: [server], guests, guesses}, ...onNode, ...inside])
+}
+
+/** Locates a guest with all of its disks and folders. */
+export function whereIsGuest(subject: GuestFacts, facts: AuditFacts, visited: readonly Guest[] = []): Whereabouts {
+  const {config, guest} = subject
+  return merged([
+    {...NOWHERE, nodes: [guest.node], isUncertain: config === undefined},
+    ...dataDisks(guest.type, config ?? {}).map((disk) => whereIsDisk(disk, guest.node, facts, visited)),
+    ...dataFolders(config ?? {}).map((name) => whereIsSharedFolder(name, subject, facts, visited)),
+  ])
+}
+
+/** The running guests that may be a server, because nothing tells their addresses. */
+export function guestsThatMayBe(server: string, facts: AuditFacts): GuestFacts[] {
+  // A MAC address that a node knows is either that of a guest's virtual card, or that of real hardware.
+  const hasOtherMac = macsOf(server, facts).length > 0
+  return facts.audited.filter(({config, guest}) => {
+    if (guest.status === 'stopped' || guest.template) return false
+    if (config === undefined) return true
+    if ((facts.reportedAddresses.get(guest.vmid) ?? []).length > 0) return false
+
+    const nics = parseNics(guest.type, config)
+    const mayHaveCard = Object.keys(config).some((key) => key.startsWith('hostpci'))
+    const isFixed = nics.length > 0 && nics.every(({addresses}) => addresses.length > 0)
+    return !isFixed && (mayHaveCard || (nics.length > 0 && !hasOtherMac))
+  })
+}
+
+function macsOf(server: string, facts: AuditFacts): string[] {
+  const views = [...(facts.nodeViews?.values() ?? [])]
+  return compact(namesOf(server, facts).flatMap((address) => views.map(({neighbours}) => neighbours.get(address))))
 }
 
 /** Locates one of a guest's `dataFolders`, which is a path or a virtiofs key. */
@@ -143,10 +227,13 @@ export function nodeAt(server: string, facts: AuditFacts): string | undefined {
 
 /** The guests that have this name or address. A stopped guest serves nothing. */
 export function guestsAt(server: string, facts: AuditFacts): GuestFacts[] {
+  const macs = macsOf(server, facts)
   return facts.audited.filter(({config = {}, guest}) => {
-    const configured = parseNics(guest.type, config).flatMap(({addresses}) => addresses)
-    const addresses = [...configured, ...(facts.reportedAddresses.get(guest.vmid) ?? [])]
-    return guest.status !== 'stopped' && isMachine(server, guest.name, addresses, facts)
+    if (guest.status === 'stopped') return false
+
+    const nics = parseNics(guest.type, config)
+    const addresses = [...nics.flatMap((nic) => nic.addresses), ...(facts.reportedAddresses.get(guest.vmid) ?? [])]
+    return isMachine(server, guest.name, addresses, facts) || nics.some(({mac = ''}) => macs.includes(mac))
   })
 }
 
@@ -266,5 +353,6 @@ function merged(all: readonly Whereabouts[]): Whereabouts {
     servers: [...new Set(all.flatMap(({servers}) => servers))],
     guests: [...new Set(all.flatMap(({guests}) => guests))],
     isUncertain: all.some(({isUncertain}) => isUncertain),
+    guesses: all.flatMap(({guesses}) => guesses),
   }
 }

@@ -1,4 +1,5 @@
 import {HARMLESS_RAW_KEYS, INIT_KEYS, INIT_VALUE} from '../raw-lxc-keys.js'
+import locateFolders from './locate-folders.sh'
 import publishUpload from './publish-upload.sh'
 import {namedScript} from './script-name.js'
 import {shellScript} from './script.js'
@@ -158,6 +159,7 @@ export const NODE_OPERATIONS = {
   writeSnippet: {words: sh(WRITE_SNIPPET), rest: 'any'},
   testPath: {words: ['test', '-e', oneOf('/.*')]},
   probePath: {words: ['sh', '-c', 'test -e "$0" && echo yes || echo no', oneOf('/.*')]},
+  locateFolders: {words: sh(shellScript([locateFolders])), rest: 'any'},
   readIdRanges: {words: ['cat', oneOf('/etc/sub[ug]id')]},
 
   readSystemFiles: {words: READ_SYSTEM_FILES},

@@ -1,6 +1,8 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
 import {hasPrivilege} from '../../domain/access/permissions.js'
 import type {AuditFacts} from '../../domain/audit/facts.js'
+import type {IgnoreRule} from '../../domain/audit/ignore.js'
+import {omittedParts} from '../../domain/audit/omissions.js'
 import {auditReport, type AuditOptions, type AuditReport} from '../../domain/audit/report.js'
 import {asReported} from '../../domain/cluster/stalled.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -19,6 +21,9 @@ const TIMEOUT_MS = 60_000
 /** Reading the current guests and storages takes several requests in a row. */
 const INVENTORY_REQUESTS = 4
 
+/** Returns the ignore rules for the parts that are waived or backed up where the Proxmox API cannot see it. */
+export type Waivers = (facts: AuditFacts) => Promise<readonly IgnoreRule[]>
+
 interface AuditQuery extends Omit<AuditOptions, 'isSelection'> {
   /** The guests to audit. Default: all. */
   readonly vmids?: readonly number[]
@@ -28,6 +33,8 @@ interface AuditQuery extends Omit<AuditOptions, 'isSelection'> {
   readonly testVmids?: VmidSpan
   /** True to ask every guest for its addresses, because any of them may be the host of other data. */
   readonly allAddresses?: boolean
+  /** Asked if a guest has parts that backups leave out. Its rules are added to `ignore`. */
+  readonly waivers?: Waivers | undefined
   /** The time limit for each request. */
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
@@ -40,7 +47,12 @@ interface AuditQuery extends Omit<AuditOptions, 'isSelection'> {
 export class BackupAuditService extends Service {
   /** Collects the facts, and judges them by the rules in `domain/audit`. Fails like `collect`. */
   audit(query: AuditQuery = {}): ResultAsync<AuditReport, Failure> {
-    return this.collect(query).map((facts) => auditReport(facts, {...query, isSelection: query.vmids !== undefined}))
+    return this.collect(query).map(async (facts) => {
+      const hasOmissions = facts.audited.some((subject) => omittedParts(subject, facts).length > 0)
+      const waived = hasOmissions ? await query.waivers?.(facts) : undefined
+      const ignore = [...(query.ignore ?? []), ...(waived ?? [])]
+      return auditReport(facts, {...query, ignore, isSelection: query.vmids !== undefined})
+    })
   }
 
   /**

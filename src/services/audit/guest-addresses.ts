@@ -1,7 +1,7 @@
 import type {AuditFacts, GuestFacts} from '../../domain/audit/facts.js'
+import {omittedParts} from '../../domain/audit/omissions.js'
 import {guestsAt, serverOfStorage} from '../../domain/audit/whereabouts.js'
 import {compact} from '../../domain/compact.js'
-import type {Guest} from '../../domain/guest.js'
 import {parseNics} from '../../domain/guest/address.js'
 import {AddressRepository} from '../../repositories/guest/agent.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -24,11 +24,14 @@ export async function reportedAddresses(
 ): Promise<Map<number, string[]>> {
   const storages = new Set(facts.backups.map(({storage}) => storage))
   const servers = compact([...storages].map((storage) => serverOfStorage(storage, facts)))
-  if (!asksAll && servers.every((server) => guestsAt(server, facts).length > 0)) return new Map()
+  const needsServers = asksAll || servers.some((server) => guestsAt(server, facts).length === 0)
 
-  const likelihood = ({name = ''}: Guest) => Number(LIKELY_SERVER.test(name))
-  const unknown = facts.audited.filter(canTellMore).map(({guest}) => guest)
-  const asked = unknown.sort((a, b) => likelihood(b) - likelihood(a)).slice(0, asksAll ? undefined : MAX_ASKED)
+  const likelihood = ({guest: {name = ''}}: GuestFacts) => Number(LIKELY_SERVER.test(name))
+  const unknown = facts.audited.filter(canTellMore).sort((a, b) => likelihood(b) - likelihood(a))
+  const mayBeServers = needsServers ? unknown.slice(0, asksAll ? undefined : MAX_ASKED) : []
+  // A mount that vzdump leaves out may be backed up from inside the container, by its address.
+  const withMounts = unknown.filter((subject) => omittedParts(subject, facts).some(({mountPath}) => mountPath))
+  const asked = [...new Set([...mayBeServers, ...withMounts])].map(({guest}) => guest)
 
   const repository = pve.repository(AddressRepository)
   const answers = asked.map(async (guest): Promise<[number, string[]]> => {

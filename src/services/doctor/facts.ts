@@ -23,7 +23,7 @@ import {NodeRepository} from '../../repositories/node/nodes.js'
 import type {Pve} from '../../repositories/pve.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
-import {BackupAuditService} from '../audit/audit.js'
+import {BackupAuditService, type Waivers} from '../audit/audit.js'
 import {Inventory} from '../lookup/inventory.js'
 import {successfulValues, fanOut, type TargetResult} from '../operation/fan-out.js'
 import {within} from '../operation/within.js'
@@ -42,6 +42,7 @@ export interface DoctorSettings {
   readonly login: string
   readonly ssh?: SshSettings
   readonly auditIgnore?: readonly IgnoreRule[]
+  readonly auditWaivers?: Waivers
   readonly backupTests?: readonly RecordedTest[]
 }
 
@@ -96,6 +97,7 @@ export class Facts {
       this.respondingNodes().andThen((nodes) =>
         pve.service(BackupAuditService).audit({
           ignore: settings.auditIgnore ?? [],
+          waivers: settings.auditWaivers,
           tests: settings.backupTests ?? [],
           timeoutMs: settings.timeoutMs,
           skip: (guest) => !nodes.has(guest.node),

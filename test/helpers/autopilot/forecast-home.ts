@@ -9,7 +9,7 @@ import type {Receipt} from '../../../src/autopilot/core/state/catalog-records.js
 import type {Database} from '../../../src/autopilot/core/state/database.js'
 import {NO_CLUSTER} from '../../../src/autopilot/restore/survival/cluster-map.js'
 import {Survival} from '../../../src/autopilot/restore/survival/survival.js'
-import type {AuditedJob, AuditFacts, GuestConfig, InspectedBackup} from '../../../src/domain/audit/facts.js'
+import type {AuditedJob, AuditFacts, GuestConfig, InspectedBackup, NodeView} from '../../../src/domain/audit/facts.js'
 import {parseIgnoreRule} from '../../../src/domain/audit/ignore.js'
 import {fail} from '../../../src/domain/failure.js'
 import type {Guest} from '../../../src/domain/guest.js'
@@ -57,6 +57,8 @@ export interface Home {
   /** The mount table of each SSH host. `false` if the host is down. */
   readonly mounts?: Readonly<Record<string, string | false>>
   readonly dns?: Readonly<Record<string, string>>
+  /** What SSH tells about each node. Without it, SSH fails. */
+  readonly view?: Partial<NodeView>
 }
 
 export function storageOf(storage: string, type: string, options: StorageOptions): StorageDefinition {
@@ -75,7 +77,7 @@ export function archiveName(guestIndex: number, backupIndex: number): string {
   return `vzdump-qemu-${100 + guestIndex}-2026_01_01-00_00_0${backupIndex}.vma.zst`
 }
 
-function factsOf({guests = [], jobs = [], nodes = ['pve1'], storages = NODE_STORAGES}: Home): AuditFacts {
+function factsOf({guests = [], jobs = [], nodes = ['pve1'], storages = NODE_STORAGES, view}: Home): AuditFacts {
   const audited = guests.map(
     ({backups = [], config, controllers = [], mappedFolders = new Map(), name, node = 'pve1'}, index) => {
       const type = config?.['rootfs'] === undefined ? 'qemu' : 'lxc'
@@ -102,6 +104,9 @@ function factsOf({guests = [], jobs = [], nodes = ['pve1'], storages = NODE_STOR
     nodes: new Map(nodes.map((node) => [node, {isOnline: true}])),
     storages,
     jobs: jobs.map((changes) => ({...job, ...changes}) as AuditedJob),
+    ...(view && {
+      nodeViews: new Map(nodes.map((node) => [node, {folders: new Map(), neighbours: new Map(), ...view}])),
+    }),
     audited,
     guests: audited.map(({guest}) => guest),
     backups: audited.flatMap(({backups}) => backups),

@@ -74,8 +74,7 @@ describe('the most common screens', () => {
         'doctor',
         'autopilot status',
       ]
-      const exitCode = fixture === 'demo-backups' ? 10 : 0
-      await expectRecording(fixture, lines, {doctor: exitCode, 'autopilot status': exitCode})
+      await expectRecording(fixture, lines, {doctor: 10, 'autopilot status': 10})
     })
   }
 

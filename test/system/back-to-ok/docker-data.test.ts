@@ -1,3 +1,4 @@
+import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import {expect} from 'chai'
 import sinon from 'sinon'
@@ -136,6 +137,52 @@ describeAsRoot('the way back to ok: Docker volumes and databases', () => {
   afterEach(() => {
     daemon.run('sh', '-c', REMOVE_ALL)
     site.remove()
+  })
+
+  /** Tells for each command whether it calls the service ok. */
+  async function verdicts(): Promise<boolean[]> {
+    const lines = ['status', 'status --lost this-computer', 'drill recover', 'backup verify']
+    const results: boolean[] = []
+    for (const line of lines) results.push((await site.homelab('autopilot', ...line.split(' '))).exitCode === 0)
+
+    return results
+  }
+
+  backToOk('part-unsaved', "a database in a container's own layer is waived", () => site, {
+    async cause() {
+      up({web: {...app('cache:/cache'), container_name: 'web'}})
+      execFileSync('sqlite3', [site.at('notes.db'), 'CREATE TABLE notes (text)'])
+      docker('exec', 'web', '/busybox', 'mkdir', '/state')
+      docker('cp', site.at('notes.db'), 'web:/state/notes.db')
+      await succeed(site, 'autopilot', 'backup', 'run')
+      expect(await verdicts()).to.deep.equal([false, false, false, true])
+    },
+    async follow(advice) {
+      expect(advice.text).to.contain('docker cp web:/state')
+      await advice.run('autopilot ignore')
+      expect((await statusOf(site)).state).to.equal('ok')
+    },
+    allClears: 0,
+  })
+
+  it('an image from no registry is a problem, and its project comes back in two steps @smoke', async () => {
+    docker('import', daemon.at('root.tar'), 'handmade')
+    up({web: {...QUIET, image: 'handmade', container_name: 'web', command: '/busybox sleep 1000'}})
+    await succeed(site, 'autopilot', 'backup', 'run')
+    expect(await verdicts()).to.deep.equal([false, false, false, true])
+
+    docker('save', '--output', site.at('image.tar'), 'handmade')
+    daemon.run('sh', '-c', `${REMOVE_ALL}; docker image rm handmade`)
+    fs.rmSync(site.at('photos'), {recursive: true})
+    const restore = () => site.homelab('autopilot', 'restore', site.service, '--in-place', '--yes')
+    const first = await restore()
+    expect(first.stderr).to.contain('the files of photos are restored, but it cannot start')
+    expect(fs.existsSync(site.at('photos/cat.jpg'))).to.equal(true)
+
+    docker('load', '--input', site.at('image.tar'))
+    const second = await restore()
+    expect(second.exitCode, second.stderr).to.equal(0)
+    expect(docker('ps', '--format={{.Names}}')).to.equal('web')
   })
 
   it('a database that is reloaded onto a new volume is a notice', async () => {

@@ -193,9 +193,9 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
     ['saved on another bus', 'problem', onceSaved({sata1: `${DATA},backup=0`})],
     ['saved from another storage', 'problem', onceSaved({scsi1: 'ssd:vm-100-disk-1,backup=0'})],
     ['saved before it was detached', 'problem', onceSaved({unused0: DATA})],
-    ['a new disk with the key of a saved one', 'warning', onceSaved({sata1: DATA, scsi1: 'ssd:new,backup=0'})],
-    ['backup=0', 'warning', {config: {...CONFIG, scsi1: 'tank:vm-100-disk-1,backup=0'}}],
-    ['the default of mount points', 'warning', container('tank:vm-100-disk-1,mp=/data')],
+    ['a new disk with the key of a saved one', 'problem', onceSaved({sata1: DATA, scsi1: 'ssd:new,backup=0'})],
+    ['backup=0', 'problem', {config: {...CONFIG, scsi1: 'tank:vm-100-disk-1,backup=0'}}],
+    ['the default of mount points', 'problem', container('tank:vm-100-disk-1,mp=/data')],
   ],
   'disk-not-in-backup': [
     [
@@ -206,10 +206,10 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   ],
   'path-excluded': [['a container', 'warning', {guests: [{type: 'lxc'}], jobs: [noDocker]}]],
   'host-data': [
-    ['a mounted disk', 'warning', container('/dev/sdb1,mp=/data')],
-    ['a bind mount', 'warning', container('/tank/photos,mp=/data')],
+    ['a mounted disk', 'problem', container('/dev/sdb1,mp=/data')],
+    ['a bind mount', 'problem', container('/tank/photos,mp=/data')],
     ['a bind mount with backup=1', 'problem', container('/tank/photos,mp=/data,backup=1')],
-    ['a controller', 'warning', {controllers: ['hostpci0']}],
+    ['a controller', 'problem', {controllers: ['hostpci0']}],
   ],
   'restore-needs-root': [
     ['devices of two VMs', 'warning', {guests: [{}, {}], config: {...CONFIG, usb0: 'host=1-2', hostpci0: '01:00'}}],

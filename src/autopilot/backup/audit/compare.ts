@@ -82,7 +82,9 @@ export function carriedOverFaults(recorded: readonly StoredFinding[], audit: Aud
 /** The faults of a recorded finding, without those of deleted guests. */
 function faultsOf({audit}: StoredFinding, {guests}: AuditFacts): Fault[] {
   const faults: Fault[] = []
-  for (const {code, paths, reason, severity, vmid, volume} of audit?.faults ?? []) {
+  for (const {code, isOmission, paths, reason, vmid, volume, ...recorded} of audit?.faults ?? []) {
+    // As the rules found it, because the ignore rules are applied again.
+    const severity = isOmission ? 'warning' : recorded.severity
     const guest = guests.find((candidate) => candidate.vmid === vmid)
     const isDeleted = vmid !== undefined && guest === undefined
     if (!isDeleted) faults.push({code, reason, severity, ...defined({guest, paths, volume, job: audit?.job})})
@@ -183,8 +185,8 @@ function problemsOf({audit}: StoredFinding): AuditedFault[] {
  * The key that groups faults into a finding, and identifies it in the next audit. A job stays one finding until it
  * works again, even if it fails in another way.
  */
-export function causeOf({code, job, reason, severity}: Fault): string {
-  return job === undefined ? `${code} ${severity} ${withoutNumbers(reason)}` : `job ${job}`
+export function causeOf({code, isOmission, job, reason, severity}: Fault): string {
+  return job === undefined ? `${code} ${isOmission ? 'omission' : severity} ${withoutNumbers(reason)}` : `job ${job}`
 }
 
 /** Sizes and dates change from night to night. */

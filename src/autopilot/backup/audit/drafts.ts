@@ -59,7 +59,7 @@ function nextStep(findings: readonly AuditFinding[], faults: readonly AuditedFau
 }
 
 function auditedFault(autopilot: Autopilot, fault: Fault): AuditedFault {
-  const {code, guest, job, paths, reason, severity, volume} = fault
+  const {code, guest, isOmission, job, paths, reason, severity, volume} = fault
   const service = guest && serviceOfGuest(autopilot, guest)
   const stopsJob = severity === 'problem' && (job !== undefined || NO_JOB.has(code))
   return {
@@ -68,7 +68,7 @@ function auditedFault(autopilot: Autopilot, fault: Fault): AuditedFault {
     severity,
     stopsBackups: stopsJob && service !== undefined && !makesBackups(autopilot, service),
     isSilent: isSilent(autopilot, fault),
-    ...defined({paths, volume, vmid: guest?.vmid, service: service?.name}),
+    ...defined({isOmission, paths, volume, vmid: guest?.vmid, service: service?.name}),
   }
 }
 

@@ -2,22 +2,25 @@ import {UNKNOWN_CODES} from '../../../domain/audit/codes.js'
 import {storageNamed, type AuditFacts, type GuestFacts} from '../../../domain/audit/facts.js'
 import type {Fault} from '../../../domain/audit/finding.js'
 import {isIgnored, type IgnoreRule} from '../../../domain/audit/ignore.js'
+import {withOmissionAsProblem} from '../../../domain/audit/omissions.js'
 import {auditFaults, lastSavedMs, withoutConsequences} from '../../../domain/audit/report.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
 import {scheduledJobs} from '../../../domain/job/last-run.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {primaryTarget} from '../../core/settings/target.js'
-import type {FindingDraft, StoredFinding} from '../../core/state/catalog-records.js'
+import type {AuditedFault, FindingDraft, StoredFinding} from '../../core/state/catalog-records.js'
 import {AUDITED_GUESTS, makesBackups} from '../catalog/audited.js'
 import {ALL_SERVICES, reconcile} from '../catalog/findings.js'
 import {applyFindings, reportFindings} from '../findings.js'
+import {newestComponents} from '../unsaved-parts.js'
 import {carriedOverFaults, findGaps, findingsToAlert, isConclusive, isDisproved} from './compare.js'
 import {draftFindings} from './drafts.js'
 import {hiddenPoolFindings} from './hidden-pools.js'
 import {applies, NO_JOB, serviceOfGuest} from './scope.js'
 import {storageSettingFindings} from './storage-settings.js'
 import {reviewTakeovers} from './takeovers.js'
+import {waiversOf} from './waivers.js'
 
 /**
  * Applies the audit's rules to the facts, saves one finding per failing job or other cause, and queues their alerts.
@@ -27,7 +30,7 @@ import {reviewTakeovers} from './takeovers.js'
 export function recordAudit(
   autopilot: Autopilot,
   collected: AuditFacts,
-  ignore: readonly IgnoreRule[],
+  auditIgnore: readonly IgnoreRule[],
 ): {readonly needsRecheck: boolean} {
   const recorded = autopilot.catalog.findings(ALL_SERVICES)
   const facts = {...collected, audited: collected.audited.map((subject) => withService(autopilot, subject, recorded))}
@@ -35,14 +38,23 @@ export function recordAudit(
     withRemovedFallback(autopilot, fault, facts),
   )
   const gaps = findGaps(facts, detected)
+  const ignore = [
+    ...auditIgnore,
+    ...waiversOf(autopilot.settings, facts, (other) => newestComponents(autopilot, other)),
+  ]
   const counts = (fault: Fault) => !isIgnored(ignore, fault) || leavesServiceUnsaved(autopilot, fault)
-  const open = withoutConsequences(detected.filter(counts)).filter((fault) => applies(autopilot, fault, facts))
+  // Nobody has promised backups of a guest that no service backs up, so what its job leaves out stays a warning.
+  const weighed = (fault: Fault) =>
+    fault.guest && serviceOfGuest(autopilot, fault.guest) ? withOmissionAsProblem(fault, facts) : fault
+  const open = withoutConsequences(detected.filter(counts))
+    .filter((fault) => applies(autopilot, fault, facts))
+    .map(weighed)
   // The status reads a failed test from the test record, and the test sends the alert.
   const known = open.filter(({code}) => !UNKNOWN_CODES.has(code) && code !== 'test-failed')
   const confirmed = known.filter((fault) => isConclusive(fault, gaps))
 
   const carriedOver = carriedOverFaults(recorded, {facts, detected, confirmed, gaps})
-  const faults = [...confirmed, ...carriedOver.filter(counts)]
+  const faults = [...confirmed, ...carriedOver.filter(counts).map(weighed)]
   const drafts = draftFindings(autopilot, faults, facts)
 
   const changes = reconcile(recorded, {service: ALL_SERVICES, codes: ['audit']}, drafts, autopilot.timing.now())
@@ -96,7 +108,7 @@ function withService(autopilot: Autopilot, subject: GuestFacts, recorded: readon
 
   const droppedDisks = recorded
     .flatMap(({audit}) => audit?.faults ?? [])
-    .filter((fault) => fault.service === service.name && fault.code === 'disk-excluded' && fault.severity === 'problem')
+    .filter((fault) => fault.service === service.name && fault.code === 'disk-excluded' && isAboutBackups(fault))
     .flatMap(({paths = []}) => paths)
   if (!makesBackups(autopilot, service)) {
     const maxAgeMs = service.maxAgeMs ?? settings.backup.maxAgeMs
@@ -145,5 +157,10 @@ function saveGuests(
 }
 
 function isProblemOfService({audit}: FindingDraft): boolean {
-  return (audit?.faults ?? []).some(({service, severity}) => service !== undefined && severity === 'problem')
+  return (audit?.faults ?? []).some((fault) => fault.service !== undefined && isAboutBackups(fault))
+}
+
+/** A part that was never backed up needs the owner, and is no reason to wake the backup disks for another audit. */
+function isAboutBackups({isOmission, severity}: AuditedFault): boolean {
+  return severity === 'problem' && isOmission === undefined
 }

@@ -1,6 +1,7 @@
 import {createHash} from 'node:crypto'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import type {AuditFacts} from '../../../domain/audit/facts.js'
+import {omittedParts} from '../../../domain/audit/omissions.js'
 import {GRACE_MS} from '../../../domain/audit/runs.js'
 import type {ClusterResources} from '../../../domain/cluster/resources.js'
 import {compact} from '../../../domain/compact.js'
@@ -17,6 +18,7 @@ import {BackupAuditService} from '../../../services/audit/audit.js'
 import {identifyCluster} from '../../../services/backup-test/identify.js'
 import {within} from '../../../services/operation/within.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {machineOf, serviceHost} from '../../core/settings/location.js'
 import {ALL_NODES} from '../../core/settings/monitored.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, primaryTargets, type BackupTarget} from '../../core/settings/target.js'
@@ -25,6 +27,7 @@ import {AUDIT_FAILURE} from '../catalog/audited.js'
 import {assess} from '../catalog/verdict.js'
 import {refreshTargets} from '../verify.js'
 import {hiddenPoolsInExcept} from './hidden-pools.js'
+import {withLookups} from './lookups.js'
 import {recordAudit} from './record.js'
 import {trackSchedules} from './schedules.js'
 import {serviceOfGuest} from './scope.js'
@@ -92,12 +95,15 @@ async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): P
 
   const [jobs, tasks, resources] = polled.value
   const ignore = (await installation.auditIgnore?.()) ?? []
+  const others = settings.services.filter((service) => service.backup && !isInCluster(service))
   const inputs = digest([
     jobs.map((job) => ({...job, nextRunAt: undefined})),
     ignore,
     settings.services
       .filter(isInCluster)
       .map(({backup, maxAgeMs, name, notBackedUp, storage}) => [name, backup, storage, maxAgeMs, notBackedUp]),
+    // These services may back up the mounts of a guest.
+    others.map((service) => [machineOf(service), service.paths, service.compose, service.exclude]),
     settings.backup.maxAgeMs,
     settings.backup.storage,
     settings.backup.fallbackStorage,
@@ -130,13 +136,17 @@ async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): P
   const testVmids = settings.restoreTests.vmids
   const facts = await pve.service(BackupAuditService).collect({signal, skip, templates: true, testVmids})
   if (facts.isErr()) return err(facts.error)
+
+  const hasOmissions = facts.value.audited.some((subject) => omittedParts(subject, facts.value).length > 0)
+  const hosts = hasOmissions ? compact(others.map((service) => serviceHost(service))) : []
+  const located = hosts.length === 0 ? facts.value : await withLookups(autopilot, facts.value, hosts)
   if (signal.aborted || settings !== autopilot.settings) return ok()
 
   state.transaction(() => {
     // Another process may have recorded a newer audit meanwhile.
     if ((LAST_AUDIT.get(state, '')?.auditedAt ?? 0) !== auditedAt) return
 
-    const {needsRecheck} = recordAudit(autopilot, trackSchedules(autopilot, facts.value), ignore)
+    const {needsRecheck} = recordAudit(autopilot, trackSchedules(autopilot, located), ignore)
     const hasAgeLimit = [settings.backup, ...settings.services].some(({maxAgeMs}) => maxAgeMs !== undefined)
     const dueAt = Math.min(now + (needsRecheck || hasAgeLimit ? RECHECK_MS : MAX_AGE_MS), ...runDeadlines(facts.value))
     LAST_AUDIT.set(state, '', {

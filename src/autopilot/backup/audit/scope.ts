@@ -4,8 +4,6 @@ import type {AuditCode} from '../../../domain/audit/codes.js'
 import {enabledJobs} from '../../../domain/audit/coverage.js'
 import type {AuditFacts} from '../../../domain/audit/facts.js'
 import type {Fault} from '../../../domain/audit/finding.js'
-import {ignoreRuleText, ruleFor} from '../../../domain/audit/ignore.js'
-import {isWaived, partsOf} from '../../../domain/audit/parts.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
@@ -66,17 +64,7 @@ export function applies(autopilot: Autopilot, fault: Fault, facts: AuditFacts): 
   }
 
   if (ONE_LOCATION.has(code)) return copyTargets(settings, [service]).length === 0
-  return !isNotBackedUp(service, fault, facts) && !isInCatalog(autopilot, service, fault)
-}
-
-/** True if the service's `not_backed_up` names the disk or folder of a fault, by its key or by its path. */
-function isNotBackedUp({notBackedUp = []}: ServiceSettings, fault: Fault, facts: AuditFacts): boolean {
-  const subject = facts.audited.find(({guest}) => guest === fault.guest)
-  if (subject === undefined || notBackedUp.length === 0) return false
-
-  const rule = ignoreRuleText(ruleFor(fault))
-  const parts = partsOf(subject, facts).filter(({omission}) => omission && ignoreRuleText(ruleFor(omission)) === rule)
-  return parts.length > 0 && parts.every((part) => isWaived(part, notBackedUp, []))
+  return !isInCatalog(autopilot, service, fault)
 }
 
 /** True if the catalog has a finding for this fault that weighs as much, or the user has acknowledged it there. */
@@ -93,12 +81,12 @@ function isInCatalog(autopilot: Autopilot, service: ServiceSettings, {code, path
 }
 
 /** True for a fault that is normal for a while, or whose alert comes from the monitoring or from a backup run. */
-export function isSilent(autopilot: Autopilot, {code, guest, isNew, severity}: Fault): boolean {
+export function isSilent(autopilot: Autopilot, {code, guest, isNew, isOmission, severity}: Fault): boolean {
   // The owner has a day to add a new guest to a job, or to delete it. After that, it gets another finding.
   if (isNew === true || WITHOUT_ALERT.has(code)) return true
 
   const service = guest && serviceOfGuest(autopilot, guest)
-  const isSeenByRuns = code === 'disk-excluded' ? severity === 'problem' : SEEN_BY_RUNS.has(code)
+  const isSeenByRuns = code === 'disk-excluded' ? severity === 'problem' && !isOmission : SEEN_BY_RUNS.has(code)
   return isSeenByRuns && service !== undefined && makesBackups(autopilot, service)
 }
 

@@ -8,7 +8,7 @@ import type {TransferStatus} from '../../core/settings/transfer.js'
 import type {StoredFinding, Receipt, Condition} from '../../core/state/catalog-records.js'
 import type {ServiceStep} from '../../core/state/state.js'
 import {auditedGuest, makesBackups, type AuditedGuest} from './audited.js'
-import {ALL_SERVICES} from './findings.js'
+import {ALL_SERVICES, isOmission} from './findings.js'
 import {targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
 import type {TestView} from './test-outcome.js'
 
@@ -99,7 +99,9 @@ function backupState({backup, isGone}: ServiceSettings, {state}: TargetStatus): 
 /** The backup state of a guest that the autopilot only watches. Its scans add damage, which shows only on reading. */
 function auditedState(audited: AuditedGuest, stored: TargetStatus, findings: readonly StoredFinding[]): Condition {
   if (stored.state === 'damaged') return 'damaged'
-  if (stored.state === 'stale' && findings.some(({severity}) => severity === 'problem')) return 'stale'
+
+  const isFailing = findings.some((finding) => finding.severity === 'problem' && !isOmission(finding))
+  if (stored.state === 'stale' && isFailing) return 'stale'
   if (audited.doubt !== undefined) return 'unverified'
   return audited.savedAt === undefined ? 'missing' : 'ok'
 }

@@ -79,6 +79,11 @@ export function countsAsProblem({isCritical, severity}: Pick<StoredFinding, 'isC
   return severity === 'problem' || isCritical === true
 }
 
+/** True for a problem that only says that a part is in no backup. The backups of the other parts are as good as ever. */
+export function isOmission({audit, code}: Pick<FindingDraft, 'audit' | 'code'>): boolean {
+  return code === 'part-unsaved' || audit?.faults.some((fault) => fault.isOmission) === true
+}
+
 /** Returns the labels to show beside the state of a service, such as `2 warnings`. */
 export function findingCounts(findings: readonly Pick<StoredFinding, 'severity'>[] = []): string[] {
   const counts: string[] = []

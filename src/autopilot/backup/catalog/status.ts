@@ -25,7 +25,7 @@ import {
   type CopyStatus,
   type Evidence,
 } from './backup-facts.js'
-import {adviceFor, ALL_SERVICES, countsAsProblem, noticeExpiry} from './findings.js'
+import {adviceFor, ALL_SERVICES, countsAsProblem, isOmission, noticeExpiry} from './findings.js'
 import {untestedDumps} from './load-history.js'
 import {channelWarning, openWarnings, outageText} from './problem-status.js'
 import {ageSecondsOf, type CatalogView} from './target-status.js'
@@ -111,6 +111,8 @@ export interface FindingStatus extends Pick<
   readonly kind: StoredFinding['code']
   /** The code of a finding of the backup audit. */
   readonly code?: AuditCode
+  /** Set if the problem is only that a part of the service is in no backup. The backups of its other parts are good. */
+  readonly isOmission?: true
   readonly nextSteps: readonly Prose[]
   readonly openedAt: string
   /** The run IDs of the backups that are protected from pruning because of this problem. */
@@ -176,6 +178,7 @@ function statusOf(view: TestView, service: ServiceSettings, records: Records): S
     failedTest(service, current, facts),
     ...backupProblems(state, service, facts),
     ...open.map((problem) => outageText(problem, health)),
+    omissionText(facts),
   ])
   const backupDoubt = whyUnchecked(facts)
   const doubt = backupDoubt ?? facts.copies.find((copy) => copy.state === 'unverified')?.problem
@@ -233,7 +236,7 @@ function backupProblems(state: AutopilotState, service: ServiceSettings, facts: 
   const {audited, backup, copies, findings, isOwn, savedAt, stored, unsaved} = facts
   return compact([
     (backup === 'damaged' || isDatedAhead(facts)) && stored.reason,
-    findings.find(countsAsProblem)?.message,
+    findings.find((finding) => countsAsProblem(finding) && !isOmission(finding))?.message,
     // The findings are only a cache. They may be newer than the newest backup that still exists.
     service.backup && stored.newest && problemOf(stored.newest),
     audited.problem,
@@ -242,6 +245,12 @@ function backupProblems(state: AutopilotState, service: ServiceSettings, facts: 
     backup === 'missing' && lostPrimary(copies),
     copies.find((copy) => copy.problem !== undefined && copy.state !== 'unverified')?.problem,
   ])
+}
+
+/** A missing or old backup is more urgent, and has no message of its own. */
+function omissionText({backup, findings}: BackupFacts): string | undefined {
+  const message = findings.find((finding) => countsAsProblem(finding) && isOmission(finding))?.message
+  return message && backup === 'stale' ? BACKUP_PROBLEMS[backup] : message
 }
 
 function isDatedAhead({backup, isOwn, stored}: BackupFacts): boolean {
@@ -330,7 +339,9 @@ export function backupVerdict({
   findings = [],
   restoreTest,
 }: ServiceStatus): ServiceStatus['backup'] | 'problem' {
-  const hasProblem = findings.some((finding) => countsAsProblem(finding) && finding.destination === undefined)
+  const hasProblem = findings.some(
+    (finding) => countsAsProblem(finding) && finding.destination === undefined && !finding.isOmission,
+  )
   return backup === 'ok' && (hasProblem || restoreTest === 'failed') ? 'problem' : backup
 }
 
@@ -382,6 +393,7 @@ export function findingStatus(finding: StoredFinding): FindingStatus {
     message,
     nextSteps: adviceFor(finding),
     openedAt: iso(openedAt),
+    ...(isOmission(finding) && {isOmission: true}),
     ...defined({
       code: finding.audit?.code,
       destination,

@@ -7,7 +7,7 @@ import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {groupBy} from '../../../domain/group-by.js'
 import {joinProse, prose, sentences, type Prose} from '../../../domain/text/advice.js'
-import {isLost, type Location} from '../../core/settings/location.js'
+import {isLost, type Location, type Suspicion} from '../../core/settings/location.js'
 
 /** A backup of a service at one destination. */
 export interface LocatedReplica {
@@ -109,7 +109,9 @@ const UNKNOWN_PLACE = 'cannot tell where it is stored; check that its host or no
 export function lossOf(lost: readonly string[]): Disaster {
   return (location) => {
     if (lost.some((name) => isLost(location, name))) return false
-    return location.isUncertain ? undefined : true
+
+    const isSuspected = location.suspicions?.some((suspicion) => lost.some((name) => isLost(suspicion, name)))
+    return location.isUncertain || isSuspected ? undefined : true
   }
 }
 
@@ -166,8 +168,15 @@ function lossOfPart(part: Part, survives: Disaster): LostPart | undefined {
   if (isWaived) return isIntact === false ? {...named, state: 'intended', reason: 'it needs no backup'} : undefined
 
   const obstacle = mainObstacle(obstacles)
-  if (obstacle?.kind === 'unknown') return {...named, state: 'unknown', reason: obstacle.reason}
-  if (isIntact === undefined) return {...named, state: 'unknown', reason: UNKNOWN_PLACE}
+  if (obstacle?.kind === 'unknown') {
+    return {...named, state: 'unknown', reason: obstacle.reason, ...defined({hint: obstacle.hint})}
+  }
+
+  if (isIntact === undefined) {
+    const suspicion = suspicionOf(location!, survives)
+    if (suspicion === undefined) return {...named, state: 'unknown', reason: UNKNOWN_PLACE}
+    return {...named, state: 'unknown', reason: suspicion.reason, hint: sentences(suspicion.hint, omission?.hint)}
+  }
 
   const cause = obstacle?.kind === 'unusable' ? obstacle : (omission ?? obstacle)
   return {...named, state: 'lost', reason: cause?.reason ?? 'it has no intact backup', ...defined({hint: cause?.hint})}
@@ -189,8 +198,17 @@ function obstacleOf(replica: LocatedReplica, survives: Disaster): Obstacle | und
     return {kind: keys.includes(undefined) ? 'unknown' : 'unusable', reason: key.problem}
   }
 
+  const suspicion = isIntact === undefined ? suspicionOf(location, survives) : undefined
+  if (suspicion !== undefined) {
+    return {kind: 'unknown', reason: `its backup may be lost too, because ${suspicion.reason}`, hint: suspicion.hint}
+  }
+
   const doubt = isIntact === undefined ? UNKNOWN_PLACE : unseen
   return doubt === undefined ? undefined : {kind: 'unknown', reason: `cannot check ${destination}: ${doubt}`}
+}
+
+function suspicionOf({suspicions = []}: Location, survives: Disaster): Suspicion | undefined {
+  return suspicions.find((suspicion) => survives(suspicion) === false)
 }
 
 /** The obstacle of the backup that comes closest to helping. */

@@ -75,8 +75,20 @@ export function statusNotes(
       .filter(({updateWarning}) => updateWarning !== undefined)
       .map(({name, updateWarning}) => prose`${name}: ${updateWarning}`),
   ]
-  const paragraphs = [backUpLines(services), ...findingParagraphs(services, shown), ...others, remarks]
+  const paragraphs = [
+    backUpLines(services),
+    ...findingParagraphs(services, shown),
+    waiveAllLines(services),
+    ...others,
+    remarks,
+  ]
   return paragraphs.filter((lines) => lines.length > 0).map((lines) => joinProse(lines, '\n'))
+}
+
+function waiveAllLines(services: readonly ServiceStatus[]): Prose[] {
+  const omissions = services.flatMap(({findings = []}) => findings.filter(({isOmission}) => isOmission))
+  const ids = [...new Set(omissions.map(({id}) => id))]
+  return ids.length < 2 ? [] : [prose`If none of these parts needs a backup: ${homelab`autopilot ignore ${ids}`}`]
 }
 
 /** Suggests one command for all services whose only problem is a missing or old backup. */

@@ -45,6 +45,8 @@ export interface Component {
   /** The lines of the guest's configuration that only root@pam may restore. Set only on the guest's first disk. */
   readonly rootSettings?: readonly string[]
   readonly database?: DatabaseSummary
+  /** Set for a database or store in a container's own layer: its path in the container. */
+  readonly containerPath?: string
   /** Why this disk, volume, path or database is not in the backup. */
   readonly leftOut?: string
   /** Set if this disk, path or database is left out of backups on purpose. The user then gets no warning about it. */

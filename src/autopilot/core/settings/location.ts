@@ -1,3 +1,4 @@
+import os from 'node:os'
 import path from 'node:path'
 import {parseSshAddress, sftpServer} from '../../../domain/shell/ssh-address.js'
 import {isLinkLocal, isLoopback, isUniqueLocal, parseCidr, parseIp, contains} from '../../../domain/text/ip-address.js'
@@ -13,19 +14,29 @@ export interface Location {
   readonly isElsewhere: boolean
   /** True if the data may depend on more, because a guest's settings or a host's mounts could not be read. */
   readonly isUncertain?: true
+  /** What else the data may depend on. A disaster that hits one of these has an unknown outcome. */
+  readonly suspicions?: readonly Suspicion[]
+}
+
+export interface Suspicion extends Pick<Location, 'isElsewhere' | 'with'> {
+  readonly reason: string
+  /** How the owner can settle it. */
+  readonly hint: string
 }
 
 /** The name that disaster scenarios use for the machine that runs the autopilot. */
 export const THIS_MACHINE = 'this-computer'
 export const HOME = 'home'
 
-export function isLost({isElsewhere, with: names}: Location, lost: string): boolean {
+export function isLost({isElsewhere, with: names}: Pick<Location, 'isElsewhere' | 'with'>, lost: string): boolean {
   return lost === HOME ? !isElsewhere : names.includes(lost)
 }
 
 /** Returns the location of data that needs several machines, such as a host and a NAS, and is lost with any of them. */
 export function lostWithAny(locations: readonly Location[]): Location {
+  const suspicions = [...new Set(locations.flatMap((location) => location.suspicions ?? []))]
   return {
+    ...(suspicions.length > 0 && {suspicions}),
     with: [...new Set(locations.flatMap((location) => location.with))],
     isElsewhere: locations.every(({isElsewhere}) => isElsewhere),
     ...(locations.some(({isUncertain}) => isUncertain) && {isUncertain: true}),
@@ -64,6 +75,16 @@ export function hostLocation(host: string): Location {
  */
 export function serviceHost({host, runsOn}: ServiceSettings): string | undefined {
   return runsOn ?? (host && parseSshAddress(host.destination).host)
+}
+
+/** The short host name of this machine, by which a node or guest of the cluster may be known. */
+export function ownName(): string {
+  return os.hostname().split('.')[0] ?? ''
+}
+
+/** The name or address of the machine that runs a service outside the Proxmox cluster. */
+export function machineOf(service: ServiceSettings): string {
+  return serviceHost(service) ?? ownName()
 }
 
 /**

@@ -25,3 +25,16 @@ export function verdictInMessage(message: string): Pick<FailureDetails, 'obstacl
   const [, verdict, obstacle] = /^(skipped|unconfirmed): (.*)/s.exec(message) ?? []
   return verdict === 'skipped' || verdict === 'unconfirmed' ? {verdict, obstacle} : {}
 }
+
+/** How the name of a component begins if it is a Docker image, or a device of a libvirt host. */
+export const IMAGE_PREFIX = 'image '
+export const HOST_DEVICE_PREFIX = 'host device '
+
+export function isImage({name}: {readonly name: string}): boolean {
+  return name.startsWith(IMAGE_PREFIX)
+}
+
+/** True for a USB or PCI device, such as a Zigbee stick or a graphics card. A SCSI device is a disk. */
+export function isPassedThroughDevice({name}: {readonly name: string}): boolean {
+  return name.startsWith(HOST_DEVICE_PREFIX) && !name.startsWith(`${HOST_DEVICE_PREFIX}scsi`)
+}

@@ -199,6 +199,7 @@ export const FINDING_CODES = [
   'storage-setting',
   // Problems with the settings of a service.
   'exclude-pattern',
+  'part-unsaved',
   // Problems with a host.
   'data-uncovered',
   // Problems with the permissions that a restore needs.
@@ -264,7 +265,7 @@ interface AuditDetails {
 }
 
 /** The part of an audit finding that concerns one guest, or a job as a whole. */
-export interface AuditedFault extends Pick<Fault, 'code' | 'paths' | 'reason' | 'severity' | 'volume'> {
+export interface AuditedFault extends Pick<Fault, 'code' | 'isOmission' | 'paths' | 'reason' | 'severity' | 'volume'> {
   readonly vmid?: number
   readonly service?: string
   /** True if the service gets no new backups because of this fault. */

@@ -188,7 +188,8 @@ function judgeRendered(
   programs: Programs,
 ): ResultAsync<Application, Failure> {
   const {host} = known
-  const paths = [...project.files.filter((file) => file.startsWith('/')), ...project.buildPaths]
+  const buildPaths = project.services.flatMap((service) => service.buildPaths ?? [])
+  const paths = [...project.files.filter((file) => file.startsWith('/')), ...buildPaths]
   return traceRoutes(mounts.length === 0 ? [] : paths, mounts, {host, programs}).map((traced) => {
     // Routes are backed up, which a build context outside of the project should not be.
     const routes = [...known.routes, ...traced.filter(({writer}) => writer !== undefined)]

@@ -7,8 +7,8 @@ import {path} from '../../core/settings/fields.js'
 import {fileSettings} from '../files/settings.js'
 import {fromFiles, type Found, type ServiceKind} from '../service-kind.js'
 import {readApplication} from './application.js'
-import {localImages} from './backup/describe.js'
 import {lateMounts} from './backup/late-mounts.js'
+import {leftOutParts} from './backup/left-out.js'
 import {dockerRestore} from './backup/restore.js'
 import {mountUsage} from './backup/usage.js'
 import {applicationPaths, linkWarnings} from './compose/files.js'
@@ -109,7 +109,7 @@ export const compose: ServiceKind = {
 
       return warnings
     },
-    leftOut: localImages,
+    leftOut: leftOutParts,
     usage: mountUsage,
     containers: (service, programs) =>
       new ResultAsync(readApplication(service, programs)).map(({containers}) => containers.map(({id}) => id)),

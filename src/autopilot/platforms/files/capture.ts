@@ -15,7 +15,7 @@ import {databasePlans, withDatabases} from './databases.js'
 import {missingTools} from './file-set/file-set.js'
 import {withHooks} from './hooks.js'
 import type {PathProblem, ServiceFiles} from './kind.js'
-import {leftOutComponents} from './left-out.js'
+import {backedUpTest, leftOutComponents} from './left-out.js'
 import {allowsDirectRead, payloadOf, type Overlay} from './packing.js'
 import {checkPaths} from './paths.js'
 import {rootComponents, type Roots} from './roots.js'
@@ -57,7 +57,10 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       const roots = yield* rootComponents(service, selection, previous ?? [], programs)
       // A failure must not prevent the backup. Without the usage, a removed volume is reported as a problem.
       const usage = await files.usage?.(service, earlier, programs).unwrapOr(undefined)
-      const components = withMounts(yield* componentsOf(selection, roots, previous ?? []), usage?.mounts ?? [])
+      const isBackedUp = backedUpTest(service, [...selection.paths, ...roots.realPaths], autopilot.settings.services)
+      const outside = (await files.leftOut?.(service, programs, isBackedUp)) ?? {components: [], warnings: []}
+      const listed = yield* componentsOf(selection, roots, previous ?? [])
+      const components = withMounts([...listed, ...outside.components], usage?.mounts ?? [])
       // This comes first, because a backup that restarts the containers would leave their hidden files behind unnoticed.
       const hidden = (await files.hiddenPaths?.(service, programs).unwrapOr([])) ?? []
       const unreadable = new Map<string, string>()
@@ -70,7 +73,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       } = yield* withDatabases(sources, {previous, run, stops, onPaused}, (overlay) =>
         offer(context, selection, overlay, use, unreadable).andThrough(() => roots.checkUnchanged()),
       )
-      const warnings = (await files.warnings?.(service, programs)) ?? []
+      const warnings = [...((await files.warnings?.(service, programs)) ?? []), ...outside.warnings]
       const ignored = await ignoredExclusions(service, selection.paths, programs).unwrapOr([])
       const problems = [...hidden, ...moved.map((folder) => movedProblem(folder))]
       const checked = withTornStores(withProblems(merged(components, databases), problems), torn)
@@ -97,7 +100,6 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
         optional.includes(root.name) ? {...root, mayBeEmpty: true} : root,
       )
       const leftOut = yield* leftOutComponents(service, selection, {previous, realPaths}, autopilot)
-      leftOut.push(...((await files.leftOut?.(service, programs)) ?? []))
       // Remove duplicate paths, keeping the last entry. A path that was both requested and excluded is thus recorded as
       // excluded.
       return ok([...new Map([...roots, ...leftOut].map((entry) => [entry.name, entry])).values()])

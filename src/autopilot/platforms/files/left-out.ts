@@ -1,8 +1,10 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import type {Failure} from '../../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
+import {isWithinAny} from '../../backup/changes/paths.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {absolutePatternTest} from '../../core/programs/exclude-patterns.js'
+import {absolutePatternTest, patternTest} from '../../core/programs/exclude-patterns.js'
 import {isWithin, outermost} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import {canonicalPath} from '../../core/settings/platform.js'
@@ -96,6 +98,21 @@ export function leftOutComponents(
 /** Tells the user that the backups of a service lack homelab's own secrets. */
 export function secretsNote(service: string, paths: readonly string[]): Prose {
   return prose`the backups of ${service} leave out homelab's own secrets (${paths.join(', ')}). To print those that a recovery needs: ${homelab`autopilot recovery-kit`}`
+}
+
+/**
+ * Returns a predicate for the paths that a service, or another one on its host, backs up.
+ * @param roots the paths that the service's backup reads
+ */
+export function backedUpTest(
+  service: ServiceSettings,
+  roots: readonly string[],
+  services: readonly ServiceSettings[],
+): (path: string) => boolean {
+  const own = compact([...roots, service.compose])
+  const isExcluded = patternTest(service.exclude, own)
+  const others = pathsOfNeighbours(service, services)
+  return (path) => (isWithinAny(path, own) && !isExcluded(path)) || isWithinAny(path, others)
 }
 
 function explain(names: readonly string[], reason: Omit<Component, 'name'>): Component[] {

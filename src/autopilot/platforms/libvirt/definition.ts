@@ -2,6 +2,7 @@ import {posix} from 'node:path'
 import type {Element} from '@xmldom/xmldom'
 import {compact} from '../../../domain/compact.js'
 import type {Component} from '../../core/settings/component.js'
+import {HOST_DEVICE_PREFIX} from '../../core/settings/stored-messages.js'
 import {append, attribute, find, findAll, removeAll, textAt} from './xml.js'
 
 // Reads and edits the XML definition of a libvirt VM, which libvirt calls a domain
@@ -161,7 +162,7 @@ export function leftOutOf(domain: Element): LeftOut[] {
     remedy: 'back up that folder as a service of type generic',
   }))
   const devices = findAll(domain, 'devices/hostdev').map((device): LeftOut => ({
-    name: `host device ${hostDeviceName(device)}`,
+    name: HOST_DEVICE_PREFIX + hostDeviceName(device),
     leftOut: 'the device is passed through from the host',
   }))
   const bootFiles = ['kernel', 'initrd'].filter((name) => textAt(domain, `os/${name}`) !== '')

@@ -5,6 +5,7 @@ import {AUTOPILOT_FILE} from '../../../config/autopilot-files.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {ignoreRuleText} from '../../../domain/audit/ignore.js'
+import {OMISSION_CODES} from '../../../domain/audit/omissions.js'
 import {DEPLOYED_TAG} from '../../../domain/backup/autopilot-disk.js'
 import {withoutNotes} from '../../../domain/backup/saved-config.js'
 import {defined} from '../../../domain/defined.js'
@@ -26,8 +27,6 @@ import {portableConfig, type PortableConfig} from './portable-config.js'
 import {backupStorages, withStorageSecrets} from './storages.js'
 
 const MAX_AGE_MS = 300_000
-/** The audit findings that, if ignored, declare data to be left out on purpose. */
-const WAIVER_CODES: ReadonlySet<string> = new Set(['disk-excluded', 'host-data', 'path-excluded'])
 
 /** Caches cluster reads across the destinations of one run, because a cluster export takes hundreds of requests. */
 class RecentReads {
@@ -109,7 +108,7 @@ export function collectBundle(
       config: config.files.map(CONFIG_FILE.toStored),
       home: environment.home,
       guests: withNotes ? guests : guests.map((guest) => ({...guest, savedConfig: withoutNotes(guest.savedConfig)})),
-      auditIgnore: ignored.filter(({code}) => WAIVER_CODES.has(code)).map((rule) => ignoreRuleText(rule)),
+      auditIgnore: ignored.filter(({code}) => OMISSION_CODES.has(code)).map((rule) => ignoreRuleText(rule)),
       storages: storages.map(STORAGE.toStored),
       nodeFiles: nodeFiles.map(NODE_FILE.toStored),
       lacks: [...config.lacks, ...missing, ...nodes.gaps.map(({name}) => `the ${name}`)],

@@ -7,10 +7,11 @@ import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {volumeLabel} from '../../../domain/backup/volume-text.js'
 import {defined} from '../../../domain/defined.js'
 import type {Guest} from '../../../domain/guest.js'
+import {isPart, isWaived as isComponentWaived} from '../../backup/catalog/parts.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {isImage} from '../../core/settings/stored-messages.js'
 import type {Bundle, BundledGuest} from '../bundle/bundle.js'
 import {NO_CLUSTER} from '../survival/cluster-map.js'
-import {isData} from '../survival/file-parts.js'
 import type {LostPart, UnsavedPart} from './cluster/types.js'
 import {pathsWithData} from './hosts.js'
 import {movedPath} from './moves.js'
@@ -71,18 +72,19 @@ export async function lostComponents(
   {backup, service}: ServiceBackup,
   split: Split | undefined,
 ): Promise<LostPart[]> {
+  // The restore itself fails if it cannot get an image.
   const leftOut = (backup.components ?? []).filter(
-    (component) => component.leftOut !== undefined && isData(component, service),
+    (component) => component.leftOut !== undefined && isPart(component, service) && !isImage(component),
   )
   const pathOf = (name: string): string => movedPath(name, split?.moves ?? {})
   const paths = leftOut.map(({name}) => pathOf(name)).filter((path) => path.startsWith('/'))
   const present = await pathsWithData(autopilot, service, paths).unwrapOr<string[]>([])
   return leftOut
     .filter(({name}) => !present.includes(pathOf(name)))
-    .map(({isIntended, leftOut: reason = '', name}) => ({
-      name,
-      reason,
-      ...((isIntended ?? service.notBackedUp?.includes(name)) && {isIntended: true}),
+    .map((component) => ({
+      name: component.name,
+      reason: component.leftOut ?? '',
+      ...(isComponentWaived(component, service) && {isIntended: true}),
     }))
 }
 

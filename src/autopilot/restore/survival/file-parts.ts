@@ -1,8 +1,10 @@
 /** The parts of a service that is no guest of the cluster: its folders, volumes and databases. */
 
 import {homelab, prose, sentences} from '../../../domain/text/advice.js'
+import {isPart, isWaived, waiverFor} from '../../backup/catalog/parts.js'
 import type {Omission, Part} from '../../backup/catalog/survival.js'
 import {pathsOf} from '../../backup/changes/components.js'
+import {inline} from '../../config/draft.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
@@ -32,7 +34,7 @@ export function fileParts(
 ): Part[] {
   const recorded = candidates.find(({backup}) => backup.components !== undefined)?.backup.components ?? []
   const added = paths.filter((path) => !recorded.some((component) => covers(component, path))).map((name) => ({name}))
-  const components: Component[] = [...recorded, ...added].filter((component) => isData(component, service))
+  const components: Component[] = [...recorded, ...added].filter((component) => isPart(component, service))
   if (components.length === 0) {
     return [
       {name: service.name, location: locations.ofMachine(service), replicas: candidates.map(({replica}) => replica)},
@@ -40,14 +42,14 @@ export function fileParts(
   }
 
   return components.map((component) => {
-    const {isIntended, name} = component
+    const {name} = component
     const holders = candidates.filter((candidate) => holdsPath(candidate, name))
     const lacking = candidates.find((candidate) => !holders.includes(candidate))
     return {
       name,
       location: locationOf(component, service, locations),
       replicas: holders.map(({replica}) => replica),
-      isWaived: isIntended === true || service.notBackedUp?.includes(name) === true,
+      isWaived: isWaived(component, service),
       ...(lacking && {omission: omissionOf(component, lacking, service)}),
     }
   })
@@ -67,24 +69,16 @@ function covers(component: Component, path: string): boolean {
   return [component.name, ...pathsOf(component)].some((own) => isWithin(path, own))
 }
 
-/** Images can be built again. Our own backups and secrets are left out by design, and nobody has to waive them. */
-export function isData(
-  {isIntended, leftOut, name}: Component,
-  {excludedMounts = [], notBackedUp = []}: ServiceSettings,
-): boolean {
-  if (leftOut === undefined) return true
-  return isIntended ? [...excludedMounts, ...notBackedUp].includes(name) : name.startsWith('/')
-}
-
 function locationOf(component: Component, service: ServiceSettings, locations: Locations): Location {
   const paths = pathsOf(component).filter((path) => path.startsWith('/'))
   if (paths.length === 0) return locations.ofMachine(service)
   return lostWithAny(paths.map((path) => locations.ofPath(service, path)))
 }
 
-function omissionOf({leftOut, name, remedy}: Component, {gaps}: BackupCandidate, service: ServiceSettings): Omission {
+function omissionOf(component: Component, {gaps}: BackupCandidate, service: ServiceSettings): Omission {
+  const {leftOut, name, remedy} = component
   if (leftOut !== undefined) {
-    const waiver = `If it needs no backup, add ${name} to not_backed_up of ${service.name} in the config file`
+    const waiver = `If it needs no backup, add ${inline(waiverFor(component))} to not_backed_up of ${service.name} in the config file`
     return {reason: leftOut, hint: sentences(remedy && prose`To include it: ${remedy}`, waiver)}
   }
 

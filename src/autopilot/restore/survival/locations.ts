@@ -1,5 +1,4 @@
 import fs from 'node:fs'
-import os from 'node:os'
 import path from 'node:path'
 import type {AuditFacts, GuestFacts} from '../../../domain/audit/facts.js'
 import {
@@ -23,7 +22,9 @@ import {
   HOME,
   hostLocation,
   lostWithAny,
+  machineOf,
   mountedShare,
+  ownName,
   repositoryHost,
   serviceHost,
   type Location,
@@ -39,6 +40,7 @@ import {
 } from '../../core/settings/target.js'
 import {esxiHostname, type EsxiHost} from '../../platforms/esxi/settings.js'
 import {serverOfPath, serversBelow, type HostMounts} from './host-mounts.js'
+import {placeOfStorage, Suspicions} from './suspicions.js'
 
 /** The Proxmox storage that holds a guest's backup, and the node through which it is reached. */
 export interface StoragePlace {
@@ -51,21 +53,42 @@ export class Locations {
   /** The results of `onSameFilesystem` by destination name, because each call reads the records of all services. */
   private readonly sharing = new Map<string, readonly Location[]>()
 
+  private readonly suspicions: Suspicions
+
   constructor(
     private readonly autopilot: Autopilot,
     readonly facts: AuditFacts,
     private readonly mounts: HostMounts = new Map(),
-  ) {}
+  ) {
+    const {settings} = autopilot
+    const ofStorages = facts.storages
+      .filter(({type}) => type !== 'pbs')
+      .map(({storage}) => serverOfStorage(storage, facts))
+    const ofFolders = destinationsOf(settings).map(({backup}) => serverOfFiles(backup))
+    const hosts = compact([...ofFolders, ...settings.services.map((service) => serviceHost(service))])
+    const isFileServer = (host: string): boolean =>
+      !this.ofAddress(host).isElsewhere && nodeAt(host, facts) === undefined
+    this.suspicions = new Suspicions({
+      facts,
+      fileServers: [...compact(ofStorages), ...hosts.filter(isFileServer)],
+      ofAddress: (host) => this.ofAddress(host),
+      isPlaced: (server) => this.destinationsAt(server).some(({location}) => location !== undefined),
+      placeSetting: (server) => this.placeSetting(server),
+    })
+  }
 
   get here(): Location {
-    const machine = this.of({...whereIsServer(ownName(), this.facts), servers: []})
+    const found = whereIsServer(ownName(), this.facts)
+    const guesses = found.guesses.filter((guess) => guess.kind === 'folder' || guess.server !== ownName())
+    const machine = this.of({...found, servers: [], guesses})
     return lostWithAny([{with: [THIS_MACHINE], isElsewhere: false}, machine, ...this.hypervisorsOf([ownName()])])
   }
 
   /** Converts the audit's answer. Data is off-site only if it depends on nothing but off-site servers. */
-  of({isUncertain, nodes, servers, storages}: Whereabouts): Location {
+  of({guesses, isUncertain, nodes, servers, storages}: Whereabouts): Location {
     const isElsewhere = servers.length > 0 && nodes.length === 0
-    const own: Location = {with: [...nodes, ...storages], isElsewhere, ...(isUncertain && {isUncertain})}
+    const suspicions = this.suspicions.of(guesses)
+    const own: Location = {with: [...nodes, ...storages], isElsewhere, suspicions, ...(isUncertain && {isUncertain})}
     return lostWithAny([own, ...servers.map((server) => this.ofAddress(server))])
   }
 
@@ -75,12 +98,12 @@ export class Locations {
 
   /** The node that runs a service outside the cluster's guests, if it is one. */
   nodeOf(service: ServiceSettings): string | undefined {
-    return nodeAt(serviceHost(service) ?? ownName(), this.facts)
+    return nodeAt(machineOf(service), this.facts)
   }
 
   /** The guests that are the host of a service. */
   hostGuestsOf(service: ServiceSettings): Guest[] {
-    return guestsAt(serviceHost(service) ?? ownName(), this.facts).map(({guest}) => guest)
+    return guestsAt(machineOf(service), this.facts).map(({guest}) => guest)
   }
 
   /** The machine that runs a service which is no guest of the cluster. */
@@ -100,8 +123,8 @@ export class Locations {
     const own =
       server === undefined
         ? this.onDisk(this.ofMachine(service), this.nodeOf(service), file)
-        : this.ofHost(server, folderOnServer(mountedShare(file, tables.mounts, tables.fstab)))
-    return lostWithAny([own, ...serversBelow(file, tables).map((name) => this.ofHost(name))])
+        : this.ofShare(server, folderOnServer(mountedShare(file, tables.mounts, tables.fstab)))
+    return lostWithAny([own, ...serversBelow(file, tables).map((name) => this.ofShare(name))])
   }
 
   ofStorage({node, storage}: StoragePlace): Location {
@@ -125,7 +148,7 @@ export class Locations {
     const implied = this.impliedBy(destination, stored)
     const place = this.placeOf(destination, stored)
     const kept = server === undefined ? [] : implied.with
-    const declared = place === undefined ? implied : this.ofName(place)
+    const declared = place === undefined ? implied : {...this.ofName(place), suspicions: []}
     const located = {...declared, with: [...declared.with, ...kept]}
     if (destination.isPrimary && (place === undefined || stored !== undefined)) return located
 
@@ -154,12 +177,17 @@ export class Locations {
   }
 
   /** The first destination can be a folder and a storage in different buildings, and `place` describes only one. */
-  private placeOf({backup, isPrimary, location}: DestinationSettings, stored?: StoragePlace): string | undefined {
+  private placeOf(destination: DestinationSettings, stored?: StoragePlace): string | undefined {
+    const {backup, isPrimary, location} = destination
     if (!isPrimary || !storesFiles(backup)) return location
+    return this.describesStorage(destination) === (stored !== undefined) ? location : undefined
+  }
+
+  private describesStorage({backup, isPrimary}: DestinationSettings): boolean {
+    if (!storesFiles(backup)) return true
 
     const isFolderHere = path.isAbsolute(backup.repository ?? '/') && serverOfFiles(backup) === undefined
-    const describesStorage = isFolderHere && (backup.storage ?? backup.server) !== undefined
-    return describesStorage === (stored !== undefined) ? location : undefined
+    return isPrimary === true && isFolderHere && (backup.storage ?? backup.server) !== undefined
   }
 
   private impliedBy({backup}: DestinationSettings, stored: StoragePlace | undefined): Location {
@@ -173,14 +201,48 @@ export class Locations {
     const server = serverOfFiles(backup)
     const folder = backup.repository ?? backup.root ?? '/'
     const address = path.isAbsolute(folder) ? pathInShare(folder) : folder
-    if (server !== undefined) return this.ofHost(server, folderOnServer(address))
+    if (server !== undefined) {
+      const onServer = folderOnServer(address)
+      return path.isAbsolute(folder) ? this.ofShare(server, onServer) : this.ofHost(server, onServer)
+    }
+
     if (!path.isAbsolute(folder)) return {with: [], isElsewhere: true}
     return this.onDisk(this.here, nodeAt(ownName(), this.facts), folder)
   }
 
   /** On a node, the storages tell which pool holds a folder. */
   private onDisk(machine: Location, node: string | undefined, folder: string): Location {
-    return node === undefined ? machine : lostWithAny([machine, this.of(whereIsFolder(folder, node, this.facts))])
+    if (node === undefined) return machine
+
+    // The mount table has shown that it is no share.
+    return lostWithAny([machine, this.of({...whereIsFolder(folder, node, this.facts), guesses: []})])
+  }
+
+  private ofShare(server: string, folder?: string): Location {
+    const location = this.ofHost(server, folder)
+    return lostWithAny([location, {...location, suspicions: this.suspicions.of([{kind: 'share', server}])}])
+  }
+
+  /** The destinations whose `place` describes a server. */
+  private destinationsAt(server: string): DestinationSettings[] {
+    const names = namesOf(server, this.facts)
+    return destinationsOf(this.autopilot.settings).filter((destination) => {
+      const {storage} = destination.backup
+      const described = this.describesStorage(destination) && storage ? {storage} : undefined
+      const own = this.serverOf(destination, described)
+      return own !== undefined && namesOf(own, this.facts).some((name) => names.includes(name))
+    })
+  }
+
+  private placeSetting(server: string): string | undefined {
+    const [destination] = this.destinationsAt(server)
+    if (destination !== undefined) {
+      return `set ${destination.isPrimary ? 'backup.place' : `the place key of ${destination.name}`} in the config file`
+    }
+
+    const withBackups = this.facts.storages.filter(({content}) => content.includes('backup'))
+    const found = withBackups.find(({storage}) => serverOfStorage(storage, this.facts) === server)
+    return found && placeOfStorage(found.storage)
   }
 
   /** A machine such as a NAS may itself be a node or a guest. */
@@ -257,8 +319,6 @@ export function serverOfFiles({repository, root = '/'}: BackupSettings): string 
 function folderOnServer(address = ''): string | undefined {
   return (/^sftp:\/\/[^/]+\/(\/.*)/.exec(address) ?? /^[^/]*:(\/[^/].*)/.exec(address))?.[1]
 }
-
-const ownName = (): string => os.hostname().split('.')[0] ?? ''
 
 /** Returns the device numbers of this machine's system disk and of the local disks that hold the services' data. */
 function localDevices(services: readonly ServiceSettings[]): number[] {

@@ -5,24 +5,23 @@ import type {GuestPart} from '../../../domain/audit/parts.js'
 import {storagesInUse} from '../../../domain/audit/survival.js'
 import {compact} from '../../../domain/compact.js'
 import {guestNameOrId, type Guest} from '../../../domain/guest.js'
+import {withLookups} from '../../backup/audit/lookups.js'
 import {isGuest} from '../../backup/audit/scope.js'
+import {folderSeenBy, selectsFolder} from '../../backup/audit/waivers.js'
 import {isIgnorableAudit} from '../../backup/catalog/findings.js'
 import type {LocatedReplica, ServicePlacement} from '../../backup/catalog/survival.js'
-import {pathsOf} from '../../backup/changes/components.js'
 import {fileWithService} from '../../config/save.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {toBytes} from '../../core/programs/tar-format.js'
 import {serviceHost} from '../../core/settings/location.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {pinnedSetting} from '../../core/settings/storage-setting.js'
 import {destinationsOf, isInCluster, primaryTarget} from '../../core/settings/target.js'
-import {backupFilter} from '../../platforms/files/selection.js'
 import {printedPasswords} from '../kit/printed.js'
-import {withLookups} from './cluster-map.js'
 import {currentPaths, fileParts, holdsPath} from './file-parts.js'
 import {guestParts} from './guest-parts.js'
 import {readHostMounts, serversBelow, type HostMounts} from './host-mounts.js'
 import {Locations, serverOfFiles} from './locations.js'
+import {withNodeViews} from './node-views.js'
 import {Candidates, type BackupCandidate} from './replicas.js'
 
 const UNKNOWN_DISKS = "cannot tell where the guest's disks are stored; check that its node is online"
@@ -42,6 +41,9 @@ export async function locateHosts(
     ...settings.services.map((service) => serviceHost(service)),
     ...destinationsOf(settings).flatMap(({backup}) => [serverOfFiles(backup), backup.server?.server]),
     ...[...mounts.values()].flatMap((tables) => serversBelow('/', tables)),
+    ...[...(facts.nodeViews?.values() ?? [])].flatMap(({folders}) =>
+      [...folders.values()].flatMap(({servers}) => servers),
+    ),
   ]
   return new Locations(autopilot, await withLookups(autopilot, facts, compact(hosts)), mounts)
 }
@@ -79,7 +81,7 @@ export async function readPlacements(
   const {installation, settings} = autopilot
   const outside = services.filter((service) => !isInCluster(service))
   const mounts = await readHostMounts(autopilot, compact(outside.map(({host}) => host)))
-  const locations = await locateHosts(autopilot, facts, mounts)
+  const locations = await locateHosts(autopilot, await withNodeViews(autopilot, facts), mounts)
   const ignore = (await installation.auditIgnore?.()) ?? []
 
   // Any service on a node or in a guest may back up a mount of that guest.
@@ -95,19 +97,17 @@ export async function readPlacements(
     found.set(keyOf(service), [...candidates, ...planned])
   }
 
-  function backupsOfMount({folder, mountPath, whereabouts}: GuestPart, guest: Guest): LocatedReplica[] {
-    function pathFor(other: ServiceSettings): string | undefined {
-      if (locations.hostGuestsOf(other).includes(guest)) return mountPath
-
-      // A share is mounted on every node.
-      const node = locations.nodeOf(other)
-      return node === guest.node || (node !== undefined && whereabouts.servers.length > 0) ? folder : undefined
-    }
-
+  function backupsOfMount(part: GuestPart, guest: Guest): LocatedReplica[] {
     return inCluster.flatMap((other) => {
-      const path = pathFor(other)
-      const holders = found.get(keyOf(other))!.filter((candidate) => path && holdsFolder(other, candidate, path))
-      return holders.map(({replica}) => replica)
+      const folder = folderSeenBy(other, part, guest, locations.facts)
+      if (folder === undefined) return []
+
+      const holds = (candidate: BackupCandidate): boolean =>
+        selectsFolder(other, candidate.backup.components, folder) && holdsPath(candidate, folder)
+      return found
+        .get(keyOf(other))!
+        .filter(holds)
+        .map(({replica}) => replica)
     })
   }
 
@@ -151,12 +151,6 @@ export async function readPlacements(
 /** A guest outside the config file can have the name of a service. */
 function keyOf({name, vmid}: ServiceSettings): string {
   return `${name} ${vmid}`
-}
-
-function holdsFolder({exclude, paths}: ServiceSettings, candidate: BackupCandidate, folder: string): boolean {
-  const roots = candidate.backup.components?.flatMap(pathsOf) ?? paths
-  const isSelected = backupFilter({paths: roots, exclude, excludedPaths: []})
-  return isSelected(toBytes(folder.replace(/\/*$/, '/'))) && holdsPath(candidate, folder)
 }
 
 /** Stand-ins for the first backup at the primary destination, and for those of the guest's jobs. */

@@ -15,9 +15,9 @@ export default class BackupAudit extends BaseCommand<AuditOutput> {
   static override summary = 'Check whether your existing backups would bring each guest back.'
   static override description = `The audit changes nothing, and usually works with a read-only login. It asks six questions about each guest: Will it be backed up? Was it? Is everything in the backup? Is the backup its own, and intact? Would the backup survive? Would anybody hear of a failure?
 
-A problem means that data would not come back. A warning is a risk. The exit code is 10 if there is a problem, or if a guest could not be checked.
+A problem means that data would not come back, such as a disk or bind mount that no backup holds. A warning is a risk. The exit code is 10 if there is a problem, or if a guest could not be checked.
 
-To silence a finding for good, list it under audit.ignore in the cluster's context in the config file. With the autopilot, "homelab autopilot ignore ID" does that for you.`
+To silence a finding for good, list it under audit.ignore in the cluster's context in the config file. With the autopilot, "homelab autopilot ignore ID" does that for you. A disk or mount is not reported if the autopilot's config file lists it under not_backed_up, or has a service that backs it up.`
 
   static override hiddenAliases = ['proxmox:backup:coverage']
   static override strict = false
@@ -64,6 +64,10 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
       service.audit({
         ...defined({vmids, maxAgeMs: flags['max-age'], timeoutMs: flags.timeout}),
         ignore: [...auditIgnore, ...ignore],
+        waivers: async (facts) => {
+          const {configuredWaivers} = await import('../../../autopilot/cli/audit-waivers.js')
+          return configuredWaivers(this, endpoints, facts)
+        },
         templates: flags.templates,
         tests: testRecord.list(),
         signal: this.signal,

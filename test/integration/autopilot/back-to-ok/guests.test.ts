@@ -83,6 +83,7 @@ describe('the way back to ok: Proxmox guests', () => {
     async cause() {
       ssh.fail('Permission denied (publickey).')
       site.env = ssh.env
+      site.configure({fallback_storage: 'nas'}, {not_backed_up: ['mp0']})
       changeGuest({mp0: '/srv/media,mp=/media'})
       await night()
     },

@@ -20,7 +20,7 @@ describe('the rows of the backup test report', () => {
     expect(stateOf(backupTest(), {})).to.equal('booted')
     expect(stateOf(backupTest(), {backups: []})).to.equal('no backup')
     expect(stateOf(backupTest(), {backups: [backup(10, {verified: false}), backup(34)]})).to.equal('backup problem')
-    expect(stateOf(backupTest(), {config})).to.equal('data left out')
+    expect(stateOf(backupTest(), {config})).to.equal('backup problem')
   })
 
   it('the row of a guest that booted names the warnings of its test', () => {

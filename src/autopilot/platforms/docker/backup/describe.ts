@@ -5,7 +5,6 @@ import {defined} from '../../../../domain/defined.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
-import type {Component} from '../../../core/settings/component.js'
 import {mountsOf, readApplication, readVolumes, type Application, type DockerService} from '../application.js'
 import {isRunning, type Container} from '../compose/types.js'
 import {blamePodman} from '../podman.js'
@@ -53,31 +52,6 @@ export function currentRecord(service: DockerService, programs: Programs): Resul
   )
 }
 
-/**
- * Returns the images that a restore on another host could neither pull nor build. The list is empty if the application
- * cannot be read, which the backup reports itself.
- */
-export async function localImages(service: DockerService, programs: Programs): Promise<Component[]> {
-  const application = await readApplication(service, programs)
-  if (application.isErr()) return []
-
-  const {containers, project} = application.value
-  const names = new Set<string>()
-  for (const container of containers) {
-    if (project?.services.some(({isBuilt, name}) => isBuilt && name === container.service)) continue
-
-    const {imageName, imageSource} = container
-    if (imageSource === undefined || imageSource.origin === 'local') names.add(imageName)
-  }
-
-  return [...names].sort().map((name) => ({
-    name: `image ${name}`,
-    leftOut: 'the image did not come from a registry, so a restore cannot pull it',
-    remedy: 'push it to a registry, or write it to a backed-up folder with docker save',
-    mayBeEmpty: true,
-  }))
-}
-
 function recordOf(
   application: Application,
   configured: string | undefined,
@@ -97,7 +71,7 @@ function recordOf(
       containers.push({
         name: container.name,
         ...defined({service: container.service}),
-        image: {...recordImage(container), isBuilt: service?.isBuilt === true},
+        image: {...recordImage(container), isBuilt: service?.buildPaths !== undefined},
         isRunning: isRunning(container),
         mounts: mountsOf(container, volumes),
         definition: definitions[index]!,

@@ -1,9 +1,9 @@
 import {posix} from 'node:path'
-import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {err, errAsync, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
-import {prose, type Prose} from '../../../../domain/text/advice.js'
+import {prose, sentences, type Prose} from '../../../../domain/text/advice.js'
 import {METADATA_FOLDER, type Metadata, PERMIT} from '../../../core/drivers/metadata.js'
 import {isKept, type PathSelection} from '../../../core/drivers/path-selection.js'
 import {absolutePatternTest} from '../../../core/programs/exclude-patterns.js'
@@ -187,7 +187,11 @@ function prepare(
     const {kept, links, members, permits, problems, redirected, roots, volumes, warnings} = surveyed
     yield* checkOwnLinks(record, redirected, context)
     const keepsContainers = selection?.keepsContainers === true && (yield* canKeepContainers(record, members, host))
-    const {images, substitutes} = yield* inPhase('getting images', () => obtainImages(stored, context))
+    const {images, missing, substitutes} = yield* inPhase('getting images', () => obtainImages(stored, context))
+    // A working application is not stopped for a restore that cannot end. One that is lost gets its files back first.
+    const [noImage] = missing.values()
+    if (noImage !== undefined && members.some((container) => isRunning(container))) return err(noImage)
+
     const downtime = yield* Downtime.plan({location: locationOf(service), members, record}, selection, context)
 
     const restoring = {
@@ -208,6 +212,9 @@ function prepare(
     yield* createResources(record, volumes, context)
 
     const imageOf: ImageOf = (id) => {
+      const unavailable = missing.get(id)
+      if (unavailable !== undefined) return () => errAsync(withoutImage(service, unavailable))
+
       const container = record.containers.find(({image}) => image.id === id)
       return images.get(id) ?? (stored && container ? () => rebuildImage(container, restoring, context) : id)
     }
@@ -236,6 +243,8 @@ function prepare(
         // The restore may have brought back a link.
         const sources = record.containers.flatMap(({mounts}) => mounts.map(({source}) => source))
         yield* checkOwnLinks(record, sources, context)
+
+        if (noImage !== undefined) return err(withoutImage(service, noImage))
 
         const started = yield* startApplication(restoring, context)
         yield* query(REMOVE_PERMITS, ['sh', ...permits], host, programs)
@@ -390,18 +399,35 @@ function trustedPaths(context: Context): ResultAsync<readonly string[], Failure>
   })
 }
 
+function withoutImage({name}: ServiceSettings, unavailable: Failure): Failure {
+  return {
+    ...unavailable,
+    message: `the files of ${name} are restored, but it cannot start: ${unavailable.message}`,
+    hint: sentences(unavailable.hint, 'Then run the same command again'),
+  }
+}
+
+interface ObtainedImages {
+  /** Maps each image ID in the backup to the ID on this host. */
+  readonly images: ReadonlyMap<string, string>
+  /** Why an image can be neither pulled nor built, by its ID in the backup. */
+  readonly missing: ReadonlyMap<string, Failure>
+  readonly substitutes: readonly string[]
+}
+
 /**
  * Makes the Docker images of the backed-up containers available on the host. Skips images that Compose builds from the
- * project's files, unless a container could change those. Fails with `not-found` if an image is unavailable.
+ * project's files, unless a container could change those. Fails like `Programs.run`.
  */
 function obtainImages(
   record: ApplicationRecord | undefined,
   {host, programs}: Docker,
-): ResultAsync<{readonly images: ReadonlyMap<string, string>; readonly substitutes: readonly string[]}, Failure> {
+): ResultAsync<ObtainedImages, Failure> {
   const containers = record?.containers ?? []
   const mayBuild = record !== undefined && !wasChangeable(record)
   return safeTry(async function* () {
     const images = new Map<string, string>()
+    const missing = new Map<string, Failure>()
     const substitutes: string[] = []
     for (const image of new Map(containers.map((container) => [container.image.id, container.image])).values()) {
       const obtained = await obtainImage(image, host, programs)
@@ -420,10 +446,10 @@ function obtainImages(
       } else if (image.isBuilt !== true || !mayBuild) {
         const tagCommand = runOnHost(host)`docker tag IMAGE ${substituteTag}`
         const hint = prose`Load the image with docker load, or tag a compatible image to use instead: ${tagCommand}`
-        return err({...obtained.error, hint})
+        missing.set(image.id, {...obtained.error, hint})
       }
     }
 
-    return ok({images, substitutes})
+    return ok({images, missing, substitutes})
   })
 }

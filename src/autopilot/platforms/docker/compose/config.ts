@@ -93,16 +93,14 @@ const buildSchema = z.object({
   additional_contexts: z.optional(z.record(z.string(), z.string())),
 })
 
-/** Returns the build contexts and Dockerfiles on the host. Other contexts are URLs, images or services. */
-export function buildPaths({services}: ComposeConfig): string[] {
-  const paths = Object.values(services).flatMap(({build}) => {
-    const parsed = buildSchema.safeParse(build).data
-    if (parsed === undefined) return []
+/** Returns the build contexts and the Dockerfile on the host. Other contexts are URLs, images or services. */
+function buildPathsOf(build: unknown): string[] {
+  const parsed = buildSchema.safeParse(build).data
+  if (parsed === undefined) return []
 
-    const {additional_contexts: others = {}, context, dockerfile = 'Dockerfile'} = parsed
-    const file = dockerfile.startsWith('/') ? dockerfile : `${context}/${dockerfile}`
-    return [context, file, ...Object.values(others).map((other) => other.replace('oci-layout://', ''))]
-  })
+  const {additional_contexts: others = {}, context, dockerfile = 'Dockerfile'} = parsed
+  const file = dockerfile.startsWith('/') ? dockerfile : `${context}/${dockerfile}`
+  const paths = [context, file, ...Object.values(others).map((other) => other.replace('oci-layout://', ''))]
   return paths.filter((path) => path.startsWith('/')).map((path) => unescaped(path))
 }
 
@@ -141,7 +139,7 @@ export function servicesOf({services, volumes = {}}: ComposeConfig, invocation: 
       hasVolumesFrom: service.volumes_from !== undefined,
       environment: new Map(variables.map(([key, value]) => [key, value === null ? null : unescaped(String(value))])),
       ...(isPulled && defined({image, platform})),
-      ...(build !== undefined && {isBuilt: true}),
+      ...(build !== undefined && {buildPaths: buildPathsOf(build)}),
     }
   })
 }

@@ -10,7 +10,7 @@ import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import {inspectContainers, LABEL, listContainers, withFinishedJobs} from '../containers.js'
 import {notInstalled, optionsOf, programOf, runConfig, type ComposeHost} from './command.js'
-import {buildPaths, enabledProfiles, mountOverride, servicesOf, unescaped} from './config.js'
+import {enabledProfiles, mountOverride, servicesOf, unescaped} from './config.js'
 import {DEFAULT_FILES, labeledInvocations, type LabeledInvocation} from './invocations.js'
 import {loadProjectMemory, saveProjectMemory} from './memory.js'
 import {
@@ -36,8 +36,6 @@ export interface ComposeProject extends ComposeLocation {
   readonly services: readonly ComposeService[]
   /** The files that the Compose project provides to its containers as `configs` and `secrets`. */
   readonly files: readonly string[]
-  /** The build contexts and Dockerfiles on the host. */
-  readonly buildPaths: readonly string[]
   /** The output of `docker compose config`. It contains secrets. */
   readonly rendered?: string
 }
@@ -166,7 +164,6 @@ export async function renderProject(
       program: programOf(override === undefined ? words : withOverride(words, override, isOld)),
       command: {words, override},
       services: servicesOf(config, invocation),
-      buildPaths: buildPaths(config),
       files: [config.configs, config.secrets].flatMap((all) =>
         compact(Object.values(all ?? {}).map((entry) => entry?.file && unescaped(entry.file))),
       ),

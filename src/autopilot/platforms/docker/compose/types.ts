@@ -11,8 +11,8 @@ export interface ComposeService {
   readonly image?: string
   /** Platform of the image if it differs from that of the host, e.g. `linux/arm64`. */
   readonly platform?: string
-  /** Set if Compose can build this service's image from a Dockerfile. */
-  readonly isBuilt?: true
+  /** Set if Compose can build this service's image: the build contexts and the Dockerfile, if they are on the host. */
+  readonly buildPaths?: readonly string[]
   /** True for containers that run once before others start, e.g. to prepare a database. */
   readonly isJob: boolean
   /** True if the service may never have been started, because it belongs to a Compose profile or `isScaledToZero`. */

@@ -1,15 +1,13 @@
 /** Accounts for the data of the containers that an update or a rollback replaces. */
 
-import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {prose} from '../../../../domain/text/advice.js'
 import {isWithin} from '../../../core/programs/paths.js'
-import {runOnHost} from '../../../core/programs/sudo.js'
 import type {DataLoss} from '../../../core/settings/update.js'
 import type {Docker} from '../backup/definitions.js'
 import type {ComposeService, Container} from '../compose/types.js'
-import {findLayerData, type LayerData} from '../layer/data.js'
+import {findLayerData, mountingSteps, type LayerData} from '../layer/data.js'
 import {withUsers} from '../power/providers.js'
 import {hostContainers} from '../power/stop-start.js'
 import {findStrandedVolumes, type StrandedVolume} from './volumes.js'
@@ -85,14 +83,9 @@ function layerText(name: string, found: readonly LayerData[]): string {
 function layerLoss({name}: Container, found: readonly LayerData[], {host}: Docker): Omit<DataLoss, 'name'> {
   const mountPoints = found.map(({mountPoint}) => mountPoint)
   const [first = ''] = mountPoints
-  // `docker cp` itself gives the files to its caller, even with --archive. `mkdir` refuses a folder that is in use.
-  const folder = `${name}-data`
-  const copy = runOnHost(
-    host,
-  )`mkdir ${folder} && docker cp ${`${name}:${first}`} - | tar -x --numeric-owner -C ${folder}`
   return {
     problem: `${layerText(name, found)}, and needs a mount at ${listed(mountPoints)}`,
-    hint: prose`Stop the container. In the folder of the application, copy the data as root: ${copy}. Then add the mount ./${folder}/${posix.basename(first)}:${first}, and recreate the container. If the data may be lost, add ${first} to not_backed_up of the service`,
+    hint: prose`${mountingSteps(name, first, host)}. If the data may be lost, add ${first} to not_backed_up of the service`,
   }
 }
 

@@ -46,6 +46,11 @@ export function nodeGrants(settings: AutopilotSettings, needs: AccessNeeds): Nod
   const guests = new Guests(settings, needs)
   return [
     {text: 'test the connection', operations: [NODE_OPERATIONS.ping, NODE_OPERATIONS.identify], scope: NOTHING},
+    {
+      text: 'list the mounts of the nodes, for the disaster forecast',
+      operations: [NODE_OPERATIONS.locateFolders],
+      scope: NOTHING,
+    },
     ...archiveGrants(guests),
     ...updateGrants(guests),
     ...testGrants(guests),

@@ -1,9 +1,11 @@
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
+import type {Component} from '../../../../../src/autopilot/core/settings/component.js'
 import type {DestinationSettings} from '../../../../../src/autopilot/core/settings/settings.js'
 import {accessTo} from '../../../../../src/autopilot/restore/kit/access.js'
 import {rememberKit, sectionDigest} from '../../../../../src/autopilot/restore/kit/printed.js'
 import {Survival} from '../../../../../src/autopilot/restore/survival/survival.js'
+import type {MountedFolder} from '../../../../../src/domain/audit/facts.js'
 import {Secret} from '../../../../../src/domain/text/secret.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {
@@ -57,6 +59,23 @@ const onFriend = (more: Partial<DestinationSettings> = {}, name = 'friend.exampl
 })
 const exceptAll = {guests: {listed: [], isLeftOut: () => true}, monitoring: {...DEFAULTS.monitoring, cluster: true}}
 const NAS_VM = {name: 'omv', address: '10.0.0.5', config: {...VM, scsi1: 'tank:vm-101-disk-1,backup=0'}}
+const SILENT_VM = {name: 'omv', config: {...VM, net0: 'virtio=BC:24:11:00:00:01,bridge=vmbr0'}}
+const ANY_FOLDER = {...CT, mp0: '/mnt/shares/a,mp=/a'}
+const mounted = (path: string, folder: Partial<MountedFolder>): Home => ({
+  view: {folders: new Map([[path, {servers: [], ...folder}]])},
+})
+const neighbour = (mac: string): Home => ({guests: [SILENT_VM], view: {neighbours: new Map([['10.0.0.5', mac]])}})
+const nasAt = (location: string): Home => ({settings: {backup: {...DEFAULTS.backup, storage: 'nas', location}}})
+const PUBLIC_NAS = {storages: [storageOf('nas', 'nfs', {server: '2a01:4f8::5'})]}
+const onDirectory = (path: string, shared = false): Home => ({
+  storages: [{...storageOf('disks', 'dir', {path}), shared}],
+})
+const IN_DIRECTORY = {config: {scsi0: 'disks:100/vm-100-disk-0.qcow2'}}
+const leftOut = (component: Component, service = {}): Home => ({
+  folders: [{name: 'app', paths: ['/srv/a'], host: {destination: 'box'}, ...service}],
+  stored: {app: {components: [{name: '/srv/a'}, component]}},
+})
+const IN_LAYER = {name: 'web:/data', containerPath: '/data', leftOut: 'outside its mounts'}
 
 /** The kind of home, the disaster, and for `app`: its state, and its lost parts. */
 const ROWS: readonly (readonly [kind: string, home: Home, lost: string, expected: string])[] = [
@@ -181,8 +200,68 @@ const ROWS: readonly (readonly [kind: string, home: Home, lost: string, expected
     'home',
     'problem: settings lost, scsi0 lost',
   ],
-  ['unreadable settings', {storages: [NAS], guests: [{name: 'app', backups: [{storage: 'nas'}]}]}, 'pve1', 'unknown'],
+  [
+    'unreadable settings',
+    {storages: [NAS], guests: [{name: 'app', backups: [{storage: 'nas'}]}]},
+    'pve1',
+    'unknown: settings unknown',
+  ],
   ['unreadable mounts', withFolder({mounts: {box: false}}), 'this-computer', 'unknown: /srv/a unknown'],
+
+  ['an image that is in no registry', leftOut({name: 'image a', leftOut: 'local'}), 'box', 'problem: image a lost'],
+  ["a container's own layer", leftOut(IN_LAYER), 'box', 'problem: web:/data lost'],
+  ['a layer that is waived', leftOut(IN_LAYER, {notBackedUp: ['/data']}), 'box', 'ok: web:/data intended'],
+  ['an independent disk of ESXi', leftOut({name: 'scsi0:1', leftOut: 'independent'}), 'box', 'problem: scsi0:1 lost'],
+  ['a USB stick of libvirt', leftOut({name: 'host device usb 1:2', leftOut: 'passed through'}), 'box', 'ok'],
+
+  ['a folder that may be a share', withApp({config: ANY_FOLDER}), 'nas', 'unknown: mp0 unknown'],
+  ['a folder that may be in a pool', withApp({config: ANY_FOLDER}), 'tank', 'unknown: mp0 unknown'],
+  ['such a folder with a waiver', withApp({config: ANY_FOLDER, service: {notBackedUp: ['mp0']}}), 'nas', 'ok'],
+  ['such a folder that SSH does not find', withApp({config: ANY_FOLDER}, {view: {}}), 'nas', 'unknown: mp0 unknown'],
+  [
+    'one that SSH finds on the NAS',
+    withApp({config: ANY_FOLDER}, mounted('/mnt/shares/a', {servers: ['nas.lan', '10.0.0.5']})),
+    'nas',
+    'problem: mp0 lost',
+  ],
+  ['one that SSH finds on a disk', withApp({config: ANY_FOLDER}, mounted('/mnt/shares/a', {})), 'nas', 'ok'],
+  [
+    'one that SSH finds in a pool',
+    withApp({config: ANY_FOLDER}, mounted('/mnt/shares/a', {pool: 'tank'})),
+    'tank',
+    'problem: mp0 lost',
+  ],
+  ['a directory that may be a share', withApp(IN_DIRECTORY, onDirectory('/mnt/vms')), 'nas', 'unknown: scsi0 unknown'],
+  ['one that Proxmox VE made on a disk', withApp(IN_DIRECTORY, onDirectory('/mnt/pve/disks')), 'nas', 'ok'],
+  [
+    'backups in a directory that is only marked as shared',
+    withApp({backups: [{storage: 'disks'}]}, onDirectory('/mnt/usb', true)),
+    'pve1',
+    'unknown: settings unknown, scsi0 unknown',
+  ],
+  ['a NAS that may be a VM', withApp({}, {guests: [SILENT_VM]}), 'pve1', 'unknown: settings unknown, scsi0 unknown'],
+  [
+    'a VM whose agent tells another address',
+    withApp({}, {guests: [{...SILENT_VM, address: '10.0.0.9'}]}),
+    'pve1',
+    'ok',
+  ],
+  ['a NAS with a place', withApp({}, {guests: [SILENT_VM], ...nasAt('home')}), 'pve1', 'ok'],
+  [
+    'a NAS with the MAC address of a VM',
+    withApp({}, neighbour('BC:24:11:00:00:01')),
+    'pve1',
+    'problem: settings lost, scsi0 lost',
+  ],
+  ['a NAS with a MAC address of its own', withApp({}, neighbour('00:11:32:00:00:01')), 'pve1', 'ok'],
+  ['a share with a public address', withApp({}, PUBLIC_NAS), 'home', 'unknown: settings unknown, scsi0 unknown'],
+  ['such a share with a place', withApp({}, {...PUBLIC_NAS, ...nasAt('office')}), 'home', 'ok'],
+  [
+    'a backup server with a public name',
+    withApp({backups: [{storage: 'far'}]}, {storages: [storageOf('far', 'pbs', {server: 'pbs.example.org'})]}),
+    'home',
+    'ok',
+  ],
 
   ['an old backup', withApp({backups: [{storage: 'nas', ageHours: 99}]}), 'local-lvm', 'problem: scsi0 lost'],
   [
@@ -266,6 +345,13 @@ describe('the disaster forecast', () => {
     expect(String((await appAfter(withApp({config: DATA_DISK}), 'pve1')).problem)).to.equal(
       'scsi1: backups leave out disks whose backup option is off. To include it: homelab proxmox vm disk set app scsi1 --backup. If it needs no backup, add scsi1 to not_backed_up of app in the config file',
     )
+  })
+
+  it('says how to settle each guess', async () => {
+    const problemAfter = async (home: Home, lost: string) => String((await appAfter(home, lost)).problem)
+    expect(await problemAfter(withApp({config: ANY_FOLDER}), 'nas')).to.match(/SSH access to pve1.*not_backed_up/)
+    expect(await problemAfter(withApp({}, {guests: [SILENT_VM]}), 'pve1')).to.match(/agent in omv.*backup\.place/)
+    expect(await problemAfter(withApp({}, PUBLIC_NAS), 'home')).to.contain('backup.place')
   })
 
   it('names the place key only if it would help', async () => {

@@ -130,6 +130,7 @@ describe('the forecast for random homes', () => {
       const home: Home = {
         nodes,
         storages: STORAGES,
+        view: {folders: new Map([['/srv/media', {servers: [], isOnSystemDisk: true}]])},
         guests: [...all.map(({guest}) => guest), ...(nasVm ? [nasVm] : [])],
         dns: {'attic.example.org': '192.168.1.9', 'far.example.org': '8.8.8.8'},
       }

@@ -1,5 +1,5 @@
 import {Args} from '@oclif/core'
-import {canAcknowledge} from '../../autopilot/backup/catalog/findings.js'
+import {canAcknowledge, isOmission} from '../../autopilot/backup/catalog/findings.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {
   auditEntries,
@@ -31,16 +31,43 @@ import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../cli/flags.js'
 import type {Question} from '../../cli/terminal/questions.js'
 import {compact} from '../../domain/compact.js'
-import {fail} from '../../domain/failure.js'
-import {homelab, joinProse, prose} from '../../domain/text/advice.js'
+import {homelab, joinProse, prose, type Advice, type Prose} from '../../domain/text/advice.js'
 
 const DEPLOY = homelab`autopilot deploy`
 const DEPLOY_STEP = prose`To apply the change to the deployed autopilot: ${DEPLOY}`
 
+/** The checked change for one argument. */
+interface Ignoring {
+  readonly result: {
+    readonly id: string
+    readonly file: string
+    readonly setting: string
+    readonly service?: string
+    readonly entry?: string
+    readonly covered?: readonly string[]
+    readonly context?: string
+    readonly entries?: readonly string[]
+  }
+  /** What a dry run adds to the result. The machine that deployed the autopilot builds the entry from it. */
+  readonly proposal?: {
+    readonly subject: string
+    readonly code: StoredFinding['code']
+    readonly vmid: number | undefined
+    readonly notices: readonly string[]
+  }
+  readonly preview: string
+  readonly added: string
+  readonly mustAsk: boolean
+  readonly save: () => Promise<{
+    readonly fields: {readonly changed: boolean; readonly acknowledged?: boolean; readonly next?: Advice}
+    readonly outcomes: readonly Prose[]
+  }>
+}
+
 export default class AutopilotIgnore extends AutopilotCommand {
-  static override summary = 'Stop reporting a finding permanently, by adding an exception to the config file.'
+  static override summary = 'Stop reporting findings permanently, by adding exceptions to the config file.'
   static override description = [
-    'Adds the folder of a finding to the `volatile` list of its service, or a missing disk or mount to `not_backed_up`. Comments in the config file are kept. All findings that the entry covers are listed. Notices are then acknowledged, which releases their held backups, and problems end with the next backup.',
+    'Adds the folder of a finding to the `volatile` list of its service, or a missing disk or mount to `not_backed_up`. Comments in the config file are kept. All findings that the entry covers are listed. Notices are then acknowledged, which releases their held backups. A part that was never backed up is waived at once, and other problems end with the next backup. With several arguments, the JSON output is an array.',
     'A finding of the backup audit, or about a full disk in a guest, goes to `audit.ignore` of the context, with its guests and its reason. Another guest or another reason is still reported.',
     'With `SERVICE/CONTAINER`, the container goes to the `ignore` list of its Docker service. The built-in health check then leaves it out.',
     'In a terminal, the command lets you choose the folder and asks for confirmation. To undo it, remove the entry with `homelab autopilot edit`.',
@@ -52,11 +79,16 @@ export default class AutopilotIgnore extends AutopilotCommand {
       description: 'Ignore a parent folder',
       command: '<%= config.bin %> <%= command.id %> 3fa91c --path /srv/downloads',
     },
+    {
+      description: 'Waive several parts that need no backup',
+      command: '<%= config.bin %> <%= command.id %> 3fa91c 8be204',
+    },
     {description: 'Stop watching one container', command: '<%= config.bin %> <%= command.id %> shop/importer'},
   ]
   static override args = {
-    id: Args.string({description: 'ID of the finding, or SERVICE/CONTAINER.', ignoreStdin: true, required: true}),
+    id: Args.string({description: 'IDs of the findings, or SERVICE/CONTAINER.', ignoreStdin: true, required: true}),
   }
+  static override strict = false
   static override flags = {
     path: textFlag(
       'Folder to ignore: that of the finding, or one of its parents. Default: the nearest that still exists.',
@@ -69,8 +101,8 @@ export default class AutopilotIgnore extends AutopilotCommand {
   protected override readonly needsCurrentFile = true
   protected override needsGuests = false
 
-  protected override async questions({args, flags}: Typed): Promise<readonly Question[]> {
-    const isAnswered = flags['path'] !== undefined || flags['yes'] === true
+  protected override async questions({args, argv, flags}: Typed): Promise<readonly Question[]> {
+    const isAnswered = flags['path'] !== undefined || flags['yes'] === true || argv.length > 1
     if (isAnswered || typeof args['id'] !== 'string' || this.deploymentRecord() !== undefined) return []
     if (args['id'].includes('/')) return []
 
@@ -85,150 +117,174 @@ export default class AutopilotIgnore extends AutopilotCommand {
   }
 
   async run() {
-    const {args, flags} = await this.parse(AutopilotIgnore)
-    if (args.id.includes('/')) return this.ignoreContainer()
+    const {argv, flags} = await this.parse(AutopilotIgnore)
+    const ids = [...new Set(argv as string[])]
+    if (ids.length > 1 && flags.path !== undefined) {
+      this.fail('usage', `--path takes the folder of one finding, but ${ids.length} were given`, {
+        hint: 'Run the command once for each finding that needs --path',
+      })
+    }
 
-    const words = [args.id, '--dry-run', ...(flags.path === undefined ? [] : [`--path=${flags.path}`])]
+    // Nothing is saved unless all of them can be ignored.
+    const plans = []
+    for (const id of ids) plans.push(await this.plan(id, flags.path))
+
+    const previews = plans.map(({preview}) => preview).join('\n')
+    if (flags['dry-run']) {
+      const results = plans.map(({proposal, result}) => ({...result, ...proposal, changed: false, dryRun: true}))
+      return this.present(ids.length === 1 ? results[0]! : results, {text: previews, nameKey: 'id'})
+    }
+
+    const wasShown = !flags.yes && plans.some(({mustAsk}) => mustAsk)
+    const isOne = ids.length === 1 && plans[0]!.result.setting !== 'audit.ignore'
+    if (wasShown) {
+      // Even with --quiet, because the user must see what a container has proposed.
+      this.runtime.stderr.write(`${previews}\n`)
+      await confirm(this, isOne ? 'Save this entry?' : 'Save these entries?', {})
+    }
+
+    const results = []
+    const lines: Prose[] = wasShown ? [isOne ? 'saved the entry' : 'saved the entries'] : []
+    for (const {added, result, save} of plans) {
+      const {fields, outcomes} = await save()
+      results.push({...result, ...fields})
+      lines.push(...compact([!wasShown && added]), ...outcomes)
+    }
+
+    const text = joinProse([...new Set(lines)], '\n')
+    return this.present(ids.length === 1 ? results[0]! : results, {text, nameKey: 'id'})
+  }
+
+  private async plan(id: string, path: string | undefined): Promise<Ignoring> {
+    if (id.includes('/')) return this.planContainer(id, path)
+
+    const words = [id, '--dry-run', ...(path === undefined ? [] : [`--path=${path}`])]
     const proposal = await this.askDeployment(words, proposalSchema)
     if (proposal?.setting === 'audit.ignore') {
-      return this.ignoreAudited(this.unwrap(checkAuditProposal(proposal.entries)))
+      return this.planAudited(id, path, this.unwrap(checkAuditProposal(proposal.entries)))
     }
 
-    if (proposal !== undefined) return this.ignoreProposed(proposal)
+    if (proposal !== undefined) return this.planProposed(id, path, proposal)
 
+    const audited = auditFinding(await this.open(), id)
+    return audited === undefined
+      ? this.planFinding(id, path)
+      : this.planAudited(id, path, this.unwrap(auditEntries(audited)), audited)
+  }
+
+  private async planFinding(id: string, path: string | undefined): Promise<Ignoring> {
     const autopilot = await this.open()
-    const audited = auditFinding(autopilot, args.id)
-    if (audited !== undefined) return this.ignoreAudited(this.unwrap(auditEntries(audited)), audited)
-
-    const plan = this.unwrap(planIgnore(autopilot, args.id, flags.path))
-    const {covered, entry, finding, isListed, service, setting, subject} = plan
-    const {file} = await this.unwrap(previewEntry(autopilot, plan, this.environment))
-    const preview = [...describeEntry('would add', plan, file), ...previewClosing(plan)]
-    const result = {id: finding.id, service: service.name, file, setting, entry, covered: covered.map(({id}) => id)}
-    if (flags['dry-run']) {
-      const notices = covered.filter((other) => canAcknowledge(other)).map(({id}) => id)
-      const proposed = {subject, code: finding.code, vmid: service.vmid, notices}
-      const text = preview.join('\n')
-      return this.present({...result, ...proposed, changed: false, dryRun: true}, {text, nameKey: 'id'})
-    }
-
-    const wasShown = this.prompt.possible && !flags.yes
-    if (wasShown) {
-      for (const text of preview) this.note(text)
-
-      await confirm(this, 'Save this entry?', flags)
-    }
-
-    await this.unwrap(applyIgnore(autopilot, plan, this.environment))
+    const plan = this.unwrap(planIgnore(autopilot, id, path))
+    const {covered, finding, isListed, service, subject} = plan
+    const described = await this.describe(id, plan)
+    const notices = covered.filter((other) => canAcknowledge(other)).map((notice) => notice.id)
     const next = homelab`autopilot backup run ${service.name}`
-    const outcomes = covered.map((closed) =>
-      canAcknowledge(closed)
-        ? `acknowledged ${closed.id}: ${closed.message}`
-        : prose`The next backup closes ${closed.id}: ${next}`,
-    )
-    const needsBackup = !covered.every((closed) => canAcknowledge(closed))
-    return this.present(
-      {...result, changed: !isListed, acknowledged: canAcknowledge(finding), ...(needsBackup && {next})},
-      {
-        text: joinProse([...(wasShown ? ['saved the entry'] : describeEntry('added', plan, file)), ...outcomes], '\n'),
-        nameKey: 'id',
+    const needsBackup = (closed: StoredFinding): boolean => !canAcknowledge(closed) && !isOmission(closed)
+    const outcomeOf = (closed: StoredFinding): Prose =>
+      needsBackup(closed)
+        ? prose`The next backup closes ${closed.id}: ${next}`
+        : `${canAcknowledge(closed) ? 'acknowledged' : 'closed'} ${closed.id}: ${closed.message}`
+    return {
+      ...described,
+      result: {...described.result, covered: covered.map((other) => other.id)},
+      proposal: {subject, code: finding.code, vmid: service.vmid, notices},
+      preview: [described.preview, ...previewClosing(plan)].join('\n'),
+      mustAsk: this.prompt.possible,
+      save: async () => {
+        await this.unwrap(applyIgnore(autopilot, plan, this.environment))
+        return {
+          fields: {changed: !isListed, acknowledged: canAcknowledge(finding), ...(covered.some(needsBackup) && {next})},
+          outcomes: covered.map(outcomeOf),
+        }
       },
-    )
+    }
   }
 
-  private async ignoreContainer() {
-    const {args, flags} = await this.parse(AutopilotIgnore)
-    if (flags.path !== undefined) this.fail('usage', `--path: ${args.id} is a container, not a folder`)
+  private async planContainer(id: string, path: string | undefined): Promise<Ignoring> {
+    if (path !== undefined) this.fail('usage', `--path: ${id} is a container, not a folder`)
 
     const autopilot = await this.open()
-    this.unwrap(await checkNotDeployed(autopilot, args))
-    const planned = this.unwrap(await containerEntry(autopilot, args.id))
-    const {entry, isListed, service, setting} = planned
-    const {file} = await this.unwrap(previewEntry(autopilot, planned, this.environment))
-    const describe = (verb: string): string => describeEntry(verb, planned, file).join('\n')
-    const result = {id: args.id, service: service.name, file, setting, entry}
-    if (flags['dry-run']) {
-      return this.present({...result, changed: false, dryRun: true}, {text: describe('would add'), nameKey: 'id'})
-    }
-
-    await this.unwrap(saveEntry(autopilot, planned, this.environment))
+    this.unwrap(await checkNotDeployed(autopilot, {id}))
+    const planned = this.unwrap(await containerEntry(autopilot, id))
     const isDeployed = this.deploymentRecord() !== undefined
-    const text = joinProse(compact([describe('added'), isDeployed && DEPLOY_STEP]), '\n')
-    return this.present({...result, changed: !isListed, ...(isDeployed && {next: DEPLOY})}, {text, nameKey: 'id'})
+    return {
+      ...(await this.describe(id, planned)),
+      mustAsk: false,
+      save: async () => {
+        await this.unwrap(saveEntry(autopilot, planned, this.environment))
+        return {
+          fields: {changed: !planned.isListed, ...(isDeployed && {next: DEPLOY})},
+          outcomes: isDeployed ? [DEPLOY_STEP] : [],
+        }
+      },
+    }
   }
 
-  /** Saves the entry that the container of a deployed autopilot has proposed for a service. */
-  private async ignoreProposed(proposal: ServiceProposal) {
-    const {args, flags} = await this.parse(AutopilotIgnore)
+  /** Plans the entry that the container of a deployed autopilot has proposed for a service. */
+  private async planProposed(id: string, path: string | undefined, proposal: ServiceProposal): Promise<Ignoring> {
     // The guest list that is stored on this machine is not kept up to date.
     this.needsGuests = true
     const autopilot = await this.open()
-    const checked = this.unwrap(checkServiceProposal(autopilot.settings, proposal, flags.path))
-    const {entry, isListed, service, setting} = checked
-    const {file} = await this.unwrap(previewEntry(autopilot, checked, this.environment))
-    const describe = (verb: string): string => describeEntry(verb, checked, file).join('\n')
-    const result = {id: args.id, service: service.name, file, setting, entry}
-    if (flags['dry-run']) {
-      return this.present({...result, changed: false, dryRun: true}, {text: describe('would add'), nameKey: 'id'})
-    }
-
-    const mustAsk = !isListed && !flags.yes
-    if (mustAsk) await this.confirmEntries(describe('would add'), 'Save this entry?')
-
-    await this.unwrap(saveEntry(autopilot, checked, this.environment))
+    const checked = this.unwrap(checkServiceProposal(autopilot.settings, proposal, path))
     const {notices} = proposal
-    const lines = compact([
-      mustAsk ? 'saved the entry' : describe('added'),
-      DEPLOY_STEP,
-      notices.length > 0 &&
-        prose`To close its notices and release their held backups: ${homelab`autopilot ack ${notices}`}`,
-    ])
-    return this.present({...result, changed: !isListed, next: DEPLOY}, {text: joinProse(lines, '\n'), nameKey: 'id'})
+    const release = prose`To close its notices and release their held backups: ${homelab`autopilot ack ${notices}`}`
+    return {
+      ...(await this.describe(id, checked)),
+      mustAsk: !checked.isListed,
+      save: async () => {
+        await this.unwrap(saveEntry(autopilot, checked, this.environment))
+        return {
+          fields: {changed: !checked.isListed, next: DEPLOY},
+          outcomes: compact([DEPLOY_STEP, notices.length > 0 && release]),
+        }
+      },
+    }
   }
 
   /** @param finding undefined if the entries come from the container of a deployed autopilot */
-  private async ignoreAudited(entries: readonly string[], finding?: StoredFinding) {
-    const {args, flags} = await this.parse(AutopilotIgnore)
-    if (flags.path !== undefined) this.unwrap(fail('usage', `--path: finding ${args.id} is not about a folder`))
+  private async planAudited(
+    id: string,
+    path: string | undefined,
+    entries: readonly string[],
+    finding?: StoredFinding,
+  ): Promise<Ignoring> {
+    if (path !== undefined) this.fail('usage', `--path: finding ${id} is not about a folder`)
 
     const context = this.unwrap(editableContext(this.unwrap(await this.clusterContext()), entries))
-    const {file, name} = context
-    const describe = (verb: string): string => describeAuditEntries(verb, context, entries)
-    const result = {id: args.id, context: name, file, setting: 'audit.ignore', entries}
-    if (flags['dry-run']) {
-      return this.present({...result, changed: false, dryRun: true}, {text: describe('would add'), nameKey: 'id'})
+    return {
+      result: {id, context: context.name, file: context.file, setting: 'audit.ignore', entries},
+      preview: describeAuditEntries('would add', context, entries),
+      added: describeAuditEntries('added', context, entries),
+      mustAsk: this.prompt.possible || finding === undefined,
+      save: async () => {
+        if (finding !== undefined) this.unwrap(await checkNotDeployed(await this.open(), finding))
+
+        await this.unwrap(saveAuditEntries(this.environment, context, entries))
+        if (finding === undefined) return {fields: {changed: true, next: DEPLOY}, outcomes: [DEPLOY_STEP]}
+
+        closeIgnored(await this.open(), finding)
+        return {fields: {changed: true}, outcomes: [`closed ${finding.id}`]}
+      },
     }
-
-    if (finding !== undefined) this.unwrap(await checkNotDeployed(await this.open(), finding))
-
-    const mustAsk = (this.prompt.possible || finding === undefined) && !flags.yes
-    if (mustAsk) await this.confirmEntries(describe('would add'), 'Save these entries?')
-
-    await this.unwrap(saveAuditEntries(this.environment, context, entries))
-    const saved = mustAsk ? 'saved the entries' : describe('added')
-    if (finding === undefined) {
-      return this.present(
-        {...result, changed: true, next: DEPLOY},
-        {text: prose`${saved}\n${DEPLOY_STEP}`, nameKey: 'id'},
-      )
-    }
-
-    closeIgnored(await this.open(), finding)
-    return this.present({...result, changed: true}, {text: `${saved}\nclosed ${finding.id}`, nameKey: 'id'})
   }
 
-  /** Shows the entries even with `--quiet`, because the user must see what a container has proposed. */
-  private async confirmEntries(preview: string, question: string): Promise<void> {
-    this.runtime.stderr.write(`${preview}\n`)
-    await confirm(this, question, {})
+  /** Checks that an entry for a service can be saved, and describes it. */
+  private async describe(id: string, planned: ServiceEntry): Promise<Pick<Ignoring, 'added' | 'preview' | 'result'>> {
+    const {entry, service, setting} = planned
+    const {file} = await this.unwrap(previewEntry(await this.open(), planned, this.environment))
+    return {
+      result: {id, service: service.name, file, setting, entry},
+      preview: describeEntry('would add', planned, file),
+      added: describeEntry('added', planned, file),
+    }
   }
 }
 
-function describeEntry(verb: string, {effect, isListed, line, service}: ServiceEntry, file: string): string[] {
+function describeEntry(verb: string, {effect, isListed, line, service}: ServiceEntry, file: string): string {
   const title = isListed
     ? `${service.name} already has this entry:`
     : `${verb} to the service ${service.name} in ${file}:`
-  return [title, `  ${line}`, effect]
+  return [title, `  ${line}`, effect].join('\n')
 }
 
 function auditFinding({catalog}: Autopilot, id: string): StoredFinding | undefined {

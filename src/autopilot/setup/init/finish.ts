@@ -13,6 +13,7 @@ import {warnIfNoDestination} from './risks.js'
 import {defaultFile} from './save.js'
 import {askStartPlan, hasProgram, kitLines, runStartPlan, type StartPlan} from './start.js'
 import type {Written} from './summary.js'
+import {offerUnsavedParts} from './unsaved-parts.js'
 
 /** Makes the first backup and starts the daemon if the user wants that, and prints the outcome with the next steps. */
 export async function finishSetup(
@@ -22,10 +23,15 @@ export async function finishSetup(
   {isNew}: {isNew: boolean},
 ) {
   const {command, file} = init
-  const settings = await command.unwrap(init.load({file}))
+  let settings = await command.unwrap(init.load({file}))
   await warnIfNoDestination(init, settings, isNew)
 
-  const autopilot = await withAllGuests(init, await init.openWith(settings, 'read'))
+  let autopilot = await withAllGuests(init, await init.openWith(settings, 'read'))
+  if (await offerUnsavedParts(init, autopilot, flags.yes !== true)) {
+    settings = await command.unwrap(init.load({file}))
+    autopilot = await withAllGuests(init, await init.openWith(settings, 'read'))
+  }
+
   // Pass `--file` to the follow-up commands if they would otherwise pick a different config file, such as one in the
   // current folder.
   const fileArgs = defaultFile(init) === file ? [] : ['--file', file]

@@ -1,7 +1,5 @@
 import path from 'node:path'
-import type {Config} from '@oclif/core'
 import type {BaseCommand} from '../../../cli/base-command.js'
-import type {Runtime} from '../../../cli/process/runtime.js'
 import type {Choice} from '../../../cli/terminal/questions.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
@@ -14,6 +12,7 @@ import {copyTargets} from '../../core/settings/target.js'
 import {LOGIN_LINK_MINUTES} from '../../server/dashboard/access/login-codes.js'
 import {chooseProgram} from '../deploy/program.js'
 import {hasSystemd, hasUnit} from '../install/install.js'
+import {runCommand} from './run-command.js'
 
 /** How long a new systemd service may take to open its dashboard. */
 const STARTUP_MS = 60_000
@@ -266,20 +265,6 @@ function notRunning(advice: Prose): Proof {
   return {fields: {daemon: {running: false}}, lines: [prose`daemon: not running. ${advice}`], isOk: false}
 }
 
-/** Runs another autopilot command, and returns its exit code. Its output goes to stderr, so that stdout has only one result. */
-async function runStep({command, fileArgs}: Setup, id: string, ...flags: string[]): Promise<number> {
-  const {config, signal} = command
-  let exitCode = 0
-  const runtime: Runtime = {
-    ...command.runtime,
-    stdout: command.runtime.stderr,
-    setExitCode: (code) => void (exitCode = code),
-    // The subcommand runs in this process, which may later become the daemon. Keep it from lowering the CPU priority,
-    // because that cannot be undone.
-    lowerPriority: async () => {},
-  }
-  const redirected = Object.create(config, {options: {value: {...config.options, runtime}}}) as Config
-  await redirected.runCommand(`autopilot:${id}`, [...flags, ...fileArgs])
-  if (signal.aborted) command.fail('interrupted', 'interrupted; the config file is saved')
-  return exitCode
+function runStep({command, fileArgs}: Setup, id: string, ...flags: string[]): Promise<number> {
+  return runCommand(command, `autopilot:${id}`, [...flags, ...fileArgs])
 }

@@ -1,0 +1,165 @@
+/** A part that no backup holds would turn its service into a problem, so `init` offers to include or waive each one. */
+
+import type {Choice} from '../../../cli/terminal/questions.js'
+import {omittedParts, type OmittedPart} from '../../../domain/audit/omissions.js'
+import {isWaived} from '../../../domain/audit/parts.js'
+import {compact} from '../../../domain/compact.js'
+import {commandTopic, type Guest} from '../../../domain/guest.js'
+import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
+import {serviceOfGuest} from '../../backup/audit/scope.js'
+import {accountsFor} from '../../backup/audit/waivers.js'
+import {unsavedParts, waiverFor} from '../../backup/catalog/parts.js'
+import {quoted, quotedPath} from '../../backup/changes/wording.js'
+import {saveEntry, serviceEntry} from '../../config/ignore.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {storesFiles} from '../../core/settings/target.js'
+import {backedUpTest} from '../../platforms/files/left-out.js'
+import {kindOf} from '../../platforms/service-kinds.js'
+import {NO_CLUSTER, readCluster} from '../../restore/survival/cluster-map.js'
+import type {InitContext} from './context.js'
+import {runCommand} from './run-command.js'
+
+interface UnsavedPart {
+  readonly service: ServiceSettings
+  /** The entry for `not_backed_up`. */
+  readonly waiver: string
+  /** Names the service, the part and the reason. */
+  readonly text: string
+  /** What the owner can do to include it. */
+  readonly advice: Prose | undefined
+  /** Set if one command includes it. */
+  readonly inclusion?: Inclusion | undefined
+}
+
+interface Inclusion {
+  readonly details: string
+  readonly id: string
+  readonly argv: readonly string[]
+}
+
+/**
+ * Asks about each part. With `--yes` or without a terminal, it only names them, and waives nothing.
+ * @returns true if the config file may have changed
+ */
+export async function offerUnsavedParts(init: InitContext, autopilot: Autopilot, mayAsk: boolean): Promise<boolean> {
+  const {command} = init
+  command.progress.start('look for data that the backups leave out')
+  const parts = [...(await ofGuests(autopilot)), ...(await ofApplications(autopilot))]
+  command.progress.stop()
+
+  const isAsked = mayAsk && command.prompt.possible
+  const open: UnsavedPart[] = []
+  for (const part of parts) if (!isAsked || !(await settle(init, autopilot, part))) open.push(part)
+
+  if (open.length > 0) {
+    const lines = open.map(({text}) => `  ${text}`)
+    const next = prose`Their services are not ok until each part is included or waived. To see how: ${homelab`autopilot status`}`
+    await command.warning(joinProse(['no backup will hold these parts:', ...lines, next], '\n'))
+  }
+
+  return open.length < parts.length
+}
+
+/** Returns false if the part is left for later. */
+async function settle({command}: InitContext, autopilot: Autopilot, part: UnsavedPart): Promise<boolean> {
+  const {advice, inclusion, service, text, waiver} = part
+  const choices = compact<Choice>([
+    inclusion && {value: 'include', text: 'Include it', details: inclusion.details},
+    {value: 'later', text: 'Decide later', details: `until then, ${service.name} is not ok`},
+    {value: 'waive', text: 'It needs no backup', details: 'adds it to not_backed_up in the config file'},
+  ])
+  command.note(joinProse(compact([`\n${text}`, inclusion === undefined && advice]), '\n'))
+  const {askQuestions} = await import('../../../cli/terminal/questions.js')
+  const question = {key: '?part', ask: 'No backup would hold this. What should happen?', choices: () => choices}
+  const [answer] = (await askQuestions([question], {}, command.signal))?.['?part'] ?? []
+  if (answer === 'include') return (await runCommand(command, inclusion!.id, inclusion!.argv)) === 0
+  if (answer !== 'waive') return false
+
+  const entry = serviceEntry(service, {setting: 'not_backed_up', subject: waiver}, 'part-unsaved')
+  await command.unwrap(saveEntry(autopilot, entry, command.environment))
+  return true
+}
+
+/** If the cluster cannot be read, `status` reports the parts later. */
+async function ofGuests(autopilot: Autopilot): Promise<UnsavedPart[]> {
+  const facts = await readCluster(autopilot).unwrapOr(NO_CLUSTER)
+  const ignore = (await autopilot.installation.auditIgnore?.()) ?? []
+  const parts: UnsavedPart[] = []
+  for (const subject of facts.audited) {
+    const {guest} = subject
+    const service = serviceOfGuest(autopilot, guest)
+    if (service === undefined) continue
+
+    for (const part of omittedParts(subject, facts)) {
+      if (isWaived(part, [], ignore) || accountsFor(autopilot.settings, facts, {guest, part})) continue
+
+      const {disk, folder, name, omission} = part
+      const label = folder === undefined || folder === name ? name : `${name} (${folder})`
+      parts.push({
+        service,
+        // A key such as mp0 may stand for another folder one day.
+        waiver: folder ?? (disk?.kind === 'unused' ? disk.volume : name),
+        text: `${service.name}, ${quotedPath(label)}: ${omission.reason}`,
+        advice: omission.advice,
+        inclusion: await inclusionOf(autopilot, guest, part),
+      })
+    }
+  }
+
+  return parts
+}
+
+async function inclusionOf(
+  autopilot: Autopilot,
+  guest: Guest,
+  {disk, folder, omission}: OmittedPart,
+): Promise<Inclusion | undefined> {
+  const {backup, context, file} = autopilot.settings
+  if (disk !== undefined && disk.kind !== 'unused' && omission.fix !== undefined) {
+    return {
+      details: compact([
+        'turns on its backup option',
+        guest.type === 'lxc' && 'from the next start of the container',
+      ]).join(', '),
+      id: `proxmox:${commandTopic(guest.type)}:disk:set`,
+      argv: [String(guest.vmid), disk.key, '--backup', ...(context === undefined ? [] : ['--context', context])],
+    }
+  }
+
+  if (folder?.startsWith('/') !== true || !storesFiles(backup)) return undefined
+
+  const route = await (
+    await autopilot.cluster()
+  ).asyncAndThen((pve) => autopilot.installation.nodeRoute(pve, guest.node))
+  if (route.isErr()) return undefined
+
+  const {host, user} = route.value
+  return {
+    details: `adds a service that backs up the folder from ${guest.node} over SSH`,
+    id: 'autopilot:add:folder',
+    argv: [folder, '--host', `${user}@${host}`, '--file', file],
+  }
+}
+
+async function ofApplications({programs, settings}: Autopilot): Promise<UnsavedPart[]> {
+  const parts: UnsavedPart[] = []
+  for (const service of settings.services) {
+    const {layout} = kindOf(service)
+    if (!service.backup || layout?.leftOut === undefined) continue
+
+    const roots = (await layout.paths(service, programs)).unwrapOr([])
+    const {components} = await layout.leftOut(service, programs, backedUpTest(service, roots, settings.services))
+    for (const component of unsavedParts(components, service)) {
+      const {leftOut = '', name, remedy} = component
+      parts.push({
+        service,
+        waiver: waiverFor(component),
+        text: `${service.name}, ${quotedPath(name)}: ${quoted(leftOut)}`,
+        advice: remedy && prose`To include it: ${remedy}`,
+      })
+    }
+  }
+
+  return parts
+}

@@ -52,6 +52,15 @@ describe('secrets and unencrypted destinations', () => {
     expect(fs.readdirSync(at('usb')).join()).not.to.contain('password')
   })
 
+  it('a backup leaves out a recovery kit that was saved among its files', async () => {
+    configure({})
+    await succeeds('backup run')
+    await succeeds('recovery-kit --yes --to photos/any-name.yaml')
+    await succeeds('backup run')
+    await succeeds('restore mine --to back')
+    expect(fs.readdirSync(path.join(at('back'), at('photos')))).to.deep.equal(['cat'])
+  })
+
   it('init --replace encrypts a new copy if the backups stay encrypted', async () => {
     configure(encrypted())
     await succeeds(`init --yes --replace --root ${at('backups')} --copy-to ./usb --skip-test`)

@@ -83,8 +83,8 @@ export function applyFindings(
       .filter(({id}) => !alerts.some(({subject}) => subject.key === id))
 
     const deservesAllClear = (finding: StoredFinding): boolean => {
-      // Several parts share one alert, so the end of one is no all-clear.
-      if (isOmission(finding)) return false
+      // Several parts share one alert, so only the end of the last one is an all-clear.
+      if (isOmission(finding) && open.some((other) => isOmission(other))) return false
 
       const isAwaited = finding.severity === 'problem' || finding.audit?.job !== undefined
       const isGone = !isReplaced(finding, open) && !opened.some((other) => isSuccessor(other, finding))

@@ -1,5 +1,13 @@
 /** Where homelab keeps its own secrets. File backups leave these paths out, because any copy may be unencrypted. */
 
+import {StoredValue} from './state/stored-value.js'
+
+/** The name under which `init` saves the recovery kit in the home folder. */
+export const KIT_PAGE = 'homelab-recovery-kit.html'
+
+/** The files that `recovery-kit --to` has written. Owners forget to delete them. */
+export const KIT_FILES = new StoredValue<readonly string[]>('kit-files')
+
 /** In the state folder: login tickets, and copies of config files. */
 export const STATE_SECRETS = ['approved', 'recovery', 'tickets']
 
@@ -11,6 +19,7 @@ export const AUTOPILOT_STATE_SECRETS = ['access', 'dashboard-key.pem', 'dashboar
  * also match the folder in which many people keep the secrets of their applications.
  */
 export const USUAL_SECRETS = [
+  KIT_PAGE,
   '.config/homelab/secrets',
   '.local/share/homelab/deployed/*.tgz',
   ...STATE_SECRETS.map((name) => `.local/share/homelab/${name}`),

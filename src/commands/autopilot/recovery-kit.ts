@@ -15,7 +15,7 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
   static override examples = [
     {
       description: 'Create a printable page with QR codes',
-      command: '<%= config.bin %> <%= command.id %> --html > kit.html',
+      command: '<%= config.bin %> <%= command.id %> --html --to kit.html',
     },
     '<%= config.bin %> <%= command.id %> --to /media/stick/kit.yaml',
     '<%= config.bin %> <%= command.id %>',
@@ -23,7 +23,7 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
   static override flags = {
     html: Flags.boolean({description: 'Output the recovery kit as a printable HTML page with QR codes.'}),
     destination: textFlag('Destination that the kit opens first. Default: the one most likely to survive.', 'NAME'),
-    to: textFlag('Write the recovery kit to a file that only you can read.', 'FILE'),
+    to: textFlag('Write the recovery kit to a file that only you can read, and that file backups leave out.', 'FILE'),
     ...confirmFlags,
   }
 
@@ -37,7 +37,7 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
     if (flags.to !== undefined) {
       const file = path.resolve(this.runtime.cwd, flags.to)
       this.unwrap(saveKit(file, text, this.environment))
-      remember()
+      remember(file)
       return this.present(
         {file},
         {text: `${file} written. Store the recovery kit somewhere other than this machine.`, nameKey: 'file'},
@@ -50,7 +50,7 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
     return this.present(kit, {text: text.trimEnd(), verbatim: true})
   }
 
-  async #collect(destination: string | undefined): Promise<{kit: Kit; remember: () => void}> {
+  async #collect(destination: string | undefined): Promise<{kit: Kit; remember: (file?: string) => void}> {
     const flags = destination === undefined ? ['--yes'] : ['--yes', `--destination=${destination}`]
     const deployed = await this.askDeployment(flags, kitOutputSchema)
     if (deployed === undefined) return this.unwrap(recoveryKit(await this.open(), this.environment, destination))

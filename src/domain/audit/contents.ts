@@ -16,6 +16,7 @@ import {dataDisks, dataFolders, disksIn, isSystemPath} from './disks.js'
 import {newestGood, type AuditedJob, type AuditFacts, type GuestConfig, type GuestFacts} from './facts.js'
 import {backUpNow, problem, warning, type Fault} from './finding.js'
 import {ignoreRuleText, ruleFor} from './ignore.js'
+import {sshAddressOf} from './whereabouts.js'
 
 export function contentFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   const {config} = subject
@@ -24,7 +25,7 @@ export function contentFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
     ...excludedFaults(subject, config),
     ...unsavedFaults(subject, config),
     ...excludedPathFaults(subject, facts),
-    ...hostDataFaults(subject, config),
+    ...hostDataFaults(subject, config, facts),
     ...rootFaults(subject, config),
   ]
 }
@@ -176,24 +177,31 @@ export function excludedPathFault(paths: readonly string[]): Fault {
   return warning('path-excluded', 'backups leave out the paths in exclude-path', {advice, paths})
 }
 
-function hostDataFaults({controllers, guest}: GuestFacts, config: GuestConfig): Fault[] {
+function hostDataFaults(subject: GuestFacts, config: GuestConfig, facts: AuditFacts): Fault[] {
+  const {controllers, guest} = subject
   const mounts = dataDisks(guest.type, config).filter(({kind}) => kind === 'bind')
   return [
-    ...mounts.map(bindMountFault),
-    ...dataFolders(config).map(nodeFolderFault),
+    ...mounts.map((mount) => bindMountFault(mount, subject, facts)),
+    ...dataFolders(config).map((name) => nodeFolderFault(name, subject, facts)),
     ...controllers.map(controllerFault),
   ]
 }
 
-export function bindMountFault({options, volume}: DiskLine): Fault {
-  const fault = nodeFolderFault(volume)
+export function bindMountFault({options, volume}: DiskLine, subject: GuestFacts, facts: AuditFacts): Fault {
+  const fault = nodeFolderFault(volume, subject, facts)
   if (options['backup'] !== true) return fault
   return {...fault, severity: 'problem', reason: 'backup=1 has no effect on bind mounts, so no backup contains them'}
 }
 
-export function nodeFolderFault(path: string): Fault {
-  const advice = prose`Back up these files separately, for example with "${homelab`autopilot add folder`}".`
-  return warning('host-data', 'no backup contains what is mounted from the node', {advice, paths: [path]})
+/** @param name a path, or a virtiofs key */
+export function nodeFolderFault(name: string, {guest, mappedFolders}: GuestFacts, facts: AuditFacts): Fault {
+  const folder = mappedFolders?.get(name) ?? name
+  const host = sshAddressOf(guest.node, facts)
+  const advice =
+    folder.startsWith('/') && !folder.startsWith('/dev/')
+      ? prose`Back up each folder from its node: ${homelab`autopilot add folder ${folder} --host ${host}`}.`
+      : 'Back up these files from inside the guest.'
+  return warning('host-data', 'no backup contains what is mounted from the node', {advice, paths: [name]})
 }
 
 export function controllerFault(key: string): Fault {

@@ -42,7 +42,7 @@ export function partsOf(subject: GuestFacts, facts: AuditFacts): GuestPart[] {
     name,
     folder: subject.mappedFolders?.get(name) ?? name,
     whereabouts: whereIsSharedFolder(name, subject, facts),
-    omission: nodeFolderFault(name),
+    omission: nodeFolderFault(name, subject, facts),
   })
   const controllerPart = (name: string): GuestPart => ({
     name,
@@ -76,7 +76,7 @@ function diskParts(subject: GuestFacts, facts: AuditFacts): GuestPart[] {
   const detached = leftOut.filter(({kind}) => kind === 'unused')
   const parts = [...dataDisks(guest.type, config), ...detached].map((disk): GuestPart | undefined => {
     const part = {name: disk.key, mountPath: disk.mountPath, whereabouts: whereIsDisk(disk, guest.node, facts)}
-    if (disk.kind === 'bind') return {...part, folder: disk.volume, omission: bindMountFault(disk)}
+    if (disk.kind === 'bind') return {...part, folder: disk.volume, omission: bindMountFault(disk, subject, facts)}
     if (!leftOut.some(({key}) => key === disk.key)) return {...part, disk}
 
     const omission = omittedDiskFault(subject, config, disk)

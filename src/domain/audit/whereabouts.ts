@@ -225,6 +225,12 @@ export function nodeAt(server: string, facts: AuditFacts): string | undefined {
   return found?.[0]
 }
 
+/** An SSH address by which a service is recognized as running on a node. */
+export function sshAddressOf(node: string, facts: AuditFacts): string {
+  const {address} = facts.nodes.get(node) ?? {}
+  return `root@${address !== undefined && nodeAt(address, facts) === node ? address : node}`
+}
+
 /** The guests that have this name or address. A stopped guest serves nothing. */
 export function guestsAt(server: string, facts: AuditFacts): GuestFacts[] {
   const macs = macsOf(server, facts)

@@ -152,7 +152,7 @@ export class BackupLosses extends Service {
       )
       return left.map(({before, label}) => {
         const jobs = before.map(({id}) => id).join(', ')
-        return `after this change, no backup job backs up ${label} (now: ${jobs})`
+        return `after this change, no backup job backs up ${label} (until now: ${jobs})`
       })
     })
   }

@@ -619,7 +619,7 @@ describe('autopilot', () => {
   it('init names the new config file in the command that it suggests', async () => {
     const flags = '--file "my lab.yaml" --root backups --backend restic'
     const {stdout} = await homelab.run(`autopilot init ${flags}`)
-    expect(stdout).to.contain("homelab autopilot recovery-kit --html --file 'my lab.yaml' > kit.html")
+    expect(stdout).to.contain("homelab autopilot recovery-kit --html --to kit.html --file 'my lab.yaml'")
     expect(stdout).to.contain("homelab autopilot backup run --file 'my lab.yaml'\n")
   })
 

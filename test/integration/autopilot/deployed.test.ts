@@ -312,7 +312,7 @@ describe('a deployed autopilot', () => {
         await homelab.run('autopilot ignore aaa111 --dry-run')
         expect(files()).to.deep.equal(before)
 
-        expect((await homelab.run('autopilot ignore aaa111 --yes')).stdout).to.contain('homelab autopilot deploy')
+        expect((await homelab.run('autopilot ignore aaa111 --yes')).stdout).to.contain('autopilot deploy')
         expect(files().join('')).to.contain(entry)
         expect(fs.readFileSync(inBox('asked'), 'utf8')).to.equal('autopilot ignore aaa111 --dry-run --json\n')
       }

@@ -4,6 +4,7 @@ import {UNKNOWN_CODES} from '../../../domain/audit/codes.js'
 import {workingJobs} from '../../../domain/audit/coverage.js'
 import {storageNamed, timeOf, type AuditFacts, type GuestFacts} from '../../../domain/audit/facts.js'
 import type {Fault} from '../../../domain/audit/finding.js'
+import {ignoreRuleText, ruleFor} from '../../../domain/audit/ignore.js'
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import type {AuditedFault, StoredFinding} from '../../core/state/catalog-records.js'
@@ -73,7 +74,7 @@ export function isConclusive({code, guest, job}: Fault, gaps: AuditGaps): boolea
 /** The recorded faults that stay open because the audit could not check them again. */
 export function carriedOverFaults(recorded: readonly StoredFinding[], audit: Audit): Fault[] {
   const isConfirmed = (fault: Fault): boolean =>
-    audit.confirmed.some((other) => isSameGuest(other, fault) && causeOf(other) === causeOf(fault))
+    audit.confirmed.some((other) => isSameGuest(other, fault) && isSameCause(other, fault))
   return recorded
     .flatMap((finding) => faultsOf(finding, audit.facts))
     .filter((fault) => !isConfirmed(fault) && isUnchecked(fault, audit))
@@ -185,8 +186,16 @@ function problemsOf({audit}: StoredFinding): AuditedFault[] {
  * The key that groups faults into a finding, and identifies it in the next audit. A job stays one finding until it
  * works again, even if it fails in another way.
  */
-export function causeOf({code, isOmission, job, reason, severity}: Fault): string {
-  return job === undefined ? `${code} ${isOmission ? 'omission' : severity} ${withoutNumbers(reason)}` : `job ${job}`
+export function causeOf(fault: Fault): string {
+  const {code, guest, isOmission, job, reason, severity} = fault
+  // The owner decides about each part by itself.
+  if (isOmission) return ignoreRuleText(ruleFor(fault, String(guest?.vmid)))
+  return job === undefined ? `${code} ${severity} ${withoutNumbers(reason)}` : `job ${job}`
+}
+
+/** A recorded fault is not weighed yet. */
+function isSameCause(confirmed: Fault, recorded: Fault): boolean {
+  return causeOf(confirmed) === causeOf(confirmed.isOmission ? {...recorded, isOmission: true} : recorded)
 }
 
 /** Sizes and dates change from night to night. */

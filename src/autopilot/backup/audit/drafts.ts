@@ -53,6 +53,9 @@ function nextStep(findings: readonly AuditFinding[], faults: readonly AuditedFau
     return prose`To make it now: ${homelab`autopilot backup run ${services}`}`
   }
 
+  // The advice for a folder has its own command.
+  if (code === 'host-data' && advice !== undefined) return advice
+
   const hasSingleFix = findings.length === 1 && fix !== undefined
   const command = hasSingleFix ? prose`To fix it: ${fix}` : prose`To see more: ${homelab`proxmox backup audit`}`
   return advice === undefined ? command : prose`${advice} ${command}`

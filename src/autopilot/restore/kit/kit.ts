@@ -23,7 +23,15 @@ import {containerInKit, containerSteps, kitDiskText, readStorages, withoutContai
 import {kitDestination, otherDestinations, safeguardsSecrets} from './destinations.js'
 import {kitRisks, kitYaml, type KitContent} from './file.js'
 import {hostsInKit} from './hosts.js'
-import {printedKits, rememberKit, sectionDigest, unprintedKeys, unprintedPasswords, type PrintedKit} from './printed.js'
+import {
+  printedKits,
+  rememberKit,
+  rememberKitFile,
+  sectionDigest,
+  unprintedKeys,
+  unprintedPasswords,
+  type PrintedKit,
+} from './printed.js'
 import {shareNotes} from './shares.js'
 import {sshInKit} from './ssh.js'
 import type {KitStep} from './storage-steps.js'
@@ -79,7 +87,7 @@ export function recoveryKit(
   autopilot: Autopilot,
   environment: AppEnvironment,
   name?: string,
-): ResultAsync<{readonly kit: Kit; readonly remember: () => void}, Failure> {
+): ResultAsync<{readonly kit: Kit; readonly remember: (file?: string) => void}, Failure> {
   return safeTry(async function* () {
     const {settings, timing} = autopilot
     const destination = yield* kitDestination(autopilot, name)
@@ -126,7 +134,12 @@ export function recoveryKit(
       ...defined({destination: destination?.name}),
       ...(name !== undefined && {isChosen: true as const}),
     }
-    return ok({kit, remember: () => rememberKit(autopilot, printed, keys)})
+    function remember(file?: string): void {
+      rememberKit(autopilot, printed, keys)
+      if (file !== undefined) rememberKitFile(autopilot, file)
+    }
+
+    return ok({kit, remember})
   })
 }
 

@@ -1,8 +1,10 @@
 import {scryptSync} from 'node:crypto'
+import fs from 'node:fs'
 import {Result} from 'neverthrow'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {KIT_FILES} from '../../core/secret-paths.js'
 import {destinationsOf, isEncrypted} from '../../core/settings/target.js'
 import {StoredValue} from '../../core/state/stored-value.js'
 import {isDeployedLogin} from '../../platforms/proxmox/deployed.js'
@@ -45,6 +47,12 @@ export function rememberKit(autopilot: Autopilot, kit: PrintedKit, keys: Readonl
   )
   PRINTED_KITS.set(state, '', [...others, kit])
   for (const [storage, fingerprint] of Object.entries(keys)) PRINTED_KEY.set(state, storage, fingerprint)
+}
+
+/** Records where a kit was saved, so that file backups leave it out. */
+export function rememberKitFile({state}: Autopilot, file: string): void {
+  const others = (KIT_FILES.get(state, '') ?? []).filter((other) => other !== file && fs.existsSync(other))
+  KIT_FILES.set(state, '', [...others, file])
 }
 
 /**

@@ -40,7 +40,7 @@ import {
 } from '../../core/settings/target.js'
 import {esxiHostname, type EsxiHost} from '../../platforms/esxi/settings.js'
 import {serverOfPath, serversBelow, type HostMounts} from './host-mounts.js'
-import {placeOfStorage, Suspicions} from './suspicions.js'
+import {placeOfStorage, PLACES, Suspicions} from './suspicions.js'
 
 /** The Proxmox storage that holds a guest's backup, and the node through which it is reached. */
 export interface StoragePlace {
@@ -227,7 +227,8 @@ export class Locations {
   private destinationsAt(server: string): DestinationSettings[] {
     const names = namesOf(server, this.facts)
     return destinationsOf(this.autopilot.settings).filter((destination) => {
-      const {storage} = destination.backup
+      const {backup} = destination
+      const storage = backup.storage ?? (storesFiles(backup) ? undefined : backup.fallbackStorage)
       const described = this.describesStorage(destination) && storage ? {storage} : undefined
       const own = this.serverOf(destination, described)
       return own !== undefined && namesOf(own, this.facts).some((name) => names.includes(name))
@@ -237,7 +238,7 @@ export class Locations {
   private placeSetting(server: string): string | undefined {
     const [destination] = this.destinationsAt(server)
     if (destination !== undefined) {
-      return `set ${destination.isPrimary ? 'backup.place' : `the place key of ${destination.name}`} in the config file`
+      return `set ${destination.isPrimary ? 'backup.place' : `the place key of ${destination.name}`} to ${PLACES}`
     }
 
     const withBackups = this.facts.storages.filter(({content}) => content.includes('backup'))

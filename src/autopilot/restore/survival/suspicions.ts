@@ -8,6 +8,7 @@ import {shortList} from '../../../domain/text/lines.js'
 import type {Location, Suspicion} from '../../core/settings/location.js'
 
 const MAX_NAMES = 3
+export const PLACES = '"home" or the name of its building'
 
 export interface Surroundings {
   readonly facts: AuditFacts
@@ -101,5 +102,5 @@ export class Suspicions {
 
 /** How to give a Proxmox storage a `place`, if it is no destination yet. */
 export function placeOfStorage(storage: string): string {
-  return `set backup.storage to ${storage} and backup.place to its place, or add it to backup.copies with a place key`
+  return `set backup.storage to ${storage} and backup.place to ${PLACES}, or add it to backup.copies with a place key`
 }

@@ -8,6 +8,7 @@ import {until} from '../../../domain/time/until.js'
 import {backupVerdict, copyVerdict, serviceStatus} from '../../backup/catalog/status.js'
 import {dashboardLogin, type DashboardLogin} from '../../cli/login-link.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {KIT_PAGE} from '../../core/secret-paths.js'
 import {copyTargets} from '../../core/settings/target.js'
 import {LOGIN_LINK_MINUTES} from '../../server/dashboard/access/login-codes.js'
 import {chooseProgram} from '../deploy/program.js'
@@ -146,12 +147,12 @@ export async function runStartPlan(
 
 /** Saves the recovery kit in the home folder if the user wants that, and returns the last lines of the setup. */
 export async function kitLines(setup: Setup, savesKit: boolean): Promise<Prose[]> {
-  const file = path.join(setup.home, 'homelab-recovery-kit.html')
+  const file = path.join(setup.home, KIT_PAGE)
   const isSaved = savesKit && (await runStep(setup, 'recovery-kit', '--html', '--to', file, '--yes')) === 0
   return [
     'Last step: print the recovery kit, and keep it away from this machine.',
     'You need it to restore your backups if this machine is lost.',
-    isSaved ? `  Print ${file}, then delete it.` : prose`  ${homelab`autopilot recovery-kit --html > kit.html`}`,
+    isSaved ? `  Print ${file}, then delete it.` : prose`  ${homelab`autopilot recovery-kit --html --to kit.html`}`,
   ]
 }
 

@@ -1,8 +1,10 @@
 /** A part that no backup holds would turn its service into a problem, so `init` offers to include or waive each one. */
 
-import type {Choice} from '../../../cli/terminal/questions.js'
+import type {Choice, Question} from '../../../cli/terminal/questions.js'
+import type {AuditFacts} from '../../../domain/audit/facts.js'
 import {omittedParts, type OmittedPart} from '../../../domain/audit/omissions.js'
 import {isWaived} from '../../../domain/audit/parts.js'
+import {sshAddressOf} from '../../../domain/audit/whereabouts.js'
 import {compact} from '../../../domain/compact.js'
 import {commandTopic, type Guest} from '../../../domain/guest.js'
 import {homelab, joinProse, prose, type Prose} from '../../../domain/text/advice.js'
@@ -36,6 +38,7 @@ interface Inclusion {
   readonly details: string
   readonly id: string
   readonly argv: readonly string[]
+  readonly isFolder?: true
 }
 
 /**
@@ -62,8 +65,11 @@ export async function offerUnsavedParts(init: InitContext, autopilot: Autopilot,
 }
 
 /** Returns false if the part is left for later. */
-async function settle({command}: InitContext, autopilot: Autopilot, part: UnsavedPart): Promise<boolean> {
+async function settle(init: InitContext, autopilot: Autopilot, part: UnsavedPart): Promise<boolean> {
+  const {command, file} = init
   const {advice, inclusion, service, text, waiver} = part
+  // The answer to an earlier question may have set it.
+  const needsRoot = inclusion?.isFolder === true && !storesFiles((await command.unwrap(init.load({file}))).backup)
   const choices = compact<Choice>([
     inclusion && {value: 'include', text: 'Include it', details: inclusion.details},
     {value: 'later', text: 'Decide later', details: `until then, ${service.name} is not ok`},
@@ -72,8 +78,18 @@ async function settle({command}: InitContext, autopilot: Autopilot, part: Unsave
   command.note(joinProse(compact([`\n${text}`, inclusion === undefined && advice]), '\n'))
   const {askQuestions} = await import('../../../cli/terminal/questions.js')
   const question = {key: '?part', ask: 'No backup would hold this. What should happen?', choices: () => choices}
-  const [answer] = (await askQuestions([question], {}, command.signal))?.['?part'] ?? []
-  if (answer === 'include') return (await runCommand(command, inclusion!.id, inclusion!.argv)) === 0
+  const root: Question = {
+    key: '--root',
+    ask: 'Folder on this machine in which to store file backups:',
+    when: (known) => known['?part']?.[0] === 'include' && needsRoot,
+  }
+  const answers = (await askQuestions([question, root], {}, command.signal)) ?? {}
+  const [answer] = answers['?part'] ?? []
+  if (answer === 'include') {
+    const folder = (answers['--root'] ?? []).flatMap((typed) => ['--root', typed])
+    return (await runCommand(command, inclusion!.id, [...inclusion!.argv, ...folder])) === 0
+  }
+
   if (answer !== 'waive') return false
 
   const entry = serviceEntry(service, {setting: 'not_backed_up', subject: waiver}, 'part-unsaved')
@@ -102,7 +118,7 @@ async function ofGuests(autopilot: Autopilot): Promise<UnsavedPart[]> {
         waiver: folder ?? (disk?.kind === 'unused' ? disk.volume : name),
         text: `${service.name}, ${quotedPath(label)}: ${omission.reason}`,
         advice: omission.advice,
-        inclusion: await inclusionOf(autopilot, guest, part),
+        inclusion: inclusionOf(autopilot, guest, part, facts),
       })
     }
   }
@@ -110,12 +126,13 @@ async function ofGuests(autopilot: Autopilot): Promise<UnsavedPart[]> {
   return parts
 }
 
-async function inclusionOf(
+function inclusionOf(
   autopilot: Autopilot,
   guest: Guest,
   {disk, folder, omission}: OmittedPart,
-): Promise<Inclusion | undefined> {
-  const {backup, context, file} = autopilot.settings
+  facts: AuditFacts,
+): Inclusion | undefined {
+  const {context, file} = autopilot.settings
   if (disk !== undefined && disk.kind !== 'unused' && omission.fix !== undefined) {
     return {
       details: compact([
@@ -127,18 +144,13 @@ async function inclusionOf(
     }
   }
 
-  if (folder?.startsWith('/') !== true || !storesFiles(backup)) return undefined
+  if (folder?.startsWith('/') !== true || folder.startsWith('/dev/')) return undefined
 
-  const route = await (
-    await autopilot.cluster()
-  ).asyncAndThen((pve) => autopilot.installation.nodeRoute(pve, guest.node))
-  if (route.isErr()) return undefined
-
-  const {host, user} = route.value
   return {
     details: `adds a service that backs up the folder from ${guest.node} over SSH`,
     id: 'autopilot:add:folder',
-    argv: [folder, '--host', `${user}@${host}`, '--file', file],
+    argv: [folder, '--host', sshAddressOf(guest.node, facts), '--file', file],
+    isFolder: true,
   }
 }
 

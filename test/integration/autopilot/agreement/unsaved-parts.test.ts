@@ -10,6 +10,8 @@ import {ALLOW_SSH} from '../../../helpers/network/fake-ssh.js'
 import {startCluster} from '../../../helpers/proxmox/cluster.js'
 
 const FILE = 'homelab-autopilot.yaml'
+/** A small folder that every system has. One in /tmp would count as no data. */
+const MEDIA = '/etc/skel'
 const DISK = 'local-lvm:vm-200-disk-1,mp=/data,size=1G'
 
 /** Tells for each command whether it calls the service ok. */
@@ -81,9 +83,9 @@ describe('all commands agree about a part of a guest that no backup holds', () =
   }
 
   it('a bind mount that another service backs up is no problem', async () => {
-    site.home.write('media/film.mkv', 'film')
-    change(200, {mp0: `${at('media')},mp=/data`})
-    configure({}, {name: 'media', type: 'generic', host: `root@${node()}`, backup_paths: [at('media')]})
+    change(200, {mp0: `${MEDIA},mp=/data`})
+    expect(await audit()).to.equal('problem')
+    configure({}, {name: 'media', type: 'generic', host: `root@${node()}`, backup_paths: [MEDIA]})
     await site.run('autopilot backup run')
     const {problem, state} = await statusOf(site)
     expect(state, String(problem)).to.equal('ok')
@@ -137,6 +139,15 @@ describe('all commands agree about a part of a guest that no backup holds', () =
       expect(site.home.read(FILE)).to.match(/not_backed_up.*mp0/)
     })
 
+    it('adds a service for a bind mount if the owner says so', async () => {
+      onlyDns()
+      change(200, {mp0: `${MEDIA},mp=/data`})
+      const {exitCode, stderr} = await init('')
+      expect(exitCode, stderr).to.equal(0)
+      expect(site.home.read(FILE), stderr).to.contain(MEDIA)
+      expect(await audit()).to.equal('ok')
+    })
+
     it('turns on the backup option of a disk if the owner says so', async () => {
       onlyDns()
       await site.run('lxc stop dns --yes')
@@ -167,7 +178,6 @@ describe('all commands agree about a folder that a backup only links to', () => 
       expect(text).to.contain('add it to backup_paths')
       site.configure({}, {backup_paths: [site.at('photos'), site.at('elsewhere')]})
     },
-    allClears: 0,
   })
 
   backToOk('part-unsaved', 'the folder is waived', () => site, {

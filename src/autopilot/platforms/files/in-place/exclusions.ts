@@ -6,7 +6,7 @@ import type {Autopilot} from '../../../core/autopilot.js'
 import {patternTest} from '../../../core/programs/exclude-patterns.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
-import {USUAL_SECRETS} from '../../../core/secret-paths.js'
+import {KIT_FILES, USUAL_SECRETS} from '../../../core/secret-paths.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {backupFolders, excludedFolders, namesOf} from '../backup-folders.js'
 import {findMarkedFolders} from '../marked-folders.js'
@@ -20,8 +20,9 @@ import {rebase, type Root} from './tree.js'
 const SECRETS = ['secrets/backup-key', ...USUAL_SECRETS]
 
 /** Returns the local files and folders with this installation's secrets. Some may not exist yet. */
-export async function secretPaths({installation}: Autopilot): Promise<string[]> {
-  return [...new Set(compact([installation.keyFile, ...((await installation.ownSecrets?.()) ?? [])]))]
+export async function secretPaths({installation, state}: Autopilot): Promise<string[]> {
+  const kits = KIT_FILES.get(state, '') ?? []
+  return [...new Set(compact([installation.keyFile, ...kits, ...((await installation.ownSecrets?.()) ?? [])]))]
 }
 
 /** Returns a function that checks whether a path on the host matches a service's `exclude` patterns. */

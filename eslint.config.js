@@ -92,7 +92,10 @@ const io = (why) => ({names: [...files, 'node:readline'], why})
 
 /** For each layer: the lower layers that it may import, and the packages that it must not import. */
 const LAYERS = {
-  autopilot: {imports: ['services', 'repositories', 'config/process', 'domain'], not: [slow, screen, oclif, client]},
+  autopilot: {
+    imports: ['services', 'repositories', 'config/network', 'config/process', 'domain'],
+    not: [slow, screen, oclif, client],
+  },
   cli: {imports: ['services', 'repositories', 'proxmox', 'config', 'schema', 'domain'], not: [slow]},
   commands: {
     imports: ['cli', 'services', 'domain'],
@@ -100,7 +103,7 @@ const LAYERS = {
   },
   config: {imports: ['domain'], not: [slow, screen, oclif]},
   domain: {imports: [], not: [slow, screen, oclif, client, io('The domain does no I/O.')]},
-  proxmox: {imports: ['domain'], not: [slow, screen, oclif]},
+  proxmox: {imports: ['config/network', 'domain'], not: [slow, screen, oclif]},
   repositories: {
     imports: ['proxmox', 'schema', 'domain'],
     not: [slow, screen, oclif, io('Repositories do I/O only through the connection.')],

@@ -6,6 +6,7 @@ import type {ContextSettings, TrustSetting} from '../config/configuration.js'
 import {guardFile} from '../config/file-guard.js'
 import {loadConfiguration} from '../config/load-configuration.js'
 import {fileNameOf, stateFolder, type AppEnvironment} from '../config/locations.js'
+import {trustedAuthorities} from '../config/network/authorities.js'
 import {ENVIRONMENT_CONTEXT, resolveContext} from '../config/resolve-context.js'
 import {resolveSecret} from '../config/resolve-secret.js'
 import {fail, failAsync, type Failure} from '../domain/failure.js'
@@ -20,7 +21,6 @@ import type {AskSecondFactor} from '../proxmox/second-factor.js'
 import {readProxySettings, type Credentials, type Trust} from '../proxmox/settings.js'
 import type {OnSlowResponse} from '../proxmox/slow-answer.js'
 import type {StorageWatch} from '../proxmox/storage-watch.js'
-import {systemCas} from '../proxmox/tls.js'
 import {Hints} from './output/hints.js'
 import {printableLines} from './output/text-width.js'
 import {createTiming} from './process/environment.js'
@@ -179,9 +179,7 @@ function loadTrust(trust: TrustSetting): Result<Trust, Failure> {
  */
 export function trustedCas(trust: TrustSetting): Buffer | undefined {
   if (trust.kind === 'ca') return fs.readFileSync(trust.file)
-
-  const pem = trust.kind === 'system' ? systemCas() : undefined
-  return pem === undefined ? undefined : Buffer.from(pem)
+  return trust.kind === 'system' ? Buffer.from(trustedAuthorities()) : undefined
 }
 
 function loadCredentials(context: ContextSettings, caller: Caller): ResultAsync<Credentials | undefined, Failure> {

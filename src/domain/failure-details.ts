@@ -36,6 +36,8 @@ interface TypedDetails {
   readonly linkedClones: readonly {readonly vmid: number; readonly [fact: string]: unknown}[]
   /** The settings that a test guest cannot be isolated from. */
   readonly unknownKeys: readonly string[]
+  /** How long a server asks its clients to wait. */
+  readonly retryAfterSeconds: number
   /** True if `--overcommit` overrides the refusal. */
   readonly needsOvercommit: boolean
   /** The failed connection attempts. */
@@ -78,6 +80,10 @@ interface TypedDetails {
   // The autopilot.
   /** True if a notification channel asks for a later attempt. */
   readonly isBusy: boolean
+  /** True if a notification service has refused for good, as it does for a deleted webhook. */
+  readonly isPermanent: boolean
+  /** The recipients of a notification channel that should get a message later. */
+  readonly retryFor: readonly string[]
   /** True if an ESXi host may have received the request. */
   readonly isSent: boolean
   /** The result of a restore test that says nothing against the backup, and what kept the test from proving more. */
@@ -201,7 +207,6 @@ type UntypedKey =
   | 'replicationJobs'
   | 'repository'
   | 'result'
-  | 'retryAfterSeconds'
   | 'return'
   | 'root'
   | 'rootOnly'

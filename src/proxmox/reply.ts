@@ -1,3 +1,4 @@
+import {secondsUntil} from '../domain/time/retry-after.js'
 import {isRecord, jsonOf} from '../domain/unknown-value.js'
 import type {HttpReply} from './http.js'
 import type {RequestProblem} from './request-error.js'
@@ -78,19 +79,6 @@ export function readReply(http: HttpReply): {reply: Reply} | {problem: RequestPr
 function isFromProxy(status: number, json: Record<string, unknown> | undefined): boolean {
   if (status === 502 || (status >= 520 && status <= 530)) return true
   return [413, 429, 503, 504].includes(status) && json?.data === undefined
-}
-
-/**
- * Returns the delay of a `Retry-After` header in seconds. The header contains either a number or a date, which is
- * relative to the sender's clock.
- */
-function secondsUntil(retryAfter: string | undefined, date: string | undefined): number | undefined {
-  if (retryAfter === undefined) return undefined
-
-  const seconds = /^\d{1,9}$/.test(retryAfter)
-    ? Number(retryAfter)
-    : (Date.parse(retryAfter) - Date.parse(date ?? '')) / 1000
-  return Number.isFinite(seconds) && seconds >= 0 ? seconds : undefined
 }
 
 function parseObject(text: string): Record<string, unknown> | undefined {

@@ -1,7 +1,7 @@
 import type {Socket} from 'node:net'
 import tls from 'node:tls'
+import {unverifiedTls, verifiedTls} from '../config/network/authorities.js'
 import {dictionary} from '../domain/dictionary.js'
-import {memoize} from '../domain/memoize.js'
 import {SIMULATOR_ORGANIZATION} from '../domain/shell/simulator-identity.js'
 import {startTimeout} from '../domain/time/time-limit.js'
 import {lookupOptions} from './lookup.js'
@@ -132,35 +132,14 @@ function discard(socket: Socket): void {
   socket.destroy()
 }
 
-/**
- * Returns the runtime's CAs together with those of the operating system, as PEM. Undefined if the runtime cannot read
- * the latter, as before Node.js 22.15.
- */
-export function systemCas(): string | undefined {
-  const runtime: typeof tls & {getCACertificates?(store: 'default' | 'system'): string[]} = tls
-  if (runtime.getCACertificates === undefined) return undefined
-
-  const all = new Set([...runtime.getCACertificates('default'), ...runtime.getCACertificates('system')])
-  return [...all].join('\n')
-}
-
-/** Parsing the system's CAs takes longer than several handshakes, so each list is parsed once. */
-const contextWithCas = memoize((pem: string) => tls.createSecureContext({ca: pem}))
-
 /** @throws DialError if OpenSSL cannot read the certificates */
-function trusting(pem: string | undefined): tls.ConnectionOptions {
+function trusting(pem?: string): tls.ConnectionOptions {
   try {
-    return pem === undefined ? {} : {secureContext: contextWithCas(pem)}
+    return verifiedTls(pem)
   } catch (error) {
     throw new DialError({kind: 'certificate-untrusted', code: (error as NodeJS.ErrnoException).code ?? 'INVALID_CA'})
   }
 }
-
-/**
- * The TLS context for all pinned connections. It is shared, because creating one takes a fifth of the time of a
- * handshake.
- */
-const contextWithoutCas = memoize((_: void) => tls.createSecureContext({ca: []}))
 
 /**
  * Returns the TLS options for a trust setting. A pinned fingerprint is compared after the handshake, so an empty CA
@@ -171,13 +150,13 @@ function verification(trust: EndpointTrust): tls.ConnectionOptions {
   switch (trust.kind) {
     case 'pin':
     case 'any-of':
-      return {rejectUnauthorized: false, secureContext: contextWithoutCas()}
+      return unverifiedTls()
     case 'ca':
-      return {rejectUnauthorized: true, ...trusting(trust.pem)}
+      return trusting(trust.pem)
     case 'system':
-      return {rejectUnauthorized: true, ...trusting(systemCas())}
+      return trusting()
     case 'any':
-      return {rejectUnauthorized: false, ...(trust.publicOnly !== true && trusting(systemCas()))}
+      return {...(trust.publicOnly !== true && trusting()), rejectUnauthorized: false}
   }
 }
 

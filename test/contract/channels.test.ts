@@ -27,7 +27,7 @@ const SERVICES: Readonly<Record<string, {readonly limit: number; readonly field?
   gotify: {limit: Infinity, field: 'message'},
   ntfy: {limit: 4096, field: 'message'},
   pushover: {limit: 1024, field: 'message'},
-  slack: {limit: 40_000, field: 'text'},
+  slack: {limit: 4000, field: 'text'},
   telegram: {limit: 4096, field: 'text'},
   webhook: {limit: Infinity, field: 'text'},
 }

@@ -15,6 +15,7 @@ import type {Channel, ReadSecret} from '../../src/autopilot/core/settings/settin
 import {newChannel} from '../../src/autopilot/notifications/channels/kind.js'
 import {CHANNELS} from '../../src/autopilot/notifications/channels/list.js'
 import {Secret} from '../../src/domain/text/secret.js'
+import {ConfigFolder} from '../helpers/cli/config-folder.js'
 import {selfSigned, type TestCertificate} from '../helpers/network/certificate.js'
 import {freePort} from '../helpers/network/free-port.js'
 import {expectErr} from '../helpers/result.js'
@@ -86,6 +87,66 @@ describe('channels', () => {
     expect(url).to.equal('/')
     expect(headers.authorization).to.equal('Bearer tk_1')
     expect(body).to.deep.equal({topic: 'my-lab', title: message.title, message: message.text, priority: 4})
+  })
+
+  it('ntfy keeps the query of a topic, which may be its login', async () => {
+    const {body, url} = await posted((server) => channelOf('ntfy', {url: secret(`${server}/ntfy/my-lab?auth=a/b`)}))
+    expect([url, body['topic']]).to.deep.equal(['/ntfy?auth=a/b', 'my-lab'])
+  })
+
+  it('discord gets a user agent, and is asked to confirm the message', async () => {
+    const {headers, url} = await posted((server) => channelOf('discord', {url: secret(`${server}/key?thread_id=1`)}))
+    expect([headers['user-agent'], url]).to.deep.equal(['homelab', '/key?thread_id=1&wait=true'])
+  })
+
+  it('slack gets one code block of at most 4,000 characters, also after escaping', async () => {
+    const {body} = await posted((url) => channelOf('slack', {url: secret(url)}), 200, 'a <b> & c\n'.repeat(390))
+    expect(body['text']).to.match(/^```\n[^`]{3000,3992}\n```$/)
+  })
+
+  it('a failure says when a service may be asked again', async () => {
+    const server = http.createServer(({url}, response) => {
+      if (url === '/gone') {
+        response.writeHead(404).end()
+      } else if (url === '/seconds') {
+        response.writeHead(429, {'Retry-After': '1800'}).end()
+      } else {
+        response.writeHead(503, {Date: new Date(0).toUTCString(), 'Retry-After': new Date(90_000).toUTCString()}).end()
+      }
+    })
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+    const details = ['gone', 'seconds', 'date'].map(async (name) => {
+      const url = secret(`http://127.0.0.1:${(server.address() as AddressInfo).port}/${name}`)
+      return expectErr(await channelOf('webhook', {url}).send(message, programs)).details
+    })
+    expect(await Promise.all(details).finally(() => server.close())).to.deep.equal([
+      {status: 404, isPermanent: true},
+      {status: 429, isBusy: true, retryAfterSeconds: 1800},
+      {status: 503, isBusy: true, retryAfterSeconds: 90},
+    ])
+  })
+
+  it('an email session ends with QUIT', async () => {
+    const server = net.createServer()
+    const session = new Promise<string>((resolve) => {
+      server.on('connection', (socket) => {
+        let text = ''
+        socket.on('error', () => {}).on('close', () => resolve(text))
+        socket.write('220 nas\r\n')
+        socket.on('data', (part) => {
+          const isBody = text.includes('DATA\r\n')
+          text += String(part)
+          if (text.endsWith('DATA\r\n')) socket.write('354 go on\r\n')
+          else if (!isBody || text.endsWith('\r\n.\r\n')) socket.write('250 ok\r\n')
+        })
+      })
+    })
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+    const {port} = server.address() as AddressInfo
+    const mail = {smtp_host: '127.0.0.1', smtp_port: port, from: 'lab@example.org', to: 'me@example.org'}
+    const sent = await channelOf('email', mail).send(message, programs)
+    server.close()
+    expect([sent.isOk(), (await session).slice(-9)]).to.deep.equal([true, '.\r\nQUIT\r\n'])
   })
 
   it('a user and password in an address are sent as such', async () => {
@@ -391,6 +452,37 @@ describe('channels', () => {
       expect([later.kind, later.details]).to.deep.equal(['unreachable', {isBusy: true}])
     })
 
+    it('a greylisted recipient can get the mail later, without the others', async () => {
+      const channel = mail({to: [...TO, 'Grey <grey@example.org>']})
+      expect(expectErr(await channel.send(message, programs)).details).to.deep.equal({retryFor: ['grey@example.org']})
+      expect(expectErr(await channel.send(message, programs, {only: 'grey@example.org'})).kind).to.equal('unreachable')
+      const others = await channel.send(message, programs, {except: ['grey@example.org', 'gone@example.org']})
+      expect([others.isOk(), mails]).to.deep.equal([true, 2])
+    })
+
+    it('every webhook format, and ntfy without a login, uses fingerprint and ca_file', async () => {
+      const web = https.createServer(own, (request, response) => request.resume().on('end', () => response.end()))
+      await new Promise<void>((resolve) => web.listen(0, '127.0.0.1', resolve))
+      const url = secret(`https://127.0.0.1:${(web.address() as AddressInfo).port}/lab`)
+      const folder = new ConfigFolder()
+      const works = async (type: string, more: object) =>
+        (await channelOf(type, {url, chat_id: 1, ...more}).send(message, programs)).isOk()
+      try {
+        for (const format of ['json', 'slack', 'discord', 'telegram', 'gotify']) {
+          const trusts = [{}, {fingerprint: own.fingerprint}, {ca_file: folder.write('own.pem', own.cert)}]
+          const results = await Promise.all(trusts.map((trust) => works('webhook', {format, ...trust})))
+          expect(results, format).to.deep.equal([false, true, true])
+        }
+
+        expect(await works('ntfy', {ca_file: folder.write('other.pem', (await selfSigned('other')).cert)})).to.equal(
+          false,
+        )
+      } finally {
+        web.close()
+        folder.remove()
+      }
+    })
+
     it('ntfy works without a token, and with one if the certificate is known', async () => {
       let count = 0
       const web = https.createServer({key: own.key, cert: own.cert}, (request, response) => {
@@ -430,6 +522,17 @@ describe('channels', () => {
       expect([read('urls').trim(), read('body')]).to.deep.equal(['tgram://key/42', message.text])
       await channelOf('apprise', {urls: secret('discord://key')}).send({...message, text: '<!here> @everyone'}, apprise)
       expect(read('body')).not.to.match(/<!|@everyone/)
+
+      const picky = `#!/bin/sh\nfile=\${1#--config=}\ncat >/dev/null\nif grep dead "$file" >&2; then exit 1; fi\ncat "$file" >> ${folder}/got\n`
+      fs.writeFileSync(path.join(folder, 'apprise'), picky)
+      const two = channelOf('apprise', {urls: secret('# chats\njson://dead/key\n\njson://alive\n')})
+      const {details, kind, message: reason} = expectErr(await two.send(message, apprise))
+      expect([kind, read('got')]).to.deep.equal(['partial', 'json://alive\n'])
+      expect(JSON.stringify([reason, details]))
+        .to.contain('URL 1: ')
+        .and.not.to.contain('dead/key')
+      expect(expectErr(await two.send(message, apprise, {only: details!.retryFor![0]!})).kind).to.equal('task-failed')
+      expect(read('got')).to.equal('json://alive\n')
     } finally {
       fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10})
     }

@@ -3,7 +3,7 @@ import {defined} from '../../domain/defined.js'
 import {parseVmidSpan} from '../../domain/guest/vmid.js'
 import {AUTOPILOT_TEST_VMIDS} from '../../domain/restore-test/test-guest.js'
 import {parseConfigDuration} from '../../domain/time/duration.js'
-import {secretOf, type ConfigContext} from '../core/config-context.js'
+import {secretOf, withAbsoluteCaFile, type ConfigContext} from '../core/config-context.js'
 import {secretCommandEnvironment} from '../core/programs/environment.js'
 import {secretsOf, type Plugin} from '../core/programs/plugin.js'
 import {hostOf, type RemoteHost} from '../core/programs/remote-host.js'
@@ -344,7 +344,7 @@ function checkOf(
     hostOf: (host) => defined({host: host === undefined ? defaults.host : hostOf(host)}),
     pluginOf: (named) => pluginOf(named, reading, ownPlugin(service, reading), timeoutMs),
   })
-  return {type: kind.type, timeoutMs, ...(own ?? settings)}
+  return {type: kind.type, timeoutMs, ...(own ?? withAbsoluteCaFile(settings, reading))}
 }
 
 function ownPlugin(raw: RawService, reading: ConfigContext): Plugin | undefined {
@@ -539,7 +539,12 @@ function channelOf(
     return read === undefined ? [] : [[key, read] as const]
   })
   const plugin = 'plugin' in settings ? pluginOf(settings, reading, undefined, MINUTE_MS) : undefined
-  return newChannel(kind, {name, on, ...defined({plugin})}, settings, Object.fromEntries(secrets))
+  return newChannel(
+    kind,
+    {name, on, ...defined({plugin})},
+    withAbsoluteCaFile(settings, reading),
+    Object.fromEntries(secrets),
+  )
 }
 
 function optionalWords(command: string[] | string | undefined): string[] | undefined {

@@ -15,6 +15,11 @@ export interface ConfigContext extends SecretEnvironment, Folders {
   readonly commandEnv?: SecretEnvironment['env']
 }
 
+/** True if all lines of a secret count, and not only the first. */
+export function isMultiLineSecret(name: string): boolean {
+  return name === 'urls'
+}
+
 /**
  * Returns a function that reads a secret, which is given by one of the keys `password`, `password_command`, `password_file` and
  * `password_env`.
@@ -27,7 +32,14 @@ export function secretOf(raw: object, name: string, reading: ConfigContext): Rea
     reading,
   )
   const {commandEnv = reading.env} = reading
-  return source && (() => resolveSecret(source, source.kind === 'command' ? {...reading, env: commandEnv} : reading))
+  const env = source?.kind === 'command' ? commandEnv : reading.env
+  return source && (() => resolveSecret(source, {...reading, env, isMultiLine: isMultiLineSecret(name)}))
+}
+
+/** Makes the `ca_file` of a channel or health check absolute. A relative path starts at the config file. */
+export function withAbsoluteCaFile<T extends object>(settings: T, reading: ConfigContext): T {
+  const {ca_file: file} = settings as {readonly ca_file?: string}
+  return file === undefined ? settings : {...settings, ca_file: absolute(file, reading)}
 }
 
 /** Matches environment variables that hold a file path, such as SSL_CERT_FILE, RESTIC_CACERT and RCLONE_CONFIG. */

@@ -9,19 +9,33 @@ import type {Channel} from '../core/settings/settings.js'
 import {recovered} from '../problems/ledger.js'
 import {channelSubject} from '../problems/subject.js'
 
-/** Reports the result of a delivery or a test. */
-export function reportChannel({ledger}: Autopilot, {name}: Channel, failed?: Failure): void {
-  const whole = channelSubject('channel', name)
-  // A rejected recipient has a problem of its own, so that the channel can still tell its other recipients.
-  const part = channelSubject('recipient', name)
-  const ending = recovered('alerts are delivered again')
-  if (failed === undefined) return void ledger.report([whole, part], [], ending)
+const ENDING = recovered('alerts are delivered again')
 
-  const isOffline = [monitored('internet'), monitored('network')].some((link) => ledger.find(link) !== undefined)
-  if (failed.kind === 'unreachable' && isOffline) return
+/** True if a delivery has failed because this machine has no network. */
+export function isOffline({ledger}: Autopilot, {kind}: Failure): boolean {
+  return (
+    kind === 'unreachable' &&
+    [monitored('internet'), monitored('network')].some((link) => ledger.find(link) !== undefined)
+  )
+}
 
-  const subject = failed.kind === 'partial' ? part : whole
+/**
+ * Reports the result of a delivery or a test.
+ * @param scope `recipient` if the result is about some recipients only. They have a problem of their own, so that the
+ * channel can still tell its other recipients.
+ */
+export function reportChannel(
+  autopilot: Autopilot,
+  {name}: Channel,
+  failed?: Failure,
+  scope: 'channel' | 'recipient' = 'channel',
+): void {
+  const {ledger} = autopilot
+  const subject = channelSubject(scope, name)
+  if (failed === undefined) return void ledger.report([subject], [], ENDING)
+  if (isOffline(autopilot, failed)) return
+
   const step = nextStep('To test the channel', homelab`autopilot notify ${name}`)
   const isNew = ledger.find(subject)?.text !== failed.message
-  ledger.report([whole], [{subject, code: 'channel_failed', text: failed.message, nextStep: step, isNew}], ending)
+  ledger.report([subject], [{subject, code: 'channel_failed', text: failed.message, nextStep: step, isNew}], ENDING)
 }

@@ -10,9 +10,10 @@ import type {Autopilot} from '../core/autopilot.js'
 import {byCause, kindOfEvent, messageOf, type Message, type Notification} from '../core/settings/notification.js'
 import type {Channel} from '../core/settings/settings.js'
 import {dashboardBaseUrl, isLoopbackUrl} from '../core/state/daemons.js'
-import type {OutboxRecords, StoredNotification} from './records.js'
+import {reportChannel} from './channel-failures.js'
+import type {Pauses} from './pauses.js'
+import type {OutboxRecords, Route, StoredNotification} from './records.js'
 
-const RETRY_MS = 30_000
 /** If a channel has queued notifications with more than this many different causes, they are sent as one digest. */
 const MAX_SEPARATE = 3
 const REJECTED = nextStep(
@@ -27,6 +28,7 @@ export class Delivery {
   constructor(
     private readonly autopilot: Autopilot,
     private readonly records: OutboxRecords,
+    private readonly pauses: Pauses,
   ) {}
 
   announcement({body, event, name, nextStep: step, title}: Announcement): Notification {
@@ -60,17 +62,19 @@ export class Delivery {
     }
   }
 
-  /** Sends queued notifications through one channel, and records each result. Returns the failure, if there was one. */
-  async send(channel: Channel, due: readonly StoredNotification[]): Promise<Failure | undefined> {
-    const {programs, timing} = this.autopilot
+  /** Sends the queued notifications of one route, and records each result. Returns the failure, if there was one. */
+  async send(channel: Channel, route: Route, due: readonly StoredNotification[]): Promise<Failure | undefined> {
+    const {programs, state, timing} = this.autopilot
     const rejected = this.text(REJECTED)
     let partial: Failure | undefined
     for (const [id, notifications] of this.byMessageId(due)) {
       const ids = notifications.map((notification) => notification.id)
       // Record the message ID before sending. A retry after a crash then reuses the ID, and receivers can ignore the duplicate.
       this.records.update(channel.name, ids, {message: id})
+      // A recipient that waits for earlier notifications gets this one after them.
+      const except = route.recipient === undefined ? this.records.recipientsBehind(channel.name) : []
       const send = (all: readonly Linkable[]): Promise<Result<void, Failure>> =>
-        channel.send(this.message(id, all), programs)
+        channel.send(this.message(id, all), programs, {except, ...defined({only: route.recipient})})
       let sent = await send(notifications)
       // If the server rejects an alert's text, as spam filters do, send only the title. Otherwise, the alert would
       // block all later ones in the queue.
@@ -78,24 +82,68 @@ export class Delivery {
         sent = await send(notifications.map((notification) => ({...notification, text: rejected, nextStep: rejected})))
       }
 
-      // A notification that reached only some recipients counts as sent, because a retry would send it to them twice.
-      if (sent.isErr() && sent.error.kind === 'partial') {
-        partial = sent.error
-      } else if (sent.isErr()) {
-        // If the message may have arrived, keep its ID for the retry, so that the receiver can drop the duplicate. If
-        // it definitely did not arrive, clear the ID, so that the retry can also include newer alerts.
-        const isNew = notifications.every(({message: earlier}) => earlier === undefined)
-        if (isNew && sent.error.kind !== 'outcome-unknown') this.records.update(channel.name, ids, {message: null})
+      const failed = sent.isErr() ? sent.error : undefined
+      if (failed !== undefined && failed.kind !== 'partial') {
+        state.transaction(() => {
+          // If the message may have arrived, keep its ID for the retry, so that the receiver can drop the duplicate. If
+          // it definitely did not arrive, clear the ID, so that the retry can also include newer alerts.
+          const isNew = notifications.every(({message: earlier}) => earlier === undefined)
+          if (isNew && failed.kind !== 'outcome-unknown') this.records.update(channel.name, ids, {message: null})
 
-        const waiting = due.map((notification) => notification.id)
-        this.records.update(channel.name, waiting, {notBefore: timing.now() + RETRY_MS})
-        return sent.error
+          const waiting = due.map((notification) => notification.id)
+          this.records.update(channel.name, waiting, {notBefore: timing.now()})
+          this.pauses.extend(route, failed)
+        })
+        this.reportFailure(channel, route, failed)
+        return failed
       }
 
-      this.records.update(channel.name, ids, {sentAt: timing.now()})
+      partial = failed ?? partial
+      state.transaction(() => {
+        this.records.update(channel.name, ids, {sentAt: timing.now()})
+        this.pauses.end(channel.name, (recipient) =>
+          route.recipient === undefined
+            ? recipient !== undefined && except.includes(recipient)
+            : recipient !== route.recipient,
+        )
+        this.queueForMissing(channel, notifications, except, failed)
+      })
     }
 
+    this.reportDelivery(channel, route, partial)
     return partial
+  }
+
+  /** Queues copies of sent notifications for the recipients that were skipped or have failed, so nobody gets them twice. */
+  private queueForMissing(
+    {name: channel}: Channel,
+    notifications: readonly StoredNotification[],
+    skipped: readonly string[],
+    partial: Failure | undefined,
+  ): void {
+    const failed = partial?.details?.retryFor ?? []
+    for (const recipient of new Set([...skipped, ...failed])) {
+      for (const notification of notifications) {
+        this.records.add({...notification, id: randomUUID()}, channel, {recipient})
+      }
+
+      if (partial !== undefined && failed.includes(recipient)) this.pauses.extend({channel, recipient}, partial)
+    }
+  }
+
+  private reportFailure(channel: Channel, route: Route, failed: Failure): void {
+    if (this.pauses.isBrief(route, failed)) return
+
+    reportChannel(this.autopilot, channel, failed, route.recipient === undefined ? 'channel' : 'recipient')
+  }
+
+  private reportDelivery(channel: Channel, {recipient}: Route, partial: Failure | undefined): void {
+    if (recipient === undefined) reportChannel(this.autopilot, channel)
+
+    const isComplete = partial === undefined && this.records.recipientsBehind(channel.name).length === 0
+    // A recipient that was only deferred is reported if its own attempts keep failing.
+    const hasFailed = partial !== undefined && partial.details?.isBusy !== true
+    if (isComplete || hasFailed) reportChannel(this.autopilot, channel, partial, 'recipient')
   }
 
   /** Returns the dashboard page of the service that all the notifications are about, or else the overview. */

@@ -1,4 +1,5 @@
 import {randomUUID} from 'node:crypto'
+import {groupBy} from '../../domain/group-by.js'
 import {zonedTimeFormatter} from '../../domain/time/format.js'
 import type {Announcement} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -10,7 +11,8 @@ import {channelSubject, isChannel, isRun, isSameSubject} from '../problems/subje
 import {reportChannel} from './channel-failures.js'
 import {Delivery} from './delivery.js'
 import {dueMessage, type DueMessage, type LastReceived, type Episode} from './due.js'
-import {OutboxRecords, type StoredNotification} from './records.js'
+import {Pauses} from './pauses.js'
+import {OutboxRecords, RETRIED_MS, type StoredNotification} from './records.js'
 
 interface UnsentMessage {
   readonly channel: string
@@ -22,9 +24,6 @@ export type Delivered = Pick<StoredNotification, 'channel' | 'sentAt'>
 
 /** How long a notification is reserved for the process that sends it. After this time, another process may send it. */
 const LEASE_MS = 120_000
-const KEPT_MS = 72 * 3_600_000
-/** A notification server may answer "try again later" for this long before its channel is reported as failed. */
-const BUSY_MS = 15 * 60_000
 /**
  * Maximum number of passes over the alert queue in one delivery. Several are needed because sending can queue further
  * alerts, such as one about a failed channel.
@@ -35,12 +34,14 @@ const MAX_ROUNDS = 5
 export class Outbox {
   private readonly timeText: (time: number) => string
   private readonly records: OutboxRecords
+  private readonly pauses: Pauses
   private readonly delivery: Delivery
 
   constructor(private readonly autopilot: Autopilot) {
     this.timeText = zonedTimeFormatter(autopilot.settings.timeZone)
     this.records = autopilot.state.tables(OutboxRecords)
-    this.delivery = new Delivery(autopilot, this.records)
+    this.pauses = new Pauses(autopilot)
+    this.delivery = new Delivery(autopilot, this.records, this.pauses)
   }
 
   /**
@@ -63,13 +64,26 @@ export class Outbox {
     const message = this.delivery.message(notification.id, [notification])
     const channels = this.autopilot.settings.channels.filter(({on}) => on.has(code))
     const results = await Promise.all(channels.map((channel) => channel.send(message, this.autopilot.programs)))
-    return channels.length === 0 || results.some((sent) => sent.isOk() || sent.error.kind === 'outcome-unknown')
+    return (
+      channels.length === 0 ||
+      results.some((sent) => sent.isOk() || ['outcome-unknown', 'partial'].includes(sent.error.kind))
+    )
   }
 
   /** Returns the notifications that have not been sent yet, oldest first. */
   waiting(): StoredNotification[] {
     this.autopilot.state.transaction(() => this.settleAll())
-    return this.records.waiting(this.autopilot.timing.now() - KEPT_MS)
+    return this.records.waiting(this.autopilot.timing.now() - RETRIED_MS).map((notification) => ({
+      ...notification,
+      notBefore: Math.max(notification.notBefore, this.pauses.endOf(notification)),
+    }))
+  }
+
+  /** Records that a test message has reached every recipient of a channel. That ends its problems and its pauses. */
+  recordTest(channel: Channel): void {
+    this.pauses.end(channel.name)
+    reportChannel(this.autopilot, channel)
+    reportChannel(this.autopilot, channel, undefined, 'recipient')
   }
 
   /** Returns sent notifications, newest first. */
@@ -93,34 +107,33 @@ export class Outbox {
     }
   }
 
-  /** Sends all notifications that are due, and returns the channels that failed. */
+  /** Sends all notifications that are due, and returns the channels that failed, or still pause after a failure. */
   async deliver(): Promise<UnsentMessage[]> {
     const failed = new Map<string, string>()
     for (let round = 0; round < MAX_ROUNDS; round++) {
       const due = this.claimDue()
-      const channels = this.autopilot.settings.channels.filter(({name}) => due.some(({channel}) => channel === name))
-      if (channels.length === 0) break
+      const sending = this.autopilot.settings.channels.flatMap((channel) => {
+        const own = due.filter((notification) => notification.channel === channel.name)
+        return [...groupBy(own, ({recipient}) => recipient)].map(async ([recipient, queue]) => {
+          const problem = await this.delivery.send(channel, {channel: channel.name, recipient}, queue)
+          return {channel, problem}
+        })
+      })
+      if (sending.length === 0) break
 
-      const sent = await Promise.all(
-        channels.map(async (channel) => {
-          const own = due.filter((notification) => notification.channel === channel.name)
-          return {channel, problem: await this.delivery.send(channel, own)}
-        }),
-      )
-      for (const {channel, problem} of sent) {
+      for (const {channel, problem} of await Promise.all(sending)) {
         if (problem !== undefined) failed.set(channel.name, problem.message)
-        if (problem?.details?.isBusy !== true || this.isOverdue(channel)) {
-          reportChannel(this.autopilot, channel, problem)
-        }
       }
     }
 
-    return [...failed].map(([channel, reason]) => ({channel, reason}))
-  }
+    for (const notification of this.records.waiting(this.autopilot.timing.now() - RETRIED_MS)) {
+      const {channel} = notification
+      const isConfigured = this.autopilot.settings.channels.some(({name}) => name === channel)
+      const pause = isConfigured && !failed.has(channel) ? this.pauses.find(notification) : undefined
+      if (pause !== undefined) failed.set(channel, pause.reason)
+    }
 
-  private isOverdue({name}: Channel): boolean {
-    const since = this.autopilot.timing.now() - BUSY_MS
-    return this.records.waiting(0).some(({channel, createdAt}) => channel === name && createdAt < since)
+    return [...failed].map(([channel, reason]) => ({channel, reason}))
   }
 
   /** Brings the notification queue up to date, and reserves the due notifications for this process. */
@@ -130,7 +143,7 @@ export class Outbox {
       this.records.release()
       this.settleAll()
       const now = timing.now()
-      return this.records.claim(now - KEPT_MS, now + LEASE_MS)
+      return this.records.claim(now - RETRIED_MS, now + LEASE_MS, (route) => this.pauses.endOf(route) > now)
     })
   }
 

@@ -1,10 +1,17 @@
 import {processIdentity, isAlive} from '../../config/process/identity.js'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import type {Notification, NotificationEvent, Phase, Severity} from '../core/settings/notification.js'
 import type {Database, Row} from '../core/state/database.js'
 
-export interface StoredNotification extends Notification {
+/** Where a notification goes. Each route has its own queue, and its own pause after a failure. */
+export interface Route {
   readonly channel: string
+  /** Set if only this recipient of the channel is meant, because the others already have the notification. */
+  readonly recipient?: string | undefined
+}
+
+export interface StoredNotification extends Notification, Route {
   /** The thread of the problem that the notification is about. Absent for announcements. */
   readonly thread?: string
   readonly notBefore: number
@@ -22,6 +29,8 @@ export interface StoredNotification extends Notification {
   readonly seen?: number
 }
 
+/** How long an undelivered notification is retried. */
+export const RETRIED_MS = 72 * 3_600_000
 const KEPT_MS = 90 * 86_400_000
 
 /** The table of queued and sent notifications. */
@@ -38,12 +47,12 @@ export class OutboxRecords {
   add(
     {cause, createdAt, event, id, nextStep, phase, service, severity, text, title}: Notification,
     channel: string,
-    {seen, thread}: {readonly thread?: string; readonly seen?: number} = {},
+    {recipient, seen, thread}: {readonly thread?: string; readonly seen?: number; readonly recipient?: string} = {},
   ): void {
     this.database.run(
       `insert into outbox (id, channel, event, service, text, created_at, not_before, phase, cause, subject, seen, title,
-         severity, next_step)
-       values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+         severity, next_step, recipient)
+       values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
       id,
       channel,
       event,
@@ -58,6 +67,7 @@ export class OutboxRecords {
       title ?? null,
       severity,
       nextStep ?? null,
+      recipient ?? null,
     )
   }
 
@@ -88,17 +98,24 @@ export class OutboxRecords {
 
   /**
    * Returns unsent notifications, oldest first. Informational ones are omitted if they were created before `since`.
-   * Notifications about problems never expire.
+   * Notifications about problems expire only if other recipients of the channel have got them.
    */
   waiting(since: number): StoredNotification[] {
-    const sql =
-      'select * from outbox where sent_at is null and (created_at >= ? or phase is not null) order by created_at, rowid'
+    const sql = `select * from outbox where sent_at is null
+      and (created_at >= ? or (phase is not null and recipient is null)) order by created_at, rowid`
     return this.database.all(sql, since).map((row) => notificationOf(row))
+  }
+
+  /** Returns the recipients of a channel that have their own unsent notifications. */
+  recipientsBehind(channel: string): string[] {
+    const own = this.waiting(this.now() - RETRIED_MS).filter((notification) => notification.channel === channel)
+    return [...new Set(compact(own.map(({recipient}) => recipient)))]
   }
 
   /** Returns the sent notifications, newest first. */
   sent(limit: number): StoredNotification[] {
-    const sql = 'select * from outbox where sent_at is not null order by sent_at desc, rowid desc limit ?'
+    const sql =
+      'select * from outbox where sent_at is not null and recipient is null order by sent_at desc, rowid desc limit ?'
     return this.database.all(sql, limit).map((row) => notificationOf(row))
   }
 
@@ -119,7 +136,7 @@ export class OutboxRecords {
    * arrive in order.
    * @param until other processes ignore the claimed notifications until this time, unless this process dies
    */
-  claim(since: number, until: number): StoredNotification[] {
+  claim(since: number, until: number, isPaused: (route: Route) => boolean): StoredNotification[] {
     const now = this.now()
     const waiting = this.waiting(since)
     // Ignore a "send after" time (`notBefore`) that is implausibly far in the future. It came from a wrong clock, so
@@ -127,7 +144,9 @@ export class OutboxRecords {
     const isLater = ({notBefore}: StoredNotification): boolean => notBefore > now && notBefore <= until
     const held = waiting.filter((notification) => notification.isHeld && isLater(notification))
     const busy = new Set(held.map(({channel}) => channel))
-    const due = waiting.filter((notification) => !busy.has(notification.channel) && !isLater(notification))
+    const due = waiting.filter(
+      (notification) => !busy.has(notification.channel) && !isLater(notification) && !isPaused(notification),
+    )
     const sql = 'update outbox set not_before = ?, holder = ? where channel = ? and id = ?'
     const self = due.length === 0 ? null : processIdentity(this.processId)
     for (const {channel, id} of due) this.database.run(sql, until, self, channel, id)
@@ -174,6 +193,7 @@ function notificationOf(row: Row): StoredNotification {
     createdAt: Number(row['created_at']),
     notBefore: Number(row['not_before']),
     ...defined({
+      recipient: textIn('recipient'),
       thread: textIn('subject'),
       message: textIn('message'),
       phase: textIn('phase') as Phase | undefined,

@@ -1,6 +1,6 @@
-import type {IncomingMessage} from 'node:http'
-import https from 'node:https'
 import {err, ok, type Result} from 'neverthrow'
+import {verifiedTls} from '../../config/network/authorities.js'
+import {ProtocolSwitch, readResponse, request} from '../../config/network/http-request.js'
 import {failure, type Failure, type FailureKind} from '../../domain/failure.js'
 import {isTimeLimitAbort, withTimeLimit} from '../../domain/time/time-limit.js'
 import type {ExternalNetwork} from '../../repositories/pve.js'
@@ -8,8 +8,7 @@ import type {ExternalNetwork} from '../../repositories/pve.js'
 const MAX_BYTES = 4 * 2 ** 20
 const MAX_REDIRECTS = 5
 const TIMEOUT_MS = 30_000
-/** Some sites refuse a request without a user agent. */
-const HEADERS = {accept: 'text/plain, */*', 'user-agent': 'homelab'}
+const HEADERS = {Accept: 'text/plain, */*'}
 
 interface FetcherOptions {
   /** CAs to trust instead of the system's, as PEM. */
@@ -45,64 +44,32 @@ export function textFetcher({ca, timeoutMs = TIMEOUT_MS}: FetcherOptions = {}): 
 type Answer = Result<string | {readonly location: string}, Failure>
 
 async function ask(url: string, signal: AbortSignal, ca: string | undefined): Promise<Answer> {
-  const request = url.startsWith('https:') ? https.request : await plainRequest()
-  return new Promise((resolve) => {
-    const sent = request(url, {agent: false, headers: HEADERS, signal, ...(ca !== undefined && {ca})}, (reply) => {
-      reply.on('error', (error) => resolve(err(unreachable(url, error))))
-      const {location} = reply.headers
-      const status = reply.statusCode ?? 0
-      if (status >= 300 && status < 400 && location !== undefined) {
-        reply.resume()
-        resolve(ok({location}))
-      } else if (status === 200) {
-        void read(url, reply).then(resolve)
-      } else {
-        reply.resume()
-        const kind = status === 404 || status === 410 ? 'not-found' : 'protocol-error'
-        resolve(err(cannot(kind, url, `server returned ${status}`)))
-      }
-    })
-    sent.on('error', (error) => resolve(err(unreachable(url, error))))
-    // If the server switches protocols, Node emits neither a response nor an error.
-    sent.on('upgrade', (_, socket) => {
-      socket.destroy()
-      resolve(err(cannot('protocol-error', url, 'the server switched to another protocol')))
-    })
-    sent.end()
-  })
-}
-
-async function plainRequest(): Promise<typeof import('node:http').request> {
-  // eslint-disable-next-line boundaries/dependencies -- only loaded for plain HTTP, long after startup
-  const http = await import('node:http')
-  return http.request
-}
-
-async function read(url: string, reply: IncomingMessage): Promise<Answer> {
-  const chunks: Buffer[] = []
-  let size = 0
   try {
-    for await (const chunk of reply as AsyncIterable<Buffer>) {
-      size += chunk.length
-      if (size > MAX_BYTES) {
-        reply.destroy()
-        return err(cannot('protocol-error', url, `larger than ${MAX_BYTES / 2 ** 20} MiB`))
-      }
+    const tls = ca === undefined ? undefined : verifiedTls(ca)
+    const reply = await request(new URL(url), {headers: HEADERS, signal, tls})
+    const {location} = reply.headers
+    const status = reply.statusCode ?? 0
+    if (status !== 200) {
+      reply.destroy()
+      if (status >= 300 && status < 400 && location !== undefined) return ok({location})
 
-      chunks.push(chunk)
+      const kind = status === 404 || status === 410 ? 'not-found' : 'protocol-error'
+      return err(cannot(kind, url, `server returned ${status}`))
     }
+
+    const {bytes, isCut} = await readResponse(reply, MAX_BYTES)
+    return isCut ? err(cannot('protocol-error', url, `larger than ${MAX_BYTES / 2 ** 20} MiB`)) : ok(bytes.toString())
   } catch (error) {
+    if (error instanceof ProtocolSwitch) return err(cannot('protocol-error', url, error.message))
     return err(unreachable(url, error as NodeJS.ErrnoException))
   }
-
-  return ok(Buffer.concat(chunks).toString('utf8'))
 }
 
 function unreachable(url: string, {code = '', message, name}: NodeJS.ErrnoException): Failure {
   if (/CERT|SELF_SIGNED|UNABLE_TO_(?:GET|VERIFY)|ALTNAME/.test(code)) {
     return {
       ...cannot('certificate-untrusted', url, `certificate not trusted (${code})`),
-      hint: 'Check the clock. For your own CA, set NODE_EXTRA_CA_CERTS=FILE',
+      hint: 'Check the clock. Add your own CA to the store of the system, or set NODE_EXTRA_CA_CERTS=FILE',
     }
   }
 

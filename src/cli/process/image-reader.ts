@@ -2,6 +2,7 @@ import {createHash} from 'node:crypto'
 import {createReadStream, statSync} from 'node:fs'
 import os from 'node:os'
 import {err, ok, type Result} from 'neverthrow'
+import {bodyOf, request} from '../../config/network/http-request.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import type {ImageReader, ImageReadOptions, PublishedImage} from '../../domain/file/published-image.js'
 import {formatSize} from '../../domain/text/size.js'
@@ -10,6 +11,7 @@ import {fromStream, type UploadSource} from './upload-source.js'
 
 const QCOW2_MAGIC = Buffer.from('514649fb', 'hex')
 const MAX_REDIRECTS = 10
+const IDLE_MS = 300_000
 const REPORT_BYTES = 4 * 2 ** 20
 
 /** Carries a failure through streams, which can only throw. */
@@ -73,11 +75,7 @@ async function reading<T>(
   } catch (error) {
     if (signal?.aborted === true) return fail('interrupted', `interrupted while reading ${stem}; nothing was stored`)
     if (error instanceof StreamError) return err(error.failed)
-
-    // fetch reports network errors as the cause.
-    const {cause, message} = error as Error
-    if (cause instanceof Error) return fail('unreachable', `cannot download ${stem}: ${cause.message}`)
-    return fail('refused', `cannot read ${stem}: ${message}`)
+    return fail('refused', `cannot read ${stem}: ${(error as Error).message}`)
   }
 }
 
@@ -98,21 +96,28 @@ async function publishedFile(image: PublishedImage, options: ImageReadOptions): 
 }
 
 async function* download({location, stem}: PublishedImage, options: ImageReadOptions): Chunks {
+  const broken = (error: unknown): never => {
+    const {code, message} = error as NodeJS.ErrnoException
+    throw new StreamError(failure('unreachable', `cannot download ${stem}: ${message || code}`))
+  }
+
   let url = new URL(location)
   for (let hop = 0; hop <= MAX_REDIRECTS; hop++) {
-    const {body, headers, status} = await fetch(url, {
-      headers: {'accept-encoding': 'identity'},
-      redirect: 'manual',
-      signal: options.signal ?? null,
-    })
-    if (status === 200 && body !== null) {
-      yield* withProgress(body, `download ${stem}`, Number(headers.get('content-length')), options)
+    const response = await request(url, {idleMs: IDLE_MS, signal: options.signal}).catch(broken)
+    const {headers, statusCode: status} = response
+    if (status === 200) {
+      try {
+        yield* withProgress(await bodyOf(response), `download ${stem}`, Number(headers['content-length'] ?? 0), options)
+      } catch (error) {
+        broken(error)
+      }
+
       return
     }
 
-    await body?.cancel()
-    const target = headers.get('location')
-    if (target === null) throw new Error(`${url.host} returned ${status}`)
+    response.destroy()
+    const target = headers.location
+    if (target === undefined) throw new Error(`${url.host} returned ${status}`)
 
     const next = new URL(target, url)
     if (!['https:', url.protocol].includes(next.protocol)) throw new Error(`${url.host} redirects to an insecure URL`)

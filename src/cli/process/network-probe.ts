@@ -1,4 +1,5 @@
-import type {ClientRequest, IncomingMessage} from 'node:http'
+import {unverifiedTls} from '../../config/network/authorities.js'
+import {request} from '../../config/network/http-request.js'
 import {dictionary} from '../../domain/dictionary.js'
 import type {NetworkProbe, ProbeLimits, ProbeResult} from '../../domain/guest/network-probe.js'
 import {MAX_REDIRECTS, RedirectChain} from '../../domain/text/redirect.js'
@@ -31,29 +32,25 @@ export const networkProbe: NetworkProbe = {
   async http(url, {anyCertificate, ...limits}) {
     const chain = new RedirectChain(url)
     const {host} = chain.url
-    // eslint-disable-next-line boundaries/dependencies -- only loaded by a probe, long after startup
-    const [http, https] = await Promise.all([import('node:http'), import('node:https')])
+    const tls = anyCertificate ? unverifiedTls() : undefined
+    const follow = async (signal: AbortSignal): Promise<ProbeResult> => {
+      const response = await request(chain.url, {
+        headers: chain.headers,
+        signal,
+        tls,
+        ...lookupOptions(chain.url.hostname),
+      })
+      const status = response.statusCode ?? 0
+      const step = chain.follow(response)
+      response.destroy()
+      if (step === 'followed') return follow(signal)
+      if (step === 'loop') return {ok: false, seen: `${url} redirects more than ${MAX_REDIRECTS} times`}
+      return {ok: status > 0 && status < 400, seen: `${url} answers ${status}`}
+    }
+
     return settle(limits, host, (signal, done) => {
-      let request: ClientRequest
-      const send = (): void => {
-        const client = chain.url.protocol === 'https:' ? https : http
-        const headers = {accept: '*/*', ...chain.headers}
-        const trust = anyCertificate && {rejectUnauthorized: false}
-        const options = {agent: false, headers, signal, ...trust, ...lookupOptions(chain.url.hostname)}
-        request = client.get(chain.url, options, onResponse).on('error', (error) => done(refusal(host, error)))
-      }
-
-      const onResponse = (response: IncomingMessage): void => {
-        const status = response.statusCode ?? 0
-        const step = chain.follow(response)
-        response.destroy()
-        if (step === 'followed') send()
-        else if (step === 'loop') done({ok: false, seen: `${url} redirects more than ${MAX_REDIRECTS} times`})
-        else done({ok: status > 0 && status < 400, seen: `${url} answers ${status}`})
-      }
-
-      send()
-      return () => request.destroy()
+      follow(signal).then(done, (error: Error) => done(refusal(host, error)))
+      return () => {}
     })
   },
 }

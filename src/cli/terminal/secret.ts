@@ -7,13 +7,23 @@ import {Secret} from '../../domain/text/secret.js'
 import {readStdin} from '../process/read-file.js'
 import type {Runtime} from '../process/runtime.js'
 
+interface SecretFormat {
+  /** Read all lines, as for a list of URLs. */
+  readonly isMultiLine?: boolean
+}
+
 /**
  * Reads a secret from the first line of a file. Fails with `usage` if the file is unreadable, empty, or accessible to
  * other users.
  * @param flag flag with the file name, for messages: `--password-file`
  */
-export function secretInFile(flag: string, file: string, {cwd, env, uid}: Runtime): ResultAsync<Secret, Failure> {
-  return resolveSecret({kind: 'file', path: path.resolve(cwd, file)}, {env, uid}).mapErr(
+export function secretInFile(
+  flag: string,
+  file: string,
+  {cwd, env, uid}: Runtime,
+  format: SecretFormat = {},
+): ResultAsync<Secret, Failure> {
+  return resolveSecret({kind: 'file', path: path.resolve(cwd, file)}, {env, uid, ...format}).mapErr(
     ({hint, message, ...rest}): Failure => ({
       ...rest,
       // A usage error, because the file was named on the command line.
@@ -29,15 +39,24 @@ function fixesPermissions(hint: Prose): boolean {
 }
 
 /** The secret in a file, or on stdin for `-`. */
-export const secretFrom = (flag: string, file: string, runtime: Runtime): ResultAsync<Secret, Failure> =>
-  file === '-' ? secretOnStdin(flag, runtime) : secretInFile(flag, file, runtime)
+export const secretFrom = (
+  flag: string,
+  file: string,
+  runtime: Runtime,
+  format: SecretFormat = {},
+): ResultAsync<Secret, Failure> =>
+  file === '-' ? secretOnStdin(flag, runtime, format) : secretInFile(flag, file, runtime, format)
 
-/** Reads a secret from stdin, which must be a single line. Fails with `usage` for any other input. */
-export function secretOnStdin(flag: string, runtime: Runtime): ResultAsync<Secret, Failure> {
+/** Reads a secret from stdin, which must be a single line by default. Fails with `usage` for any other input. */
+export function secretOnStdin(
+  flag: string,
+  runtime: Runtime,
+  {isMultiLine = false}: SecretFormat = {},
+): ResultAsync<Secret, Failure> {
   return readStdin(runtime)
     .map((text) => text.replace(/\r?\n$/, ''))
     .andThen((text) =>
-      text === '' || /[\r\n]/.test(text)
+      text === '' || (!isMultiLine && /[\r\n]/.test(text))
         ? failAsync('usage', `${flag}: no secret on stdin`, {hint: 'Write it in a single line'})
         : okAsync(new Secret(text)),
     )

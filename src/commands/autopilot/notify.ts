@@ -4,7 +4,6 @@ import {sendTestMessage} from '../../autopilot/cli/test-message.js'
 import type {Autopilot} from '../../autopilot/core/autopilot.js'
 import {programEnvironment} from '../../autopilot/core/programs/environment.js'
 import {Programs} from '../../autopilot/core/programs/program.js'
-import {reportChannel} from '../../autopilot/notifications/channel-failures.js'
 import {Outbox} from '../../autopilot/notifications/outbox.js'
 import {freshSummary} from '../../autopilot/server/daemon/summary.js'
 import {listFlags} from '../../cli/flags.js'
@@ -133,6 +132,6 @@ export default class AutopilotNotify extends AutopilotCommand {
     const programs = new Programs(programEnvironment(this.runtime.env, environment), {signal: this.signal})
     this.unwrap(await sendTestMessage(channel, programs))
     const autopilot = await this.open()
-    reportChannel(autopilot, channel)
+    autopilot.part(Outbox).recordTest(channel)
   }
 }

@@ -69,7 +69,7 @@ async function execute(
   let exitCode = 0
 
   for (const name of Object.keys(process.env)) {
-    if (/^HOMELAB_|^(NO_COLOR|FORCE_COLOR|DEBUG)$/.test(name)) delete process.env[name]
+    if (/^HOMELAB_|^(NO_COLOR|FORCE_COLOR|DEBUG|NODE_EXTRA_CA_CERTS|SSL_CERT_\w+)$/.test(name)) delete process.env[name]
   }
 
   Object.assign(

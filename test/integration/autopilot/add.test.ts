@@ -266,6 +266,12 @@ describe('autopilot add and autopilot edit', () => {
     expect(fs.existsSync(at('secrets'))).to.equal(false)
   })
 
+  it('saves every line of a list of Apprise URLs', async () => {
+    const stdin = 'json://127.0.0.1/phone\njson://127.0.0.1/mail\n'
+    expect((await autopilot('add alert apprise --urls-file - --skip-test', {stdin})).exitCode).to.equal(0)
+    expect(fs.readFileSync(config().notifications[0].urls_file, 'utf8')).to.equal(stdin)
+  })
+
   it('names the flag that a channel type or check type lacks or does not have', async () => {
     await isRefused('add alert slack', 2, '--url-file')
     await isRefused('add alert slack --url https://example.org/hook', 2, '--url-file')

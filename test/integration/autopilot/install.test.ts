@@ -79,6 +79,12 @@ describe('an installed daemon', () => {
     expect(home.read(UNIT)).to.equal(before)
   })
 
+  it('trusts the certificate authorities of the shell, also after another install', async () => {
+    await run('install', {NODE_EXTRA_CA_CERTS: '/etc/home-ca.pem'})
+    await run('install')
+    expect(home.read(UNIT)).to.contain('Environment=NODE_EXTRA_CA_CERTS=/etc/home-ca.pem')
+  })
+
   it('is outdated if its unit lacks a line, but not if the owner has added one', async () => {
     await run('install')
     const {exitCode} = await run('status')

@@ -1,10 +1,10 @@
-import tls from 'node:tls'
 import {expect} from 'chai'
 import sinon from 'sinon'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {openConnection, type Connection, type ConnectionDeps} from '../../../src/proxmox/connection.js'
 import {probeCertificate} from '../../../src/proxmox/fingerprint.js'
 import type {ConnectionSettings, Trust} from '../../../src/proxmox/settings.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {authority, selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
 import {answer, httpsServer, type TestServer} from '../../helpers/network/https-server.js'
 import {expectErr, expectOk} from '../../helpers/result.js'
@@ -50,15 +50,13 @@ describe('trust in a server', () => {
   it("trusts a CA in the system's store, but not on behalf of another machine", async () => {
     const home = await authority('Home')
     const server = await serve(await home.issue(['127.0.0.1']))
-    const stores = (store: string) => (store === 'system' ? [home.cert] : [])
-    // Node.js 20 lacks this function.
-    const runtime: Record<string, unknown> = tls
-    if ('getCACertificates' in runtime) sinon.stub(runtime, 'getCACertificates').value(stores)
-    else sinon.define(runtime, 'getCACertificates', stores)
+    const folder = new ConfigFolder()
+    sinon.stub(process, 'env').value({...process.env, SSL_CERT_FILE: folder.write('bundle.pem', home.cert)})
 
     expect((await connect(server, {kind: 'system'}).request('get', '/version')).isOk()).to.equal(true)
     expect(expectOk(await probeCertificate(server.url)).trustedBySystem).to.equal(true)
     expect(expectOk(await probeCertificate(server.url, {publicOnly: true})).trustedBySystem).to.equal(false)
+    folder.remove()
   })
 
   it('checks the pin of every connection, and resumes no session', async () => {

@@ -13,6 +13,10 @@ export const port = z.int().check(z.minimum(1), z.maximum(65_535))
 export const duration = titled('duration', z.string().check(z.refine((value) => parseConfigDuration(value).isOk())))
 
 export const path = titled('absolute path', z.string().check(z.regex(/^\//)))
+export const caFile = optional(
+  text,
+  'PEM file with the certificate authority that signed the TLS certificate of the server. Default: the authorities that the system trusts.',
+)
 export const certificateFingerprint = titled(
   'SHA-256 fingerprint',
   z.string().check(z.refine((value) => normalizeFingerprint(value) !== undefined)),

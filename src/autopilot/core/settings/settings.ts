@@ -288,7 +288,13 @@ export interface Channel {
   /** Tests the notification channel without sending a message: reads its secrets and connects to its server. */
   check(): Promise<Result<void, Failure>>
   /** Tries once to send a message. Fails with `outcome-unknown` if it may have arrived although the server did not answer. */
-  send(message: Message, programs: Programs): Promise<Result<void, Failure>>
+  send(message: Message, programs: Programs, audience?: Audience): Promise<Result<void, Failure>>
+}
+
+/** Limits a message to some recipients of a channel, by the names that its failures have used. Default: all. */
+export interface Audience {
+  readonly only?: string
+  readonly except?: readonly string[]
 }
 
 /**

@@ -149,6 +149,7 @@ create table outbox (
   message text,
   sent_at integer,
   is_doubtful integer,
+  recipient text, -- set for the copy of a sent notification that one recipient has yet to get
   primary key (id, channel)
 ) strict;
 create index waiting on outbox (channel, not_before) where sent_at is null;

@@ -1,8 +1,9 @@
 # Requests a URL from inside a guest, and follows redirects like the normal HTTP check. It then defines
 # "expect_text TEXT PROBLEM" for the answer. EXPECTED_STATUS has codes between spaces, and is empty for the default.
+# AUTHORITIES has certificates in PEM format, and is empty for those of the guest.
 #
 # Arguments: none
-# Variables: CHECKED_HOST, CHECKED_URL, EXPECTED_STATUS, FOLLOWS_REDIRECTS, IS_INSECURE
+# Variables: AUTHORITIES, CHECKED_HOST, CHECKED_URL, EXPECTED_STATUS, FOLLOWS_REDIRECTS, IS_INSECURE
 # Variables: MAX_REDIRECTS, REDIRECT_REASON, TIMEOUT_SECONDS
 # Output: the problems, or nothing if the check passes
 # Runs: in a restored guest, as root
@@ -15,7 +16,8 @@ report() {
 # Connects to 127.0.0.1, but keeps the URL's host name, so that the TLS certificate still matches.
 request() {
   curl --silent --show-error --globoff --max-time "$TIMEOUT_SECONDS" --connect-to ::127.0.0.1: --noproxy '*' \
-    ${IS_INSECURE:+--insecure} --write-out '\n%{http_code} %{redirect_url}' \
+    ${IS_INSECURE:+--insecure} ${AUTHORITIES:+--cacert "$ca_file"} \
+    --header 'Accept-Encoding: identity' --write-out '\n%{http_code} %{redirect_url}' \
     --cookie "$jar" --cookie-jar "$jar" --url "$url"
 }
 
@@ -34,7 +36,8 @@ expect_text() {
 }
 
 command -v curl >/dev/null || report 'cannot check: curl is not installed'
-jar=$(mktemp) && trap 'rm -f "$jar"' EXIT
+jar=$(mktemp) && ca_file=$(mktemp) && trap 'rm -f "$jar" "$ca_file"' EXIT
+printf '%s\n' "$AUTHORITIES" >"$ca_file"
 
 url=$CHECKED_URL redirects=0
 while true; do

@@ -1,4 +1,5 @@
 import {described, optional} from '../../../domain/described.js'
+import {parseIp} from '../../../domain/text/ip-address.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 import {cannotCheck, checkFailed} from '../../core/settings/check-outcome.js'
 import {hostName, text} from '../../core/settings/fields.js'
@@ -10,6 +11,9 @@ const settings = {
   address: optional(text, 'IP address that the DNS response must contain. Default: any IPv4 address.'),
 }
 type DnsCheck = CheckWith<typeof settings>
+
+/** An IPv6 address has several spellings. */
+const canonical = (address: string): string => parseIp(address)?.value.toString() ?? address
 
 export const dns: CheckKind = {
   type: 'dns',
@@ -25,7 +29,7 @@ export const dns: CheckKind = {
       if (server !== undefined) resolver.setServers([server])
 
       const found = await (address?.includes(':') ? resolver.resolve6(name) : resolver.resolve4(name))
-      return address === undefined || found.includes(address)
+      return address === undefined || found.some((other) => canonical(other) === canonical(address))
         ? undefined
         : checkFailed(`${name} resolves to ${found.join(', ')} instead of ${address}`)
     } catch (error) {

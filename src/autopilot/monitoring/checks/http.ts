@@ -1,15 +1,19 @@
 import type {IncomingMessage} from 'node:http'
 import type {TLSSocket} from 'node:tls'
+import {ok, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
+import {readCaFile, unverifiedTls, verifiedTls} from '../../../config/network/authorities.js'
+import {readResponse, request} from '../../../config/network/http-request.js'
 import {described, optional} from '../../../domain/described.js'
+import type {Failure} from '../../../domain/failure.js'
 import {namedScript} from '../../../domain/shell/script-name.js'
 import {shellScript} from '../../../domain/shell/script.js'
 import {isRedirect, MAX_REDIRECTS, RedirectChain} from '../../../domain/text/redirect.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
 import {jsonOf} from '../../../domain/unknown-value.js'
 import type {CheckKind, HealthCheckContext, CheckWith, InsideCheck} from '../../core/drivers/check.js'
-import {checkFailed, outcomeFor, type CheckOutcome} from '../../core/settings/check-outcome.js'
-import {text, webAddress} from '../../core/settings/fields.js'
+import {cannotCheck, checkFailed, outcomeFor, type CheckOutcome} from '../../core/settings/check-outcome.js'
+import {caFile, text, webAddress} from '../../core/settings/fields.js'
 import checkHttp from './check-http.sh'
 import {expiryWarning} from './expiry.js'
 import {lookupOf, describeSocketError, socketProblem} from './socket.js'
@@ -20,7 +24,10 @@ const settings = {
     z.union([z.int(), z.array(z.int()).check(z.minLength(1))]),
     'HTTP status codes with which the health check passes. An HTTP health check follows redirects on the same host unless `expected_status` lists a redirect code. Default: any code below 400, but a redirect to another host counts as not checked.',
   ),
-  contains: optional(text, 'Text that the HTTP response body must contain for the health check to pass.'),
+  contains: optional(
+    text,
+    'Text that the HTTP response body must contain for the health check to pass. Only the first 16 MiB are read.',
+  ),
   json: optional(
     z.record(text, z.union([z.string(), z.number(), z.boolean(), z.literal(null)])),
     'Values that the JSON response must contain, by dotted path, such as `{data.state: ready}`.',
@@ -29,6 +36,7 @@ const settings = {
     z.int().check(z.minimum(0)),
     'Send a warning if the TLS certificate expires in fewer than this number of days. The service stays up. `0` turns the warning off. Default: 14 days, or a fifth of the lifetime of the certificate if that is less.',
   ),
+  ca_file: caFile,
   verify_ssl: optional(
     z.boolean(),
     'Set to `false` to accept any TLS certificate, such as a self-signed certificate.',
@@ -37,7 +45,7 @@ const settings = {
 }
 export type HttpCheck = CheckWith<typeof settings>
 
-const MAX_BODY_BYTES = 2 ** 20
+const MAX_BODY_MIB = 16
 
 const hostOf = ({url}: HttpCheck): string => new URL(url).hostname.replace(/^\[|\]$/g, '')
 
@@ -60,7 +68,15 @@ function redirectReason({url}: HttpCheck, otherHost: string): string {
   return `the redirect of ${withoutSecrets(new URL(url))} leads to ${otherHost}. Check the application's own address, or set expected_status`
 }
 
+/** Returns the authorities of `ca_file`, or undefined if the check uses none of its own. */
+function authoritiesOf({ca_file: file, verify_ssl: verifies}: HttpCheck): Result<string | undefined, Failure> {
+  return file === undefined || verifies === false ? ok(undefined) : readCaFile(file)
+}
+
 async function find(check: HttpCheck, {onCertificate, signal}: HealthCheckContext): Promise<CheckOutcome> {
+  const authorities = authoritiesOf(check)
+  if (authorities.isErr()) return cannotCheck(authorities.error.message)
+
   const chain = new RedirectChain(check.url)
   const original = chain.url
   const describe = (problem: string | undefined): string | undefined => {
@@ -70,7 +86,7 @@ async function find(check: HttpCheck, {onCertificate, signal}: HealthCheckContex
   }
 
   for (;;) {
-    const response = await get(chain, check, signal)
+    const response = await get(chain, check, authorities.value, signal)
     if (response instanceof Error) return socketProblem(response, describe(describeSocketError(response))!)
 
     try {
@@ -93,16 +109,16 @@ async function find(check: HttpCheck, {onCertificate, signal}: HealthCheckContex
   }
 }
 
-async function get(chain: RedirectChain, check: HttpCheck, signal: AbortSignal): Promise<Error | IncomingMessage> {
+async function get(
+  {headers, url}: RedirectChain,
+  check: HttpCheck,
+  authorities: string | undefined,
+  signal: AbortSignal,
+): Promise<Error | IncomingMessage> {
   const lookup = await lookupOf(hostOf(check), signal)
-  const client =
-    chain.url.protocol === 'https:'
-      ? await import('node:https')
-      : // eslint-disable-next-line boundaries/dependencies -- loaded by a check alone, long after the start
-        await import('node:http')
-  const headers = {accept: '*/*', 'user-agent': 'homelab', ...chain.headers}
-  const options = {agent: false, headers, rejectUnauthorized: check.verify_ssl !== false, signal, ...lookup}
-  return new Promise((resolve) => void client.get(chain.url, options, resolve).on('error', resolve))
+  const own = authorities === undefined ? undefined : verifiedTls(authorities)
+  const tls = check.verify_ssl === false ? unverifiedTls() : own
+  return request(url, {headers, signal, tls, ...lookup}).catch((error: Error) => error)
 }
 
 async function responseProblem(check: HttpCheck, response: IncomingMessage): Promise<string | undefined> {
@@ -111,14 +127,13 @@ async function responseProblem(check: HttpCheck, response: IncomingMessage): Pro
   if (!(expected === undefined ? status < 400 : [expected].flat().includes(status))) return `answers ${status}`
   if (contains === undefined && json === undefined) return undefined
 
-  let text = ''
-  try {
-    for await (const part of response.setEncoding('utf8')) {
-      text += part
-      if (text.length > MAX_BODY_BYTES) break
-    }
-  } catch (error) {
-    return describeSocketError(error as Error)
+  const until = json === undefined ? contains : undefined
+  const body = await readResponse(response, MAX_BODY_MIB * 2 ** 20, until).catch((error: Error) => error)
+  if (body instanceof Error) return describeSocketError(body)
+
+  const text = body.bytes.toString()
+  if (body.isCut && (until === undefined || !text.includes(until))) {
+    return `returned more than ${MAX_BODY_MIB} MiB, which is the limit for contains and json`
   }
 
   if (contains !== undefined && !text.includes(contains)) return `returned a response without "${contains}"`
@@ -156,6 +171,12 @@ function shown(value: unknown): string {
 
 function inside(check: HttpCheck): InsideCheck {
   const {contains, expected_status: expected = [], json, url} = check
+  const authorities = authoritiesOf(check)
+  if (authorities.isErr()) {
+    const report = shellLine(['printf', String.raw`%s\n`, `cannot check: ${authorities.error.message}`])
+    return {name: url, script: namedScript('check-http', report)}
+  }
+
   const texts = [
     ...(contains === undefined ? [] : [contains]),
     // Search the response for the expected JSON values as plain text, because a shell cannot parse JSON.
@@ -164,7 +185,8 @@ function inside(check: HttpCheck): InsideCheck {
   const expectations = texts.map((text) =>
     shellLine(['expect_text', text.replaceAll(' ', ''), `answers without ${text}`]),
   )
-  const request = shellScript([checkHttp], {
+  const fetching = shellScript([checkHttp], {
+    AUTHORITIES: authorities.value ?? '',
     CHECKED_HOST: new URL(url).hostname,
     CHECKED_URL: url,
     EXPECTED_STATUS: [expected].flat().join(' '),
@@ -174,5 +196,5 @@ function inside(check: HttpCheck): InsideCheck {
     REDIRECT_REASON: redirectReason(check, 'another host'),
     TIMEOUT_SECONDS: Math.ceil(check.timeoutMs / 1000),
   })
-  return {name: url, script: namedScript('check-http', [request, ...expectations].join('\n'))}
+  return {name: url, script: namedScript('check-http', [fetching, ...expectations].join('\n'))}
 }

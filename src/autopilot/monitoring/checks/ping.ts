@@ -21,10 +21,11 @@ export const ping: CheckKind = {
 
     const {kind, message} = pinged.error
     if (kind === 'not-supported') return cannotCheck(message)
-    // In a container without CAP_NET_RAW, or behind a local firewall that blocks outgoing packets.
+    // In a container without CAP_NET_RAW, behind a local firewall that blocks outgoing packets, or in a user's daemon,
+    // where `NoNewPrivileges` disables the file capability of ping. So `setcap` would not help.
     if (lacksPrivilege(errorOutput(pinged.error))) {
       return cannotCheck(
-        'ping is not permitted on this machine. Use another type of health check, or allow ping by running: setcap cap_net_raw+ep /usr/bin/ping',
+        'ping is not permitted on this machine. Use another type of health check, or allow ping with the line "net.ipv4.ping_group_range = 0 65535" in /etc/sysctl.d/ping.conf, and run as root: sysctl --system',
       )
     }
 

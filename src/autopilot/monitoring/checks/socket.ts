@@ -4,6 +4,9 @@ import {publicLookup} from '../../core/programs/lookup.js'
 import {checkFailed, noAnswer, type CheckProblem} from '../../core/settings/check-outcome.js'
 import {isPublic} from '../../core/settings/health-check.js'
 
+const UNKNOWN_AUTHORITY =
+  'has a certificate from an unknown authority. To trust that authority, set ca_file, or add it to the store of the system'
+
 /** Descriptions of socket error codes. The host name is put in front of a description to form a sentence. */
 const DESCRIPTIONS = dictionary<string>({
   CERT_HAS_EXPIRED: 'has an expired certificate',
@@ -18,9 +21,9 @@ const DESCRIPTIONS = dictionary<string>({
   ESERVFAIL: 'cannot be resolved, because the DNS server failed',
   ETIMEOUT: 'cannot be resolved, because the DNS query timed out',
   ERR_TLS_CERT_ALTNAME_INVALID: 'has a certificate for a different host name',
-  SELF_SIGNED_CERT_IN_CHAIN: 'has a certificate from an unknown authority. To accept it, set verify_ssl: false',
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: 'has a certificate from an unknown authority. To accept it, set verify_ssl: false',
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: 'has a certificate from an unknown authority. To accept it, set verify_ssl: false',
+  SELF_SIGNED_CERT_IN_CHAIN: UNKNOWN_AUTHORITY,
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: UNKNOWN_AUTHORITY,
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: UNKNOWN_AUTHORITY,
 })
 
 /** The errors that a machine without a network gets. Its resolver may claim that a name does not exist. */

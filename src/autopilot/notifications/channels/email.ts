@@ -2,13 +2,15 @@ import {Readable} from 'node:stream'
 import {err, ok, type Result} from 'neverthrow'
 import type SMTPConnection from 'nodemailer/lib/smtp-connection'
 import {described, optional} from '../../../domain/described.js'
+import type {FailureDetails} from '../../../domain/failure-details.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {withTimeLimit} from '../../../domain/time/time-limit.js'
 import {port, text, words} from '../../core/settings/fields.js'
 import {textWithLink} from './formatting.js'
 import {channelKind, secret} from './kind.js'
 import {deliveryFailure, SEND_TIMEOUT_MS} from './post.js'
-import {certificateError, tlsOptions, trustSettings, type ChannelTrust} from './trust.js'
+import {chooseRecipients, combineFailures} from './recipients.js'
+import {acceptsAny, certificateError, tlsOptions, trustSettings, type ChannelTrust} from './trust.js'
 
 const SUBMISSION_PORT = 587
 const TLS_PORT = 465
@@ -38,7 +40,7 @@ export const email = channelKind({
     to: described(words, 'Email addresses of the recipients.'),
     ...trustSettings,
   },
-  async send({from, to, ...server}, {id, severity, title, ...message}) {
+  async send({from, to, ...server}, {id, severity, title, ...message}, {audience}) {
     const {default: MailComposer} = await import('nodemailer/lib/mail-composer')
     const mail = new MailComposer({
       from,
@@ -48,6 +50,10 @@ export const email = channelKind({
       priority: PRIORITIES[severity],
       messageId: `<${id}@homelab>`,
     }).compile()
+    const envelope = mail.getEnvelope()
+    const recipients = chooseRecipients(envelope.to, audience)
+    if (audience?.only !== undefined && recipients.length === 0) return ok(undefined)
+
     const content = await mail.build()
     let isTransmitted = false
     /**
@@ -60,20 +66,28 @@ export const email = channelKind({
     }
 
     const send = async (connection: SMTPConnection): Promise<Result<void, Failure>> => {
-      const {rejected} = await new Promise<SMTPConnection.SentMessageInfo>((resolve, reject) =>
-        connection.send(mail.getEnvelope(), Readable.from(readBody()), (error, info) =>
+      const {rejectedErrors = []} = await new Promise<SMTPConnection.SentMessageInfo>((resolve, reject) =>
+        connection.send({...envelope, to: [...recipients]}, Readable.from(readBody()), (error, info) =>
           error ? reject(error) : resolve(info),
         ),
       )
-      return rejected.length === 0
-        ? ok(undefined)
-        : fail('partial', `the mail server rejected the recipient ${rejected.map(String).join(', ')}`)
+      const failures = rejectedErrors.map(({recipient = '', responseCode = 0}): [string, Failure] => {
+        const reason = `the mail server ${responseCode < 500 ? 'deferred' : 'rejected'} the recipient ${recipient}`
+        return [recipient, deliveryFailure(false, reason, retryAdvice(responseCode))]
+      })
+      return combineFailures(recipients.length, new Map(failures))
     }
 
     return connected(server, send, () => isTransmitted)
   },
   check: (server) => connected(server, async () => ok(undefined)),
 })
+
+/** A 4xx reply means "try again later", as with greylisting. A 5xx reply is final. */
+function retryAdvice(responseCode: number): FailureDetails | undefined {
+  if (responseCode < 400) return undefined
+  return responseCode < 500 ? {isBusy: true} : {isPermanent: true}
+}
 
 /**
  * Connects to an SMTP server, verifies its certificate, logs in, and then runs `work`.
@@ -89,14 +103,13 @@ async function connected(
   const {default: Connection} = await import('nodemailer/lib/smtp-connection')
   // Send the SMTP password only over TLS to a trusted server. If no login is configured, TLS is used whenever the
   // server offers it.
-  const trust = {...server, isOpen: user === undefined && server.ca_file === undefined}
-  const isOpen = trust.isOpen && server.fingerprint === undefined
+  const trust = {...server, isOpen: user === undefined}
   const connection = new Connection({
     host,
     port: at,
     secure: at === TLS_PORT,
-    requireTLS: !isOpen && at !== TLS_PORT,
-    tls: tlsOptions(server),
+    requireTLS: !acceptsAny(trust) && at !== TLS_PORT,
+    tls: tlsOptions(trust),
     connectionTimeout: SEND_TIMEOUT_MS,
     greetingTimeout: SEND_TIMEOUT_MS,
     socketTimeout: SEND_TIMEOUT_MS,
@@ -119,13 +132,18 @@ async function connected(
   }
 
   try {
-    return await withTimeLimit(2 * SEND_TIMEOUT_MS, use)
+    const result = await withTimeLimit(2 * SEND_TIMEOUT_MS, use)
+    connection.quit()
+    return result
   } catch (error) {
     const {message, responseCode = 0} = error as SMTPConnection.SMTPError
+    // Without a reply, the server may still be reading the email, and would take QUIT for a line of it.
+    if (responseCode !== 0) connection.quit()
+
     // A 5xx response after the email body means that the server rejected the content, as spam filters do.
     return isTransmitted() && responseCode >= 500
       ? fail('refused', message)
-      : err(deliveryFailure(isTransmitted() && responseCode === 0, message, responseCode >= 400 && responseCode < 500))
+      : err(deliveryFailure(isTransmitted() && responseCode === 0, message, retryAdvice(responseCode)))
   } finally {
     connection.close()
   }

@@ -7,7 +7,7 @@ const FENCE = '```'
 /**
  * Formats a message as a Markdown code block. Alerts quote text from servers and guests, and a code block stops chat
  * services from interpreting mentions, links and markup in that text.
- * @param maxLength maximum number of characters before escaping
+ * @param maxLength maximum number of characters after escaping
  * @param escape escapes characters that are special even inside a code block
  */
 export function codeBlock(
@@ -17,8 +17,15 @@ export function codeBlock(
 ): string {
   const link = url === undefined ? '' : `\n${url}`
   const literal = `${title}\n${text}`.replaceAll('`', "'")
-  const shown = fitText({notifications, text: literal}, maxLength - link.length - 2 * (FENCE.length + 1))
-  return `${FENCE}\n${escape(shown)}\n${FENCE}${link}`
+  const available = maxLength - link.length - 2 * (FENCE.length + 1)
+  let limit = Math.min(available, literal.length)
+  let shown = escape(fitText({notifications, text: literal}, limit))
+  while (shown.length > available && limit > 0) {
+    limit = Math.floor((limit * available) / shown.length)
+    shown = escape(fitText({notifications, text: literal}, limit))
+  }
+
+  return `${FENCE}\n${shown}\n${FENCE}${link}`
 }
 
 /**

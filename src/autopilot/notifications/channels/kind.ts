@@ -1,11 +1,12 @@
 import {err, ok, type Result} from 'neverthrow'
 import type * as z from 'zod/mini'
 import {withoutSecrets, type Failure} from '../../../domain/failure.js'
+import {trimmedLines} from '../../../domain/text/lines.js'
 import {redact} from '../../../domain/text/redact.js'
 import type {Plugin} from '../../core/programs/plugin.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {Message} from '../../core/settings/notification.js'
-import type {Channel, ReadSecret} from '../../core/settings/settings.js'
+import type {Audience, Channel, ReadSecret} from '../../core/settings/settings.js'
 import {deliveryFailure, testConnection} from './post.js'
 
 /**
@@ -34,6 +35,7 @@ interface ChannelContext {
   readonly programs: Programs
   /** The plugin to run. Set only for channels of type `plugin`. */
   readonly plugin?: Plugin
+  readonly audience?: Audience | undefined
 }
 
 /**
@@ -118,7 +120,8 @@ export function newChannel(
     if (values.isErr()) return err(values.error)
 
     const done = await attempt(async () => work({...settings, ...values.value}))
-    return done.mapErr((failed) => withoutSecrets(failed, (text) => redact(text, Object.values(values.value))))
+    const hidden = Object.values(values.value).flatMap((value) => trimmedLines(value))
+    return done.mapErr((failed) => withoutSecrets(failed, (text) => redact(text, hidden)))
   }
 
   return {
@@ -131,7 +134,8 @@ export function newChannel(
         async (all) =>
           kind.check?.(all) ?? (typeof all['url'] === 'string' ? testConnection(all['url'], all) : ok(undefined)),
       ),
-    send: (message, programs) => use((all) => kind.send(all, message, {programs, ...(plugin && {plugin})})),
+    send: (message, programs, audience) =>
+      use((all) => kind.send(all, message, {audience, programs, ...(plugin && {plugin})})),
   }
 }
 

@@ -1,3 +1,4 @@
+import {fail} from '../../../domain/failure.js'
 import {isPublic} from '../../core/settings/health-check.js'
 import {fitText} from './formatting.js'
 import {channelKind, requiredSecret, secret} from './kind.js'
@@ -19,14 +20,21 @@ export const ntfy = channelKind({
     ...trustSettings,
   },
   async send({token, url, ...trust}, {id, notifications, severity, text, title, url: click}) {
-    const [, server = '', topic] = /^(.*)\/([^/]+)\/?$/.exec(url) ?? []
+    const server = new URL(url)
+    const [, root = '', topic] = /^(.*)\/([^/]+)\/?$/.exec(server.pathname) ?? []
+    if (topic === undefined) {
+      return fail('config-invalid', 'the URL must end with a topic, as in https://ntfy.sh/my-lab')
+    }
+
+    // JSON goes to the root of the server. The query stays, because it can hold the login.
+    server.pathname = root
     const fitting = Buffer.from(text).subarray(0, MAX_BYTES).toString()
     const message = fitText({notifications, text}, fitting.length)
     return post(
-      server,
+      server.href,
       {topic, title, message, priority: PRIORITIES[severity], ...(click !== undefined && {click})},
       {'X-Id': id, ...(token !== undefined && {Authorization: `Bearer ${token}`})},
-      {...trust, isOpen: isOpen(server, token)},
+      {...trust, isOpen: isOpen(url, token)},
     )
   },
   check: ({token, url, ...trust}) => testConnection(url, {...trust, isOpen: isOpen(url, token)}),
@@ -37,6 +45,6 @@ export const ntfy = channelKind({
  * accepted from such a server.
  */
 function isOpen(url: string, token: string | undefined): boolean {
-  const {hostname, username} = new URL(url)
-  return token === undefined && username === '' && !isPublic(hostname)
+  const {hostname, search, username} = new URL(url)
+  return token === undefined && username === '' && search === '' && !isPublic(hostname)
 }

@@ -1,7 +1,10 @@
 import type {IncomingMessage} from 'node:http'
 import {err, ok, type Result} from 'neverthrow'
+import {basicLogin, readResponse, request} from '../../../config/network/http-request.js'
+import type {FailureDetails} from '../../../domain/failure-details.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {redact} from '../../../domain/text/redact.js'
+import {secondsUntil} from '../../../domain/time/retry-after.js'
 import {withTimeLimit} from '../../../domain/time/time-limit.js'
 import {jsonOf} from '../../../domain/unknown-value.js'
 import {connectVerified, UntrustedCertificate, type ChannelTrust} from './trust.js'
@@ -15,6 +18,8 @@ const REFUSED: ReadonlySet<number> = new Set([400, 413, 422])
 /** The fields in which ntfy and Pushover get their secrets. */
 const SECRET_FIELDS: ReadonlySet<string> = new Set(['token', 'topic', 'user'])
 const BUSY: ReadonlySet<number> = new Set([429, 503])
+/** HTTP status codes for a wrong token, or a deleted webhook. */
+const PERMANENT: ReadonlySet<number> = new Set([401, 403, 404, 410])
 
 /**
  * Posts JSON to a URL, which may contain credentials. Redirects are not followed, because they could leak the
@@ -46,47 +51,35 @@ interface WebRequest {
  */
 export async function sendRequest(
   url: string,
-  {headers, method, secrets = [], text = '', trust = {}}: WebRequest,
+  {headers, method, secrets = [], text, trust = {}}: WebRequest,
 ): Promise<Result<void, Failure>> {
   if (!URL.canParse(url) || !/^https?:/.test(url)) {
     return err(deliveryFailure(false, 'the URL is not a valid HTTP or HTTPS address'))
   }
 
   const address = new URL(url)
-  // Users often put a password in a URL without encoding it, so treat a stray `%` as a literal character.
-  const login = [address.username, address.password]
-    .map((part) => decodeURIComponent(part.replaceAll(/%(?![\da-f]{2})/gi, '%25')))
-    .join(':')
-  const basicLogin = Buffer.from(login).toString('base64')
+  const login = basicLogin(address) ?? ''
   let isSent = false
   const send = async (signal: AbortSignal): Promise<Result<void, Failure>> => {
     const socket = await connectVerified(address, trust, signal)
-    // eslint-disable-next-line boundaries/dependencies -- imported on first use, so it does not slow down startup
-    const {request} = await import('node:http')
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const sent = request({
-        path: address.pathname + address.search,
-        method,
-        signal,
-        createConnection: () => socket,
-        headers: {
-          ...(text !== '' && {'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(text)}),
-          ...(login !== ':' && {Authorization: `Basic ${basicLogin}`}),
-          Host: address.host,
-          ...headers,
-        },
-      })
-      sent.on('error', reject).on('response', resolve)
-      // The connection can close without a response or an error, for example if the server expects another protocol.
-      sent.on('close', () => reject(new Error('closed')))
-      sent.end(text, () => (isSent = true))
+    const response = await request(address, {
+      method,
+      headers: {...(text !== undefined && {'Content-Type': 'application/json'}), ...headers},
+      body: text,
+      signal,
+      socket,
+      onSent: () => (isSent = true),
     })
     const {statusCode: status = 0} = response
-    const hidden = [...keysIn(address), login.replace(/^[^:]*:/, ''), basicLogin, ...secrets]
-    const problem = problemIn(status, await readBody(response), hidden)
-    response.destroy()
+    const password = Buffer.from(login, 'base64')
+      .toString()
+      .replace(/^[^:]*:/, '')
+    const problem = problemIn(status, await readBody(response), [...keysIn(address), password, login, ...secrets])
+    socket.destroy()
     if (problem === undefined) return ok(undefined)
-    return err(REFUSED.has(status) ? failure('refused', problem) : deliveryFailure(false, problem, BUSY.has(status)))
+    return err(
+      REFUSED.has(status) ? failure('refused', problem) : deliveryFailure(false, problem, retryAdvice(response)),
+    )
   }
 
   try {
@@ -96,21 +89,23 @@ export async function sendRequest(
   }
 }
 
-const MAX_RESPONSE_LENGTH = 2 ** 14
+/** Returns what a failed response says about the next attempt. */
+function retryAdvice({headers, statusCode: status = 0}: IncomingMessage): FailureDetails {
+  const retryAfterSeconds = secondsUntil(headers['retry-after'], headers.date ?? new Date().toUTCString())
+  return {
+    status,
+    ...(BUSY.has(status) && {isBusy: true}),
+    ...(PERMANENT.has(status) && {isPermanent: true}),
+    ...(retryAfterSeconds !== undefined && {retryAfterSeconds}),
+  }
+}
+
+const MAX_RESPONSE_BYTES = 2 ** 14
 
 /** Returns the text of a response. Empty if it is too long to be an error message, or breaks off. */
 async function readBody(response: IncomingMessage): Promise<string> {
-  let text = ''
-  try {
-    for await (const part of response.setEncoding('utf8')) {
-      text += part
-      if (text.length > MAX_RESPONSE_LENGTH) return ''
-    }
-  } catch {
-    return ''
-  }
-
-  return text
+  const body = await readResponse(response, MAX_RESPONSE_BYTES).catch(() => undefined)
+  return body?.isCut === false ? body.bytes.toString() : ''
 }
 
 /**
@@ -170,8 +165,8 @@ const isTimeout = (error: unknown): boolean => ['AbortError', 'TimeoutError'].in
 
 /**
  * Returns the failure for an undelivered notification.
- * @param isBusy true if the server asked for a later retry, as mail servers with greylisting do
+ * @param details what the server has said about the next attempt. Absent if it has not answered.
  */
-export function deliveryFailure(mayHaveArrived: boolean, why: string, isBusy = false): Failure {
-  return failure(mayHaveArrived ? 'outcome-unknown' : 'unreachable', why, isBusy ? {details: {isBusy}} : {})
+export function deliveryFailure(mayHaveArrived: boolean, why: string, details?: FailureDetails): Failure {
+  return failure(mayHaveArrived ? 'outcome-unknown' : 'unreachable', why, details && {details})
 }

@@ -4,6 +4,7 @@ import {text} from '../../core/settings/fields.js'
 import {fitText} from './formatting.js'
 import {channelKind, requiredSecret} from './kind.js'
 import {post} from './post.js'
+import {trustSettings} from './trust.js'
 
 const MAX_CHARACTERS = 4096
 
@@ -13,8 +14,9 @@ export const telegram = channelKind({
   settings: {
     url: requiredSecret('Bot API URL that includes the bot token: `https://api.telegram.org/botTOKEN/sendMessage`.'),
     chat_id: described(z.union([text, z.int()]), 'ID of the Telegram chat that receives the notifications.'),
+    ...trustSettings,
   },
-  send({chat_id: chat, url}, {id, notifications, severity, text, title, url: link}) {
+  send({chat_id: chat, url, ...trust}, {id, notifications, severity, text, title, url: link}) {
     const literal = fitText({notifications, text: `${title}\n${text}`}, MAX_CHARACTERS - (link?.length ?? 0) - 1)
     // Send the text as a code block, so that Telegram ignores mentions and links in text that came from servers and
     // guests.
@@ -29,6 +31,7 @@ export const telegram = channelKind({
         link_preview_options: {is_disabled: true},
       },
       {'Idempotency-Key': id},
+      trust,
     )
   },
 })

@@ -1,10 +1,11 @@
-import fs from 'node:fs'
 import type {Socket} from 'node:net'
 import type {ConnectionOptions, TLSSocket} from 'node:tls'
+import {ok} from 'neverthrow'
 import * as z from 'zod/mini'
+import {readCaFile, unverifiedTls, verifiedTls} from '../../../config/network/authorities.js'
 import {optional} from '../../../domain/described.js'
 import {normalizeFingerprint} from '../../../domain/text/fingerprint.js'
-import {path} from '../../core/settings/fields.js'
+import {caFile} from '../../core/settings/fields.js'
 
 /** Channel settings for a notification server with a self-signed certificate or a private certificate authority. */
 export const trustSettings = {
@@ -12,7 +13,7 @@ export const trustSettings = {
     z.string().check(z.refine((value) => normalizeFingerprint(value) !== undefined)),
     'SHA-256 fingerprint of the TLS certificate of the server. Set `fingerprint` to trust a notification server with a self-signed certificate.',
   ),
-  ca_file: optional(path, 'PEM file with the certificate authority that signed the TLS certificate of the server.'),
+  ca_file: caFile,
 }
 
 export interface ChannelTrust {
@@ -25,17 +26,25 @@ export interface ChannelTrust {
 /**
  * Returns TLS options that skip Node's own certificate check. The caller must verify the certificate itself, by calling
  * `certificateError` before it sends data.
+ * @throws `UntrustedCertificate` if `ca_file` is unusable
  */
-export function tlsOptions({ca_file: file}: ChannelTrust): ConnectionOptions {
-  return {rejectUnauthorized: false, ...(file !== undefined && {ca: fs.readFileSync(file)})}
+export function tlsOptions(trust: ChannelTrust): ConnectionOptions {
+  if (trust.fingerprint !== undefined || acceptsAny(trust)) return unverifiedTls()
+
+  const authorities = trust.ca_file === undefined ? ok(undefined) : readCaFile(trust.ca_file)
+  if (authorities.isErr()) throw new UntrustedCertificate(authorities.error.message)
+  return {...verifiedTls(authorities.value), rejectUnauthorized: false}
+}
+
+/** True if a server needs no trusted certificate. `fingerprint` and `ca_file` always apply. */
+export function acceptsAny({ca_file: file, fingerprint, isOpen = false}: ChannelTrust): boolean {
+  return isOpen && fingerprint === undefined && file === undefined
 }
 
 /** Returns the reason why a server's TLS certificate is not trusted, or undefined if the certificate is trusted. */
-export function certificateError(
-  socket: Socket | TLSSocket | undefined,
-  {fingerprint, isOpen = false}: ChannelTrust,
-): string | undefined {
-  if (isOpen && fingerprint === undefined) return undefined
+export function certificateError(socket: Socket | TLSSocket | undefined, trust: ChannelTrust): string | undefined {
+  const {fingerprint} = trust
+  if (acceptsAny(trust)) return undefined
   if (socket === undefined || !('getPeerCertificate' in socket)) return 'the server does not support TLS encryption'
 
   const actual = socket.getPeerCertificate().fingerprint256

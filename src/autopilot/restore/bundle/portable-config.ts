@@ -3,7 +3,10 @@ import path from 'node:path'
 import {Result} from 'neverthrow'
 import {Document, isAlias, isMap, isPair, isScalar, isSeq, parseAllDocuments, visit, type Pair} from 'yaml'
 import {AUTOPILOT_FILE, filesOf} from '../../../config/autopilot-files.js'
+import {absolute} from '../../../config/format/settings-of.js'
 import type {AppEnvironment} from '../../../config/locations.js'
+import {readCaFile} from '../../../config/network/authorities.js'
+import type {Failure} from '../../../domain/failure.js'
 import {decodeText} from '../../../domain/text/decode.js'
 import {replaceMachineSettings} from '../../config/hypervisor.js'
 import {secretOf, variablesOf, type ConfigContext} from '../../core/config-context.js'
@@ -178,21 +181,33 @@ const fileFor = (title: string): string =>
   `${SECRETS}/${title.replace(/_(?:command|env|file)$/, '').replaceAll(/[^\w.-]/g, '_')}`
 
 async function storeSecret({files, lacks}: PortableConfig, field: Field, reading: ConfigContext): Promise<void> {
-  const {isFreeForm, key, repository, title, value} = field
+  const {isFreeForm, key, title} = field
   const base = SOURCE.exec(key)?.[1]
   if (base === undefined || isFreeForm) return
 
   const file = fileFor(title)
-  const read =
-    key === 'environment_file'
-      ? variablesOf(String(value), reading)().map((variables) =>
-          environmentFiles(file, portableVariables(repository, withoutOtherStorages(repository, variables))),
-        )
-      : await secretOf({[key]: value}, base, reading)?.().map((secret) => [{path: file, text: `${secret.reveal()}\n`}])
+  const read = await filesFor(field, base, file, reading)
   if (read?.isOk() !== true) return void lacks.push(`the secret for the setting ${title}, which could not be read`)
 
   files.push(...read.value)
   field.replace(`${base}_file`, file)
+}
+
+/** Reads what a setting refers to, and returns it as the contents of `file`. */
+async function filesFor(
+  {key, repository, value}: Field,
+  base: string,
+  file: string,
+  reading: ConfigContext,
+): Promise<Result<ConfigFile[], Failure> | undefined> {
+  if (key === 'ca_file') return readCaFile(absolute(String(value), reading)).map((text) => [{path: file, text}])
+  if (key === 'environment_file') {
+    return variablesOf(String(value), reading)().map((variables) =>
+      environmentFiles(file, portableVariables(repository, withoutOtherStorages(repository, variables))),
+    )
+  }
+
+  return secretOf({[key]: value}, base, reading)?.().map((secret) => [{path: file, text: `${secret.reveal()}\n`}])
 }
 
 function removeSecret({lacks}: PortableConfig, field: Field): void {

@@ -59,7 +59,12 @@ export function heartbeatUrl(heartbeat: string, isHealthy: boolean): string {
   if (isHealthy) return heartbeat
 
   const url = new URL(heartbeat)
-  if (url.searchParams.has('status')) url.searchParams.set('status', 'down')
-  else url.pathname = `${url.pathname.replace(/\/+$/, '')}/fail`
+  // Uptime Kuma's query is optional, and it answers an unknown path with its web page.
+  if (url.searchParams.has('status') || /\/api\/push\/[^/]+\/?$/.test(url.pathname)) {
+    url.searchParams.set('status', 'down')
+  } else {
+    url.pathname = `${url.pathname.replace(/\/+$/, '')}/fail`
+  }
+
   return url.href
 }

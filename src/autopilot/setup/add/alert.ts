@@ -6,6 +6,7 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {Secret} from '../../../domain/text/secret.js'
 import {sendTestMessage} from '../../cli/test-message.js'
+import {isMultiLineSecret} from '../../core/config-context.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {Channel} from '../../core/settings/settings.js'
 import type {Fields} from '../../platforms/service-kind.js'
@@ -57,7 +58,7 @@ export function readSecrets(
     for (const {flag, isRequired, key, label} of settings) {
       const file = flags[flag]
       if (typeof file === 'string') {
-        secrets[key] = yield* secretFrom(`--${flag}`, file, runtime)
+        secrets[key] = yield* secretFrom(`--${flag}`, file, runtime, {isMultiLine: isMultiLineSecret(key)})
       } else if (isRequired || (asksOptional && prompt.possible)) {
         const answer = yield* prompt.secret(`${label}${isRequired ? '' : ' (Enter for none)'}:`, `--${flag}`)
         if (answer.reveal() !== '') secrets[key] = answer

@@ -11,6 +11,7 @@ import {resolveSecret} from '../../../config/resolve-secret.js'
 import {ignoreRuleText} from '../../../domain/audit/ignore.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {replaceMachineSettings} from '../../config/hypervisor.js'
+import {isMultiLineSecret} from '../../core/config-context.js'
 import {secretCommandEnvironment} from '../../core/programs/environment.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
@@ -84,14 +85,16 @@ export async function filesToDeploy(
       const value = (pair.value as {toJSON(): string[] | string}).toJSON()
       const source = sourceOf(
         {value: undefined, file: undefined, env: undefined, command: undefined, [kind]: value},
-        {...reading, file: configFile === main ? file : path.join(path.dirname(file), name)},
+        {...reading, file: configFile === main || base === 'ca' ? file : path.join(path.dirname(file), name)},
       )
       const content =
         source?.kind === 'file'
           ? readFile(source.path, base)
-          : await resolveSecret(source!, kind === 'command' ? {...reading, env: commandEnv} : reading).map((secret) =>
-              Buffer.from(`${secret.reveal()}\n`),
-            )
+          : await resolveSecret(source!, {
+              ...reading,
+              env: kind === 'command' ? commandEnv : reading.env,
+              isMultiLine: isMultiLineSecret(base),
+            }).map((secret) => Buffer.from(`${secret.reveal()}\n`))
       if (content.isErr()) return err(content.error)
 
       const target = `secrets/autopilot/${files.length}-${base}`

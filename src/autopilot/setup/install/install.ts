@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, Result, safeTry, type ResultAsync} from 'neverthrow'
 import type {AppEnvironment} from '../../../config/locations.js'
+import {AUTHORITY_VARIABLES} from '../../../config/network/authorities.js'
 import {replaceFile} from '../../../config/replace-file.js'
 import type {Failure} from '../../../domain/failure.js'
 import {homelab, joinProse, prose, runOn, type Prose} from '../../../domain/text/advice.js'
@@ -14,9 +15,15 @@ import {parseUnit} from './unit-parser.js'
 const NAME = 'homelab-autopilot'
 /**
  * Environment variables that are copied to the systemd unit, so that the daemon uses the same config and state folders
- * as the CLI.
+ * as the CLI, and trusts the same certificate authorities.
  */
-const PASSED_VARIABLES = ['HOMELAB_CONFIG_DIR', 'HOMELAB_STATE_DIR', 'XDG_CONFIG_HOME', 'XDG_DATA_HOME']
+const PASSED_VARIABLES = [
+  'HOMELAB_CONFIG_DIR',
+  'HOMELAB_STATE_DIR',
+  'XDG_CONFIG_HOME',
+  'XDG_DATA_HOME',
+  ...AUTHORITY_VARIABLES,
+]
 /**
  * The daemon's PATH. The calling shell's PATH is not copied, because other users may be able to write to its folders.
  */
@@ -85,7 +92,7 @@ export interface InstalledUnit {
   readonly options: DaemonOptions
   /** True if the file in `options` exists. */
   readonly hasConfigFile: boolean
-  /** The variables that select the config and state folders. */
+  /** The variables that select the config and state folders, and the certificate authorities. */
   readonly variables: Readonly<Record<string, string>>
   /** Changes with the text of the unit. */
   readonly digest: string

@@ -460,6 +460,14 @@ services:
     ])
   })
 
+  it('a relative ca_file starts at the config file', async () => {
+    const check = "{type: http, url: 'https://wiki.lan', ca_file: ca.pem}"
+    const settings = expectOk(
+      await load(`services: [{name: wiki, type: generic, backup: false, health_checks: [${check}]}]`),
+    )
+    expect(settings.monitoring.services[0]?.checks[0]?.['ca_file']).to.equal(settings.file.replace(/[^/]+$/, 'ca.pem'))
+  })
+
   it('secrets are read lazily, and a config file that contains one must be private', async () => {
     const channel = (key: string) => `notifications: [{type: apprise, ${key}}]`
     const settings = expectOk(await load(channel('urls_env: PASSWORD')))

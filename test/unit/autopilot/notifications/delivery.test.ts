@@ -288,5 +288,6 @@ describe('messages', () => {
     expect(heartbeatUrl('https://hc.lan/uuid', false)).to.equal('https://hc.lan/uuid/fail')
     const kuma = 'https://kuma.lan/api/push/key?status=up&msg=OK'
     expect(heartbeatUrl(kuma, false)).to.equal('https://kuma.lan/api/push/key?status=down&msg=OK')
+    expect(heartbeatUrl('https://kuma.lan/api/push/key', false)).to.equal('https://kuma.lan/api/push/key?status=down')
   })
 })

@@ -2,6 +2,8 @@ import {spawnSync} from 'node:child_process'
 import {expect} from 'chai'
 import {insideCheck} from '../../../../src/autopilot/platforms/check-kinds.js'
 import {connections, isPassthrough} from '../../../../src/domain/restore-test/isolation.js'
+import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
+import {selfSigned} from '../../../helpers/network/certificate.js'
 
 describe('connections from a restored guest to the outside', () => {
   const vm = (config: Record<string, unknown>) => connections('qemu', 105, config)
@@ -93,6 +95,17 @@ describe('health checks inside a guest', () => {
     expect(runWithCurl(plain, '', 304).problems).to.equal('')
     expect(runWithCurl(plain, '', 404).problems).to.equal('answers 404\n')
     expect(runWithCurl(plain, '', 200).options).not.to.contain('--insecure')
+  })
+
+  it('a check inside a guest brings its ca_file along', async () => {
+    const folder = new ConfigFolder()
+    const {cert} = await selfSigned('a.lan')
+    const check = {...http, url: 'https://a.lan', ca_file: folder.write('ca.pem', cert)}
+    const {script} = insideCheck(check)!
+    folder.remove()
+    expect(script).to.contain(cert)
+    expect(runWithCurl(script, '', 200).options).to.contain('--cacert /')
+    expect(runWithCurl(insideCheck(check)!.script, '', 200).problems).to.match(/^cannot check: ca_file .*ENOENT/)
   })
 
   it('an expected text may look like an option', () => {

@@ -93,6 +93,7 @@ export function migrateTo25(sqlite: Sqlite): void {
   }
 
   sqlite.exec('drop table subjects')
+  sqlite.exec('alter table outbox add column recipient text')
   addFindingOwners(sqlite)
   // An interrupted update compares the redirects of its health checks with those from before, which have lost a prefix.
   sqlite.exec(`update steps set result = replace(result, '"cannot check: the redirect of ', '"the redirect of ')

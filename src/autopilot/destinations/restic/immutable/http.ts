@@ -1,14 +1,15 @@
 import fs from 'node:fs'
-import type {IncomingMessage} from 'node:http'
+import type {ConnectionOptions} from 'node:tls'
 import {ResultAsync} from 'neverthrow'
+import {trustedAuthorities} from '../../../../config/network/authorities.js'
+import {readResponse, request} from '../../../../config/network/http-request.js'
 import {compact} from '../../../../domain/compact.js'
 import {failure, type Failure} from '../../../../domain/failure.js'
 import {withTimeLimit} from '../../../../domain/time/time-limit.js'
 import type {ResticLogin} from '../login.js'
 
 const TIMEOUT_MS = 30_000
-const MAX_BODY_LENGTH = 2 ** 16
-const SYSTEM_AUTHORITIES = ['/etc/ssl/certs/ca-certificates.crt', '/etc/pki/tls/certs/ca-bundle.crt']
+const MAX_BODY_BYTES = 2 ** 16
 
 export interface ProbeReply {
   readonly status: number
@@ -27,10 +28,10 @@ export interface Request {
  * Sends one HTTP request to a repository's server, with the same TLS settings as restic. Does not follow redirects.
  * Fails with `unreachable`.
  */
-export function send(request: Request, login: ResticLogin): ResultAsync<ProbeReply, Failure> {
-  const reply = withTimeLimit(TIMEOUT_MS, (signal) => exchange(request, login, signal))
+export function send(probe: Request, login: ResticLogin): ResultAsync<ProbeReply, Failure> {
+  const reply = withTimeLimit(TIMEOUT_MS, (signal) => exchange(probe, login, signal))
   return ResultAsync.fromPromise(reply, (error) =>
-    failure('unreachable', `cannot reach ${request.url.host}: ${(error as Error).message}`),
+    failure('unreachable', `cannot reach ${probe.url.host}: ${(error as Error).message}`),
   )
 }
 
@@ -39,37 +40,21 @@ async function exchange(
   login: ResticLogin,
   signal: AbortSignal,
 ): Promise<ProbeReply> {
-  const isSecure = url.protocol === 'https:'
-  // eslint-disable-next-line boundaries/dependencies -- restic has no command for a single request
-  const client = isSecure ? await import('node:https') : await import('node:http')
-  const options = {
-    method,
-    headers: {...headers, 'content-length': Buffer.byteLength(body)},
-    agent: false,
-    signal,
-    ...(isSecure && certificatesOf(login)),
-  }
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    client.request(url, options, resolve).on('error', reject).end(body)
-  })
-  let text = ''
-  for await (const part of response.setEncoding('utf8')) {
-    text += part
-    if (text.length > MAX_BODY_LENGTH) break
-  }
-
-  return {status: response.statusCode ?? 0, body: text}
+  const tls = url.protocol === 'https:' ? certificatesOf(login) : undefined
+  const response = await request(url, {body, headers, method, signal, tls})
+  const {bytes} = await readResponse(response, MAX_BODY_BYTES)
+  return {status: response.statusCode ?? 0, body: bytes.toString()}
 }
 
 function certificatesOf({
   RESTIC_CACERT: own,
   RESTIC_TLS_CLIENT_CERT: client,
   SSL_CERT_FILE: bundle,
-}: ResticLogin): object {
-  const files = own?.split(',') ?? compact([bundle, ...SYSTEM_AUTHORITIES]).filter((file) => fs.existsSync(file))
+}: ResticLogin): ConnectionOptions {
+  const files = own?.split(',') ?? compact([bundle]).filter((file) => fs.existsSync(file))
   const identity = client === undefined ? undefined : fs.readFileSync(client)
   return {
-    ...(files.length > 0 && {ca: files.map((file) => fs.readFileSync(file))}),
+    ca: [...files.map((file) => fs.readFileSync(file)), ...(own === undefined ? [trustedAuthorities()] : [])],
     ...(identity !== undefined && {cert: identity, key: identity}),
   }
 }

@@ -1,8 +1,9 @@
 import type {ClientRequest, IncomingMessage} from 'node:http'
 import type {TLSSocket} from 'node:tls'
-import {ResultAsync} from 'neverthrow'
+import {ok, ResultAsync} from 'neverthrow'
+import {readResponse, USER_AGENT} from '../../../../config/network/http-request.js'
 import type {FailureDetails} from '../../../../domain/failure-details.js'
-import {failure, type Failure} from '../../../../domain/failure.js'
+import {fail, failure, type Failure} from '../../../../domain/failure.js'
 import {startTimeout} from '../../../../domain/time/time-limit.js'
 import type {Chunks} from '../../../core/programs/streams.js'
 import {connectVerified, UntrustedCertificate, type ChannelTrust} from '../../../notifications/channels/trust.js'
@@ -39,7 +40,7 @@ export function send(
       // eslint-disable-next-line boundaries/dependencies -- loaded by the first request, long after the start
       const http = await import('node:http')
       const length = typeof body === 'string' ? {'Content-Length': Buffer.byteLength(body)} : {}
-      const all = {Host: server.address, Connection: 'close', ...length, ...headers}
+      const all = {Host: server.address, 'User-Agent': USER_AGENT, Connection: 'close', ...length, ...headers}
       return transmit(http.request({method, path, headers: all, createConnection: () => socket}), body)
     }
 
@@ -66,23 +67,10 @@ export function readBody(
   signal: AbortSignal | undefined,
   maxBytes = MAX_BODY_BYTES,
 ): ResultAsync<Buffer, Failure> {
-  const read = async (): Promise<Buffer> => {
-    const chunks: Buffer[] = []
-    let bytes = 0
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      bytes += chunk.length
-      if (bytes > maxBytes) {
-        throw new ThrownFailure(failure('protocol-error', `${server.address} sent more than ${maxBytes} bytes`))
-      }
-
-      chunks.push(chunk)
-    }
-
-    return Buffer.concat(chunks)
-  }
-
-  return ResultAsync.fromPromise(read(), (error) =>
-    error instanceof ThrownFailure ? error.failure : brokenConnection(server, error, signal),
+  return ResultAsync.fromPromise(readResponse(response, maxBytes), (error) =>
+    brokenConnection(server, error, signal),
+  ).andThen(({bytes, isCut}) =>
+    isCut ? fail('protocol-error', `${server.address} sent more than ${maxBytes} bytes`) : ok(bytes),
   )
 }
 

@@ -72,7 +72,9 @@ export function alertsOf(
 ): Alerts {
   const {ledger} = autopilot
   const outbox = autopilot.part(Outbox)
-  const announced = [...outbox.waiting().toReversed(), ...outbox.sent(MAX_PAST)].filter(({thread}) => !thread)
+  const announced = [...outbox.waiting().toReversed(), ...outbox.sent(MAX_PAST)].filter(
+    ({recipient, thread}) => !thread && !recipient,
+  )
 
   // A finding has a card with buttons, which also stands for its consequences. It loses that card to another cause.
   const all = ledger.open()

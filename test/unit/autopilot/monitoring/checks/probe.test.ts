@@ -1,5 +1,5 @@
 import dgram from 'node:dgram'
-import type {Resolver} from 'node:dns/promises'
+import {Resolver} from 'node:dns/promises'
 import fs from 'node:fs'
 import http from 'node:http'
 import https from 'node:https'
@@ -8,7 +8,9 @@ import os from 'node:os'
 import path from 'node:path'
 import {setFlagsFromString} from 'node:v8'
 import {runInNewContext} from 'node:vm'
+import {brotliCompressSync, gzipSync} from 'node:zlib'
 import {expect} from 'chai'
+import sinon from 'sinon'
 import {lookupWith} from '../../../../../src/autopilot/core/programs/lookup.js'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import type {HealthCheck} from '../../../../../src/autopilot/core/settings/health-check.js'
@@ -16,6 +18,8 @@ import type {CommandCheck} from '../../../../../src/autopilot/monitoring/checks/
 import type {HttpCheck} from '../../../../../src/autopilot/monitoring/checks/http.js'
 import {makeCertificate} from '../../../../../src/simulator/http/certificate.js'
 import {probe} from '../../../../helpers/autopilot/probe.js'
+import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
+import {authority} from '../../../../helpers/network/certificate.js'
 import {REDIRECT_CASES, redirectingServer} from '../../../../helpers/network/redirect-cases.js'
 
 const LIMIT = {timeoutMs: 300_000}
@@ -114,6 +118,52 @@ describe('probe', () => {
     expect(await check({certificate_days: 100_000})).to.equal(undefined)
   })
 
+  it('an HTTPS check trusts the authority in its ca_file', async () => {
+    const [home, other] = await Promise.all([authority('Home'), authority('Other')])
+    const port = await listen(https.createServer(await home.issue(['127.0.0.1']), (_, response) => response.end()))
+    const folder = new ConfigFolder()
+    close.push(() => folder.remove())
+    const check = (pem: string) =>
+      run({...LIMIT, type: 'http', url: `https://127.0.0.1:${port}/`, ca_file: folder.write('ca.pem', pem)})
+    expect(await check(home.cert)).to.equal(undefined)
+    expect(await check(other.cert)).to.contain('unknown authority')
+    expect(await check('')).to.match(/^cannot check: ca_file .* contains no certificate/)
+  })
+
+  it('an HTTP check accepts bare line feeds, large headers and compressed bodies, as curl does', async () => {
+    const replies: [string, Buffer][] = [
+      ['HTTP/1.0 200 OK\nServer: printer\n\n', Buffer.from('readyready')],
+      [`HTTP/1.0 200 OK\r\nSet-Cookie: a=${'x'.repeat(100_000)}\r\n\r\n`, Buffer.from('readyready')],
+      ['HTTP/1.0 200 OK\r\nContent-Encoding: gzip\r\n\r\n', gzipSync('ready'.repeat(9))],
+      ['HTTP/1.0 200 OK\r\nContent-Encoding: br\r\n\r\n', brotliCompressSync('ready'.repeat(9))],
+    ]
+    for (const [head, body] of replies) {
+      const reply = Buffer.concat([Buffer.from(head), body])
+      const port = await listen(
+        net.createServer((socket) => socket.on('error', () => {}).once('data', () => socket.end(reply))),
+      )
+      const check = {...LIMIT, type: 'http', url: `http://127.0.0.1:${port}/`, contains: 'readyready'}
+      expect(await run(check), head.slice(0, 45)).to.equal(undefined)
+    }
+  })
+
+  it('an HTTP check reads up to 16 MiB, names that limit, and stops at the expected text', async () => {
+    const port = await listen(
+      http.createServer(({url = ''}, response) => response.write(`${' '.repeat(Number(url.slice(1)) * 2 ** 20)}ready`)),
+    )
+    const check = (mebibytes: number) =>
+      run({...LIMIT, type: 'http', url: `http://127.0.0.1:${port}/${mebibytes}`, contains: 'ready'})
+    expect(await check(2)).to.equal(undefined)
+    expect(await check(16)).to.contain('returned more than 16 MiB')
+  })
+
+  it('a DNS check accepts any spelling of an IPv6 address', async () => {
+    sinon.stub(Resolver.prototype, 'resolve6').resolves(['2001:db8::a'])
+    const check = (address: string) => run({...LIMIT, type: 'dns', name: 'nas.lan', server: '127.0.0.1', address})
+    expect(await check('2001:0DB8:0:0::A')).to.equal(undefined)
+    expect(await check('2001:db8::b')).to.equal('nas.lan resolves to 2001:db8::a instead of 2001:db8::b')
+  })
+
   it('a TCP check connects, and times out if nothing responds', async () => {
     const port = await listen(net.createServer((socket) => close.push(() => socket.destroy())))
     expect(await run({...LIMIT, type: 'tcp', host: '127.0.0.1', port})).to.equal(undefined)
@@ -183,6 +233,8 @@ describe('probe', () => {
     expect(await check('docker', docker, {})).to.match(/^cannot check: /)
     expect(await check('docker', 'Error: No such object: web', {})).to.match(/^docker failed .*No such object: web$/)
     expect(await check('systemctl', 'Failed to connect to bus: Host is down', {})).to.match(/^cannot check: /)
+    const ping = {type: 'ping', host: '127.0.0.1'}
+    expect(await check('ping', 'ping: socket: Operation not permitted', ping, 2)).to.contain('ping_group_range')
     const nas = {host: {destination: 'nas'}, outputs: undefined}
     expect(await check('ssh', 'root@nas: Permission denied (publickey).', nas, 255)).to.match(/^cannot check: /)
     expect(await check('ssh', 'connect to host nas port 22: No route to host', nas, 255)).to.match(/^cannot connect to/)

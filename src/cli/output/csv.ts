@@ -8,8 +8,14 @@ export function renderCsv<Row>(
   options: {header: boolean},
 ): string {
   const head = options.header ? [columns.map((column) => column.key)] : []
-  const body = rows.map((row) => columns.map((column) => csvText(fieldAt(row, column.key))))
+  const body = rows.map((row) => columns.map((column) => csvField(fieldAt(row, column.key))))
   return [...head, ...body].map((line) => `${line.map((field) => quote(field)).join(',')}\r\n`).join('')
+}
+
+/** Spreadsheets run a field that begins like a formula, even in quotes. A leading apostrophe marks it as text. */
+function csvField(value: unknown): string {
+  const text = csvText(value)
+  return typeof value !== 'number' && /^[=+@\t\r-]/.test(text) ? `'${text}` : text
 }
 
 function csvText(value: unknown): string {

@@ -292,7 +292,15 @@ describe('csv', () => {
       ['a"b', '"a""b"'],
       ['a,b', '"a,b"'],
       ['a b;c', 'a b;c'],
-    ]) {
+      ['=1+1', "'=1+1"],
+      ['+a', "'+a"],
+      ['-1', "'-1"],
+      ['@a,b', `"'@a,b"`],
+      ['\ta', "'\ta"],
+      ['\ra', `"'\ra"`],
+      [['=a', 'b'], "'=a;b"],
+      [-1, '-1'],
+    ] as const) {
       expect(renderCsv([{value}], [{key: 'value'}], {header: false})).to.equal(`${field}\r\n`)
     }
   })

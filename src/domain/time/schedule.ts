@@ -3,10 +3,20 @@ import {parseCalendarEvent} from './calendar-event.js'
 import {zonedNextRun} from './zoned-run.js'
 
 const CRON = /^\S+(?:\s+\S+){4}$/
+/** The nicknames of crontab(5), except for `@reboot`, which is not a time. */
+const NICKNAMES = new Map([
+  ['@hourly', '0 * * * *'],
+  ['@daily', '0 0 * * *'],
+  ['@midnight', '0 0 * * *'],
+  ['@weekly', '0 0 * * 0'],
+  ['@monthly', '0 0 1 * *'],
+  ['@yearly', '0 0 1 1 *'],
+  ['@annually', '0 0 1 1 *'],
+])
 
 /**
- * Checks a schedule: a cron line of five fields, or a calendar event of Proxmox VE (`daily`, `sun 03:30`). Schedules that never
- * match, such as a 30th of February, are invalid.
+ * Checks a schedule: five cron fields, a cron nickname (`@daily`), or a calendar event of Proxmox VE (`sun 03:30`).
+ * Schedules that never match, such as a 30th of February, are invalid.
  */
 export function isSchedule(text: string): boolean {
   return nextScheduled(text, 0, 'UTC') !== undefined
@@ -22,10 +32,11 @@ export function nextScheduled(text: string, after: number, timeZone: string): nu
 }
 
 function cronOf(text: string, timezone: string): Cron | undefined {
-  if (!CRON.test(text.trim())) return undefined
+  const line = NICKNAMES.get(text.trim()) ?? text.trim()
+  if (!CRON.test(line)) return undefined
 
   try {
-    return new Cron(text.trim(), {paused: true, timezone})
+    return new Cron(line, {paused: true, timezone})
   } catch {
     return undefined
   }

@@ -40,7 +40,12 @@ describe('schedules', () => {
     expect(next('03:30', 'Europe/Berlin')).to.equal('2026-02-01T02:30')
     expect(next('30 3 * * *', 'Europe/Berlin')).to.equal('2026-02-01T02:30')
     expect(next('sun 03:30')).to.equal('2026-02-01T03:30')
-    for (const text of ['', 'sometimes', '61 3 * * *', '25:00', '* * *', '0 3 30 2 *', '*-02-30']) {
+    expect(['@hourly', '@daily', '@yearly'].map((text) => next(text))).to.deep.equal([
+      '2026-01-31T13:00',
+      '2026-02-01T00:00',
+      '2027-01-01T00:00',
+    ])
+    for (const text of ['', '@reboot', 'sometimes', '61 3 * * *', '25:00', '* * *', '0 3 30 2 *', '*-02-30']) {
       expect(isSchedule(text), text).to.equal(false)
     }
 

@@ -1,4 +1,5 @@
 import {met, pending, type ConditionVerdict} from '../guest/wait-condition.js'
+import {hasSkippedPart, SKIPPED_USER_DATA} from './cloud-init-messages.js'
 
 /** The command that prints the status. All releases of cloud-init support this form, unlike `--format json`. */
 export const CLOUD_INIT_STATUS = ['cloud-init', 'status', '--long'] as const
@@ -19,6 +20,7 @@ export function cloudInitVerdict(output: string): ConditionVerdict {
   }
 
   if (status === 'disabled') return {state: 'impossible', seen: 'cloud-init is disabled in the guest'}
+  if (status === 'done' && hasSkippedPart(output)) return {state: 'impossible', seen: SKIPPED_USER_DATA}
   if (status === 'done') return met(extended.startsWith('degraded') ? 'done, with recovered errors' : 'done')
   return pending(status === '' ? 'cloud-init has not started yet' : `cloud-init: ${status}`)
 }

@@ -1,11 +1,12 @@
 import {namedScript} from '../shell/script-name.js'
 import {shellScript} from '../shell/script.js'
+import {FIND_SKIPPED_PART, SKIPPED_USER_DATA} from './cloud-init-messages.js'
 import finishTemplate from './scripts/finish-template.sh'
 import reportStatus from './scripts/report-status.sh'
 import {cloudInitErrors, STATUS_FILE} from './seed-scripts.js'
 
 /** The state of a first boot. It is `running` until a reboot that it asked for, and a template's clean-up, are over. */
-export type SeedStatus = 'cleanup-failed' | 'done' | 'failed' | 'running'
+export type SeedStatus = 'cleanup-failed' | 'done' | 'failed' | 'running' | 'skipped'
 
 /** The name of the script's MIME part, by which the script recognizes the seed image. */
 export const STATUS_PART = 'homelab-status'
@@ -13,7 +14,7 @@ export const STATUS_PREFIX = 'homelab: first boot: '
 /** A serial console has no history, so the status is repeated for readers that connect late. */
 export const STATUS_REPEAT_SECONDS = 15
 
-const STATUS_LINE = new RegExp(`${STATUS_PREFIX}(cleanup-failed|done|failed|running)`, 'g')
+const STATUS_LINE = new RegExp(`${STATUS_PREFIX}(cleanup-failed|done|failed|running|skipped)`, 'g')
 
 /**
  * The seed's boot hook, which cloud-init runs early in every boot with the seed image. In the background, it waits for
@@ -22,7 +23,12 @@ const STATUS_LINE = new RegExp(`${STATUS_PREFIX}(cleanup-failed|done|failed|runn
  */
 export function statusScript(isTemplate: boolean): string {
   const finish = isTemplate ? finishTemplate : 'finish() { set_status done; }'
-  const script = shellScript([finish, reportStatus], {STATUS_FILE, STATUS_PART, STATUS_PREFIX, STATUS_REPEAT_SECONDS})
+  const script = shellScript([FIND_SKIPPED_PART, finish, reportStatus], {
+    STATUS_FILE,
+    STATUS_PART,
+    STATUS_PREFIX,
+    STATUS_REPEAT_SECONDS,
+  })
   return `#!/bin/sh\n${namedScript('report-status', script, isTemplate ? 'template' : 'vm')}\n`
 }
 
@@ -54,6 +60,7 @@ function lastStatus(text: string): SeedStatus | undefined {
 function errorsOf(status: SeedStatus | undefined, details: string): string[] | undefined {
   if (status === undefined || status === 'running') return undefined
   if (status === 'done') return []
+  if (status === 'skipped') return [SKIPPED_USER_DATA]
   if (status === 'cleanup-failed') {
     return [`cannot remove the machine ID and the SSH host keys${details === '' ? '' : `: ${details}`}`]
   }

@@ -37,6 +37,12 @@ function mimeParts(entity: string): Part[] {
   return [{headers, text: text.trimStart()}]
 }
 
+/** True if cloud-init passes the text of a part to its YAML parser as it is. */
+export function isPlainYaml({headers, text}: Part): boolean {
+  if (JINJA_HEADER.test(text) || /quoted-printable/i.test(headers)) return false
+  return /^#cloud-config(?!-jsonp)/i.test(text) || /text\/cloud-config(?!-jsonp)/i.test(headers)
+}
+
 /** The cloud-config that these parts give. As in cloud-init, a later part replaces the keys of an earlier one. */
 export async function readSettings(parts: readonly Part[]): Promise<Settings> {
   const merged = new Map<string, unknown>()

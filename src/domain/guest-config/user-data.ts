@@ -5,12 +5,14 @@ import {Secret} from '../text/secret.js'
 import {isRecord} from '../unknown-value.js'
 import {
   CLOUD_CONFIG_HEADER,
+  isPlainYaml,
   JINJA_HEADER,
   MIME_HEADER,
   messageParts,
   readSettings,
   type Settings,
 } from './user-data-settings.js'
+import {lineOfStrayTab} from './user-data-tabs.js'
 
 /** The file of `--user-data`. */
 export interface UserData {
@@ -63,6 +65,15 @@ async function detectFormat(text: string, source: string): Promise<Result<UserDa
   const trimmed = text.trimStart()
   if (trimmed === '') return invalid('is empty', 'Use a cloud-config file or a script')
   if (trimmed.startsWith('#!')) return ok('x-shellscript')
+
+  const tab = await strayTabPlace(text)
+  if (tab !== undefined) {
+    return invalid(
+      `has a tab in ${tab}, so cloud-init would ignore it`,
+      'Replace the tab with spaces, or put the value in quotes',
+    )
+  }
+
   if (JINJA_HEADER.test(trimmed)) return ok('jinja2')
   if (MIME_HEADER.test(trimmed)) return ok('mime')
   if (/^#(?:include|cloud-boothook|cloud-config-archive)/i.test(trimmed)) return ok('plain')
@@ -81,6 +92,19 @@ async function detectFormat(text: string, source: string): Promise<Result<UserDa
   }
 
   return ok('other')
+}
+
+/** Says where a file, or a part of a MIME message, has a tab that cloud-init rejects. */
+async function strayTabPlace(text: string): Promise<string | undefined> {
+  const content = text.trimStart()
+  const skippedLines = text.slice(0, -content.length).split('\n').length - 1
+  for (const [index, part] of messageParts(content).entries()) {
+    const line = isPlainYaml(part) ? await lineOfStrayTab(part.text) : undefined
+    if (line === undefined) continue
+    return part.headers === '' ? `line ${skippedLines + line}` : `line ${line} of part ${index + 1}`
+  }
+
+  return undefined
 }
 
 async function yamlProblem(text: string): Promise<string | undefined> {

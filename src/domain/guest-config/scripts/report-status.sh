@@ -2,7 +2,7 @@
 #
 # Arguments: none
 # Variables: STATUS_FILE, STATUS_PART, STATUS_PREFIX, STATUS_REPEAT_SECONDS
-# Needs: the function "finish", which sets the status after a success
+# Needs: find-skipped-part.sh, and the function "finish", which sets the status after a success
 # Output: a status line and any details in STATUS_FILE, and only that line on the first serial port
 # Runs: in a VM, early in every boot with the seed image, as root
 
@@ -67,6 +67,8 @@ report_end() {
     set_status failed "$(cat "$result")"
   elif [ -e "$saved_errors" ]; then
     set_status failed "$(cat "$saved_errors")"
+  elif has_skipped_part /var/log/cloud-init.log; then
+    set_status skipped
   else
     finish
   fi

@@ -16,6 +16,7 @@ function partsOf(image: Buffer): string[] {
 
 describe('user data', () => {
   for (const [text, format] of [
+    ['#cloud-config\n# a\tb\nc: "d\te"\nf: |\n  \tg\th\n', 'cloud-config'],
     ['#cloud-config\r\npackages: [git]\r\n', 'cloud-config'],
     ['\n#cloud-config\nruncmd: [a]\nruncmd: [b]\n', 'cloud-config'],
     ['#!/bin/bash\necho: [', 'x-shellscript'],
@@ -34,6 +35,12 @@ describe('user data', () => {
     ['#cloud-config\nusers: []\npassword: hunter2: x\n', 'invalid YAML in line 3'],
     ['#cloud-config\npassword: !hunter2\n', 'invalid YAML in line 2'],
     ['#cloud-config\npassword: *hunter2\n', 'invalid YAML'],
+    ['\n#cloud-config\nruncmd:\n  - a\n\t\n  - hunter2\n', 'a tab in line 5'],
+    ['#cloud-config\npassword: hunter2\t\n', 'a tab in line 2'],
+    ['#cloud-config\npassword: hunter2\t# a\n', 'a tab in line 2'],
+    ['#cloud-config\nruncmd:\n  - echo\thunter2\n', 'a tab in line 3'],
+    ['#cloud-config\na: |\n  hunter2\n \t\n  b\n', 'a tab in line 4'],
+    ['Content-Type: text/cloud-config\n\npassword:\thunter2\n', 'a tab in line 1 of part 1'],
     ['#cloud-config\n- hunter2\n', 'not a YAML mapping'],
     ['# cloud-config\nhostname: hunter2\n', 'has no header'],
     ['runcmd: [hunter2]\n', 'has no header'],

@@ -29,6 +29,8 @@ INSERT INTO orphans VALUES (7);
 CREATE TABLE places (name TEXT CHARSET utf8mb4, latitude FLOAT, \`odd\`\` size\` FLOAT, kind ENUM('a', 'b'), seen TIMESTAMP NULL);
 INSERT INTO places VALUES ('it''s 🐘', 151.2093456, -1.2345678e-20, 'a', NOW()), ('', 1.0000001, NULL, NULL, NULL),
   ('', 1.0000002, NULL, NULL, NULL), (NULL, 3.402823466e38, -2.0870938e-9, 'b', NULL);
+CREATE TABLE words (text TEXT, FULLTEXT (text));
+INSERT INTO words VALUES ('go about');
 CREATE TABLE log (id INT);
 CREATE TABLE cache (id INT) ENGINE=MEMORY;
 INSERT INTO cache VALUES (1);
@@ -45,11 +47,17 @@ CREATE EVENT tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO log VALUES (0);`
 /** Shows everything of `SCHEMA` that the application's user can see. */
 const STATE = `SELECT id, body, old, HEX(data) FROM notes; SELECT * FROM b_view; SELECT answer();
 SELECT *, latitude + 0e0, \`odd\`\` size\` + 0e0 FROM places;
+SELECT * FROM words WHERE MATCH (text) AGAINST ('go'); SELECT * FROM words WHERE MATCH (text) AGAINST ('about');
 SELECT price FROM prices FOR SYSTEM_TIME ALL ORDER BY 1; SELECT trigger_name FROM information_schema.triggers;
 SELECT event_name, status FROM information_schema.events; SHOW CREATE TABLE orphans; SHOW GRANTS`
 
-const APP_TABLES = {'app.log': 0, 'app.notes': 2, 'app.orphans': 1, 'app.places': 4, 'app.prices': 2}
-const SERVER_OPTIONS = ['--innodb-page-size=8k', '--lower-case-table-names=1']
+const APP_TABLES = {'app.log': 0, 'app.notes': 2, 'app.orphans': 1, 'app.places': 4, 'app.prices': 2, 'app.words': 1}
+const SERVER_OPTIONS = [
+  '--innodb-page-size=8k',
+  '--lower-case-table-names=1',
+  '--innodb-ft-min-token-size=2',
+  '--innodb-ft-enable-stopword=OFF',
+]
 
 describeAsRoot('MariaDB dumps', () => {
   const dumper = mysql.dumper!

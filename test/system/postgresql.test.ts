@@ -51,6 +51,7 @@ CREATE TABLE events (year int) PARTITION BY LIST (year);
 CREATE TABLE events_old PARTITION OF events DEFAULT;
 INSERT INTO events VALUES (1), (2);
 CREATE MATERIALIZED VIEW totals AS SELECT count(*) FROM events;
+CREATE MATERIALIZED VIEW computed AS SELECT to_timestamp(0)::date AS day, to_tsvector('cats') AS words;
 SELECT lo_from_bytea(4711, 'large object');
 `
 
@@ -118,6 +119,10 @@ describeAsRoot('PostgreSQL dumps with the programs of the host', () => {
     fs.mkdirSync(path.join(data, 'conf.d'))
     fs.writeFileSync(path.join(data, 'conf.d/own.conf'), `archive_mode = on\narchive_command = 'true'\n`)
     fs.appendFileSync(path.join(data, 'postgresql.conf'), `include_dir = 'conf.d'\ninclude_dir = 'empty.d'\n`)
+    fs.appendFileSync(
+      path.join(data, 'postgresql.conf'),
+      `timezone = 'America/Lima'\ndefault_text_search_config = simple\n`,
+    )
     fs.mkdirSync(path.join(data, 'empty.d'))
     start(data, port)
     run('psql', ['-v', 'ON_ERROR_STOP=1', '-v', `tablespace=${newFolder()}`, '-v', `odd=${ODD_DATABASE}`], SCHEMA)
@@ -144,6 +149,7 @@ describeAsRoot('PostgreSQL dumps with the programs of the host', () => {
     const asApp = [...psql, '-U', 'app', '-d', 'app']
     const query = `SELECT count, encode(lo_get(4711), 'escape'), current_setting('archive_mode') FROM totals`
     assert.equal(run('psql', asApp, query, 'app-password'), '2|large object|on')
+    assert.equal(run('psql', asApp, 'TABLE computed', 'app-password'), `1969-12-31|'cats':1`)
     assert.equal(run('psql', asApp, `SELECT 1 FROM pg_extension WHERE extname = 'amcheck'`, 'app-password'), '')
     assert.throws(() => run('psql', asApp, query, 'wrong'), /password authentication failed/)
     assert.equal(run('psql', psql, 'SHOW work_mem; SHOW data_checksums'), '7MB\non')

@@ -4,7 +4,17 @@ import {KIB, MIB} from '../../../../domain/units.js'
 import {mysqlFailure} from '../database-messages.js'
 import type {DatabaseConnection, Database, DumpContents, Engine, LoadedDump, RowCounts} from '../engine.js'
 import {LOGIN_LIMIT_MS, type ScriptOptions, type Shell} from '../shell.js'
-import {CHECK_LOGIN, COUNT_DUMP, DUMP, INSPECT, SYSTEM_SCHEMAS, UNUSABLE_HASH, VARIABLES} from './mysql/dump-scripts.js'
+import {
+  CHECK_LOGIN,
+  COUNT_DUMP,
+  DUMP,
+  INSPECT,
+  SAVED_VARIABLES,
+  STOPWORD_LISTS,
+  SYSTEM_SCHEMAS,
+  UNUSABLE_HASH,
+  VARIABLES,
+} from './mysql/dump-scripts.js'
 import {makeFloatsExact, type MysqlLogin} from './mysql/floats.js'
 import {CHECK, LOAD, REQUIRE_FILES, SERVER_VERSION} from './mysql/load-scripts.js'
 
@@ -72,6 +82,9 @@ function dump(
     const valuesOf = (type: string): string[] =>
       facts.filter(([first]) => first === type).map(([, value = '']) => value)
     const namesOf = (type: string): string[] => valuesOf(type).map((hex) => Buffer.from(hex, 'hex').toString())
+    if (valuesOf('version').length === 0 || valuesOf('database').length === 0) {
+      return fail('task-failed', 'the MySQL client returned data in an unexpected format')
+    }
 
     // Skip names that start with `#mysql50#`. They are plain folders such as lost+found, which MySQL lists as
     // databases.
@@ -103,7 +116,7 @@ function dump(
       yield* run(shell, 'cat "$1"', {args: [`${shell.dataPath}/${name}`], outputFile: `${folder}/${name}`})
     }
 
-    const variables = ['version', ...VARIABLES].flatMap((name) => valuesOf(name).map((value) => [name, value] as const))
+    const variables = SAVED_VARIABLES.flatMap((name) => valuesOf(name).map((value) => [name, value] as const))
     const settings = {
       ...Object.fromEntries(variables),
       accounts,
@@ -221,8 +234,14 @@ function load(folder: string, {settings}: DumpContents, shell: Shell): ResultAsy
     const {roundedFloats} = settings
     const warnings =
       roundedFloats === undefined ? [] : [`some FLOAT values are rounded to six digits in ${roundedFloats}`]
-    return ok({tables, warnings})
+    return ok({tables, warnings: [...warnings, ...stopwordWarnings(settings)]})
   })
+}
+
+function stopwordWarnings(settings: DumpContents['settings']): string[] {
+  return STOPWORD_LISTS.filter((name) => !['', '(built-in)', 'NULL'].includes(settings[name] ?? '')).map(
+    (name) => `full-text indexes were built without the stopwords of ${name}; rebuild them on the running server`,
+  )
 }
 
 /** Formats the server variables that were saved with the dump as lines of a MySQL option file. */
@@ -241,6 +260,8 @@ function serverOptions(settings: DumpContents['settings']): Result<string, Failu
     lines.push(`loose-${name}=${value}`)
   }
 
+  // An empty name turns off the stopwords of MyISAM and Aria.
+  if (settings['ft_stopword_file'] === '') lines.push('loose-ft_stopword_file=""')
   return ok(lines.join('\n'))
 }
 

@@ -14,6 +14,12 @@ const CONFIGURATION_FILE = 'configuration.tar'
 /** The default of `max_wal_size`. Up to this size, the write-ahead log keeps all that was loaded. */
 const MAX_WAL_BYTES = GIB
 
+/**
+ * The server settings that a dump does not set, but depends on. Values of the type `money` are written in the format of
+ * a locale, materialized views are computed again, and a table with many partitions needs many locks.
+ */
+const CONTENT_SETTINGS = ['lc_monetary', 'timezone', 'default_text_search_config', 'max_locks_per_transaction']
+
 const SERVER = z.object({
   isSuperuser: z.boolean(),
   databases: z.array(z.object({name: z.string(), canConnect: z.boolean()})),
@@ -161,7 +167,12 @@ function load(folder: string, contents: DumpContents, shell: Shell): ResultAsync
     const version = settings.origin === 'directory' ? settings.version : ''
     const run = (script: string, args: readonly string[], inputFile = ''): ResultAsync<string, Failure> =>
       shell.run(script, {args: [dataPath, socketFolder, version, settings.superuser, ...args], inputFile})
-    const serverOptions = [settings.libraries ?? '', settings.cronDatabase ?? 'postgres', ...initdbOptions(settings)]
+    const serverOptions = [
+      settings.libraries ?? '',
+      settings.cronDatabase ?? 'postgres',
+      contentSettings(contents.settings),
+      ...initdbOptions(settings),
+    ]
     yield* run(scripts.START_SERVER, serverOptions).mapErr((failed) => reclassify(failed, 'not-supported'))
     yield* run(scripts.LOAD_ROLES, [], rolesFile).mapErr(blameDump)
 
@@ -193,6 +204,12 @@ function load(folder: string, contents: DumpContents, shell: Shell): ResultAsync
   return withCleanup(loading, async () =>
     shell.uninterruptible().run(scripts.CLEAN_UP, {args: [dataPath, socketFolder]}),
   )
+}
+
+/** Formats `CONTENT_SETTINGS` as words. The values come from a backup, and must not add other settings. */
+function contentSettings(settings: DumpContents['settings']): string {
+  const usable = CONTENT_SETTINGS.filter((name) => /^[\w+./:@-]+$/.test(settings[name] ?? ''))
+  return usable.map((name) => `${name}=${settings[name]}`).join(' ')
 }
 
 function initdbOptions({checksums, collate, ctype, encoding, locale, localeProvider, version}: Settings): string[] {

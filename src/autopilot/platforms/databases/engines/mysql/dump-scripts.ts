@@ -16,7 +16,7 @@ export const CHECK_LOGIN = `${LOGIN}
 
 /**
  * The MySQL server variables that are saved with a dump. A restore needs the same values, because they affect the
- * on-disk format and which tables and accounts can be created.
+ * on-disk format, which tables and accounts can be created, and the contents of indexes and generated columns.
  */
 export const VARIABLES = [
   'lower_case_table_names',
@@ -27,7 +27,22 @@ export const VARIABLES = [
   'innodb_default_row_format',
   'aria_block_size',
   'default_authentication_plugin',
+  'explicit_defaults_for_timestamp',
+  'max_heap_table_size',
+  'div_precision_increment',
+  'default_week_format',
+  'innodb_ft_min_token_size',
+  'innodb_ft_max_token_size',
+  'innodb_ft_enable_stopword',
+  'ngram_token_size',
+  'ft_min_word_len',
+  'ft_max_word_len',
 ]
+
+/** These variables name a file and a table of words that full-text indexes omit. A new server has neither. */
+export const STOPWORD_LISTS = ['ft_stopword_file', 'innodb_ft_server_stopword_table']
+
+export const SAVED_VARIABLES = ['version', ...VARIABLES, ...STOPWORD_LISTS]
 
 /** A MySQL password hash that matches no known password. It is used to prevent logins to an account. */
 export const UNUSABLE_HASH = `*${'0'.repeat(40)}`
@@ -47,7 +62,7 @@ export const IS_USER_TABLE = `table_schema NOT IN (${sqlList(SYSTEM_SCHEMAS)})
 
 export const INSPECT = shellScript([CHECK_LOGIN, inspect], {
   IS_USER_TABLE,
-  SAVED_VARIABLES: sqlList(['version', ...VARIABLES]),
+  SAVED_VARIABLES: sqlList(SAVED_VARIABLES),
 })
 
 /**

@@ -28,6 +28,8 @@ printf '%s\n' '[mysqld]' "$option_lines" "socket=$private/socket" "pid-file=$pri
   "secure-file-priv=$private/files" skip-networking skip-log-bin event-scheduler=OFF max-allowed-packet=1G \
   innodb-strict-mode=OFF innodb-flush-log-at-trx-commit=0 loose-mysqlx=OFF loose-persisted-globals-load=OFF \
   loose-skip-slave-start >"$private/my.cnf"
+# MySQL 8.4 keeps an existing foreign key to columns that are not unique, but by default refuses to create one.
+echo loose-restrict-fk-on-non-standard-key=OFF >>"$private/my.cnf"
 # With "user", mariadb-install-db would change the owner of the system's PAM plugin.
 [ "$(id -u)" != 0 ] || echo loose-user=root >>"$private/my.cnf"
 

@@ -22,6 +22,10 @@ query "SELECT json_build_object(
     'localeProvider', to_json(d) ->> 'datlocprovider',
     'locale', coalesce(to_json(d) ->> 'datlocale', to_json(d) ->> 'daticulocale'),
     'checksums', current_setting('data_checksums'),
+    'lc_monetary', current_setting('lc_monetary'),
+    'timezone', current_setting('timezone'),
+    'default_text_search_config', current_setting('default_text_search_config'),
+    'max_locks_per_transaction', current_setting('max_locks_per_transaction'),
     'libraries', (SELECT setting FROM pg_settings WHERE name = 'shared_preload_libraries'),
     'cronDatabase', (SELECT setting FROM pg_settings WHERE name = 'cron.database_name'))))
 FROM pg_database d, pg_roles r WHERE datname = 'template0' AND r.oid = 10"

@@ -64,17 +64,19 @@ export function checkRecreatable(server: Server, name: string): ResultAsync<void
 }
 
 /**
- * Recreates a container from its Unraid template, and returns it. Uses Unraid's own scripts, which also set up
- * Tailscale. Fails with `task-failed` if the new container has the wrong image.
+ * Recreates a container from its Unraid template, and returns it. Uses Unraid's own scripts. Fails with
+ * `task-failed` if the new container has the wrong image, and with `conflict` if the script cannot create it.
  * @param script the script to run. `update_container` may pull a newer image than `imageId`.
  */
 export function recreateContainer(
   server: Server,
-  {image, name}: Template,
+  {image, name, usesTailscale}: Template,
   imageId: string,
   script: 'rebuild_container' | 'update_container',
 ): ResultAsync<Container, Failure> {
   return safeTry(async function* () {
+    if (usesTailscale && script === 'rebuild_container') return err(cannotRebuildTailscale(name))
+
     const before = yield* findContainer(server, name)
     // Let Unraid's script finish recreating the container even after Ctrl-C. If it were stopped midway, the old
     // container could be deleted without a new one.
@@ -147,6 +149,8 @@ function matchingTemplate(
     : err(cannotRecreate(name, 'the container was not created by Unraid'))
   return safeTry(async function* () {
     const template = yield* found
+    if (template.usesTailscale) return err(cannotRebuildTailscale(name))
+
     const drift = templateDrift(template, imageName, mounts)
     if (drift !== undefined) return err(cannotRecreate(name, drift))
 
@@ -175,6 +179,10 @@ function networkUsers(
 ): ResultAsync<{readonly container: Container; readonly isOrphan: boolean}[], Failure> {
   return safeTry(async function* () {
     const lines = trimmedLines(yield* await runDocker(NETWORK_MODES, [], server.host, server.programs))
+    if (lines.some((line) => !line.startsWith('/'))) {
+      return fail('unexpected', 'docker printed the networks of its containers in an unknown format')
+    }
+
     const joined = new Map(
       lines.flatMap((line) => {
         const [, name, target] = /^\/(\S+) container:(\S+)$/.exec(line) ?? []
@@ -205,6 +213,14 @@ function containersOn(server: Server, filters: readonly string[] = []): ResultAs
 
 function docker(server: Server, ...args: readonly string[]): ResultAsync<string, Failure> {
   return new ResultAsync(server.programs.run({command: 'docker', args, host: server.host}))
+}
+
+/** Unraid's Tailscale hook starts the application from `ORG_ENTRYPOINT` and `ORG_CMD`, which `rebuild_container` omits. */
+function cannotRebuildTailscale(name: string): Failure {
+  return {
+    ...cannotRecreate(name, 'with Tailscale, a rebuilt or rolled back container would not start its application'),
+    hint: `Update or edit ${name} on the Docker page of Unraid`,
+  }
 }
 
 function cannotRecreate(name: string, reason: string): Failure {

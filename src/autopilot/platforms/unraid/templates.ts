@@ -29,6 +29,7 @@ export interface Template {
   readonly image: string
   /** If this container shares the network of another container, the name of that container. */
   readonly networkOwner: string | undefined
+  readonly usesTailscale: boolean
   /** Maps each mount point in the container to its path on the host. */
   readonly paths: ReadonlyMap<string, string>
 }
@@ -65,7 +66,10 @@ export async function parseTemplate(file: string, text: string): Promise<Templat
     const [, joined] = /--net(?:work)?[= ]+["']?container:([\w.-]+)/.exec(field('ExtraParams')) ?? []
     const networkOwner = joined ?? /^container:(.+)$/.exec(field('Network'))?.[1]
     const image = field('Repository')
-    return IMAGE.test(image) ? {file, text, name: field('Name'), image, networkOwner, paths: new Map(paths)} : undefined
+    if (!IMAGE.test(image)) return undefined
+
+    const usesTailscale = field('TailscaleEnabled') === 'true'
+    return {file, text, name: field('Name'), image, networkOwner, usesTailscale, paths: new Map(paths)}
   } catch {
     return undefined
   }

@@ -23,7 +23,7 @@ import {applyMinAgeToEach, applyMinAgeToAll, delayOthers} from './age.js'
 import {isInstallable, skippedUpdateWarnings} from './found.js'
 import {HELPER_COMMAND, HELPER_SCRIPT, readHelperResult} from './helper-script.js'
 import {readPackages, readProblem} from './package-report.js'
-import {APT_PREVIEW, PACKAGES} from './packages.js'
+import {APT_PREVIEW, PACKAGES, rebootTest} from './packages.js'
 import pollJob from './scripts/poll-job.sh'
 import startJob from './scripts/start-job.sh'
 import {checkUnits, LIST_UNITS, unitBaseline} from './units.js'
@@ -48,7 +48,10 @@ const MAX_MS = 3_600_000
 /**
  * The update settings that `ProgramInstaller` accepts. The strategy `dist-upgrade` is used only for Proxmox VE nodes.
  */
-type Installed = Pick<PackageUpdate, 'strategy'> | Script | {readonly strategy: 'dist-upgrade'}
+type Installed = (Pick<PackageUpdate, 'strategy'> | Script | {readonly strategy: 'dist-upgrade'}) & {
+  /** True if the system runs on the kernel of its host. */
+  readonly isContainer?: boolean
+}
 type Script = HelperScriptUpdate | ScriptUpdate
 
 function isScript(update: Installed): update is Script {
@@ -143,7 +146,7 @@ export class ProgramInstaller implements Installer {
     if (isScript(update)) return ok(false)
 
     // The answer is printed, because sudo and a guest agent can also fail with exit code 1.
-    const script = `(${PACKAGES[update.strategy].needsRestart}\n) >/dev/null && echo yes || echo no`
+    const script = `${rebootTest(update.strategy, update.isContainer)} >/dev/null && echo yes || echo no`
     return (await this.execute(namedScript('needs-reboot', script))).andThen((output) => {
       const answer = trimmedLines(output).at(-1)
       if (answer === 'yes' || answer === 'no') return ok(answer === 'yes')
@@ -152,7 +155,7 @@ export class ProgramInstaller implements Installer {
   }
 
   async baseline(): Promise<Result<Baseline, Failure>> {
-    return (await this.execute(LIST_UNITS)).map((printed) => unitBaseline(printed))
+    return (await this.execute(LIST_UNITS)).andThen((printed) => unitBaseline(printed))
   }
 
   async probe(baseline?: Baseline): Promise<Result<void, ProbeFailure>> {
@@ -206,13 +209,17 @@ ${after}mv '${folder}/new' '${folder}/code'`
     }
 
     const found = readPackages(strategy, before)
-    const left = readPackages(strategy, after).unwrapOr([])
+    const remaining = readPackages(strategy, after)
+    const left = remaining.unwrapOr([])
     const isLeft = new Set(left.map(({name}) => name))
     const updates = found.map((all) => all.filter((update) => isInstallable(update) && !isLeft.has(update.name)))
-    const known = updates.isOk() ? {updates: updates.value} : {}
+    const known = updates.isOk() && remaining.isOk() ? {updates: updates.value} : {}
     const unread = found.unwrapOr([]).filter(({state}) => state === 'out of reach')
     const {log: file} = PACKAGES[strategy]
-    if (code === '0') return ok({...known, warnings: skippedUpdateWarnings([...left, ...unread])})
+    if (code === '0') {
+      const doubts = remaining.isErr() ? [`after the installation: ${remaining.error.message}`] : []
+      return ok({...known, warnings: [...skippedUpdateWarnings([...left, ...unread]), ...doubts]})
+    }
 
     const where = file === undefined ? '' : ` (log: ${file})`
     return fail('task-failed', `${this.name} failed: ${readProblem(log)}${where}`, {details: known})

@@ -3,6 +3,7 @@ import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import type {AvailableUpdate, PackageManager} from '../core/settings/update.js'
+import {APK_ROW, unexplainedLine} from './package-doubts.js'
 
 type Manager = PackageManager | 'dist-upgrade'
 type Sections = ReadonlyMap<string, string>
@@ -10,24 +11,41 @@ type Sections = ReadonlyMap<string, string>
 /**
  * Parses a package manager's update report, as printed by the scripts in `packages.ts`: installable, kept-back and
  * half-installed packages, and unreachable sources. Fails with `task-failed` if the package manager failed for another
- * reason.
+ * reason, or if its output is not understood.
  */
 export function readPackages(manager: Manager, text: string): Result<readonly AvailableUpdate[], Failure> {
   const sections = sectionsOf(clipped(text))
   const found = READERS[manager](sections)
   const isExplained = found.some(({state}) => state === 'half-installed' || state === 'out of reach')
   for (const [title, output] of sections) {
-    const code = /^== end (\d+)$/m.exec(output)?.[1] ?? '0'
-    // dnf exits with 1 when `--assumeno` aborts the upgrade, which is not a failure.
-    if (code === '0' || isExplained || /^Operation aborted/m.test(output)) continue
+    if (isExplained || !hasFailed(output)) continue
 
     const last = trimmedLines(output).filter((line) => !line.startsWith('== '))
     const errors = last.filter((line) => /^E(?:RROR|rror)?: /.test(line))
     const problem = (errors.length > 0 ? errors : last.slice(-3)).join('; ')
-    return fail('task-failed', `cannot check for updates: ${problem || `${title} ended with exit code ${code}`}`)
+    return fail(
+      'task-failed',
+      `cannot check for updates: ${problem || `${title} ended with exit code ${exitCodeOf(output)}`}`,
+    )
   }
 
-  return ok(found)
+  const updates = sections.get('updates') ?? ''
+  if (exitCodeOf(updates) === undefined) {
+    return fail('task-failed', 'cannot check for updates: the output of the package manager is incomplete')
+  }
+
+  const unknown = hasFailed(updates) ? undefined : unexplainedLine(manager, updates, found)
+  if (unknown === undefined) return ok(found)
+  return fail('task-failed', `cannot check for updates: unknown output of the package manager, near "${unknown}"`)
+}
+
+function exitCodeOf(output: string): string | undefined {
+  return /^== end (\d+)$/m.exec(output)?.[1]
+}
+
+/** dnf exits with 1 when `--assumeno` aborts the upgrade, which is not a failure. */
+function hasFailed(output: string): boolean {
+  return (exitCodeOf(output) ?? '0') !== '0' && !/^Operation aborted/m.test(output)
 }
 
 /**
@@ -66,9 +84,7 @@ const READERS: Readonly<Record<Manager, (sections: Sections) => AvailableUpdate[
   apt: readApt,
   'dist-upgrade': readApt,
   dnf: readDnf,
-  // Parses apk lines such as: busybox-1.36.1-r2 < 1.36.1-r5
-  apk: (sections) =>
-    all(/^(?<name>\S+)-(?<installed>\d\S*-r\d+)\s+<\s+(?<available>\S+)$/gm, sections.get('updates')).map(entry),
+  apk: (sections) => all(APK_ROW, sections.get('updates')).map(entry),
 }
 
 /** Matches origins such as `Debian-Security:12/stable-security` and `Ubuntu:24.04/noble-security`. */
@@ -204,7 +220,7 @@ function readDnf(sections: Sections): AvailableUpdate[] {
 
   // dnf 5 prints the old version in a second row. Older releases of dnf wrap long rows.
   const row =
-    /^ (?<name>[^\s:]+)\s+(?:noarch|\w*\d\w*)\s+(?<available>\d\S*)\s+\S+\s+[\d.]+ +\w+$(?:\n {3}replacing (?<old>\S+) +\w+ +(?<installed>\S+))?/gm
+    /^ (?<name>[^\s:]+)\s+(?:noarch|\w*\d\w*)\s+(?<available>[^\s-]+-\S+)\s+\S+\s+[\d.]+ +\w+ *$(?:\n {3}replacing (?<old>\S+) +\w+ +(?<installed>\S+))?/gm
   const skipped = output.search(/^Skipping packages/m)
   const security = new Set(all(DNF_LISTED, sections.get('security')).map(({name}) => name))
   const found = [...output.matchAll(row)].map(({groups = {}, index}): AvailableUpdate => {

@@ -6,6 +6,7 @@ import aptPreview from './scripts/apt-preview.sh'
 import aptFunctions from './scripts/apt.sh'
 import dnfLimited from './scripts/dnf-limit.sh'
 import dnfFunctions from './scripts/dnf.sh'
+import needsReboot from './scripts/needs-reboot.sh'
 
 /** Scripts for a package manager. They are run by `sh` as root. */
 interface Packages {
@@ -17,8 +18,6 @@ interface Packages {
   readonly functions: string
   /** Returns extra shell code that limits the update check and the installation to the given package versions. */
   limit(allowed: readonly AvailableUpdate[]): string
-  /** Shell command that exits with 0 if the system needs a reboot. */
-  readonly needsRestart: string
   /** Path of the package manager's log file. */
   readonly log?: string
 }
@@ -58,10 +57,9 @@ function dnfLimit(allowed: readonly AvailableUpdate[]): string {
   return shellScript([dnfLimited], {INCLUDED_PACKAGES: names.join(',') || 'homelab-nothing'})
 }
 
-const apt = (upgrade: string, needsRestart: string): Packages => ({
+const apt = (upgrade: string): Packages => ({
   functions: shellScript([aptFunctions], {APT_UPGRADE: upgrade}),
   limit: aptLimit,
-  needsRestart,
   log: '/var/log/apt/term.log',
 })
 
@@ -69,20 +67,12 @@ export const APT_PREVIEW = shellScript([aptPreview])
 
 export const PACKAGES: Readonly<Record<PackageManager | 'dist-upgrade', Packages>> = {
   // Never let apt remove packages during an update, not even to repair dependencies.
-  apt: apt('--no-remove --with-new-pkgs upgrade', 'test -e /run/reboot-required'),
-  // Proxmox VE nodes need `dist-upgrade`, because new packages may replace old ones. A node also needs a reboot if it
-  // is not running the kernel that boots next (the pinned or the newest one).
-  'dist-upgrade': apt(
-    'dist-upgrade',
-    `test -e /run/reboot-required && exit
-next=$(cat /etc/kernel/next-boot-pin /etc/kernel/proxmox-boot-pin 2>/dev/null | head -n 1)
-test -n "$next" || next=$(ls /boot | sed -n 's/^vmlinuz-//p' | sort -V | tail -n 1)
-test -n "$next" && test "$next" != "$(uname -r)"`,
-  ),
+  apt: apt('--no-remove --with-new-pkgs upgrade'),
+  // Proxmox VE nodes need `dist-upgrade`, because new packages may replace old ones.
+  'dist-upgrade': apt('dist-upgrade'),
   dnf: {
     functions: shellScript([dnfFunctions]),
     limit: dnfLimit,
-    needsRestart: 'dnf -q needs-restarting -r >/dev/null 2>&1; test $? = 1',
     log: '/var/log/dnf.log',
   },
   apk: {
@@ -94,6 +84,14 @@ test -n "$next" && test "$next" != "$(uname -r)"`,
   apk version -l '<' 2>&1
   echo "== end $?"
 }`,
-    needsRestart: 'false',
   },
+}
+
+/**
+ * Returns a shell command that exits with 0 if a node, guest or host needs a reboot.
+ * @param isContainer true if the system runs on the kernel of its host
+ */
+export function rebootTest(strategy: keyof typeof PACKAGES, isContainer = false): string {
+  const variables = {ASKS_DNF: String(strategy === 'dnf'), HAS_OWN_KERNEL: String(!isContainer)}
+  return `(${shellScript([needsReboot], variables)})`
 }

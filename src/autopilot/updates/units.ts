@@ -1,7 +1,7 @@
 /** Finds the systemd units that an update has broken. */
 
 import {err, ok, type Result} from 'neverthrow'
-import {failure} from '../../domain/failure.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
 import {namedScript} from '../../domain/shell/script-name.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import type {Baseline, ProbeFailure} from '../core/settings/update.js'
@@ -15,6 +15,8 @@ export const LIST_UNITS = namedScript(
 /** These come and go with logins. In a container without that terminal, a getty restarts forever. */
 const SESSION_UNIT = /^(?:[\w-]*getty|user|user-runtime-dir)[@.]/
 
+const NO_UNITS = 'systemctl printed no list of units'
+
 function parseUnits(printed: string) {
   return trimmedLines(printed)
     .map((line) => line.replace(/^[●*×]\s+/, '').split(/\s+/))
@@ -22,17 +24,30 @@ function parseUnits(printed: string) {
     .filter(({name}) => !SESSION_UNIT.test(name))
 }
 
-/** @param printed the output of `LIST_UNITS` */
-export function unitBaseline(printed: string): Baseline {
+function hasUnits(printed: string): boolean {
+  return /\.service +[a-z-]+ +[a-z-]+ +[a-z-]+/.test(printed)
+}
+
+/**
+ * Fails with `task-failed` if the output is not a list of units.
+ * @param printed the output of `LIST_UNITS`
+ */
+export function unitBaseline(printed: string): Result<Baseline, Failure> {
+  if (printed.trim() !== '' && !hasUnits(printed)) return fail('task-failed', NO_UNITS)
+
   const active = parseUnits(printed).filter(({state}) => state === 'active')
-  return {running: active.map(({name}) => name)}
+  return ok({running: active.map(({name}) => name)})
 }
 
 /**
  * Fails with `check-failed` if a unit that ran before an update has failed, or waits for its next restart.
+ * It also fails if systemd has stopped listing its units.
  * @param printed the output of `LIST_UNITS`
  */
 export function checkUnits(printed: string, {running}: Baseline): Result<void, ProbeFailure> {
+  // systemd does not answer while it restarts after its own update.
+  if (running.length > 0 && !hasUnits(printed)) return err({...failure('check-failed', NO_UNITS), isDoubtful: true})
+
   const units = parseUnits(printed).filter(({name}) => running.includes(name))
   const failed = units.filter(({state}) => state === 'failed').map(({name}) => `${name} has failed`)
   const restarting = units.filter(({detail}) => detail === 'auto-restart').map(({name}) => `${name} keeps restarting`)

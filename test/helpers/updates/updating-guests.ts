@@ -40,7 +40,7 @@ export class UpdatingGuests {
       pct: `#!/bin/sh
 vmid=$2; shift 3
 test ! -e '${this.folder}'/$vmid/dead || exit 1
-script=$(printf '%s\\n' "$3" | sed "s,/run/,${this.folder}/$vmid/run/,g")
+script=$(printf '%s\\n' "$3" | sed "s,ls /boot,true,; s,/run/,${this.folder}/$vmid/run/,g")
 zero=$(printf '%s\\n' "$4" | sed "s,/run/,${this.folder}/$vmid/run/,g")
 job=$(printf '%s\\n' "$5" | sed "s,/run/,${this.folder}/$vmid/run/,g")
 test $# -lt 3 && exec "$@"
@@ -104,7 +104,9 @@ DISK='${this.folder}'/$vmid PATH='${this.folder}/bin':$PATH exec sh -c "$script"
     start: async (vmid, words) => {
       if (fs.existsSync(this.disk(vmid, 'dead'))) return {error: 'QEMU guest agent is not running'}
 
-      const [file = '', ...args] = words.map((word) => word.replaceAll('/run/', `${this.disk(vmid, 'run')}/`))
+      const [file = '', ...args] = words.map((word) =>
+        word.replace('ls /boot', 'true').replaceAll('/run/', `${this.disk(vmid, 'run')}/`),
+      )
       const child = spawn(file, args, {env: {...this.env, DISK: this.disk(vmid)}, stdio: ['ignore', 'pipe', 'pipe']})
       const stdout: Buffer[] = []
       const stderr: Buffer[] = []

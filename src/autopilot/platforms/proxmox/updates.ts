@@ -63,7 +63,7 @@ export class GuestUpdates extends Service implements Updater {
         ? pluginInstaller(update.plugin, service.name, programs)
         : new ProgramInstaller(
             (script, args = []) => this.execute(['/bin/sh', '-c', script, ...args]),
-            update,
+            {...update, isContainer: service.type === 'lxc'},
             service.name,
             this.clock,
             waitOptions().signal,

@@ -29,7 +29,7 @@ import {asRoot, type GuestAccess} from '../../core/programs/guest-programs.js'
 import type {Applied, AvailableUpdate} from '../../core/settings/update.js'
 import {unreachableSourcesFailure} from '../found.js'
 import {ProgramInstaller} from '../installer.js'
-import {PACKAGES} from '../packages.js'
+import {rebootTest} from '../packages.js'
 import type {UpgradingNodes} from './runs.js'
 import {
   quorumRisk,
@@ -147,7 +147,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
 
     const text = await this.execute(
       node,
-      `uname -n && cat ${BOOT_ID} || exit 1\n(${PACKAGES['dist-upgrade'].needsRestart}) && echo restart || :`,
+      `uname -n && cat ${BOOT_ID} || exit 1\n${rebootTest('dist-upgrade')} && echo restart || :`,
     )
     return text.andThen((answer) => {
       const [name = '', bootId = '', restart] = trimmedLines(answer)

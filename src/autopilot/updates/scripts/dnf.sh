@@ -12,7 +12,10 @@ list_updates() {
   dnf --refresh --assumeno upgrade 2>&1
   echo "== end $?"
   echo '== all'
-  dnf -q -C --disableexcludes=all --disableplugin=versionlock check-update 2>/dev/null
+  # Exit code 100 means that there are updates. dnf 5 rejects the options of dnf 4.
+  dnf -q -C --disableexcludes=all --disableplugin=versionlock check-update 2>/dev/null ||
+    test $? = 100 ||
+    dnf -q -C '--setopt=disable_excludes=*' check-update 2>/dev/null
   echo '== security'
   dnf -q -C check-update --security 2>/dev/null || true
 }

@@ -90,16 +90,42 @@ W: Target Packages (main/binary-amd64/Packages) is configured multiple times in 
     ])
   })
 
-  it('parses apk output', () => {
-    const output = `== updates
-Installed:                                Available:
-busybox-1.36.1-r2                       < 1.36.1-r5
-ca-certificates-bundle-20230506-r0      < 20240226-r0
-== end 0`
-    expect(read('apk', output)).to.deep.equal([
-      ...['busybox 1.36.1-r2 > 1.36.1-r5', 'ca-certificates-bundle 20230506-r0 > 20240226-r0'],
-    ])
-  })
+  // These samples are derived from the format strings in apk's src/app_version.c. They are not recorded.
+  for (const [release, row] of [
+    ['2.14', (old: string, rest: string) => `${old.padEnd(40)}< ${rest}`],
+    ['3.0', (old: string, rest: string) => `${old.padEnd(45)} < ${rest}`],
+  ] as const) {
+    it(`parses the output of apk ${release}, with and without the tag of a repository`, () => {
+      const heading = `== updates\n${'Installed:'.padEnd(42)}Available:`
+      const rows = [
+        row('busybox-1.36.1-r2', '1.36.1-r5 '),
+        row('caddy-2.8.4-r0', '2.9.0-r0 @edge'),
+        row('py3-sphinxcontrib-serializinghtml-1.1.5-r3', '2.0.0-r0 '),
+      ]
+      expect(read('apk', [heading, ...rows, '== end 0'].join('\n'))).to.deep.equal([
+        'busybox 1.36.1-r2 > 1.36.1-r5',
+        'caddy 2.8.4-r0 > 2.9.0-r0',
+        'py3-sphinxcontrib-serializinghtml 1.1.5-r3 > 2.0.0-r0',
+      ])
+      expect(read('apk', `${heading}\n== end 0`)).to.deep.equal([])
+    })
+  }
+
+  for (const [manager, output, near] of [
+    ['apk', 'Installed:   Available:\na-1-r0 < 2-r0 \nb 1 -> 2\n== end 0', 'b 1 -> 2'],
+    ['apk', 'b 1 -> 2\n== end 0', 'b 1 -> 2'],
+    ['apt', 'Inst a [1] (2 x)\nInst b 1 2\n== end 0', 'Inst b 1 2'],
+    ['apt', '1 upgraded, 0 newly installed, 0 to remove and 0 not upgraded.\nUpgr a\n== end 0', '1 upgraded'],
+    ['apt', 'Upgrading:\n  a\n== end 0', 'Upgrading:'],
+    ['dnf', 'a | 2-1\nOperation aborted.\n== end 1', 'Operation aborted'],
+    ['dnf', ' a x86_64 2-1 updates 1 k\nb | 2-1\nUpgrade  2 Packages\nOperation aborted.\n== end 1', '2 Packages'],
+    ['dnf', 'Welcome\n== end 0', 'Welcome'],
+    ['apt', 'Inst a [1] (2 x)', 'incomplete'],
+  ] as const) {
+    it(`the unknown output ${JSON.stringify(output)} of ${manager} is a failure`, () => {
+      expect(expectErr(readPackages(manager, `== updates\n${output}`)).message).to.contain(near)
+    })
+  }
 
   it('hostile package manager output is parsed quickly', () => {
     const long = 200_000
@@ -112,14 +138,13 @@ ca-certificates-bundle-20230506-r0      < 20240226-r0
       'Inst a [\n'.repeat(long),
     ]) {
       for (const manager of ['apk', 'apt', 'dnf'] as const) {
-        expect(
-          readPackages(manager, `== lists\nE: ${line}\n== updates\n ${line}\n== end 0\n== all\n${line}`).isOk(),
-        ).to.equal(true)
+        const report = readPackages(manager, `== lists\nE: ${line}\n== updates\n ${line}\n== end 0\n== all\n${line}`)
+        expect(report.unwrapOr([])).to.deep.equal([])
       }
     }
 
-    const kept = 'Skipping packages\n a noarch 1 b 1 k\n Problem: x candidate for package a-1\n'
-    expect(readPackages('dnf', `== updates\n${kept}${'\n'.repeat(long)}`).isOk()).to.equal(true)
+    const kept = 'Skipping packages\n a noarch 1-1 b 1 k\n Problem: x candidate for package a-1\n'
+    expect(readPackages('dnf', `== updates\n${kept}${'\n'.repeat(long)}== end 0`).isOk()).to.equal(true)
   })
 
   it('a failed package manager is never reported as up to date', () => {

@@ -9,7 +9,7 @@ apt-daily.service loaded inactive dead Daily apt download activities
 container-getty@1.service loaded active running Container Getty on /dev/tty1`
 
 describe('systemd units after an update', () => {
-  const check = (after: string) => checkUnits(after, unitBaseline(BEFORE))
+  const check = (after: string) => checkUnits(after, expectOk(unitBaseline(BEFORE)))
 
   it('a unit that ran before and has failed now fails the update', () => {
     const failed = expectErr(check('● nginx.service loaded failed failed x\nstack.service loaded failed failed x'))
@@ -19,6 +19,12 @@ describe('systemd units after an update', () => {
   it('a unit that waits for its restart must be seen again', () => {
     const failed = expectErr(check('nginx.service loaded activating auto-restart x'))
     expect(failed).to.include({message: 'nginx.service keeps restarting', isDoubtful: true})
+  })
+
+  it('unknown or missing output of systemctl is not taken for healthy units', () => {
+    expect(expectOk(unitBaseline(''))).to.deep.equal({running: []})
+    expectErr(unitBaseline('[{"unit":"nginx.service"}]'))
+    expect(expectErr(check(''))).to.include({isDoubtful: true})
   })
 
   it('units that did not run before, and terminals, do not fail an update', () => {

@@ -2,10 +2,10 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {pipeline} from 'node:stream/promises'
 import {createGunzip, createGzip} from 'node:zlib'
-import type {ResultAsync} from 'neverthrow'
+import {ok, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
-import type {Failure} from '../../../domain/failure.js'
+import {fail, type Failure} from '../../../domain/failure.js'
 import {fileCollector, type FileQuery} from '../../core/drivers/destination.js'
 import {fileLines} from '../../core/drivers/file-lines.js'
 import {isWithin} from '../../core/programs/paths.js'
@@ -49,7 +49,7 @@ const TAR_TYPES = new Map([
 /**
  * Lists a snapshot with `restic ls`, calls `onNode` for each entry, and returns the snapshot's metadata. A full listing
  * includes the parent directories of the backed-up paths. If `paths` is given, only those directories are listed,
- * without their parents. Passes on the failures of `Restic.run`.
+ * without their parents. Fails like `readListing`.
  */
 export function listNodes(
   restic: Restic,
@@ -58,14 +58,43 @@ export function listNodes(
   {isShallow, paths = []}: Pick<FileQuery, 'isShallow' | 'paths'> = {},
 ): ResultAsync<SnapshotRecord | undefined, Failure> {
   let snapshot: SnapshotRecord | undefined
-  const onLine = (line: string): void => {
+  const read = (line: string): boolean => {
     const node = parseJson(line, nodeSchema)
-    if (node === undefined) snapshot ??= parseJson(line, snapshotSchema)
-    else onNode(node)
+    if (node !== undefined) {
+      onNode(node)
+      return true
+    }
+
+    const record = parseJson(line, snapshotSchema)
+    snapshot ??= record
+    return record !== undefined
   }
 
   const depth = paths.length === 0 || isShallow ? [] : ['--recursive']
-  return restic.run(['ls', '--json', ...depth, id, ...paths], {onLine}).map(() => snapshot)
+  return readListing(restic, ['ls', '--json', ...depth, id, ...paths], read).map(() => snapshot)
+}
+
+/**
+ * Runs a command that prints a JSON line for each file. Fails with `unexpected` if a line about a file is not
+ * understood, or no line at all, and otherwise like `Restic.run`.
+ * @param read returns false for a line that it does not understand
+ */
+function readListing(
+  restic: Restic,
+  args: readonly [string, ...string[]],
+  read: (line: string) => boolean,
+): ResultAsync<void, Failure> {
+  const seen = {known: false, unknown: false, unknownFile: false}
+  const onLine = (line: string): void => {
+    if (read(line)) seen.known = true
+    else if (line.includes('"path":')) seen.unknownFile = true
+    else if (line !== '') seen.unknown = true
+  }
+
+  return restic.run(args, {onLine}).andThen(() => {
+    const isUnderstood = !seen.unknownFile && (seen.known || !seen.unknown)
+    return isUnderstood ? ok() : fail('unexpected', `restic ${args[0]} printed a list of files in an unknown format`)
+  })
 }
 
 /**
@@ -118,19 +147,20 @@ export function unchangedSubtrees(
   return subtrees
 }
 
-/** Returns the files whose contents differ between two snapshots. Fails like `Restic.run`. */
+/** Returns the files whose contents differ between two snapshots. Fails like `readListing`. */
 export function modifiedFiles(
   restic: Restic,
   earlier: string,
   later: string,
 ): ResultAsync<ReadonlySet<string>, Failure> {
   const modified = new Set<string>()
-  const onLine = (line: string): void => {
+  const read = (line: string): boolean => {
     const change = parseJson(line, changeSchema)
     if (change?.modifier.includes('M') === true) modified.add(change.path)
+    return change !== undefined || line.includes('"message_type":"statistics"')
   }
 
-  return restic.run(['diff', '--json', earlier, later], {onLine}).map(() => modified)
+  return readListing(restic, ['diff', '--json', earlier, later], read).map(() => modified)
 }
 
 /** Returns the entries of a file list that match a query. Fails with `task-failed` if the list cannot be read. */

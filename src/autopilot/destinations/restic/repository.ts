@@ -315,6 +315,10 @@ function readSnapshots(restic: Restic): ResultAsync<SnapshotRecord[], Failure> {
   return restic.run(['snapshots', '--json', '--no-lock']).andThen((text) => {
     const values = parseJson(text.trimEnd().split('\n').at(-1) ?? '', z.nullable(z.array(z.unknown())))
     if (values === undefined) return fail('unexpected', 'restic snapshots returned no result')
+    if (values?.length && !values.some((value) => snapshotSchema.shape.id.safeParse(Object(value).id).success)) {
+      return fail('unexpected', 'restic snapshots printed a list in an unknown format')
+    }
+
     // Skip malformed snapshots, so that the valid ones are still listed.
     return ok(compact((values ?? []).map((value) => snapshotSchema.safeParse(value).data)))
   })

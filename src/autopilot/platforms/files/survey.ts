@@ -1,5 +1,5 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-import type {Failure} from '../../../domain/failure.js'
+import {fail, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {packingProgram, TAR_ACCEPTED} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -8,6 +8,7 @@ import {selectFiles} from './selection.js'
 
 /** Matches the size in a line of `tar --verbose`: `-rw-r--r-- 0/0 42 2026-01-31 03:30 ./etc/hosts` */
 const FILE_SIZE = /^-\S+\s+\S+\s+(\d+) /
+const ANY_ENTRY = /^\S{10,11} +\S+ +\d/m
 const LISTING = ['--verbose', '--verbose', '--quoting-style=escape']
 
 /**
@@ -28,6 +29,10 @@ export function surveyFiles(
       .map((arg) => (arg === '--file=-' ? '--file=/dev/null' : arg))
       .filter((arg) => arg !== '--sparse')
     const text = yield* await programs.run({...packing, args: [...LISTING, ...args]}, {accepted: TAR_ACCEPTED})
+    if (text.trim() !== '' && !ANY_ENTRY.test(text)) {
+      return fail('unexpected', 'tar printed a list of files in an unknown format')
+    }
+
     const sizes = text.split('\n').map((line) => Number(FILE_SIZE.exec(line)?.[1] ?? 0))
     return ok(sizes.reduce((sum, size) => sum + size, 0))
   })

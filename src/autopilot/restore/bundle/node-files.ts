@@ -32,10 +32,12 @@ export async function readNodeFiles(autopilot: Autopilot): Promise<NodeFiles> {
     const printed = await autopilot.installation
       .nodeRoute(pve, node)
       .andThen((target) => new ResultAsync(autopilot.programs.run(asRoot(target, words))))
-    if (printed.isOk()) return {files: parseNodeFiles(node, printed.value), gaps: []}
+    const files = parseNodeFiles(node, printed.unwrapOr(''))
+    if (printed.isOk() && (files.length > 0 || printed.value.trim() === '')) return {files, gaps: []}
 
+    const leftOut = printed.isErr() ? printed.error.message : 'the node printed its files in an unknown format'
     const remedy = 'Set up SSH access to the node, or remove backup.system_files'
-    return {files: [], gaps: [{name: `system files of ${node}`, leftOut: printed.error.message, remedy}]}
+    return {files: [], gaps: [{name: `system files of ${node}`, leftOut, remedy}]}
   }
 
   const all = await Promise.all(

@@ -1,6 +1,8 @@
 /** The rules for the paths that `docker diff` lists. */
 
 import {posix} from 'node:path'
+import {ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../../domain/failure.js'
 import {isWithin} from '../../../core/programs/paths.js'
 
 const SYSTEM_FOLDERS = ['/dev', '/proc', '/run', '/sys', '/var/run']
@@ -25,7 +27,11 @@ const MAX_READS = 24
 export type LayerChanges = ReadonlyMap<string, boolean>
 
 /** Parses the output of `docker diff`, without the deleted paths. */
-export function parseChanges(printed: string): LayerChanges {
+export function parseChanges(printed: string): Result<LayerChanges, Failure> {
+  if (printed.trim() !== '' && !/^[ACD] \//m.test(printed)) {
+    return fail('unexpected', 'docker diff printed a list of files in an unknown format')
+  }
+
   const changes = new Map<string, boolean>()
   // A name may contain a line break.
   for (const record of printed.replace(/\n$/, '').split(/\n(?=[ACD] \/)/)) {
@@ -33,7 +39,7 @@ export function parseChanges(printed: string): LayerChanges {
     if (/^[AC] \/./s.test(record) && posix.resolve(path) === path) changes.set(path, record.startsWith('A'))
   }
 
-  return changes
+  return ok(changes)
 }
 
 /** True for a file whose loss costs nothing, because of the folder that it is in. */

@@ -41,7 +41,7 @@ export function findLayerData(
   const mountPoints = mounts.map(({destination}) => posix.resolve('/', destination))
   const skipped = [...mountPoints, ...waived.filter((entry) => entry.startsWith('/'))]
   return safeTry(async function* () {
-    const changes = parseChanges(yield* await programs.run({command: 'docker', args: ['diff', id], host}))
+    const changes = yield* parseChanges(yield* await programs.run({command: 'docker', args: ['diff', id], host}))
     const paths = [...changes.keys()].filter(
       (path) => !isDisposable(path) && !skipped.some((folder) => isWithin(path, folder)),
     )

@@ -49,8 +49,12 @@ describe("the data in a container's own layer", () => {
   }
 
   it('the changes of a container keep a line break in a name, and drop a forged path', () => {
-    const changes = parseChanges('C /etc\nA /etc/a\nb\nD /gone\nA /etc/../host\n')
-    expect(Object.fromEntries(changes)).to.deep.equal({'/etc': false, '/etc/a\nb': true})
+    const changes = parseChanges('C /etc\nA /etc/a\nb\nD /gone\nA /etc/../host\n').map(Object.fromEntries)
+    expect(changes.unwrapOr(undefined)).to.deep.equal({'/etc': false, '/etc/a\nb': true})
+  })
+
+  it('unknown output of docker diff is not taken for an unchanged container', () => {
+    expect(['', '{"added":["/data"]}\n'].map((printed) => parseChanges(printed).isOk())).to.deep.equal([true, false])
   })
 
   it('many files are read through their folder, unless that contains a mount', () => {

@@ -112,6 +112,20 @@ describe('shared SSH connections', () => {
       expect(fs.readFileSync(at('settings'), 'utf8')).to.match(/^(?:batchmode yes\nforwardagent no\n)+$/)
     })
 
+    it('settings for interactive sessions disturb neither a backup to an SFTP server nor its restore', async () => {
+      await startServer()
+      configure({}, {repository: `sftp:apps:${at('backups')}`, repository_password: 'correct horse battery'})
+      const terminal = ['RemoteCommand false', 'RequestTTY force', 'PermitLocalCommand yes', 'LocalCommand echo hello']
+      const forwarding = [`LocalForward ${at('missing/socket')} 127.0.0.1:9`, 'ExitOnForwardFailure yes']
+      fs.writeFileSync(at('ssh_config'), [...terminal, ...forwarding].join('\n'))
+
+      await loginsOf('backup run')
+      fs.writeFileSync(at('data/letter.txt'), 'Dear Bob, hello')
+      await loginsOf('restore app --in-place --yes')
+
+      expect(fs.readFileSync(at('data/letter.txt'), 'utf8')).to.equal('Dear Ann')
+    })
+
     it('a backup, a restore test and a restore each stay below the limit of a firewall, and leave nothing', async () => {
       await startServer()
       configure({pre: 'true', post: 'true'})

@@ -65,6 +65,7 @@ async function forward(ssh: Ssh, jump: JumpHost, address: string, signal: AbortS
     // ssh gives the reason for a failed forwarding only at this level, and not over a shared connection.
     config: {LogLevel: 'INFO', ControlPath: 'none'},
     more: ['-W', address],
+    onlyForwards: true,
     stdin: 'none',
     async stdout() {
       hasAnswered = true

@@ -52,6 +52,8 @@ export interface SshOptions {
   readonly tty?: boolean
   /** Never prompt: fail if a password or the confirmation of a host key would be needed. */
   readonly batch?: boolean
+  /** True for `ssh -W`, which by itself ignores the settings for a terminal, except for `LocalCommand`. */
+  readonly onlyForwards?: boolean
   /** Print only errors, and not e.g. that the connection was closed. */
   readonly isQuiet?: boolean
   /** Options of ssh_config(5) by name. Those in `more` win. */
@@ -65,21 +67,41 @@ const CONNECT_TIMEOUT = 10
 /** With a jump host, the timeout includes the login there, during which the user may have to answer a prompt. */
 const JUMP_TIMEOUT = {batch: 20, interactive: 60}
 
+/**
+ * The options of ssh_config(5) for a login that runs a command. The user's settings for interactive sessions would
+ * replace the command, change its input or output, or fail on a port that another session has forwarded.
+ */
+export const COMMAND_LOGIN = {
+  RemoteCommand: 'none',
+  RequestTTY: 'no',
+  PermitLocalCommand: 'no',
+  ClearAllForwardings: 'yes',
+} as const
+
+/** The options of `COMMAND_LOGIN` that a login needs. A shell keeps the user's settings. */
+function commandOptions({more, onlyForwards, tty}: SshOptions): Partial<typeof COMMAND_LOGIN> {
+  if (onlyForwards) return {PermitLocalCommand: COMMAND_LOGIN.PermitLocalCommand}
+  if (more !== undefined && parseWords(more).command.length === 0) return {}
+
+  const {RequestTTY, ...others} = COMMAND_LOGIN
+  return tty === undefined ? {RequestTTY, ...others} : others
+}
+
 /** The options of ssh_config(5) that connect through a jump host. Its key is checked against the user's own files. */
 export function jumpOptions(jump: JumpHost, options?: Pick<SshOptions, 'batch' | 'isQuiet'>) {
-  return {ProxyCommand: proxyCommand(sshArguments(jump, options), jump.isWindows), ForwardAgent: 'no'}
+  const login = sshArguments(jump, {...options, onlyForwards: true})
+  return {ProxyCommand: proxyCommand(login, jump.isWindows), ForwardAgent: 'no'}
 }
 
 /** Arguments of `ssh`, without the command to run. Checking host keys is never switched off. */
-export function sshArguments(
-  {host, user, port, identityFile, jump}: SshTarget,
-  {tty, batch = false, isQuiet = false, config, more}: SshOptions = {},
-): string[] {
+export function sshArguments({host, user, port, identityFile, jump}: SshTarget, sshOptions: SshOptions = {}): string[] {
+  const {tty, batch = false, isQuiet = false, config, more} = sshOptions
   const defaults = {
     ...(batch && {BatchMode: 'yes'}),
     ...(isQuiet && {LogLevel: 'ERROR'}),
     ConnectTimeout: jump === undefined ? CONNECT_TIMEOUT : JUMP_TIMEOUT[batch ? 'batch' : 'interactive'],
     ...(jump && jumpOptions(jump, {batch, isQuiet})),
+    ...commandOptions(sshOptions),
     ...config,
   }
   // ssh uses the first value of an option, so ours would override the user's.
@@ -100,7 +122,10 @@ export function sshArguments(
 /** An option of ssh that takes a value, possibly after options without one, as in `-vp22`. From ssh(1). */
 const OPTION_WITH_VALUE = /^-[46AaCfGgKkMNnqsTtVvXxYy]*([BbcDEeFIiJLlmOoPpQRSWw])(.*)$/s
 
-/** Splits arguments for ssh into the lower-case names of the options that `-o`, `-l` and `-J` set, and the remote command. */
+/** The options of ssh_config(5) that `ClearAllForwardings` would also remove from the command line. */
+const FORWARDING = /^(?:(?:local|remote|dynamic)forward|tunnel)$/
+
+/** Splits arguments for ssh into the lower-case names of the options that they decide, and the remote command. */
 function parseWords(words: readonly string[]): {names: string[]; command: string[]} {
   const names: string[] = []
   const remaining = [...words]
@@ -110,8 +135,11 @@ function parseWords(words: readonly string[]): {names: string[]; command: string
     if (option === 'l') names.push('user')
     if (option === 'J') names.push('proxyjump')
     if (option === 'o') names.push(/\w+/.exec(value ?? '')?.[0].toLowerCase() ?? '')
+    if (/[DLRw]/.test(option ?? '')) names.push('clearallforwardings')
   }
 
+  if (names.some((name) => FORWARDING.test(name))) names.push('clearallforwardings')
+  if (names.includes('localcommand')) names.push('permitlocalcommand')
   return {names, command: remaining[0] === '--' ? remaining.slice(1) : remaining}
 }
 

@@ -12,6 +12,8 @@ import {ALLOW_SSH, fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.j
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
 
+const SSH_OPTIONS = '-o ConnectTimeout=10 -o RemoteCommand=none -o PermitLocalCommand=no -o ClearAllForwardings=yes'
+
 const EVERY_BYTE = Buffer.from(Array.from({length: 256}, (_, i) => i))
 
 /** A runtime whose outputs are kept as bytes. */
@@ -247,7 +249,7 @@ for (const pveVersion of RELEASES) {
       const done = await exec(['dns', '--', 'sh', '-c', 'echo out; echo err >&2; exit 41'])
       expect(done).to.include({stdout: 'out\n', stderr: 'err\n', exitCode: 41})
       const [call] = ssh.calls()
-      expect(call?.slice(0, -1)).to.deep.equal(['-T', '-o', 'ConnectTimeout=10', '-l', 'root', '--', '127.0.0.1'])
+      expect(call?.slice(0, -1)).to.deep.equal(`-T ${SSH_OPTIONS} -l root -- 127.0.0.1`.split(' '))
       expect(ssh.pctCalls()).to.deep.equal([
         ['exec', '200', '--', '/usr/bin/env'],
         ['exec', '200', '--', '/usr/bin/env', ...CONTAINER_ENVIRONMENT, 'sh', '-c', 'echo out; echo err >&2; exit 41'],
@@ -321,7 +323,7 @@ for (const pveVersion of RELEASES) {
       })
       expect(done).to.include({stdout: 'hi\n', exitCode: 0})
       expect(ssh.calls()[0]).to.deep.equal([
-        ...'-T -o BatchMode=yes -o ConnectTimeout=10 -l admin -p 2222 -i /keys/lab -- pve1.lan'.split(' '),
+        ...`-T -o BatchMode=yes ${SSH_OPTIONS} -l admin -p 2222 -i /keys/lab -- pve1.lan`.split(' '),
         containerLineWithEnvironment(200, ['echo', 'hi'], 'admin'),
       ])
       expect(

@@ -6,6 +6,7 @@ import {RELEASES} from '../../helpers/proxmox/releases.js'
 import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 
 const TIMEOUT = ['-o', 'ConnectTimeout=10']
+const NO_TERMINAL = '-o RequestTTY=no -o RemoteCommand=none -o PermitLocalCommand=no'
 
 for (const pveVersion of RELEASES) {
   describe(`ssh to a guest on ${pveVersion}`, () => {
@@ -21,7 +22,7 @@ for (const pveVersion of RELEASES) {
       const done = await homelab.run('vm ssh db --user debian -- -L 8080:localhost:80 echo hi')
       expect(done).to.include({stdout: 'hi\n'})
       expect(ssh.calls()).to.deep.equal([
-        [...TIMEOUT, '-l', 'debian', '10.0.0.101', '-L', '8080:localhost:80', 'echo', 'hi'],
+        [...TIMEOUT, ...NO_TERMINAL.split(' '), '-l', 'debian', '10.0.0.101', '-L', '8080:localhost:80', 'echo', 'hi'],
       ])
     })
 
@@ -40,7 +41,7 @@ for (const pveVersion of RELEASES) {
     it('ssh keeps a connect timeout that the user has set', async () => {
       await homelab.run('vm ssh db -- -o ConnectTimeout=60 true')
       await homelab.run('vm ssh db -- -oconnecttimeout=60 true')
-      expect(ssh.calls().map(([first]) => first)).to.deep.equal(['10.0.0.101', '10.0.0.101'])
+      expect(ssh.calls().map((words) => words.includes('ConnectTimeout=10'))).to.deep.equal([false, false])
     })
 
     it('ssh connects to the selected address of a container', async () => {
@@ -58,7 +59,7 @@ for (const pveVersion of RELEASES) {
 
     it('a dry run prints the ssh command, and runs nothing', async () => {
       expect(await homelab.run('vm ssh db --dry-run --no-input -- "uname -a"')).to.include({
-        stdout: "ssh -o BatchMode=yes -o ConnectTimeout=10 10.0.0.101 'uname -a'\n",
+        stdout: `ssh -o BatchMode=yes -o ConnectTimeout=10 ${NO_TERMINAL} -o ClearAllForwardings=yes 10.0.0.101 'uname -a'\n`,
       })
       expect(ssh.calls()).to.deep.equal([])
     })

@@ -1,6 +1,6 @@
 import {defined} from '../../../domain/defined.js'
 import {bracketedDestination, parseSshAddress, type SshAddress} from '../../../domain/shell/ssh-address.js'
-import {jumpOptions, sshLabel, type JumpHost} from '../../../domain/shell/ssh-command.js'
+import {COMMAND_LOGIN, jumpOptions, sshLabel, type JumpHost} from '../../../domain/shell/ssh-command.js'
 
 /** A remote host that is reached with OpenSSH. */
 export interface RemoteHost {
@@ -44,7 +44,12 @@ export function hostSetting(host: RemoteHost): string {
  * The options of every ssh that logs in for the autopilot. Without a terminal, ssh would answer a password prompt with
  * empty passwords, for which servers ban the address. A forwarded agent would let a compromised host log in to the others.
  */
-export const UNATTENDED_SSH: readonly string[] = ['-oBatchMode=yes', '-oForwardAgent=no']
+export const UNATTENDED_SSH: readonly string[] = Object.entries({
+  BatchMode: 'yes',
+  ForwardAgent: 'no',
+  ForwardX11: 'no',
+  ...COMMAND_LOGIN,
+}).map(([name, value]) => `-o${name}=${value}`)
 
 /**
  * Returns the options of `ssh` for a host's key, port and jump host.

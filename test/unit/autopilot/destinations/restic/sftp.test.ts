@@ -5,6 +5,9 @@ import type {Restic} from '../../../../../src/autopilot/destinations/restic/rest
 import {sftpOptions} from '../../../../../src/autopilot/destinations/restic/sftp.js'
 import {failAsync} from '../../../../../src/domain/failure.js'
 
+const OPTIONS =
+  '-oBatchMode=yes -oForwardAgent=no -oForwardX11=no -oRemoteCommand=none -oRequestTTY=no -oPermitLocalCommand=no -oClearAllForwardings=yes'
+
 describe("the options for restic's ssh", () => {
   for (const [address, server] of [
     ['sftp:attic:lab', 'attic'],
@@ -12,16 +15,14 @@ describe("the options for restic's ssh", () => {
     ['sftp://ann@[::1]:2222//lab', 'ann@::1 -p 2222'],
   ] as const) {
     it(`an old restic reaches ${address} without a password or a forwarded agent`, () => {
-      expect(sftpOptions([address], false)).to.deep.equal([
-        `--option=sftp.command=ssh ${server} -oBatchMode=yes -oForwardAgent=no -s sftp`,
-      ])
+      expect(sftpOptions([address], false)).to.deep.equal([`--option=sftp.command=ssh ${server} ${OPTIONS} -s sftp`])
     })
   }
 
   it('a copy between two servers never uses the command of one for both', () => {
     const addresses = ['sftp:attic:/lab', 'sftp:cellar:/lab']
     expect(sftpOptions(addresses, false)).to.deep.equal([])
-    expect(sftpOptions(addresses, true)).to.deep.equal(['--option=sftp.args=-oBatchMode=yes -oForwardAgent=no'])
+    expect(sftpOptions(addresses, true)).to.deep.equal([`--option=sftp.args=${OPTIONS}`])
   })
 
   it('an old restic starts no copy between two servers if one of them refuses the key', async () => {

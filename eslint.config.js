@@ -125,6 +125,7 @@ const TOPICS = [
     'device',
     'placement',
     'file',
+    'image',
     'create',
     'import',
     'template',

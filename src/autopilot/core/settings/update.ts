@@ -1,5 +1,6 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import type {NewerTags} from '../../../domain/image/newer-tags.js'
 import type {Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import type {Plugin} from '../programs/plugin.js'
@@ -157,6 +158,8 @@ export interface AvailableUpdate {
   readonly waitingUntil?: string
   /** ID of the available Docker image. */
   readonly imageId?: string
+  /** The newer tags of a `pinned` image. Empty if it has none, and absent if they were not looked up. */
+  readonly newerTags?: NewerTags
 }
 
 /** When a version of a package, image or program was first seen. */

@@ -9,6 +9,7 @@
  *     npm run bench -- agents            `doctor` and the daemon with 100 VMs, of which ten have a hung agent
  *     npm run bench -- tasks             the mean wait after a task has ended, for tasks of 5 to 40 seconds
  *     npm run bench -- changes           the time and memory to compare two backups of a million files
+ *     npm run bench -- updates           `update --check` with 5 and 50 projects, and with 20,000 tags (needs root)
  *     npm run bench -- transfer          `backup download` and `backup upload` of 1 GiB, compared with scp and sha256sum
  *     npm run bench -- pause             the pause of a container with a 200 MB and a 2 GB mount (only if named; needs root)
  *     npm run bench -- backups           the cost of backups and of the daemon, as a Markdown table (Linux, 45 minutes)
@@ -45,6 +46,7 @@ import {certificate, recordingProxy, serve} from './servers.mjs'
 import {benchSimulator} from './simulator.mjs'
 import {benchTasks, TASK_TARGETS} from './tasks.mjs'
 import {benchTransfer} from './transfer.mjs'
+import {benchUpdates, UPDATE_TARGETS} from './updates.mjs'
 import {benchUpload} from './upload.mjs'
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
@@ -73,6 +75,7 @@ const TARGETS = {
   ...AGENT_TARGETS,
   ...AUDIT_TARGETS,
   ...TASK_TARGETS,
+  ...UPDATE_TARGETS,
 }
 
 /** A minimal client, which gives the lower bound for the cost of listing guests. */
@@ -379,6 +382,16 @@ async function taskWaits() {
   console.log(`\nThe wait after a task has ended, for tasks of 5 to 40 seconds\n\n${table(rows)}`)
 }
 
+function updateChecks() {
+  if (process.getuid?.() !== 0) {
+    console.log('\nupdate --check is left out: a Docker daemon needs root')
+    return
+  }
+
+  const rows = benchUpdates().map(([name, value]) => [name, Number(value.toFixed(2)), verdict(name, value)])
+  console.log(`\nupdate --check, with Docker and a registry on loopback\n\n${table(rows)}`)
+}
+
 async function benchClient() {
   spawnSync(process.execPath, [path.join(root, 'scripts/release/standalone.mjs')], {stdio: 'inherit'})
   const python = findProxmoxer()
@@ -444,7 +457,18 @@ async function benchClient() {
 }
 
 async function main() {
-  const regular = ['client', 'contexts', 'diff', 'audit', 'agents', 'tasks', 'changes', 'transfer', 'backups']
+  const regular = [
+    'client',
+    'contexts',
+    'diff',
+    'audit',
+    'agents',
+    'tasks',
+    'changes',
+    'updates',
+    'transfer',
+    'backups',
+  ]
   const known = [...regular, 'pause', ...SCENARIO_NAMES]
   const unknown = positionals.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`unknown benchmark "${unknown}"; choose from: ${known.join(', ')}`)
@@ -464,6 +488,7 @@ async function main() {
     console.log(`\nComparing two backups of a million files\n\n${table(benchChanges(scale))}`)
   }
 
+  if (chosen.includes('updates')) updateChecks()
   if (chosen.includes('transfer')) missed += await benchTransfer(scale)
   if (chosen.includes('pause')) {
     const pauses = benchPause()

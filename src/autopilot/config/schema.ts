@@ -520,6 +520,11 @@ const updates = z.strictObject({
     'How long after its scheduled time a missed update may still start. If the daemon was offline for longer, the update waits for the next scheduled time.',
     '2h',
   ),
+  check_tags: optional(
+    z.boolean(),
+    'Ask registries once a day for newer tags of images whose tag is a version. No credentials are sent.',
+    true,
+  ),
   keep_snapshot: optional(
     duration,
     'Time to keep the pre-update snapshot after a successful update. `homelab autopilot rollback` needs it.',

@@ -135,6 +135,7 @@ export function autopilotSettings(
       minAgeMs: durationMs(updates?.min_age, 0),
       securityMinAgeMs: durationMs(updates?.security_min_age, 0),
       ...waitsOf(updates ?? {}),
+      checksTags: updates?.check_tags ?? true,
     },
     ...defined({heartbeat: raw.heartbeat, dashboardUrl: raw.dashboard?.url.replace(/\/+$/, '')}),
     ...(raw.summary?.enabled !== false && {summarySchedule: raw.summary?.schedule ?? 'sun 18:00'}),

@@ -23,7 +23,9 @@ export function isUnchecked({state}: AvailableUpdate): boolean {
  * Returns a warning for each update that will not be installed automatically, and for each unreachable package source.
  */
 export function skippedUpdateWarnings(found: readonly AvailableUpdate[]): string[] {
-  return found.flatMap(({available, name, reason, state}) => {
+  return found.flatMap(({available, name, newerTags, reason, state}) => {
+    if (newerTags !== undefined && Object.keys(newerTags).length === 0) return []
+
     const reasonSuffix = reason === undefined ? '' : `: ${reason}`
     if (state === 'kept back') return [`${name} ${available ?? ''}`.trimEnd() + ` is kept back${reasonSuffix}`]
     if (state === 'refused') return [`${name} ${available ?? ''}`.trimEnd() + ` would lose data${reasonSuffix}`]

@@ -46,6 +46,7 @@ import {HELPER_COMMAND} from './helper-script.js'
 import {findUpdates, forgetSightings} from './min-age.js'
 import {REBOOT_NEEDED, reportReboot, reviewReboots} from './reboots.js'
 import {CheckedChanges, type RollbackProgress} from './rollback.js'
+import {TagChecks} from './tags/check.js'
 import {isBackedUpFirst, needsBackup, UpdateBackups} from './update-backups.js'
 
 export interface UpdateOptions extends RunOptions {
@@ -113,8 +114,11 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
   protected readonly kind = 'update'
   protected override readonly retriesMissedSteps = true
 
-  /** Checks a service for updates, and sends a notification if there are new ones. */
-  async check(service: ServiceSettings): Promise<Result<readonly AvailableUpdate[], Failure>> {
+  /**
+   * Checks a service for updates, and sends a notification if there are new ones.
+   * @param options.isFresh true to ask registries for newer tags although they were asked today
+   */
+  async check(service: ServiceSettings, {isFresh = false} = {}): Promise<Result<readonly AvailableUpdate[], Failure>> {
     const {name, update} = service
     if (update?.strategy === 'script' && update.check === undefined) {
       return fail('not-supported', `cannot check ${name} for updates: its update script has no check command`, {
@@ -138,13 +142,14 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
 
     const offered = await findUpdates(this.autopilot, service, updater.value)
     const available = offered.isErr() ? offered : await markRefused(updater.value, offered.value)
-    return available.andThen((found) => {
-      this.recordAvailable(name, found)
-      const unread = unreachableSourcesFailure(found)
-      return unread !== undefined && found.every(({state: status}) => status === 'out of reach')
-        ? err(unread)
-        : ok(found)
-    })
+    if (available.isErr()) return available
+
+    const found = await this.autopilot
+      .part(TagChecks)
+      .add(service, available.value, updater.value.registryImages, isFresh)
+    this.recordAvailable(name, found)
+    const unread = unreachableSourcesFailure(found)
+    return unread !== undefined && found.every(({state: status}) => status === 'out of reach') ? err(unread) : ok(found)
   }
 
   /**
@@ -158,6 +163,8 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const texts = [...(updates.length > 0 ? [updatesText(updates)] : []), ...skippedUpdateWarnings(known)]
     state.transaction(() => {
       if (hasNothingToUpdate(found)) settleUpdates(state, name)
+
+      this.autopilot.part(TagChecks).announce(name, found)
       if (!state.putUpdates(name, known)) return
 
       const step = nextStep('To install', homelab`autopilot update ${name}`)
@@ -409,7 +416,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     if (available.isErr()) return err(available.error)
 
     await this.deleteExpiredRollbackPoints(service, updater)
-    const found = available.value
+    const found = await autopilot.part(TagChecks).add(service, available.value, updater.registryImages)
     const waiting = nonEmpty(found.filter(({state}) => state === 'waiting'))
     const offered = found.filter((update) => isInstallable(update))
     rejectLastFailure(autopilot.state, name)

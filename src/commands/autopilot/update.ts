@@ -86,7 +86,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
     const checked = await fanOut(
       services,
       ({name}) => name,
-      (service) => runs.check(service),
+      (service) => runs.check(service, {isFresh: true}),
       {parallel, signal: this.signal},
     )
     this.progress.stop()

@@ -15,7 +15,7 @@ const COMPONENT = /^[\da-z]+(?:(?:\.|__?|-+)[\da-z]+)*$/
 
 /** Parses a name such as `postgres:16` or `ghcr.io/a/b:1.2@sha256:…`. Returns undefined if it is invalid or has no tag. */
 export function parseImageReference(image: string): ImageReference | undefined {
-  const [, name, tag] = /^([^@]+):(\w[\w.-]{0,127})(?:@[^@]+)?$/.exec(image) ?? []
+  const [, name, tag] = /^([^@]+):(\w[\w.-]{0,127})(?:@\w+:[\da-f]+)?$/.exec(image) ?? []
   if (name === undefined || tag === undefined) return undefined
 
   const [first = '', ...rest] = name.split('/')

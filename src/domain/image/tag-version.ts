@@ -12,9 +12,9 @@ export interface TagVersion {
 
 /** The grammar of the OCI distribution specification. */
 const VALID_TAG = /^\w[\w.-]{0,127}$/
-/** A version starts a word, so `pg16` and `alpine3.20` are none. `b4000` and `r1234` are build numbers. */
+/** A version starts a word, so `pg16` is none, nor is a hash such as `3fa9c1e`. `b4000` and `r1234` are build numbers. */
 const VERSION =
-  /(?<=^|[_-]|[a-z]\.)(?![\da-f]{7,}(?<![_-]\d+|^\d+)(?:$|[_-]))(v|[br](?=\d{3}))?(20\d\d-\d\d-\d\d(?:T\d\d-\d\d-\d\dZ)?(?!\d)|\d+(?:\.\d+)*)/i
+  /(?<=^|[_-]|[a-z]\.)(?<!x86_)(?![\da-f]{7,}(?<![_-]\d+|^\d+)(?:$|[_-]))(v|[br](?=\d{3}))?(20\d\d-\d\d-\d\d(?:T\d\d-\d\d-\d\dZ)?(?!\d)|\d+(?:\.\d+)*)/i
 /** Numbers after these words belong to commits, pull requests and test releases. */
 const NO_RELEASE = /(?:^|[_.-])(?:sha\d*|commit|git|pr|rc|alpha|beta)[_.-]/i
 /** For example `-rc.1`, `-beta`, `rc1`, Python's `b2` and AdGuard's `-b.5`. */

@@ -107,6 +107,8 @@ export interface UpdateSchedule extends MinAges, UpdateWaits {
   readonly windowMs: number
   /** How long to keep the rollback snapshots or Docker images after a successful update, in ms. */
   readonly keepMs: number
+  /** False if registries are not asked for newer image tags. */
+  readonly checksTags?: boolean
 }
 
 /**
@@ -297,6 +299,8 @@ export interface Updater extends Installer, RollbackProvider {
    * @param checks the service's health checks, including the built-in ones
    */
   lacksHealthCheck?(checks: readonly HealthCheck[]): Promise<boolean>
+  /** The names of the images that the last call of `available` found to come from a registry. */
+  readonly registryImages?: readonly string[]
   /** True if the service is a guest that is known to be powered off. */
   isStopped?(): Promise<boolean>
   /** The type of health check to skip after `probe`, because it would report a container that was stopped on purpose. */

@@ -11,6 +11,8 @@ import {isLoopbackHost} from '../../../domain/shell/simulation.js'
 
 const MAX_BYTES = 16 * 2 ** 20
 const MAX_REDIRECTS = 5
+/** For each page: one for the registry, and one for another registry to which it redirects. */
+const MAX_TOKENS = 2
 const IDLE_MS = 30_000
 const REDIRECTS = new Set([301, 302, 303, 307, 308])
 
@@ -63,10 +65,10 @@ export class RegistrySession {
   }
 
   /** Repeats a request with a new token if it was refused. A token can also expire in the middle of a long list. */
-  #authorized(answer: RegistryAnswer): ResultAsync<RegistryAnswer, Failure> {
+  #authorized(answer: RegistryAnswer, tokensLeft = MAX_TOKENS): ResultAsync<RegistryAnswer, Failure> {
     return safeTry(
       async function* (this: RegistrySession) {
-        const tokenUrl = answer.status === 401 ? tokenUrlOf(answer, this.image.repository) : undefined
+        const tokenUrl = answer.status === 401 && tokensLeft > 0 ? tokenUrlOf(answer, this.image.repository) : undefined
         if (tokenUrl === undefined) return checkStatus(answer)
 
         const {json} = yield* this.#follow(tokenUrl).andThen(checkStatus)
@@ -75,7 +77,7 @@ export class RegistrySession {
         if (typeof token !== 'string') return fail('protocol-error', 'the registry sent no valid token')
 
         this.#tokens.set(answer.url.origin, token)
-        return this.#follow(answer.url).andThen(checkStatus)
+        return this.#authorized(yield* this.#follow(answer.url), tokensLeft - 1)
       }.bind(this),
     )
   }

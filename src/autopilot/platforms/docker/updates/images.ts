@@ -26,7 +26,7 @@ import {stoppedServices} from '../power/stopped-by-hand.js'
 import {baselineOf, StackHealth, testsApplication} from './health.js'
 import {ageImages, describeImage, type ChangedImage} from './image-age.js'
 import {ImageStore, type ImageIds} from './image-store.js'
-import {isUpdatable, outdatedImages, pinnedImages, pullImages, uncheckedImages} from './pull.js'
+import {digestImages, isUpdatable, outdatedImages, pinnedImages, pullImages, uncheckedImages} from './pull.js'
 import {layerWarnings, lossesOfUpdate, type DataContext} from './replaced-data.js'
 import {RollbackImages, type ServiceImages} from './rollback-images.js'
 import type {Stack} from './stack.js'
@@ -59,6 +59,7 @@ export class ImageUpdates implements Updater {
   #lastCheck: {readonly newest: ImageIds; readonly outdated: readonly ChangedImage[]} | undefined
   /** The services that the user has stopped. They are determined only once, because the update may stop others. */
   #stopped: readonly string[] | undefined
+  #registryImages: readonly string[] = []
 
   constructor(
     service: Pick<ServiceSettings, 'host' | 'ignoredContainers' | 'name' | 'notBackedUp' | 'update'>,
@@ -87,6 +88,10 @@ export class ImageUpdates implements Updater {
     return this.#stopped?.length ? 'compose' : undefined
   }
 
+  get registryImages(): readonly string[] {
+    return this.#registryImages
+  }
+
   async available(): Promise<Result<readonly AvailableUpdate[], Failure>> {
     return safeTry(
       async function* (this: ImageUpdates) {
@@ -95,6 +100,7 @@ export class ImageUpdates implements Updater {
         const {local, newest} = yield* pullImages(this.#store, services, containers, this.#stack.pullHint)
         const outdated = outdatedImages(services, containers, newest)
         this.#lastCheck = {newest, outdated}
+        this.#registryImages = [...newest.keys(), ...digestImages(services, containers)]
         const updates = yield* this.#describe(outdated)
         const unchecked = [...uncheckedImages(services, containers, local), ...stopped.map(uncheckedService)]
         return ok([...updates, ...pinnedImages(newest), ...unchecked])

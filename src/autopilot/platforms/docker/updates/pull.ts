@@ -119,6 +119,12 @@ export function pinnedImages(pulled: ImageIds): AvailableUpdate[] {
     .map((name) => ({name, state: 'pinned', reason: 'newer tags are not checked'}))
 }
 
+/** Lists the images in use that are pinned by digest. They are never pulled, but may name a tag too. */
+export function digestImages(services: readonly ComposeService[], containers: readonly Container[]): string[] {
+  const images = services.filter((service) => isActive(service, containers)).map(({image = ''}) => image)
+  return [...new Set(images.filter((image) => image.includes('@')))]
+}
+
 /** Lists the Docker images that were not checked for updates, so that they are not mistaken for up-to-date images. */
 export function uncheckedImages(
   services: readonly ComposeService[],

@@ -253,6 +253,7 @@ function monitoringOf(monitoring: MonitoringSettings): object {
 
 function updatesOf(updates: UpdateSchedule): object {
   const {
+    checksTags = true,
     keepMs,
     minAgeMs,
     mode,
@@ -269,6 +270,7 @@ function updatesOf(updates: UpdateSchedule): object {
     schedule,
     window: time(windowMs),
     keep_snapshot: time(keepMs),
+    check_tags: checksTags,
     ...minAgesOf(minAgeMs, securityMinAgeMs),
     ...waitsOf(updates),
   }

@@ -1,0 +1,117 @@
+/** Adds newer tags to the result of an update check. They are only reported, so they never count as available updates. */
+
+import type {Result, ResultAsync} from 'neverthrow'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {NewerTags} from '../../../domain/image/newer-tags.js'
+import type {ImageReference} from '../../../domain/image/reference.js'
+import {isLoopbackHost} from '../../../domain/shell/simulation.js'
+import {parseSshAddress} from '../../../domain/shell/ssh-address.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {AvailableUpdate} from '../../core/settings/update.js'
+import {StoredValue, type ValueStore} from '../../core/state/stored-value.js'
+import {Outbox} from '../../notifications/outbox.js'
+import {findNewerTags, versionedReference} from './lookup.js'
+import {isOnLoopback} from './registry-session.js'
+
+const MAX_ANNOUNCED = 200
+
+const LAST_CHECK = new StoredValue<readonly AvailableUpdate[]>('newer-tags')
+/** The newer images, such as `postgres:17`, of which each service's owner has been told. */
+const ANNOUNCED = new StoredValue<readonly string[]>('announced-tags')
+
+/** Returns a service's `pinned` images with their `newerTags`, and those that were `not checked`, as of its last check. */
+export function lastTagCheck(state: ValueStore, service: string): readonly AvailableUpdate[] {
+  return LAST_CHECK.get(state, service) ?? []
+}
+
+export class TagChecks {
+  /** The first lookup of each repository that the user has asked for. Projects that share one use its answer. */
+  readonly #refreshes = new Map<string, ResultAsync<NewerTags, Failure>>()
+
+  constructor(private readonly autopilot: Autopilot) {}
+
+  /**
+   * Returns the result of a check with the newer tags of its images, and stores those for `lastTagCheck`. An image whose
+   * tags cannot be read is `not checked`.
+   * @param images the service's images that come from a registry
+   * @param isFresh true to ask the registries although they were asked today
+   */
+  async add(
+    service: ServiceSettings,
+    found: readonly AvailableUpdate[],
+    images: readonly string[] = [],
+    isFresh = false,
+  ): Promise<readonly AvailableUpdate[]> {
+    const {settings, signal, state} = this.autopilot
+    const isPinned = (image: string): boolean => found.some((entry) => entry.name === image && entry.state === 'pinned')
+    const entries: AvailableUpdate[] = []
+    for (const image of settings.updates.checksTags === false ? [] : images) {
+      const reference = versionedReference(image)
+      if (reference === undefined) continue
+
+      const newer = await this.#lookUp(service, image, reference, isFresh)
+      if (newer.isErr()) {
+        entries.push({name: image, state: 'not checked', reason: `newer tags are unknown: ${newer.error.message}`})
+      } else if (isPinned(image) || tagsOf(newer.value).length > 0) {
+        entries.push({name: image, state: 'pinned', reason: newerTagsText(newer.value), newerTags: newer.value})
+      }
+    }
+
+    if (!signal.aborted) {
+      if (entries.length > 0) LAST_CHECK.set(state, service.name, entries)
+      else if (lastTagCheck(state, service.name).length > 0) LAST_CHECK.delete(state, service.name)
+    }
+
+    const replaced = new Set(entries.map(({name}) => name))
+    return [...found.filter((entry) => entry.state !== 'pinned' || !replaced.has(entry.name)), ...entries]
+  }
+
+  /** Sends one notification if a service has newer tags that no earlier one has named. */
+  announce(service: string, found: readonly AvailableUpdate[]): void {
+    const {state} = this.autopilot
+    const outdated = found.filter(({newerTags}) => tagsOf(newerTags).length > 0)
+    const offered = outdated.flatMap(({name, newerTags}) =>
+      tagsOf(newerTags).map((tag) => `${versionedReference(name)?.repository}:${tag}`),
+    )
+    const known = ANNOUNCED.get(state, service) ?? []
+    if (offered.every((image) => known.includes(image))) return
+
+    ANNOUNCED.set(state, service, [...new Set([...offered, ...known])].slice(0, MAX_ANNOUNCED))
+    const body = outdated.map(({name, newerTags}) => `${name} has ${newerTagsText(newerTags)}`).join('\n')
+    this.autopilot.part(Outbox).announce({event: 'update_available', name: service, body})
+  }
+
+  async #lookUp(
+    service: ServiceSettings,
+    image: string,
+    reference: ImageReference,
+    isFresh: boolean,
+  ): Promise<Result<NewerTags, Failure>> {
+    if (isOnLoopback(reference) && isRemote(service)) {
+      return fail('unreachable', 'the registry is on the loopback address of another host')
+    }
+
+    const repository = `${reference.registry}/${reference.repository}`
+    const refresh = isFresh ? this.#refreshes.get(repository) : undefined
+    if (refresh !== undefined) return refresh.andThen(() => findNewerTags(this.autopilot, image))
+
+    const lookup = findNewerTags(this.autopilot, image, {isFresh})
+    if (isFresh) this.#refreshes.set(repository, lookup)
+    return lookup
+  }
+}
+
+function isRemote(service: ServiceSettings): boolean {
+  const host = service.update?.host ?? service.host
+  return host !== undefined && !isLoopbackHost(parseSshAddress(host.destination).host)
+}
+
+function tagsOf({major, minor, patch}: NewerTags = {}): string[] {
+  return [patch, minor, major].filter((tag) => tag !== undefined)
+}
+
+function newerTagsText(newer: NewerTags = {}): string {
+  const texts = Object.entries(newer).map(([level, tag]) => `${String(tag)} (${level})`)
+  return texts.length === 0 ? 'no newer tag' : `newer tags: ${texts.join(', ')}`
+}

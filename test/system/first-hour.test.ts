@@ -78,7 +78,7 @@ describe('the first hour', () => {
       ['Your email address', address],
       ['Mail server', `127.0.0.1:${port}`],
       ['User name for the mail server'],
-      ['packages in your containers', DOWN + DOWN],
+      ['Docker applications up to date', DOWN + DOWN],
       ['second copy'],
       ['Password of'],
       ['Did it arrive'],

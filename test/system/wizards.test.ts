@@ -157,7 +157,7 @@ describe('interactive prompts', () => {
         ['backup disk'],
         ['Size of the disk'],
         ['get alerts', DOWN + DOWN],
-        ['packages in your containers'],
+        ['Docker applications up to date'],
         ['second copy'],
         ['Encrypt'],
         ['Save this setup'],

@@ -91,7 +91,12 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
     copies.length === 0 ? `  #copies: ${COPY}  # a second destination` : '  copies:',
     ...copies.map((copy) => `    - ${inline(copy)}`),
     ...(mount === undefined ? [] : ['deploy:', `  mount: ${inline(mount)}  # deleted together with the container`]),
-    set('updates', updates && {mode: updates}, '{mode: apply}', 'only for services with an "update" setting'),
+    set(
+      'updates',
+      updates && {services: 'all', mode: updates},
+      '{services: all, mode: apply}',
+      'guests and Compose projects',
+    ),
     'notifications:',
     ...channels.map((channel) => `  - ${inline(channel)}`),
     ...(channels.length > 0
@@ -142,8 +147,8 @@ const HELPER_SCRIPT_WARNING = 'runs a script from the internet as root'
  * suggested, as a commented-out example.
  */
 function guestLines(service: AutopilotDraft['services'][number]): string[] {
-  const {hasHelperScript, isExcluded, name, packages, storage, type, vmid} = service
-  if (isExcluded || storage !== undefined || packages !== undefined) return [`  - ${guestLine(service)}`]
+  const {hasHelperScript, isExcluded, name, storage, type, vmid} = service
+  if (isExcluded || storage !== undefined) return [`  - ${guestLine(service)}`]
 
   const example = inline({name, type, vmid, update: {strategy: 'helper-script'}})
   return hasHelperScript ? [`  #- ${example}  # ${HELPER_SCRIPT_WARNING}`] : []
@@ -154,7 +159,6 @@ export function guestLine({
   hasHelperScript,
   isExcluded,
   name,
-  packages,
   sameNode,
   stopped,
   storage,
@@ -168,7 +172,6 @@ export function guestLine({
     ...defined({storage}),
     ...(isExcluded && {backup: false}),
     ...(stopped === true && {health_checks: []}),
-    ...(packages && {update: {strategy: packages}}),
   }
   const remarks = [
     ...(isExcluded ? ['excluded from a Proxmox job'] : []),

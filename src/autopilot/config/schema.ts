@@ -508,7 +508,17 @@ const update = z.strictObject({
   ),
 })
 
+const exceptList = z.array(z.union([z.int(), z.string().check(z.refine((value) => parseExcept([value]).isOk()))]))
+
 const updates = z.strictObject({
+  services: optional(
+    z.literal('all'),
+    'Set to `all` to update every Compose project and Proxmox guest that has no `update` key, with a detected strategy. Updates run as root in the guests. The guest of the autopilot, guests that serve a storage, and privileged containers are skipped.',
+  ),
+  except: optional(
+    exceptList,
+    'Services to exclude from `updates.services`, by name. A guest can also be selected by its VMID, or by a selector such as `tag=test`.',
+  ),
   mode: optional(
     z.enum(['report', 'apply']),
     'With `report`, the daemon only notifies you of available updates. With `apply`, it installs them automatically.',
@@ -587,7 +597,7 @@ const commonService = {
   ),
   update: optional(
     update,
-    'Update settings for the service. The autopilot only updates services that have an `update` key.',
+    'Update settings for the service. They take precedence over `updates.services`. Without either key, the service is not updated.',
   ),
   depends_on: optional(
     words,
@@ -722,10 +732,7 @@ const common = {
     z.literal('all'),
     'Set `guests: all` to have the autopilot manage every VM and container, including those that you create later. Guests that are also listed under `services` keep their own settings.',
   ),
-  except: optional(
-    z.array(z.union([z.int(), z.string().check(z.refine((value) => parseExcept([value]).isOk()))])),
-    'Guests to exclude from `guests: all`, by name, VMID or a selector such as `tag=test`.',
-  ),
+  except: optional(exceptList, 'Guests to exclude from `guests: all`, by name, VMID or a selector such as `tag=test`.'),
   services: optional(listOf(service), 'Services to back up, monitor and update.'),
   drills: optional(z.array(drill), 'Disaster recovery drills that `homelab autopilot drill` can run.'),
 }

@@ -50,6 +50,7 @@ import type {
   RawService,
   RawUpdate,
 } from './schema.js'
+import {unusedUpdateExcept, withUpdateRule} from './update-rule.js'
 
 type RawMonitoring = NonNullable<RawCommon['monitoring']>
 
@@ -92,13 +93,16 @@ export function autopilotSettings(
     ...own.map((service) => ({...service, ...defined({vmid: guests.listed.get(service.name)?.vmid})})),
     ...guests.unlisted.map((guest) => serviceFor(guest)),
   ]
-  const enabled = services
+  const configured = services
     .filter((service) => service.enabled !== false)
     .map((service) => ({
       ...serviceOf(service, raw, reading),
       ...guestOverrides(service.name, guests.unlisted),
       ...defined({platform: platformOf(service, services)}),
     }))
+  const rule = updates?.services === undefined ? undefined : {except: (updates.except ?? []).map(String)}
+  const enabled = withUpdateRule(configured, rule, waitsOf(updates ?? {}))
+  const knowsAllServices = raw.guests === undefined || known.length > 0
   const login = hypervisor === undefined ? undefined : loginOf(hypervisor, reading)
   const backup = backupOf(raw.backup ?? {}, reading)
   return {
@@ -129,6 +133,7 @@ export function autopilotSettings(
     restoreTests: restoreTestsOf(raw.backup?.restore_testing),
     updates: {
       mode: updates?.mode ?? 'report',
+      ...defined({rule}),
       schedule: updates?.schedule ?? DEFAULT_UPDATE_SCHEDULE,
       windowMs: durationMs(updates?.window, 2 * HOUR_MS),
       keepMs: durationMs(updates?.keep_snapshot, 24 * HOUR_MS),
@@ -150,6 +155,7 @@ export function autopilotSettings(
       ...services.flatMap((service) => ignoredServiceKeyWarnings(service)),
       ...enabled.flatMap((service) => untestableCheckWarnings(service)),
       ...missingFolderWarnings(backup, enabled),
+      ...(rule !== undefined && knowsAllServices ? unusedUpdateExcept(rule, services, known) : []),
     ],
   }
 }
@@ -221,6 +227,9 @@ function ignoredKeyWarnings(raw: LongForm): string[] {
     ...unusedLoginKeys.map((key) => [`hypervisor.${key}`, 'this key applies only if hypervisor.host is set'] as const),
     ...ineffectiveBackupKeys(raw.backup),
     ...(raw.guests === undefined ? [['except', 'this key applies only if "guests: all" is set'] as const] : []),
+    ...(raw.updates?.services === undefined
+      ? [['updates.except', 'this key applies only if updates.services is "all"'] as const]
+      : []),
   ].flatMap(([path, reason, followed]) => {
     const value = path
       .split('.')

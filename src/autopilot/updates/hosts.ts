@@ -6,10 +6,10 @@ import type {Programs} from '../core/programs/program.js'
 import {lastUpdate} from '../core/runs/last-update.js'
 import {timeOfRun} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import type {Installer, ProgramUpdate, RollbackProvider, Updater, RollbackPoint} from '../core/settings/update.js'
+import type {ProgramUpdate, RollbackProvider, Updater, RollbackPoint} from '../core/settings/update.js'
 import type {AutopilotState} from '../core/state/state.js'
-import {ProgramInstaller} from './installer.js'
-import {pluginInstaller} from './plugin.js'
+import {createInstaller} from './create-installer.js'
+import type {Execute} from './installer.js'
 
 interface HostAccess {
   readonly programs: Programs
@@ -35,9 +35,8 @@ export function hostUpdater(
   const tryLogin = async (): Promise<Result<void, Failure>> =>
     (await programs.withNewLogins().run({command: 'true', args: [], host})).map(() => undefined)
   const isPlugin = update.strategy === 'plugin'
-  const installer: Installer = isPlugin
-    ? pluginInstaller(update.plugin, name, programs)
-    : new ProgramInstaller((script, args = []) => run(['sh', '-c', script, ...args]), update, name, timing, signal)
+  const execute: Execute = (script, args = []) => run(['sh', '-c', script, ...args])
+  const installer = createInstaller(update, execute, {name, programs, clock: timing, signal})
   const command = update.strategy === 'script' ? update.undo : undefined
   const undo = (): Promise<Result<unknown, Failure>> =>
     isPlugin ? runPlugin(update.plugin, {action: 'rollback', service: {name}}, programs) : run(command ?? ['false'])

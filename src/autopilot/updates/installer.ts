@@ -48,7 +48,7 @@ const MAX_MS = 3_600_000
 /**
  * The update settings that `ProgramInstaller` accepts. The strategy `dist-upgrade` is used only for Proxmox VE nodes.
  */
-type Installed = (Pick<PackageUpdate, 'strategy'> | Script | {readonly strategy: 'dist-upgrade'}) & {
+export type Installed = (Pick<PackageUpdate, 'strategy'> | Script | {readonly strategy: 'dist-upgrade'}) & {
   /** True if the system runs on the kernel of its host. */
   readonly isContainer?: boolean
 }

@@ -6,6 +6,7 @@ import type {Autopilot} from '../core/autopilot.js'
 import type {NextStep} from '../core/settings/notification.js'
 import {guestSelector, type ServiceSettings} from '../core/settings/settings.js'
 import {isInCluster} from '../core/settings/target.js'
+import type {Installer} from '../core/settings/update.js'
 import {serviceSubject} from '../problems/subject.js'
 
 export const REBOOT_NEEDED = 'a reboot is required to complete the updates'
@@ -14,6 +15,17 @@ export const REBOOT_NEEDED = 'a reboot is required to complete the updates'
 export function reportReboot({ledger}: Autopilot, service: ServiceSettings): void {
   const subject = serviceSubject('reboot', service.name)
   ledger.report([], [{subject, code: 'reboot_required', text: REBOOT_NEEDED, nextStep: rebootStep(service)}])
+}
+
+/** Opens or closes the warning during a check, because the system may also install updates by itself. */
+export async function refreshReboot(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  installer: Installer,
+): Promise<void> {
+  const isNeeded = (await installer.needsReboot?.())?.unwrapOr(undefined)
+  if (isNeeded === true) reportReboot(autopilot, service)
+  if (isNeeded === false) await reviewReboots(autopilot, [service])
 }
 
 /** Asks those of the services that await a reboot whether they still need it. One that does not answer keeps its warning. */

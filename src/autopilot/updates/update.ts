@@ -43,15 +43,19 @@ import {
   unreachableSourcesFailure,
 } from './found.js'
 import {HELPER_COMMAND} from './helper-script.js'
+import {recordCheck, recordUnchecked} from './last-check.js'
 import {findUpdates, forgetSightings} from './min-age.js'
-import {REBOOT_NEEDED, reportReboot, reviewReboots} from './reboots.js'
+import {REBOOT_NEEDED, refreshReboot, reportReboot, reviewReboots} from './reboots.js'
 import {CheckedChanges, type RollbackProgress} from './rollback.js'
+import {isRefusedByRule, skipByRule} from './rule.js'
 import {TagChecks} from './tags/check.js'
 import {isBackedUpFirst, needsBackup, UpdateBackups} from './update-backups.js'
 
 export interface UpdateOptions extends RunOptions {
   /** True to also install updates that have not reached the minimum age (`min_age`). */
   readonly ignoresAge?: boolean
+  /** True if the user has named the services. One that `updates.services: all` would skip then fails. */
+  readonly isNamed?: boolean
 }
 
 export interface UpdateResult {
@@ -119,6 +123,27 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
    * @param options.isFresh true to ask registries for newer tags although they were asked today
    */
   async check(service: ServiceSettings, {isFresh = false} = {}): Promise<Result<readonly AvailableUpdate[], Failure>> {
+    const {state, timing} = this.autopilot
+    const {name} = service
+    const found = await this.findAvailable(service, isFresh)
+    if (found.isOk() && typeof found.value !== 'string') {
+      recordCheck(state, name, found.value, timing.now())
+      return ok(found.value)
+    }
+
+    const reason = found.match(String, ({message}) => message)
+    recordUnchecked(state, name, reason, timing.now())
+    if (found.isErr() && !isRefusedByRule(service, found.error)) return err(found.error)
+
+    if (service.update?.isByRule) state.putUpdates(name, [])
+    return ok([{name, state: 'not checked', reason}])
+  }
+
+  /** Returns the updates of a service, or the reason why it is skipped. */
+  private async findAvailable(
+    service: ServiceSettings,
+    isFresh: boolean,
+  ): Promise<Result<readonly AvailableUpdate[] | string, Failure>> {
     const {name, update} = service
     if (update?.strategy === 'script' && update.check === undefined) {
       return fail('not-supported', `cannot check ${name} for updates: its update script has no check command`, {
@@ -126,7 +151,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       })
     }
 
-    if (await reviewStop(this.autopilot, name)) return ok([{name, state: 'not checked', reason: 'it is stopped'}])
+    if (await reviewStop(this.autopilot, name)) return ok('it is stopped')
     if (lacksUpdateCheck(update)) {
       return ok([
         {
@@ -140,9 +165,15 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const updater = await this.autopilot.updaters.of(service)
     if (updater.isErr()) return err(updater.error)
 
+    const skipped = (await updater.value.whySkipped?.()) ?? ok(undefined)
+    if (skipped.isErr()) return err(skipped.error)
+    if (skipped.value !== undefined) return ok(skipped.value)
+
     const offered = await findUpdates(this.autopilot, service, updater.value)
+    if (offered.isOk()) await refreshReboot(this.autopilot, service, updater.value)
+
     const available = offered.isErr() ? offered : await markRefused(updater.value, offered.value)
-    if (available.isErr()) return available
+    if (available.isErr()) return err(available.error)
 
     const found = await this.autopilot
       .part(TagChecks)
@@ -226,7 +257,14 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const updater = made.value
     const known = before?.phase === undefined ? undefined : before
     const begun = known === undefined ? await this.begin(run, service, updater, options) : ok(known)
-    if (begun.isErr()) return err(begun.error)
+    if (begun.isErr()) {
+      return skipByRule(this.autopilot, run, service, begun.error, options).map((warning) => ({
+        service: name,
+        run,
+        updates: [],
+        warnings: [warning],
+      }))
+    }
     if (!('phase' in begun.value)) return ok(begun.value)
 
     let progress = begun.value
@@ -412,11 +450,22 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     }
 
     onPhase?.(`${name}: check for updates`)
+    const skipped = (await updater.whySkipped?.()) ?? ok(undefined)
+    if (skipped.isErr()) return err(skipped.error)
+    if (skipped.value !== undefined) {
+      autopilot.state.putUpdates(name, [])
+      return fail('refused', skipped.value)
+    }
+
     const available = await findUpdates(autopilot, service, updater, ignoresAge)
-    if (available.isErr()) return err(available.error)
+    if (available.isErr()) {
+      recordUnchecked(autopilot.state, name, available.error.message, autopilot.timing.now())
+      return err(available.error)
+    }
 
     await this.deleteExpiredRollbackPoints(service, updater)
     const found = await autopilot.part(TagChecks).add(service, available.value, updater.registryImages)
+    recordCheck(autopilot.state, name, found, autopilot.timing.now())
     const waiting = nonEmpty(found.filter(({state}) => state === 'waiting'))
     const offered = found.filter((update) => isInstallable(update))
     rejectLastFailure(autopilot.state, name)
@@ -434,7 +483,10 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       )
     }
 
-    if (rejected.length > 0 && (updates.length === 0 || !installsSingly(service.update))) {
+    if (
+      rejected.length > 0 &&
+      (updates.length === 0 || !installsSingly(service.update) || updater.isAllOrNothing?.())
+    ) {
       autopilot.state.putUpdates(
         name,
         found.filter((update) => isRecorded(update)),
@@ -520,6 +572,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       })
     }
 
+    recordUnchecked(this.autopilot.state, name, 'it is stopped', this.autopilot.timing.now())
     return ok({service: name, run, updates: [], warnings: [`${name} was skipped, because it is stopped`]})
   }
 

@@ -3,6 +3,7 @@ import {Args, type Interfaces} from '@oclif/core'
 import {clusterContext} from '../../autopilot/cli/cluster-context.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import type {AutopilotOptions} from '../../autopilot/config/load.js'
+import {addressesOf} from '../../autopilot/core/programs/lookup.js'
 import {DEFAULT_CONTAINER, tokenOf} from '../../autopilot/platforms/proxmox/deployed.js'
 import {createLoginLink} from '../../autopilot/server/dashboard/access/login-codes.js'
 import {DeployedAccess} from '../../autopilot/setup/deploy/access.js'
@@ -26,6 +27,7 @@ import {removeDeployment} from '../../autopilot/setup/deploy/remove.js'
 import {checkSshLogins} from '../../autopilot/setup/deploy/ssh-check.js'
 import {sshGrants, sshPlan} from '../../autopilot/setup/deploy/ssh.js'
 import {planTimeZone} from '../../autopilot/setup/deploy/time-zone.js'
+import {ruleAccessText} from '../../autopilot/setup/update-rule.js'
 import {applyOptions, confirm} from '../../cli/change.js'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
@@ -146,7 +148,9 @@ export default class AutopilotDeploy extends AutopilotCommand {
 
     const request = {...guest, ...(mount.length > 0 && {mount}), name, template: flags.template, timezone}
     const plan = await this.unwrap(planContainer(pve, existing, request, await this.settings(), input, options))
-    const needs = await this.unwrap(readNeeds(pve, settings, 'deployed-token'))
+    const needs = await this.unwrap(
+      readNeeds(pve, settings, 'deployed-token', this.runtime.usesDns ? {addressesOf} : {}),
+    )
     const granted = await this.unwrap(sshGrants(await this.parts(flags), settings, needs))
     const grants = apiGrants(withKitNeeds(needs, settings, plan.vmid))
     const revoked = await this.unwrap(pve.service(DeployedAccess).revocations(name, aclOf(grants)))
@@ -164,6 +168,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
       [`API token ${tokenOf(name)}, with these privileges:`, ...grantLines(access)].join('\n'),
       `${settings.file} with the secrets that it refers to`,
     ]
+    steps.push(...compact([ruleAccessText(settings, needs)]))
     if (program.needsBuild) steps.unshift(`build ${program.file}`)
     if (timezone !== undefined) {
       steps.push(`time zone ${timezone}, as on this machine, because the config file sets none`)

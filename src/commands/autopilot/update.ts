@@ -2,19 +2,20 @@ import {Flags} from '@oclif/core'
 import {heldBackUpdates} from '../../autopilot/backup/catalog/update-status.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/command.js'
 import {updatePreviewText, UPDATES} from '../../autopilot/cli/output/runs.js'
+import {checkRows, detailView, overviewView} from '../../autopilot/cli/output/update-check.js'
 import {offerUpdates} from '../../autopilot/cli/update-offer.js'
 import type {Autopilot} from '../../autopilot/core/autopilot.js'
 import {interruptedSteps} from '../../autopilot/core/runs/history.js'
+import {isListedAs} from '../../autopilot/core/settings/known-guest.js'
 import type {ServiceSettings} from '../../autopilot/core/settings/settings.js'
-import {unreachableSourcesFailure} from '../../autopilot/updates/found.js'
+import {checkAllNodes, checkServices, selectGuests, unlistedGuests} from '../../autopilot/updates/check-all.js'
+import {hasSoftware} from '../../autopilot/updates/overview.js'
 import {previewUpdate} from '../../autopilot/updates/preview.js'
 import {UpdateRuns} from '../../autopilot/updates/update.js'
-import {countFlag, dryRunFlag} from '../../cli/flags.js'
-import {asTime} from '../../cli/output/human.js'
+import {countFlag, dryRunFlag, selectorFlag} from '../../cli/flags.js'
 import {summarizeResults, exitCodeOfResults} from '../../cli/output/results.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {counted} from '../../domain/text/lines.js'
-import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 
 export default class AutopilotUpdate extends AutopilotCommand {
   static override summary = 'Update services, with automatic rollback.'
@@ -24,6 +25,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> --check',
+    '<%= config.bin %> <%= command.id %> --check -l tag=prod',
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> nextcloud',
   ]
@@ -32,10 +34,11 @@ export default class AutopilotUpdate extends AutopilotCommand {
   static override flags = {
     check: Flags.boolean({
       description:
-        'List available updates without installing them. The update check fails if a service or package source cannot be checked.',
+        'List the updates of all nodes, guests and projects without installing them. Name services to see each update. The check fails if a package source, or a service that is set up for updates, does not answer.',
       exclusive: ['dry-run', 'ignore-min-age'],
     }),
     'ignore-min-age': Flags.boolean({description: 'Also install updates that are newer than updates.min_age.'}),
+    ...selectorFlag,
     ...dryRunFlag,
     ...runFlags,
     parallel: countFlag({default: 1, description: 'Number of services to update in parallel.', max: 64}),
@@ -48,10 +51,14 @@ export default class AutopilotUpdate extends AutopilotCommand {
     const {services: all} = await this.settingsWithGuests()
     const services =
       argv.length === 0 ? all.filter(({update}) => update !== undefined) : await this.named(all, argv as string[])
-    // Fail if no service has updates configured. Otherwise the services would appear to be up to date.
+    const isNamed = argv.length > 0
+    if (flags.selector !== undefined && !flags.check) this.fail('usage', '--selector needs --check')
+    if (isNamed && flags.selector !== undefined) this.fail('usage', 'cannot combine service names with --selector')
+
+    // Without this note, the services would appear to be up to date.
     if (services.length === 0) {
-      this.note(prose`no service is set up for updates; to change that: ${homelab`autopilot add updates`}`)
-      return this.present(flags.check ? [] : summarizeResults<never>([], 0), {text: ''})
+      this.note(prose`no service is set up for updates; to change that: ${homelab`autopilot add updates --all`}`)
+      if (!flags.check) return this.present(summarizeResults<never>([], 0), {text: ''})
     }
 
     const ignoresAge = flags['ignore-min-age']
@@ -60,13 +67,14 @@ export default class AutopilotUpdate extends AutopilotCommand {
       return this.preview(services, (service) => previewUpdate(autopilot, service, ignoresAge), updatePreviewText)
     }
 
-    const addArguments = this.format === 'table' ? await offerUpdates(this, autopilot, services, flags) : undefined
+    const addArguments =
+      this.format === 'table' && isNamed ? await offerUpdates(this, autopilot, services, flags) : undefined
     if (addArguments !== undefined) return this.handOver('autopilot:add:updates', addArguments).then(() => ({}))
 
     const runs = autopilot.part(UpdateRuns)
     const {signal} = this
     const {parallel} = flags
-    if (flags.check) return this.list(autopilot, services, parallel)
+    if (flags.check) return this.list(autopilot, isNamed ? services : undefined, flags)
 
     const names = services.map(({name}) => name)
     for (const {run, service} of interruptedSteps(autopilot.state, 'update', names)) {
@@ -76,59 +84,51 @@ export default class AutopilotUpdate extends AutopilotCommand {
     }
 
     return this.report(autopilot, services.length, UPDATES, (onDone, onPhase) =>
-      runs.start(services, {ignoresAge, parallel, signal, onDone, onPhase}),
+      runs.start(services, {ignoresAge, isNamed, parallel, signal, onDone, onPhase}),
     )
   }
 
-  private async list(autopilot: Autopilot, services: readonly ServiceSettings[], parallel: number) {
-    const runs = autopilot.part(UpdateRuns)
+  /** @param named undefined for the whole home, or for the guests that match the selectors */
+  private async list(
+    autopilot: Autopilot,
+    named: readonly ServiceSettings[] | undefined,
+    flags: {readonly parallel: number; readonly selector?: string[] | undefined; readonly columns?: unknown},
+  ) {
+    const {settings, state} = autopilot
+    const {parallel, selector} = flags
+    const isNamed = named !== undefined
+    const isWholeHome = !isNamed && selector === undefined
+    const selected = selector && (await this.unwrap(selectGuests(autopilot, selector)))
+    if (selected?.length === 0) this.fail('not-found', `no guest matches ${selector?.join(' or ')}`)
+
+    const isSelected = (service: ServiceSettings) => selected?.some((guest) => isListedAs(service, guest)) ?? true
+    const services = named ?? settings.services.filter((service) => hasSoftware(service) && isSelected(service))
     this.progress.start(`check for updates of ${counted(services.length, 'service')}`)
-    const checked = await fanOut(
-      services,
-      ({name}) => name,
-      (service) => runs.check(service, {isFresh: true}),
-      {parallel, signal: this.signal},
-    )
+    const {items, outcomes} = await checkServices(autopilot, services, {isNamed, parallel, signal: this.signal})
+    const nodes = isWholeHome ? await checkAllNodes(autopilot) : []
+    // The rows of the nodes already tell if the cluster does not answer.
+    const guests = selected ?? (nodes.length === 0 ? [] : await selectGuests(autopilot).unwrapOr([]))
     this.progress.stop()
     await this.deliver(autopilot)
-    // If some package sources could not be read, show the updates found but count the check as failed.
-    const outcomes = checked.map((result): TargetResult<unknown> => {
-      const error = result.ok ? unreachableSourcesFailure(result.value) : undefined
-      return error === undefined ? result : {target: result.target, ok: false, error}
-    })
-    this.endWith(exitCodeOfResults(outcomes, services.length))
+
+    const wanted = services.filter(({update}) => isNamed || update !== undefined)
+    this.endWith(exitCodeOfResults(outcomes, wanted.length))
     const failed = outcomes.filter((result) => !result.ok)
     for (const {error, target} of failed) await this.warning(sentences(`${target}: ${error.message}`, error.hint))
 
-    for (const service of autopilot.settings.updates.mode === 'apply' ? services : []) {
-      const heldBack = heldBackUpdates(autopilot.state, service)
+    for (const service of settings.updates.mode === 'apply' ? wanted : []) {
+      const heldBack = heldBackUpdates(state, service)
       if (heldBack !== undefined) await this.warning(prose`${service.name}: ${heldBack}`)
     }
 
-    const unchecked = services.length - (outcomes.length - failed.length)
-    const rows = checked.flatMap((result) =>
-      result.ok ? result.value.map((update) => ({service: result.target, ...update})) : [],
-    )
-    return this.present(rows, {
-      columns: [
-        {key: 'service', whole: true},
-        {key: 'name', header: 'UPDATE'},
-        {key: 'installed'},
-        {key: 'available'},
-        {key: 'state', default: rows.some(({state}) => state !== undefined)},
-        {
-          key: 'waitingUntil',
-          header: 'UNTIL',
-          default: rows.some(({waitingUntil}) => waitingUntil !== undefined),
-          format: asTime,
-        },
-        {key: 'reason', default: rows.some(({reason}) => reason !== undefined), isText: true},
-      ],
-      nameKey: 'service',
-      empty:
-        unchecked === 0
-          ? 'no updates available'
-          : `could not check ${unchecked} of ${counted(services.length, 'service')} for updates`,
-    })
+    if (failed.length > 0) {
+      this.note(`could not check ${failed.length} of ${counted(wanted.length, 'service')} for updates`)
+    }
+
+    const all = [...nodes, ...items, ...unlistedGuests(autopilot, guests)]
+    const rows = all.flatMap(({found, summary}) => checkRows(summary, found))
+    const showsOverview = this.format === 'table' && !isNamed && flags.columns === undefined
+    if (!showsOverview) return this.present(rows, {...detailView(rows), empty: 'no updates available'})
+    return this.present(rows, {...overviewView(all.map(({summary}) => summary)), empty: 'nothing to check'})
   }
 }

@@ -243,7 +243,13 @@ export function guestsAt(server: string, facts: AuditFacts): GuestFacts[] {
   })
 }
 
-function isMachine(server: string, name: string | undefined, addresses: readonly string[], facts: AuditFacts): boolean {
+/** True if a server is the machine with this name or one of these addresses. */
+export function isMachine(
+  server: string,
+  name: string | undefined,
+  addresses: readonly string[],
+  facts: Pick<AuditFacts, 'lookups'>,
+): boolean {
   const isPublic = facts.lookups?.get(server)?.isPublic === true
   if (name !== undefined && !isPublic && `${server}.`.toLowerCase().startsWith(`${name.toLowerCase()}.`)) return true
 
@@ -262,7 +268,7 @@ export function serverOfStorage(name: string, facts: AuditFacts): string | undef
   return storage && serverOf(baseOf(storage, facts))
 }
 
-function serverOf({options}: StorageDefinition): string | undefined {
+export function serverOf({options}: StorageDefinition): string | undefined {
   const server = options['server'] ?? options['portal']
   return server === undefined ? undefined : withoutPort(String(server))
 }

@@ -8,6 +8,7 @@ export type ScriptName =
   | 'check-systemd'
   | 'check-unit'
   | 'cloud-init-result'
+  | 'find-package-manager'
   | 'find-program'
   | 'install-agent'
   | 'list-failed-units'

@@ -40,6 +40,7 @@ const HANDLERS: Readonly<
   'check-systemd': passCheck,
   'check-unit': passCheck,
   'cloud-init-result': cloudInitResult,
+  'find-package-manager': () => success('apt\n'),
   'find-program': ({args: [program = ''], guest, world}) => exitWith(hasProgram(world, guest, program) ? 0 : NOT_FOUND),
   'list-failed-units': listFailedUnits,
   'list-units': listUnits,

@@ -29,7 +29,7 @@ describe('the access of a deployed autopilot', () => {
     const run = (...argv: string[]) => succeeds(lab.inContainer(...argv))
     const folders = ['--root', `${lab.archives.folder}/files`, '--copy-to', `${lab.archives.folder}/usb`, '--skip-test']
     await succeeds(lab.onLaptop('init', '--yes', '--backend', 'files', '--updates', 'apply', ...folders))
-    // `init` only sets up updates for containers, and zstd may not be installed.
+    // zstd may not be installed.
     const text = lab.laptop
       .read(FILE)
       .replace('services:\n', 'services:\n  - {name: db, type: vm, update: {strategy: apt, watch: 0s}}\n')

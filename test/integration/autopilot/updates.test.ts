@@ -18,7 +18,7 @@ describe('autopilot update', () => {
 
   it('keeps a successful update, and deletes its snapshot a day later', async () => {
     const vmid = lab.configure(GOOD)
-    const listed = await lab.run('update', '--check')
+    const listed = await lab.run('update', 'db', '--check')
     expect(listed.result).to.deep.equal([{service: 'db', name: 'shop', installed: '1.0', available: '2.0'}])
     const {exitCode, result} = await lab.run('update')
     expect(exitCode, JSON.stringify(result)).to.equal(0)

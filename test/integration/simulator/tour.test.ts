@@ -113,6 +113,9 @@ describe('a trial with the simulator', () => {
 
   it('says that a container is stopped, instead of suggesting ssh to its node', async () => {
     await homelab('autopilot init --yes --updates apply')
+    expect(await output('autopilot update playground --check')).to.contain('it is stopped')
+
+    await homelab('autopilot add updates playground --strategy apt --skip-test')
     const text = await output('autopilot update playground --check', 6)
     expect(text).to.contain('is not running').and.to.contain('lxc start playground').and.not.to.contain('ssh')
   })

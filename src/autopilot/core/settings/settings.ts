@@ -115,6 +115,8 @@ export interface ServiceSettings {
   readonly commandMs?: number
   /** Update settings. Absent if the autopilot does not update the service. */
   readonly update?: UpdateSettings
+  /** Why `updates.services: all` gives this guest or Compose project no strategy. */
+  readonly whyNotUpdated?: string
   /** Restore test settings. Absent if the service is excluded from restore tests. */
   readonly restoreTest?: {
     readonly priority: Priority

@@ -38,7 +38,19 @@ export function watchTimeOf({update}: {readonly update?: UpdateWaits | undefined
   return update?.watchMs ?? DEFAULT_WATCH_MS
 }
 
+/** `updates.services: all`. */
+export interface UpdateRule {
+  /** The names of services, and the names, VMIDs or selectors of guests. */
+  readonly except: readonly string[]
+}
+
+export const NEEDS_OWN_KEY = 'so it needs its own update key'
+export const EXCEPTED = 'updates.except lists it'
+export const OWN_GUEST = `the autopilot runs in it, ${NEEDS_OWN_KEY}`
+
 interface UpdateBase extends MinAges, UpdateWaits {
+  /** Set if the settings come from `updates.services: all`, which skips what it cannot update instead of failing. */
+  readonly isByRule?: true
   /** False to skip the backup before updating a Compose project or an Unraid container. */
   readonly backup?: boolean
   /** Host on which the update runs, through SSH. Default: the guest, or the host of the service. */
@@ -51,6 +63,11 @@ interface UpdateBase extends MinAges, UpdateWaits {
 
 export interface PackageUpdate extends UpdateBase {
   readonly strategy: PackageManager
+}
+
+/** Updates a Proxmox guest with the package manager that it has. */
+interface DetectedUpdate extends UpdateBase {
+  readonly strategy: 'detected'
 }
 
 /** Updates the images of a Compose project, or the image of a container that Unraid has created. */
@@ -78,7 +95,7 @@ interface PluginUpdate extends UpdateBase {
 }
 
 /** An update that is installed by running a program in the guest or on the service's host. */
-export type ProgramUpdate = HelperScriptUpdate | PackageUpdate | PluginUpdate | ScriptUpdate
+export type ProgramUpdate = DetectedUpdate | HelperScriptUpdate | PackageUpdate | PluginUpdate | ScriptUpdate
 export type UpdateSettings = ImageUpdate | ProgramUpdate
 
 export function isImageUpdate(update: UpdateSettings | undefined): update is ImageUpdate {
@@ -87,7 +104,7 @@ export function isImageUpdate(update: UpdateSettings | undefined): update is Ima
 
 /** True if the strategy can install some updates and leave out others. */
 export function installsSingly(update: UpdateSettings | undefined): boolean {
-  return update?.strategy === 'apt' || update?.strategy === 'compose' || update?.strategy === 'dnf'
+  return ['apt', 'compose', 'detected', 'dnf'].includes(update?.strategy ?? '')
 }
 
 /** The types of health checks that can pass while an application answers every request with an error. */
@@ -101,6 +118,7 @@ export function isApplicationCheck(check: HealthCheck): boolean {
 /** When the daemon checks for updates or installs them. */
 export interface UpdateSchedule extends MinAges, UpdateWaits {
   readonly mode: 'apply' | 'report'
+  readonly rule?: UpdateRule
   /** Update schedule, as a cron line or a Proxmox VE calendar event. */
   readonly schedule: string
   /** How long after its scheduled time a missed update may still start, in ms. */
@@ -238,6 +256,10 @@ export interface DataLoss {
 
 /** Lists and installs the updates of one service. */
 export interface Installer {
+  /** Returns why `updates.services: all` must not update the service now, or undefined if it may. */
+  whySkipped?(): Promise<Result<string | undefined, Failure>>
+  /** True if the detected package manager cannot leave out some updates. Known after `available`. */
+  isAllOrNothing?(): boolean
   /** Lists the updates that the package sources or registries offer, without installing anything. */
   available(): Promise<Result<readonly AvailableUpdate[], Failure>>
   /** Marks available updates as `waiting` if they are more recent than the `min_age` setting allows. */

@@ -2,20 +2,17 @@ import type {ResultAsync} from 'neverthrow'
 import type {ClusterResources} from '../../../domain/cluster/resources.js'
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
-import {dictionary} from '../../../domain/dictionary.js'
 import {failAsync, type Failure} from '../../../domain/failure.js'
 import {groupBy} from '../../../domain/group-by.js'
 import {byVmid, type Guest} from '../../../domain/guest.js'
 import {isNameUnknown} from '../../../domain/guest/nameless.js'
 import {AUTOPILOT_TEST_VMIDS} from '../../../domain/restore-test/test-guest.js'
 import type {NodeStorage} from '../../../domain/storage/storage.js'
-import {fanOut} from '../../../services/operation/fan-out.js'
 import {Service} from '../../../services/service.js'
 import type {OwningJob} from '../../core/drivers/destination.js'
 import {isListedAs, newServiceName, type ListedService} from '../../core/settings/known-guest.js'
 import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {namesServerOrPath} from '../../core/settings/storage-setting.js'
-import type {PackageManager} from '../../core/settings/update.js'
 import {readJobCoverage, type JobCoverage} from './job-coverage.js'
 import {withoutTestGuests} from './test-guests.js'
 
@@ -29,8 +26,6 @@ interface DraftService extends Pick<ServiceSettings, 'name' | 'storage' | 'type'
   readonly sameNode?: true
   /** Set if the guest is stopped during setup. It is probably meant to be off, so it is not monitored. */
   readonly stopped?: true
-  /** The package manager inside the container. Absent until `withPackages` has detected it. */
-  readonly packages?: PackageManager
   /**
    * Set if a container has the tag that the Proxmox community scripts add when they install it. This is only a hint,
    * because users can set the same tag.
@@ -86,17 +81,7 @@ export interface GuestChanges {
   readonly gone: readonly string[]
 }
 
-const READS = 8
 const HELPER_SCRIPT_TAG = 'community-script'
-/** The package managers of containers by their `ostype`. */
-const PACKAGES_OF = dictionary<PackageManager>({
-  debian: 'apt',
-  devuan: 'apt',
-  ubuntu: 'apt',
-  centos: 'dnf',
-  fedora: 'dnf',
-  alpine: 'apk',
-})
 
 /** Collects the guests and storages for a config file. */
 export class AutopilotInventory extends Service {
@@ -118,27 +103,6 @@ export class AutopilotInventory extends Service {
         ? this.withCoverage({...resources, guests}).map((facts) => draftOf(facts, wanted, []))
         : failAsync('not-found', `no backup storage is named "${wanted}"`, {hint: `Storages: ${[...names].join(', ')}`})
     })
-  }
-
-  /**
-   * Detects each container's package manager, which is needed for updates, and adds it to the draft of the config file.
-   */
-  async withPackages(draft: AutopilotDraft): Promise<AutopilotDraft> {
-    const found = await fanOut(
-      (await this.cluster.resources('vm').unwrapOr({guests: []})).guests.filter(({type}) => type === 'lxc'),
-      ({vmid}) => String(vmid),
-      (guest) => this.guests.config(guest).map(({ostype}) => PACKAGES_OF[String(ostype)]),
-      {parallel: READS},
-    )
-    const packagesOf = (vmid: number): PackageManager | undefined => {
-      const result = found.find(({target}) => target === String(vmid))
-      return result?.ok === true ? result.value : undefined
-    }
-
-    return {
-      ...draft,
-      services: draft.services.map((service) => ({...service, ...defined({packages: packagesOf(service.vmid)})})),
-    }
   }
 
   /** Compares a config file with the cluster. Fails with the failure of the cluster request. */

@@ -31,7 +31,8 @@ export function proxmoxGuest(service: ServiceSettings, autopilot: Autopilot): Hy
     updater: (update) =>
       safeTry(async function* () {
         const pve = yield* await autopilot.cluster()
-        return ok(new GuestUpdates(pve, {...guestAccess(autopilot), service, update}))
+        const rule = update.isByRule && {rule: autopilot.installation}
+        return ok(new GuestUpdates(pve, {...guestAccess(autopilot), service, update, ...rule}))
       }),
   }
 }

@@ -28,12 +28,14 @@ import type {
   RollbackPoint,
   Updater,
 } from '../../core/settings/update.js'
-import {ProgramInstaller} from '../../updates/installer.js'
-import {pluginInstaller} from '../../updates/plugin.js'
+import {createInstaller} from '../../updates/create-installer.js'
+import {updateObstacle, type RuleContext} from './update-obstacles.js'
 
 export interface GuestUpdateSettings extends GuestAccess {
   readonly service: ServiceSettings
   readonly update: ProgramUpdate
+  /** Set if `updates.services: all` has selected the guest. */
+  readonly rule?: RuleContext
 }
 
 /**
@@ -58,20 +60,30 @@ export class GuestUpdates extends Service implements Updater {
     super(pve)
     const {programs, service, update, waitOptions} = settings
     this.inside = new GuestPrograms(pve, settings)
-    this.installer =
-      update.strategy === 'plugin'
-        ? pluginInstaller(update.plugin, service.name, programs)
-        : new ProgramInstaller(
-            (script, args = []) => this.execute(['/bin/sh', '-c', script, ...args]),
-            {...update, isContainer: service.type === 'lxc'},
-            service.name,
-            this.clock,
-            waitOptions().signal,
-          )
+    this.installer = createInstaller(update, (script, args = []) => this.execute(['/bin/sh', '-c', script, ...args]), {
+      name: service.name,
+      programs,
+      clock: this.clock,
+      signal: waitOptions().signal,
+      isContainer: service.type === 'lxc',
+    })
   }
 
   get probeTimeoutMs(): number | undefined {
     return this.pve.simulatesHosts ? SIMULATED_BOOT_MS : undefined
+  }
+
+  async whySkipped(): Promise<Result<string | undefined, Failure>> {
+    const {rule} = this.settings
+    if (rule === undefined) return ok(undefined)
+
+    const obstacle = await this.withGuest((guest) => updateObstacle(this.pve, guest, rule))
+    if (obstacle.isErr() || obstacle.value !== undefined) return obstacle.map((found) => found?.reason)
+    return this.installer.whySkipped?.() ?? ok(undefined)
+  }
+
+  isAllOrNothing(): boolean {
+    return this.installer.isAllOrNothing?.() ?? false
   }
 
   available(): Promise<Result<readonly AvailableUpdate[], Failure>> {

@@ -14,6 +14,7 @@ import {checkNotPaused} from '../../core/state/pause.js'
 import type {Run, Step} from '../../core/state/state.js'
 import {Outbox} from '../../notifications/outbox.js'
 import {reviewTests} from '../../restore/restore-tests/reminders.js'
+import {checkNodes} from '../../updates/nodes/check.js'
 import {abandonRun} from './abandon.js'
 import {executeRun, runsOfDaemons, type RunExecutor, type RunOrder} from './execute.js'
 import {REQUESTABLE, isRequestable, isResumableKind, runsOf, type Runs} from './kinds.js'
@@ -117,10 +118,12 @@ export class DaemonRuns {
         schedule: updates.schedule,
         windowMs: updates.windowMs,
         begin: () => {
-          if (updates.mode !== 'apply' || updated.length === 0) return (signal) => this.checkForUpdates(updated, signal)
-
-          const run = this.runs().update.plan(updated, true)
-          return (signal) => this.carryOut('update', run, signal)
+          const installs = updates.mode === 'apply' && updated.length > 0
+          const run = installs ? this.runs().update.plan(updated, true) : undefined
+          return async (signal) => {
+            await (run === undefined ? this.checkForUpdates(updated, signal) : this.carryOut('update', run, signal))
+            if (!signal.aborted) await checkNodes(this.autopilot.fresh())
+          }
         },
       },
       ...(restoreTests.schedule === undefined ? [] : [this.restoreTestJob(restoreTests.schedule)]),

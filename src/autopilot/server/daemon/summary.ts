@@ -1,4 +1,5 @@
 import {compact} from '../../../domain/compact.js'
+import {groupBy} from '../../../domain/group-by.js'
 import {homelab} from '../../../domain/text/advice.js'
 import {counted, firstLineOf} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
@@ -15,6 +16,7 @@ import {isInCluster, primaryTargets} from '../../core/settings/target.js'
 import {currentHealth} from '../../monitoring/current-health.js'
 import {problemLine} from '../../problems/problem.js'
 import {isChannel, type SubjectKind} from '../../problems/subject.js'
+import {updateOverview, type UpdateSummary} from '../../updates/overview.js'
 
 const WEEK_MS = 7 * DAY_MS
 const MONTH_DAYS = 31
@@ -53,7 +55,7 @@ export function weeklySummary(autopilot: Autopilot): Announcement & {readonly ti
     ...bootedGuests(autopilot, backedUp),
     ...(autopilot.testRecord?.list().length ? [REPORT_LINE] : []),
     ...quietChanges(autopilot, backedUp),
-    ...availableUpdates(services),
+    ...updateLines(updateOverview(autopilot)),
     ...section('Open problems:', problems),
     ...section('Warnings and notices:', others),
   ]
@@ -120,9 +122,21 @@ function bootedGuests({drivers, settings, timing}: Autopilot, statuses: readonly
   return [untestable.length === 0 ? count : `${count} Skipped or unconfirmed: ${nameList(untestable)}.`]
 }
 
-function availableUpdates(services: readonly ServiceStatus[]): string[] {
-  const outdated = services.filter(({updates = 0}) => updates > 0).map(({name, updates}) => `${name} (${updates})`)
-  return outdated.length === 0 ? [] : [`Updates available: ${nameList(outdated)}.`]
+/** A needed reboot is among the warnings. */
+function updateLines(rows: readonly UpdateSummary[]): string[] {
+  const outdated = rows
+    .filter(({updates = 0}) => updates > 0)
+    .map(({name, security = 0, updates}) => `${name} (${updates}${security > 0 ? `, ${security} for security` : ''})`)
+  const newerTags = rows.flatMap(({name, newerTags: texts}) => texts.map((text) => `${name}: ${text}`))
+  const skipped = rows.filter(({reason}) => reason !== undefined)
+  const unchecked = [...groupBy(skipped, ({reason = ''}) => firstLineOf(reason))].map(
+    ([reason, same]) => `${nameList(same.map(({name}) => name))}: ${reason}`,
+  )
+  return [
+    ...(outdated.length === 0 ? [] : [`Updates available: ${nameList(outdated)}.`]),
+    ...section('Newer image tags:', newerTags),
+    ...section('Not checked for updates:', unchecked),
+  ]
 }
 
 /** Returns a line for each warning that is no finding, such as a needed reboot. */

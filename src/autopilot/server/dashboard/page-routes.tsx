@@ -8,6 +8,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {targetsOf} from '../../core/settings/target.js'
 import {testReport} from '../../restore/restore-tests/report.js'
+import {updateOverview} from '../../updates/overview.js'
 import type {DataSources} from '../api.js'
 import {visitorOf} from './access/guard.js'
 import {ROUTE_SCOPES} from './access/scopes.js'
@@ -48,6 +49,7 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
         cluster={snapshot}
         next={facts.nextJobs()}
         transfers={facts.transfers()}
+        updates={updateOverview(autopilot)}
         filter={{text, show: shown, isGrouped: group === 'node'}}
         clock={clock()}
       />,

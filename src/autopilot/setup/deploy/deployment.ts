@@ -30,6 +30,7 @@ import {AddressService} from '../../../services/guest/addresses.js'
 import {DeleteService} from '../../../services/guest/delete.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {CERTIFICATE_FILE} from '../../cli/serve.js'
+import {addressesOf} from '../../core/programs/lookup.js'
 import {outermost} from '../../core/programs/paths.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {CLUSTER_EXPORT, destinationsOf, localFolder} from '../../core/settings/target.js'
@@ -123,7 +124,7 @@ export class Deployment {
     if (opened.isErr()) return err(opened.error)
     if (address.isErr()) return err(address.error)
 
-    const needs = await readNeeds(parts.pve, settings, 'deployed-token')
+    const needs = await readNeeds(parts.pve, settings, 'deployed-token', parts.runtime.usesDns ? {addressesOf} : {})
     if (needs.isErr()) return err(needs.error)
 
     const [inside, ip] = [opened.value, address.value.address.address]

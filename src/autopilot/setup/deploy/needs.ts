@@ -26,6 +26,8 @@ export interface GuestFacts {
   readonly needsRoot: boolean
   /** True for a container with variables, such as any container from an OCI image. */
   readonly hasVariables?: boolean
+  /** True if `updates.services: all` skips the guest, for example because it is a privileged container. */
+  readonly isSkippedByRule?: boolean
 }
 
 interface ClusterFacts {
@@ -117,6 +119,7 @@ const GUESTS: Grants = [
   ['/vms', 'VM.Audit'],
   ['/pool', 'Pool.Audit'],
 ]
+const RULE_UPDATE = {strategy: 'detected', snapshot: true, restart: false} as const
 const EXPORT: Grants = [...GUESTS, ['/sdn', 'SDN.Audit'], ['/mapping', 'Mapping.Audit']]
 /**
  * The privileges needed to restore a backup as a new guest. They include config privileges, because the restore sets
@@ -203,7 +206,7 @@ function guestUses(settings: AutopilotSettings, services: readonly ServiceSettin
 function futureUses(settings: AutopilotSettings, facts: ClusterFacts): Use[] {
   const guest = {backupStorages: facts.defaultStorages, needsRoot: false}
   return (settings.guests === undefined ? [] : ['vm', 'lxc']).flatMap((type) => {
-    const service = futureService(type)
+    const service = {...futureService(type), ...(settings.updates.rule && {update: RULE_UPDATE})}
     const owner = {guest: {type: guestSelector(service)[0]}, isAssumed: true as const}
     return serviceUses(settings, service, '/vms', guest, facts).map((use) => ({...use, ...owner}))
   })
@@ -225,7 +228,8 @@ function serviceUses(
   guest: Omit<GuestFacts, 'vmid'>,
   {release, zones}: ClusterFacts,
 ): Use[] {
-  const {backup, restoreTest, type, update} = service
+  const {backup, restoreTest, type} = service
+  const update = guest.isSkippedByRule ? undefined : service.update
   // To run a program in a VM, the autopilot uses the guest agent. For a container, it uses `pct exec` on the node.
   const isContainer = type === 'lxc'
   const agentPrivilege = release >= 9 ? 'VM.GuestAgent.Unrestricted' : 'VM.Monitor'

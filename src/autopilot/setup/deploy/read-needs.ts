@@ -1,6 +1,7 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {asSavedValues, rootSettings} from '../../../domain/backup/root-settings.js'
 import {compact} from '../../../domain/compact.js'
+import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import {hidesVariables} from '../../../domain/guest-config/variables.js'
 import type {Guest} from '../../../domain/guest.js'
@@ -16,6 +17,7 @@ import {isInCluster, targetsOf} from '../../core/settings/target.js'
 import {backupStorage} from '../../destinations/proxmox/storage-choice.js'
 import {isProxmoxStorage, storageOf} from '../../destinations/proxmox/volumes.js'
 import {ClusterReads} from '../../platforms/proxmox/reads.js'
+import {updateObstacle, type RuleContext} from '../../platforms/proxmox/update-obstacles.js'
 import {accessNeeds, futureService, type AccessNeeds, type GuestFacts} from './needs.js'
 
 /**
@@ -32,7 +34,7 @@ export function readNeeds(
   pve: Pve,
   settings: AutopilotSettings,
   login: 'deployed-token' | 'this-login',
-  batch: object = {},
+  {addressesOf, batch = {}}: {readonly addressesOf?: RuleContext['addressesOf']; readonly batch?: object} = {},
 ): ResultAsync<AccessNeeds, Failure> {
   const reads = ClusterReads.of(pve, batch)
   const storagesOf = async (service: ServiceSettings, guest?: Guest): Promise<string[]> => {
@@ -70,11 +72,24 @@ export function readNeeds(
       return ok({vmid, config, backupStorages, needsRoot: rootOnly.length > 0, hasVariables: 'env' in config})
     })
 
+  // A guest that cannot be examined gets no access for updates, because it may be one that the rule must skip.
+  const isSkippedByRule = (service: ServiceSettings): Promise<boolean> =>
+    reads
+      .guest(service)
+      .andThen((guest) => updateObstacle(pve, guest, {settings, ...defined({addressesOf})}, reads))
+      .match(
+        (obstacle) => obstacle !== undefined && !obstacle.isTemporary,
+        () => true,
+      )
+
   return safeTry(async function* () {
     const release = Number.parseInt(yield* pve.service(ReleaseGate).release())
     const vmids = (yield* reads.resources()).guests.map(({vmid}) => vmid)
     const services = settings.services.filter((service) => isInCluster(service) && !service.isGone)
-    const read = (service: ServiceSettings): ResultAsync<GuestFacts | undefined, Failure> => factsOf(service, vmids)
+    const read = (service: ServiceSettings): ResultAsync<GuestFacts | undefined, Failure> =>
+      factsOf(service, vmids).map(async (facts) =>
+        facts && service.update?.isByRule ? {...facts, isSkippedByRule: await isSkippedByRule(service)} : facts,
+      )
     const guests = new Map<string, GuestFacts>()
     for (const result of await fanOut(services, ({name}) => name, read, {parallel: 4})) {
       if (!result.ok) return err(result.error)

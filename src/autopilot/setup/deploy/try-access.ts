@@ -12,7 +12,6 @@ import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {asRoot} from '../../core/programs/guest-programs.js'
 import {addressOf} from '../../core/programs/remote-host.js'
-import type {AutopilotSettings} from '../../core/settings/settings.js'
 import type {FindingDraft} from '../../core/state/catalog-records.js'
 import {DEPLOY_AGAIN, isDeployedLogin} from '../../platforms/proxmox/deployed.js'
 import {shortList} from './grant-text.js'
@@ -70,7 +69,7 @@ export async function testAccess(autopilot: Autopilot, batch: object): Promise<A
 export async function missingGrants(autopilot: Autopilot): Promise<FindingDraft[] | undefined> {
   const found = await safeTry(async function* () {
     const pve = yield* await autopilot.cluster()
-    const needs = yield* readNeeds(pve, autopilot.settings, 'deployed-token')
+    const needs = yield* readNeeds(pve, autopilot.settings, 'deployed-token', autopilot.installation)
     const missing = yield* unmetNeeds(pve, needs)
     // Unless the API token can see all guests, a guest that was not found may still exist under a new VMID.
     const hidden = needs.privileges.some(({path}) => path === '/vms') ? [] : needs.notFound
@@ -112,8 +111,8 @@ function clusterTrials(
   return safeTry(async function* () {
     const pve = yield* await autopilot.cluster()
     const needs = yield* isDeployedLogin(login)
-      ? readNeeds(pve, autopilot.settings, 'this-login', batch)
-      : needsOfOwnLogin(pve, autopilot.settings, batch)
+      ? readNeeds(pve, autopilot.settings, 'this-login', {...autopilot.installation, batch})
+      : needsOfOwnLogin(pve, autopilot, batch)
     const trials: Trial[] = [{name: 'privileges', run: () => checkPrivileges(pve, needs, login)}]
     const reasons = needs.nodes.filter(({isAssumed}) => !isAssumed)
     if (reasons.length === 0) return ok(trials)
@@ -132,9 +131,13 @@ function clusterTrials(
  * Returns the privileges and SSH logins that the autopilot needs when it runs on this machine, with the user's own
  * Proxmox login. The restrictions in the `deploy` settings do not apply here.
  */
-function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): ResultAsync<AccessNeeds, Failure> {
+function needsOfOwnLogin(
+  pve: Pve,
+  {installation, settings}: Autopilot,
+  batch: object,
+): ResultAsync<AccessNeeds, Failure> {
   const deploy = {restore_in_place: true, start_stop: true}
-  return readNeeds(pve, {...settings, deploy}, 'this-login', batch).map((needs) => {
+  return readNeeds(pve, {...settings, deploy}, 'this-login', {...installation, batch}).map((needs) => {
     // Skip privileges that are not essential. Finding guests without backups is optional, and so is pinging the
     // original VM in a restore test.
     const essential = needs.privileges.filter(

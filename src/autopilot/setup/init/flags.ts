@@ -61,7 +61,8 @@ export const answerFlags = {
   'mail-user': textFlag('SMTP user name. Default: the --mail-to address.', 'USER'),
   'mail-password-file': textFlag('Read the SMTP password from this file.', 'FILE'),
   updates: Flags.option({
-    description: 'Report available container updates (report), or install them at night (apply).',
+    description:
+      'Report the updates of all guests and Compose projects (report), or install them at night (apply). Updates run as root in the guests.',
     options: ['report', 'apply'] as const,
   })(),
   'copy-to': textFlag(

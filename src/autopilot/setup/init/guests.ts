@@ -15,7 +15,7 @@ import type {AnswerFlags} from './flags.js'
 export async function draftGuests(
   command: BaseCommand,
   inventory: AutopilotInventory,
-  {except, 'fallback-storage': fallback, 'jobs-only': jobsOnly, storage, updates}: AnswerFlags,
+  {except, 'fallback-storage': fallback, 'jobs-only': jobsOnly, storage}: AnswerFlags,
 ): Promise<AutopilotDraft> {
   await command.unwrap((await command.use(Visibility)).requirePools(poolsInSelectors(except ?? [])))
 
@@ -26,9 +26,8 @@ export async function draftGuests(
     })
   }
 
-  const draft = updates ? await inventory.withPackages(found) : found
-  if (storage !== undefined) return withPinnedStorage(draft)
-  return jobsOnly || (found.coverage?.isReadOnly && fallback === undefined) ? withJobsOnly(draft) : draft
+  if (storage !== undefined) return withPinnedStorage(found)
+  return jobsOnly || (found.coverage?.isReadOnly && fallback === undefined) ? withJobsOnly(found) : found
 }
 
 /**

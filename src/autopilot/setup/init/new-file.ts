@@ -13,6 +13,7 @@ import {destinationsOf} from '../../core/settings/target.js'
 import {AutopilotInventory} from '../../platforms/proxmox/discovery.js'
 import {prepareDestination} from '../add/destination-check.js'
 import {confirmExistingCopies} from '../add/existing-copies.js'
+import {describeUpdateRule} from '../update-rule.js'
 import {mailPassword, testChannels} from './alerts.js'
 import {chooseBackend} from './backend.js'
 import {copyEntriesOf, createTopic, mailChannels, rootPassword} from './choices.js'
@@ -78,6 +79,10 @@ export async function writeNewFile(
 
   await reportRisks(init, complete, draft, except)
   for (const warning of warnings) await command.warning(warning)
+  if (updates !== undefined && draft !== undefined) {
+    for (const line of await describeUpdateRule(await init.openWith(complete, 'read'))) command.note(line)
+  }
+
   if (init.isAsked) {
     command.note(`\n${setupSummary(complete, draft, updates)}\n`)
     if (!(await command.unwrap(command.prompt.confirm('Save this setup?', '--yes', true)))) return undefined

@@ -40,7 +40,7 @@ export function initQuestions(
       : clusterQuestions(cluster, except)),
     ...fileQuestions,
     ...alertQuestions(),
-    ...(cluster === undefined || isReadOnly ? [] : [updates]),
+    {...updates, when: (answers: Answers) => (cluster !== undefined && !isReadOnly) || answers['--host'] !== undefined},
     ...copyDestinationQuestions(
       '--copy-to',
       (answers) => copyChoices(cluster, answers),
@@ -112,14 +112,14 @@ function alertQuestions(): readonly Question[] {
 
 const updates: Question = {
   key: '--updates',
-  ask: 'Update the packages in your containers?',
+  ask: 'Keep your guests and Docker applications up to date?',
   choices: () => [
     {value: '', text: 'No'},
-    {value: 'report', text: 'Report available updates', details: 'needs root SSH to the nodes'},
+    {value: 'report', text: 'Report available updates', details: 'runs as root in the guests; installs nothing'},
     {
       value: 'apply',
       text: 'Install updates at night',
-      details: 'rolls back to a snapshot on failure; needs root SSH to the nodes',
+      details: 'runs as root in the guests; rolls back on failure',
     },
   ],
 }

@@ -1,5 +1,5 @@
 import {Args, Flags} from '@oclif/core'
-import {ok, safeTry} from 'neverthrow'
+import {err, ok, safeTry} from 'neverthrow'
 import {fileWithService} from '../../../autopilot/config/save.js'
 import {typeLabel, type ServiceSettings} from '../../../autopilot/core/settings/settings.js'
 import {PACKAGE_MANAGERS} from '../../../autopilot/core/settings/update.js'
@@ -7,11 +7,12 @@ import type {Fields} from '../../../autopilot/platforms/service-kind.js'
 import {addUpdatesCommand} from '../../../autopilot/platforms/updaters.js'
 import {AddCommand, addFlags, type Addition} from '../../../autopilot/setup/add/command.js'
 import {unanswered} from '../../../autopilot/setup/add/questions.js'
+import {describeUpdateRule} from '../../../autopilot/setup/update-rule.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {textFlag} from '../../../cli/flags.js'
 import type {Choice, Question} from '../../../cli/terminal/questions.js'
 import {defined} from '../../../domain/defined.js'
-import {fail} from '../../../domain/failure.js'
+import {fail, failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 
@@ -21,6 +22,20 @@ const PACKAGE_CHOICES: readonly Choice[] = [
   {value: 'apk', text: 'apk  Alpine Linux'},
 ]
 
+const RULE_EXISTS = failure('already-exists', 'updates.services is already set to all', {
+  hint: prose`To see what it covers: ${homelab`autopilot update --check`}`,
+})
+
+const RULE: Addition = {
+  noun: 'updates for',
+  name: 'all services',
+  insertions: ({updates}) =>
+    updates.rule === undefined ? ok([{keys: ['updates', 'services'], value: 'all'}]) : err(RULE_EXISTS),
+  test: async ({settings}) =>
+    ok(`the daemon will ${settings.updates.mode === 'apply' ? 'install' : 'report'} their updates on schedule`),
+  next: ['list the available updates', homelab`autopilot update --check`],
+}
+
 export default class AutopilotAddUpdates extends AddCommand {
   static override summary = 'Turn on updates for services.'
   static override description =
@@ -28,14 +43,14 @@ export default class AutopilotAddUpdates extends AddCommand {
   static override examples = [
     '<%= config.bin %> <%= command.id %> nextcloud --strategy apt',
     '<%= config.bin %> <%= command.id %> paperless immich --strategy compose',
-    '<%= config.bin %> <%= command.id %> --all --strategy apt',
+    '<%= config.bin %> <%= command.id %> --all',
   ]
   static override args = {service: Args.string({description: 'Services to update.', ignoreStdin: true})}
   static override strict = false
   static override flags = {
     all: Flags.boolean({
       description:
-        'Select all services without updates that suit --strategy: Proxmox guests for a package manager, otherwise Compose projects or Docker containers.',
+        'Set updates.services to all, which covers every Proxmox guest and Compose project, including future ones. With --strategy, select only the existing services that suit it.',
       exclusive: ['host'],
     }),
     strategy: Flags.option({
@@ -49,9 +64,7 @@ export default class AutopilotAddUpdates extends AddCommand {
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
     const {services} = await this.settingsWithGuests()
     const candidates = services.filter((service) => lacksUpdates(service))
-    if (typed.flags['all'] === true) {
-      return unanswered([{key: '--strategy', ask: 'How are they updated?'}], typed)
-    }
+    if (typed.flags['all'] === true) return []
 
     const choices = candidates.map((service) => ({value: service.name, text: `${service.name}  ${typeLabel(service)}`}))
     const strategy: Question = {
@@ -78,23 +91,33 @@ export default class AutopilotAddUpdates extends AddCommand {
       this.fail('usage', '--host is the address of one service', {hint: 'Run the command once for each service'})
     }
 
-    const {services} = await this.settingsWithGuests()
+    if (all && strategy === undefined) return this.addRule(flags)
+
+    const {services, updates} = await this.settingsWithGuests()
     const named = [...new Set(await this.named(services, names))]
     const [first] = named
     if (strategy === undefined) {
-      const example =
-        first === undefined ? homelab`autopilot add updates --all --strategy apt` : addUpdatesCommand(first)
-      return this.fail('usage', 'missing flag --strategy', {hint: prose`For example: ${example}`})
+      return this.fail('usage', 'missing flag --strategy', {hint: prose`For example: ${addUpdatesCommand(first!)}`})
     }
 
     const update = {strategy, ...defined({host})}
     if (names.length === 1) return this.add(additionOf(first!, update), flags)
+
+    if (all && updates.rule !== undefined) this.fail(RULE_EXISTS)
+    if (all) this.note(prose`this leaves out future services; to include them: ${homelab`autopilot add updates --all`}`)
 
     const selected = all ? services.filter((service) => lacksUpdates(service) && suits(service, strategy)) : named
     if (selected.length === 0) this.note(`no service without updates suits the strategy ${strategy}`)
 
     const additions = selected.map((service) => additionOf(service, update))
     return this.addEach(additions, flags, updateNow)
+  }
+
+  private async addRule(flags: Parameters<AddCommand['add']>[1]) {
+    // The VMs are named with --skip-test too, because the rule gives root access to them.
+    const autopilot = await this.openWith(await this.settingsWith(RULE), 'read')
+    for (const line of await describeUpdateRule(autopilot)) this.note(line)
+    return this.add(RULE, flags)
   }
 }
 
@@ -104,7 +127,7 @@ function additionOf({name, type, vmid}: ServiceSettings, update: Fields): Additi
     name,
     insertions({file, services}) {
       const current = services.find((other) => other.name === name)?.update
-      if (current !== undefined) {
+      if (current !== undefined && !current.isByRule) {
         return fail('already-exists', `${name} is already updated with the strategy ${current.strategy}`, {
           hint: prose`To change that: ${homelab`autopilot edit`}`,
         })
@@ -137,7 +160,7 @@ function updateNow(names: readonly string[]): Addition['next'] {
 }
 
 function lacksUpdates({isGone, update}: ServiceSettings): boolean {
-  return update === undefined && !isGone
+  return (update === undefined || update.isByRule === true) && !isGone
 }
 
 /** True if `--all` selects the service. A package manager would update the whole host of a folder or a database. */

@@ -6,6 +6,8 @@ import type {Updater} from '../../../../src/autopilot/core/settings/update.js'
 import {Updaters} from '../../../../src/autopilot/platforms/updaters.js'
 import {weeklySummary} from '../../../../src/autopilot/server/daemon/summary.js'
 import {applyMinAgeToAll} from '../../../../src/autopilot/updates/age.js'
+import {recordCheck} from '../../../../src/autopilot/updates/last-check.js'
+import {updateOverview} from '../../../../src/autopilot/updates/overview.js'
 import {reviewReboots} from '../../../../src/autopilot/updates/reboots.js'
 import {UpdateRuns} from '../../../../src/autopilot/updates/update.js'
 import {fail, type Failure} from '../../../../src/domain/failure.js'
@@ -72,5 +74,25 @@ describe('what an update leaves for the owner', () => {
 
     lab.configure({services: [serviceNamed('db', {backup: false})]})
     expect(weeklySummary(lab.autopilot).body).not.to.contain('Updates available')
+  })
+
+  it('a check finds a reboot that other updates have made necessary', async () => {
+    await new UpdateRuns(lab.autopilot).check(service)
+    expect(updateOverview(lab.autopilot).map(({needsReboot}) => needsReboot)).to.deep.equal([true])
+
+    answer = ok(false)
+    await new UpdateRuns(lab.autopilot).check(service)
+    expect(weeklySummary(lab.autopilot).body).not.to.contain('reboot')
+  })
+
+  it('the weekly summary has security updates, newer tags and unchecked services, and counts no pinned image', () => {
+    const pinned = {name: 'server:1.32.0', state: 'pinned', newerTags: {patch: '1.32.7', minor: '1.33.0'}} as const
+    lab.configure({services: [service, serviceNamed('web', {backup: false})]})
+    lab.autopilot.state.putUpdates('db', [{name: 'openssl', isSecurity: true}, {name: 'curl'}])
+    recordCheck(lab.autopilot.state, 'db', [pinned], lab.clock.now())
+    expect(weeklySummary(lab.autopilot).body)
+      .to.contain('Updates available: db (2, 1 for security).')
+      .and.contain('- db: server:1.32.0 → 1.32.7, 1.33.0')
+      .and.contain('Not checked for updates:\n- web: updates are off')
   })
 })

@@ -257,6 +257,7 @@ function updatesOf(updates: UpdateSchedule): object {
     keepMs,
     minAgeMs,
     mode,
+    rule,
     schedule,
     securityMinAgeMs,
     startTimeoutMs: _timeout,
@@ -266,6 +267,7 @@ function updatesOf(updates: UpdateSchedule): object {
   } = updates
   assertComplete(rest)
   return {
+    ...(rule && {services: 'all', except: rule.except}),
     mode,
     schedule,
     window: time(windowMs),
@@ -348,6 +350,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     unit,
     update,
     vmid,
+    whyNotUpdated: _whyNotUpdated,
     ...rest
   } = more
   assertComplete(rest)
@@ -399,7 +402,9 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
   }
 }
 
-function updateOf(update: UpdateSettings): object {
+function updateOf(update: UpdateSettings): object | undefined {
+  if (update.isByRule) return undefined
+
   const {backup, host, minAgeMs, restart, securityMinAgeMs, snapshot, strategy} = update
   return {
     strategy,

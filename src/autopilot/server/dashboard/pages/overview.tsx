@@ -4,6 +4,7 @@ import {counted} from '../../../../domain/text/lines.js'
 import {backupVerdict, copyVerdict, hasBackups, needsAttention} from '../../../backup/catalog/status.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
 import type {HealthRow} from '../../../monitoring/health-rows.js'
+import type {UpdateSummary} from '../../../updates/overview.js'
 import {Text} from '../components/advice.js'
 import {FilterForm, filterServices, type Filter} from '../components/filter.js'
 import {Findings, openFindings} from '../components/findings.js'
@@ -15,6 +16,7 @@ import {RootCauses} from '../components/root-causes.js'
 import {hasWarningSign} from '../components/service-states.js'
 import {ServiceTable, type ServiceTableProps} from '../components/service-table.js'
 import {TransferList} from '../components/transfers.js'
+import {Updates} from '../components/updates.js'
 import type {ClusterSnapshot} from '../data/cluster-cache.js'
 import type {ScheduledJob} from '../data/facts.js'
 import {rootCauses, type RootCause} from '../data/root-causes.js'
@@ -25,6 +27,7 @@ interface OverviewProps extends Pick<ServiceTableProps, 'clock' | 'hoursOf' | 'o
   readonly cluster: ClusterSnapshot
   readonly next: readonly ScheduledJob[]
   readonly transfers: readonly TransferStatus[]
+  readonly updates: readonly UpdateSummary[]
   readonly filter: Filter
 }
 
@@ -79,6 +82,7 @@ export function OverviewPage(props: OverviewProps) {
         <NextJobs jobs={next} clock={clock} />
       </p>
       <Infrastructure cluster={cluster} rows={infrastructure} />
+      {props.updates.length > 0 && <Updates rows={props.updates} clock={clock} />}
     </Page>
   )
 }

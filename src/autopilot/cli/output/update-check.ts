@@ -1,0 +1,67 @@
+import type {View} from '../../../cli/output/format.js'
+import {asTime} from '../../../cli/output/human.js'
+import type {AvailableUpdate} from '../../core/settings/update.js'
+import {detailsText, type UpdateSummary} from '../../updates/overview.js'
+
+/** A row of `update --check`: an update, or something that was not checked or needs a reboot. */
+export interface UpdateCheckRow extends Omit<AvailableUpdate, 'state'> {
+  /** The name of the service or node. */
+  readonly service: string
+  /** Set in the rows of a node. */
+  readonly node?: string
+  readonly state?: NonNullable<AvailableUpdate['state']> | 'reboot needed'
+}
+
+export function checkRows(
+  {name, needsReboot, reason, type}: UpdateSummary,
+  found: readonly AvailableUpdate[],
+): UpdateCheckRow[] {
+  const owner = {service: name, ...(type === 'node' && {node: name})}
+  const rows: UpdateCheckRow[] = found.map((update) => ({...owner, ...update}))
+  if (reason !== undefined && rows.length === 0) rows.push({...owner, name, state: 'not checked', reason})
+  if (needsReboot) rows.push({...owner, name, state: 'reboot needed'})
+  return rows
+}
+
+/** Returns the table with one line for each node and service. */
+export function overviewView(summaries: readonly UpdateSummary[]): View<object> {
+  const rows = summaries.map((summary) => ({
+    ...summary,
+    newerTags: summary.newerTags.join('; ') || undefined,
+    reboot: summary.needsReboot ? 'needed' : undefined,
+    details: detailsText(summary) || undefined,
+  }))
+  return {
+    rows,
+    columns: [
+      {key: 'name', whole: true},
+      {key: 'type'},
+      {key: 'updates', align: 'right', whole: true},
+      {key: 'security', align: 'right', default: rows.some(({security}) => security !== undefined)},
+      {key: 'reboot', whole: true, default: rows.some(({needsReboot}) => needsReboot)},
+      {key: 'newerTags', header: 'NEWER TAGS', isFootnote: true, default: rows.some(({newerTags}) => newerTags)},
+      {key: 'details', isFootnote: true, default: rows.some(({details}) => details)},
+    ],
+  }
+}
+
+/** Returns the table with one line for each update. */
+export function detailView(rows: readonly UpdateCheckRow[]): View<UpdateCheckRow> {
+  return {
+    columns: [
+      {key: 'service', whole: true},
+      {key: 'name', header: 'UPDATE'},
+      {key: 'installed'},
+      {key: 'available'},
+      {key: 'state', default: rows.some(({state}) => state !== undefined)},
+      {
+        key: 'waitingUntil',
+        header: 'UNTIL',
+        default: rows.some(({waitingUntil}) => waitingUntil !== undefined),
+        format: asTime,
+      },
+      {key: 'reason', default: rows.some(({reason}) => reason !== undefined), isText: true},
+    ],
+    nameKey: 'service',
+  }
+}

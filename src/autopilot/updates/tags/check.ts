@@ -9,21 +9,15 @@ import {parseSshAddress} from '../../../domain/shell/ssh-address.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {AvailableUpdate} from '../../core/settings/update.js'
-import {StoredValue, type ValueStore} from '../../core/state/stored-value.js'
+import {StoredValue} from '../../core/state/stored-value.js'
 import {Outbox} from '../../notifications/outbox.js'
 import {findNewerTags, versionedReference} from './lookup.js'
 import {isOnLoopback} from './registry-session.js'
 
 const MAX_ANNOUNCED = 200
 
-const LAST_CHECK = new StoredValue<readonly AvailableUpdate[]>('newer-tags')
 /** The newer images, such as `postgres:17`, of which each service's owner has been told. */
 const ANNOUNCED = new StoredValue<readonly string[]>('announced-tags')
-
-/** Returns a service's `pinned` images with their `newerTags`, and those that were `not checked`, as of its last check. */
-export function lastTagCheck(state: ValueStore, service: string): readonly AvailableUpdate[] {
-  return LAST_CHECK.get(state, service) ?? []
-}
 
 export class TagChecks {
   /** The first lookup of each repository that the user has asked for. Projects that share one use its answer. */
@@ -32,8 +26,7 @@ export class TagChecks {
   constructor(private readonly autopilot: Autopilot) {}
 
   /**
-   * Returns the result of a check with the newer tags of its images, and stores those for `lastTagCheck`. An image whose
-   * tags cannot be read is `not checked`.
+   * Returns the result of a check with the newer tags of its images. If those are unknown, an image is `not checked`.
    * @param images the service's images that come from a registry
    * @param isFresh true to ask the registries although they were asked today
    */
@@ -43,7 +36,7 @@ export class TagChecks {
     images: readonly string[] = [],
     isFresh = false,
   ): Promise<readonly AvailableUpdate[]> {
-    const {settings, signal, state} = this.autopilot
+    const {settings} = this.autopilot
     const isPinned = (image: string): boolean => found.some((entry) => entry.name === image && entry.state === 'pinned')
     const entries: AvailableUpdate[] = []
     for (const image of settings.updates.checksTags === false ? [] : images) {
@@ -56,11 +49,6 @@ export class TagChecks {
       } else if (isPinned(image) || tagsOf(newer.value).length > 0) {
         entries.push({name: image, state: 'pinned', reason: newerTagsText(newer.value), newerTags: newer.value})
       }
-    }
-
-    if (!signal.aborted) {
-      if (entries.length > 0) LAST_CHECK.set(state, service.name, entries)
-      else if (lastTagCheck(state, service.name).length > 0) LAST_CHECK.delete(state, service.name)
     }
 
     const replaced = new Set(entries.map(({name}) => name))

@@ -5,7 +5,7 @@ import type {AvailableUpdate} from '../../../../../src/autopilot/core/settings/u
 import {pinnedImages} from '../../../../../src/autopilot/platforms/docker/updates/pull.js'
 import {Updaters} from '../../../../../src/autopilot/platforms/updaters.js'
 import {skippedUpdateWarnings} from '../../../../../src/autopilot/updates/found.js'
-import {lastTagCheck} from '../../../../../src/autopilot/updates/tags/check.js'
+import {lastCheck} from '../../../../../src/autopilot/updates/last-check.js'
 import {UpdateRuns} from '../../../../../src/autopilot/updates/update.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
@@ -57,7 +57,8 @@ describe('newer tags in an update check', () => {
       [image('1.32.0'), 'pinned', {patch: '1.32.7', minor: '1.33.0'}],
       [image('1'), 'pinned', {major: '2'}],
     ])
-    expect([lastTagCheck(autopilot.state, 'vault'), autopilot.state.updates().get('vault')]).to.deep.equal([found, []])
+    expect(lastCheck(autopilot.state, 'vault')).to.deep.include({remarks: found})
+    expect(autopilot.state.updates().get('vault')).to.deep.equal([])
 
     await check()
     expect(told).to.have.length(1)

@@ -26,7 +26,7 @@ import {
   DEFAULT_TEST_SCHEDULE,
 } from '../core/settings/settings.js'
 import {isInCluster} from '../core/settings/target.js'
-import type {UpdateSettings, UpdateWaits} from '../core/settings/update.js'
+import type {UpdateSchedule, UpdateSettings, UpdateWaits} from '../core/settings/update.js'
 import {isProjectCheck} from '../monitoring/checks/probe.js'
 import {isSecret, newChannel} from '../notifications/channels/kind.js'
 import {CHANNEL_SECRETS, CHANNELS} from '../notifications/channels/list.js'
@@ -131,17 +131,7 @@ export function autopilotSettings(
       cluster: hypervisor !== undefined || raw.guests !== undefined || enabled.some((service) => isInCluster(service)),
     },
     restoreTests: restoreTestsOf(raw.backup?.restore_testing),
-    updates: {
-      mode: updates?.mode ?? 'report',
-      ...defined({rule}),
-      schedule: updates?.schedule ?? DEFAULT_UPDATE_SCHEDULE,
-      windowMs: durationMs(updates?.window, 2 * HOUR_MS),
-      keepMs: durationMs(updates?.keep_snapshot, 24 * HOUR_MS),
-      minAgeMs: durationMs(updates?.min_age, 0),
-      securityMinAgeMs: durationMs(updates?.security_min_age, 0),
-      ...waitsOf(updates ?? {}),
-      checksTags: updates?.check_tags ?? true,
-    },
+    updates: {...updateScheduleOf(updates), ...defined({rule})},
     ...defined({heartbeat: raw.heartbeat, dashboardUrl: raw.dashboard?.url.replace(/\/+$/, '')}),
     ...(raw.summary?.enabled !== false && {summarySchedule: raw.summary?.schedule ?? 'sun 18:00'}),
     cooldownMs: durationMs(monitoring?.alert_cooldown, DEFAULT_COOLDOWN_MS),
@@ -482,6 +472,19 @@ function drillsOf(
  */
 function normalizePath(text: string): string {
   return path.posix.resolve(text)
+}
+
+function updateScheduleOf(updates: RawAutopilot['updates'] = {}): UpdateSchedule {
+  return {
+    mode: updates.mode ?? 'report',
+    schedule: updates.schedule ?? DEFAULT_UPDATE_SCHEDULE,
+    windowMs: durationMs(updates.window, 2 * HOUR_MS),
+    keepMs: durationMs(updates.keep_snapshot, 24 * HOUR_MS),
+    minAgeMs: durationMs(updates.min_age, 0),
+    securityMinAgeMs: durationMs(updates.security_min_age, 0),
+    ...waitsOf(updates),
+    checksTags: updates.check_tags ?? true,
+  }
 }
 
 function minAgesOf({min_age: age, security_min_age: securityAge}: RawUpdate) {

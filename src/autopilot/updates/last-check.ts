@@ -32,3 +32,8 @@ export function recordCheck(
 export function recordUnchecked(state: AutopilotState, service: string, reason: string, checkedAt: number): void {
   LAST_CHECK.set(state, service, {checkedAt, reason})
 }
+
+/** Drops the updates of a service that is skipped now. One that was never checked keeps no count at all. */
+export function forgetUpdates(state: AutopilotState, service: string): void {
+  if (state.updates().has(service)) state.putUpdates(service, [])
+}

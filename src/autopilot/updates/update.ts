@@ -43,7 +43,7 @@ import {
   unreachableSourcesFailure,
 } from './found.js'
 import {HELPER_COMMAND} from './helper-script.js'
-import {recordCheck, recordUnchecked} from './last-check.js'
+import {forgetUpdates, recordCheck, recordUnchecked} from './last-check.js'
 import {findUpdates, forgetSightings} from './min-age.js'
 import {REBOOT_NEEDED, refreshReboot, reportReboot, reviewReboots} from './reboots.js'
 import {CheckedChanges, type RollbackProgress} from './rollback.js'
@@ -135,7 +135,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     recordUnchecked(state, name, reason, timing.now())
     if (found.isErr() && !isRefusedByRule(service, found.error)) return err(found.error)
 
-    if (service.update?.isByRule) state.putUpdates(name, [])
+    if (service.update?.isByRule) forgetUpdates(state, name)
     return ok([{name, state: 'not checked', reason}])
   }
 
@@ -265,6 +265,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
         warnings: [warning],
       }))
     }
+
     if (!('phase' in begun.value)) return ok(begun.value)
 
     let progress = begun.value
@@ -453,7 +454,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const skipped = (await updater.whySkipped?.()) ?? ok(undefined)
     if (skipped.isErr()) return err(skipped.error)
     if (skipped.value !== undefined) {
-      autopilot.state.putUpdates(name, [])
+      forgetUpdates(autopilot.state, name)
       return fail('refused', skipped.value)
     }
 

@@ -22,6 +22,7 @@ import {dashboard} from '../../../../../src/autopilot/server/dashboard/app.js'
 import {BackupScans} from '../../../../../src/autopilot/server/dashboard/data/backup-scans.js'
 import {backupCalendar} from '../../../../../src/autopilot/server/dashboard/data/calendar.js'
 import {SlowFacts} from '../../../../../src/autopilot/server/dashboard/data/slow-facts.js'
+import {recordCheck} from '../../../../../src/autopilot/updates/last-check.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {MemoryCredentials} from '../../../../helpers/autopilot/memory-credentials.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
@@ -139,6 +140,21 @@ describe('pages of the dashboard', () => {
     const [bar = ''] = /<nav class="actions".*?<\/nav>/.exec(await get(`/services/${service}`)) ?? []
     return [...bar.matchAll(/<a class="(\w+)"[^>]*>([^<]+)/g)].map(([, style, label]) => `${style} ${label}`)
   }
+
+  it('the overview lists updates, newer tags and unchecked services', async () => {
+    expect(await get('/')).not.to.contain('id="updates"')
+
+    const update = {strategy: 'apt', snapshot: true, restart: false} as const
+    start({...SETTINGS, services: SETTINGS.services.map((own) => (own.name === 'db' ? {...own, update} : own))})
+    autopilot.state.putUpdates('db', [{name: '<openssl>', isSecurity: true}])
+    recordCheck(autopilot.state, 'db', [{name: 'app:1.0', state: 'pinned', newerTags: {minor: '1.1'}}], NOW)
+    const section = (await get('/')).split('id="updates"')[1]
+    for (const text of ['1 for security', '&lt;openssl&gt;', 'app:1.0 → 1.1', 'not checked: updates are off']) {
+      expect(section).to.contain(text)
+    }
+
+    expect(section).not.to.contain('reboot')
+  })
 
   it('the overview shows the backup, the copy and the restore test, and a stopped guest without a green tick', async () => {
     store(NOW - 9 * HOUR_MS)

@@ -490,6 +490,10 @@ const update = z.strictObject({
     z.boolean(),
     'Back up a Compose project or an Unraid container just before the update. Without that backup, a rollback cannot restore data that the new version has migrated. Default: `true`.',
   ),
+  newer: optional(
+    z.enum(['patch', 'minor']),
+    'Let scheduled updates of a Compose project install newer tags up to this level. They change the tag in the Compose file or env file, and a rollback changes it back. Default: no file is changed.',
+  ),
   min_age: optional(
     duration,
     'Minimum age of a version before it is installed. Overrides `updates.min_age` for this service. Use `0s` to install updates at once.',

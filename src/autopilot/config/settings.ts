@@ -237,6 +237,7 @@ const STRATEGY_KEYS: readonly (readonly [string, readonly unknown[]])[] = [
   ['options', ['plugin']],
   ['timeout', ['plugin']],
   ['backup', ['compose', 'unraid']],
+  ['newer', ['compose']],
 ]
 
 function ignoredServiceKeyWarnings({name, type, ...service}: RawService): string[] {
@@ -511,7 +512,7 @@ function updateOf(raw: RawUpdate, own: Plugin | undefined, reading: ConfigContex
     ...waitsOf(raw),
   }
   if (strategy === 'compose' || strategy === 'unraid') {
-    return {...common, strategy, ...(raw.backup === false && {backup: false})}
+    return {...common, strategy, ...(raw.backup === false && {backup: false}), ...defined({newer: raw.newer})}
   }
 
   if (strategy === 'helper-script') return {...common, strategy, ...defined({check: optionalWords(check)})}

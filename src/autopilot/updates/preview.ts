@@ -3,6 +3,7 @@ import type {Failure} from '../../domain/failure.js'
 import {BackupRuns} from '../backup/backup.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
+import type {TagChange} from '../core/settings/tag-change.js'
 import {minAgeOf, type AvailableUpdate} from '../core/settings/update.js'
 import {hasDeclaredStop} from '../core/state/declared-stop.js'
 import {checkKeepsData, lossText} from './data-losses.js'
@@ -18,6 +19,8 @@ export interface UpdatePreview {
   /** Set if the update would be skipped because of `autopilot stop`. */
   readonly isStopped?: true
   readonly minAgeSeconds: number
+  /** The tags that `--newer` would change. */
+  readonly tags?: TagChange
   /**
    * The available updates, as last recorded. A dry run does not refresh this list, because that would download images
    * and package lists.

@@ -1,6 +1,7 @@
 import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {warnOnFailure} from '../../domain/minor-failure.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {zonedTimeFormatter} from '../../domain/time/format.js'
 import {installedSince, offerRejectedVersions, rejectVersions} from '../backup/catalog/rejected-versions.js'
@@ -16,6 +17,7 @@ import type {Backup} from '../core/state/catalog-records.js'
 import type {Step} from '../core/state/state.js'
 import {ServiceReadings} from './readings.js'
 import {keptText, pathsToKeep} from './shared-paths.js'
+import {tagsChangedBy} from './tags/install.js'
 import {needsBackup, preUpdateRestoreCommand, UpdateBackups} from './update-backups.js'
 
 export interface RollbackProgress {
@@ -167,6 +169,12 @@ export abstract class CheckedChanges<
     const {name} = service
     if (to.phase === 'rollBack') {
       this.saveProgress(run, name, to)
+      const tags = tagsChangedBy(this.autopilot.state, to.wayBack.run, name)
+      const reverted = (tags && (await updater.tags?.revert(tags))) ?? ok()
+      if (signal.aborted) return fail('interrupted', 'interrupted')
+
+      // The old images start in any case, and a warning then names the line to edit.
+      warnOnFailure(reverted, `put back the old image tags of ${name}`, this.autopilot.installation)
       const rollback = await updater.rollBack(to.wayBack)
       if (rollback.isErr()) return err(rollback.error)
 

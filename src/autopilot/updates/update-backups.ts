@@ -1,4 +1,5 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import {homelab, prose, type Advice} from '../../domain/text/advice.js'
@@ -54,7 +55,8 @@ export class UpdateBackups {
 
     const backups = this.autopilot.part(BackupRuns)
     const backupRun = backups.plan([service])
-    state.setProgress(parent, name, {backupRun} satisfies ProgressOf<'update'>)
+    const {tagChecksums, tags} = state.step(parent, name, 'update')?.result ?? {}
+    state.setProgress(parent, name, {backupRun, ...defined({tags, tagChecksums})} satisfies ProgressOf<'update'>)
     const made = onlyResult(await backups.resume(backupRun, {parallel: 1, parent, signal}))
     if (made.isErr()) {
       return err({...made.error, message: `${name} was not updated, because its backup failed: ${made.error.message}`})

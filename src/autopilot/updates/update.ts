@@ -12,11 +12,12 @@ import {acceptVersions, rejectedAmong, rejectLastFailure, rejectVersions} from '
 import {settleUpdates, unfinishedUpdateRun} from '../backup/catalog/update-status.js'
 import {reviewMisnamedImages} from '../backup/misnamed-images.js'
 import {nextStep} from '../core/alert.js'
-import {type Notice, type RunOptions} from '../core/runs/service-runs.js'
+import {type Notice, type RunOptions, type RunResult} from '../core/runs/service-runs.js'
 import {skippedCheckText} from '../core/settings/check-outcome.js'
 import {leftOutText} from '../core/settings/component.js'
 import {timeOfRun} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
+import type {TagChange, TagPlan} from '../core/settings/tag-change.js'
 import {
   installsSingly,
   lacksUpdateCheck,
@@ -29,6 +30,7 @@ import {
   type RollbackPoint,
   updatesText,
 } from '../core/settings/update.js'
+import type {Backup} from '../core/state/catalog-records.js'
 import type {Step} from '../core/state/state.js'
 import {reviewStop} from '../monitoring/stops.js'
 import {Outbox} from '../notifications/outbox.js'
@@ -49,6 +51,14 @@ import {REBOOT_NEEDED, refreshReboot, reportReboot, reviewReboots} from './reboo
 import {CheckedChanges, type RollbackProgress} from './rollback.js'
 import {isRefusedByRule, skipByRule} from './rule.js'
 import {TagChecks} from './tags/check.js'
+import {
+  chooseScheduledTags,
+  recordedPlan,
+  recordOf,
+  withTagUpdates,
+  type ChosenTags,
+  type TagRecord,
+} from './tags/install.js'
 import {isBackedUpFirst, needsBackup, UpdateBackups} from './update-backups.js'
 
 export interface UpdateOptions extends RunOptions {
@@ -73,12 +83,17 @@ export interface UpdateResult {
   readonly backupRun?: string
   /** The updates that were postponed, because they have not reached the minimum age (`min_age`). */
   readonly waiting?: readonly AvailableUpdate[]
+  /** The images that got a newer tag, and the lines that were changed for it. */
+  readonly tags?: TagChange
   readonly warnings?: readonly Prose[]
 }
 
 /** The progress of an update, recorded before each phase so that another process can resume the run. */
 interface Progress
-  extends Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'>, Pick<RollbackProgress, 'baseline' | 'restore'> {
+  extends
+    Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'>,
+    Pick<RollbackProgress, 'baseline' | 'restore'>,
+    TagRecord {
   readonly phase: 'apply' | 'validate' | RollbackProgress['phase']
   readonly updates: readonly AvailableUpdate[]
   readonly wayBack?: RollbackPoint
@@ -109,7 +124,7 @@ const WITHOUT_BACKUP = 'updated without a backup (backup: false), so a rollback 
 
 declare module '../core/runs/step-data.js' {
   interface RunData {
-    update: {progress: Progress | Pick<Progress, 'backupRun'>; result: UpdateResult}
+    update: {progress: Progress | (Pick<Progress, 'backupRun'> & TagRecord); result: UpdateResult}
   }
 }
 
@@ -206,6 +221,13 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     })
   }
 
+  /** Updates a service to the tags that the user has confirmed. They are recorded first, so that `resume` knows them. */
+  startWithTags(service: ServiceSettings, plan: TagPlan, options: UpdateOptions): Promise<RunResult<UpdateResult>> {
+    const run = this.plan([service])
+    this.saveProgress(run, service.name, recordOf(plan))
+    return this.executeRun(run, [service], options)
+  }
+
   /** Deletes expired snapshots or images of earlier updates. */
   async pruneRollbackPoints(service: ServiceSettings): Promise<void> {
     const updater = await this.autopilot.updaters.of(service)
@@ -277,7 +299,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
 
     if (progress.phase === 'apply') {
       enter(progress, `install ${counted(progress.updates.length, 'update')}`)
-      const applied = await updater.apply(run, known !== undefined, progress.isLimited ? progress.updates : undefined)
+      const applied = await install(run, updater, progress, known !== undefined)
       if (options.signal.aborted) return fail('interrupted', 'interrupted')
 
       if (applied.isOk() && applied.value.needsRestart) reportReboot(this.autopilot, service)
@@ -291,7 +313,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       if (options.signal.aborted) return fail('interrupted', 'interrupted')
 
       const {problem: failed, wayBack: rollbackPoint} = progress
-      if (problem === undefined) {
+      if (problem === undefined && !(await hasFailedWithNewTags(updater, progress))) {
         // If an update failed but the service still works, do not roll back. That would only lose the data written
         // since the snapshot.
         return failed === undefined
@@ -299,7 +321,8 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
           : err(notInstalled(name, failed, rollbackPoint))
       }
 
-      progress = {...progress, phase: 'rollBack', problem: failed === undefined ? problem : `${problem} (${failed})`}
+      const cause = problem === undefined || failed === undefined ? (problem ?? failed) : `${problem} (${failed})`
+      progress = {...progress, phase: 'rollBack', ...defined({problem: cause})}
     }
 
     const failed = await this.undo(run, service, updater, progress, options)
@@ -349,6 +372,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       backupRun,
       isUnchanged = false,
       rejected = [],
+      tags,
       updates,
       waiting = [],
       wayBack: rollbackPoint,
@@ -358,7 +382,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const left = (state.updates().get(name) ?? []).filter(
       (update) => !isInstallable(update) && update.state !== 'waiting' && update.state !== 'refused',
     )
-    state.putUpdates(name, [...left, ...rejected, ...waiting])
+    state.putUpdates(name, [...left, ...rejected, ...waiting.filter((update) => isRecorded(update))])
     forgetSightings(this.autopilot, name, updates)
     acceptVersions(state, name, updates)
     await reviewMisnamedImages(this.autopilot, [service])
@@ -377,7 +401,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       service: name,
       run,
       updates,
-      ...defined({wayBack: isUnchanged ? undefined : rollbackPoint?.id, backup, backupRun, warnings}),
+      ...defined({wayBack: isUnchanged ? undefined : rollbackPoint?.id, backup, backupRun, tags, warnings}),
       ...(waiting.length > 0 && {waiting}),
     }
   }
@@ -458,6 +482,10 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       return fail('refused', skipped.value)
     }
 
+    const chosen = await this.prepareTags(run, service, updater, isScheduled)
+    if (chosen.isErr()) return err(chosen.error)
+
+    const {plan, ...leftOut} = chosen.value
     const available = await findUpdates(autopilot, service, updater, ignoresAge)
     if (available.isErr()) {
       recordUnchecked(autopilot.state, name, available.error.message, autopilot.timing.now())
@@ -465,8 +493,16 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     }
 
     await this.deleteExpiredRollbackPoints(service, updater)
-    const found = await autopilot.part(TagChecks).add(service, available.value, updater.registryImages)
-    recordCheck(autopilot.state, name, found, autopilot.timing.now())
+    // Which tag a moved image ends up with is not known yet, so only the next check reports on it.
+    const stays = (image: string): boolean => !plan?.images.some(({to}) => to === image)
+    const checked = await autopilot.part(TagChecks).add(service, available.value, updater.registryImages?.filter(stays))
+    recordCheck(
+      autopilot.state,
+      name,
+      checked.filter((update) => stays(update.name)),
+      autopilot.timing.now(),
+    )
+    const found = [...withTagUpdates(checked, plan), ...leftOut.waiting]
     const waiting = nonEmpty(found.filter(({state}) => state === 'waiting'))
     const offered = found.filter((update) => isInstallable(update))
     rejectLastFailure(autopilot.state, name)
@@ -501,7 +537,8 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       if (unread !== undefined) return err(unread)
 
       this.recordAvailable(name, found)
-      return ok({service: name, run, updates, ...defined({warnings: nonEmpty(skippedUpdateWarnings(found)), waiting})})
+      const warnings = nonEmpty([...skippedUpdateWarnings(found), ...leftOut.warnings])
+      return ok({service: name, run, updates, ...defined({warnings, waiting})})
     }
 
     const {problem, redirects} = await this.readings(service, updater, options.signal).beforeUpdate()
@@ -534,13 +571,14 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const warnings: Prose[] = skippedUpdateWarnings(
       found.filter((update) => (isLimited ? update.state !== 'half-installed' : isUnchecked(update))),
     )
-    warnings.push(...redirects.map((redirect) => skippedCheckText(redirect)))
+    warnings.push(...leftOut.warnings, ...redirects.map((redirect) => skippedCheckText(redirect)))
     if (rejected.length > 0) warnings.push(`left out what was rolled back earlier (${updatesText(rejected)})`)
-    if (backup === undefined && needsBackup(service)) warnings.push(WITHOUT_BACKUP)
 
-    for (const component of backup?.components ?? []) {
-      if (component.leftOut !== undefined && !component.isIntended) warnings.push(leftOutText(component))
-    }
+    warnings.push(...backupWarnings(service, backup))
+
+    // The backup may have taken hours.
+    const unchanged = (plan && (await updater.tags?.prepare(plan))) ?? ok()
+    if (unchanged.isErr()) return err(unchanged.error)
 
     const baseline = (await updater.baseline?.()) ?? ok(undefined)
     if (baseline.isErr()) return err(baseline.error)
@@ -552,6 +590,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       updates,
       isLimited,
       begunAt: autopilot.timing.now(),
+      ...(plan && recordOf(plan)),
       ...defined({
         wayBack: rollbackPoint,
         baseline: baseline.value,
@@ -563,6 +602,27 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
         backupRun: backup?.run,
       }),
     }))
+  }
+
+  /** Returns the tags that the user or the schedule wants. The updater then works with those, but no file changes yet. */
+  private async prepareTags(
+    run: string,
+    service: ServiceSettings,
+    updater: Updater,
+    isScheduled: boolean,
+  ): Promise<Result<ChosenTags, Failure>> {
+    const {autopilot} = this
+    const confirmed = recordedPlan(autopilot.state.step(run, service.name, 'update')?.result ?? {})
+    const chosen =
+      isScheduled && confirmed === undefined
+        ? await chooseScheduledTags(autopilot, service, updater)
+        : ok({plan: confirmed, waiting: [], warnings: []})
+    if (chosen.isErr() || chosen.value.plan === undefined) return chosen
+
+    const prepared =
+      (await updater.tags?.prepare(chosen.value.plan)) ??
+      fail('refused', `${service.name} is no Compose project any more`)
+    return prepared.map(() => chosen.value)
   }
 
   private skipStopped(run: string, name: string): Result<UpdateResult, Failure> {
@@ -590,6 +650,34 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
   }
 }
 
+async function install(
+  run: string,
+  updater: Updater,
+  progress: Progress,
+  again: boolean,
+): Promise<Result<Applied, Failure>> {
+  const plan = recordedPlan(progress)
+  const written = (plan && (await updater.tags?.write(plan))) ?? ok()
+  if (written.isErr()) return err(written.error)
+
+  const applied = await updater.apply(run, again, progress.isLimited ? progress.updates : undefined)
+  if (plan === undefined) return applied
+  return applied.map((done) => ({...done, updates: withTagUpdates(done.updates ?? progress.updates, plan)}))
+}
+
+/** Such an update is undone even if the service works, because the next `docker compose up` would complete it unchecked. */
+async function hasFailedWithNewTags({tags: editor}: Updater, {problem, tags}: Progress): Promise<boolean> {
+  if (problem === undefined || tags === undefined || editor === undefined) return false
+  return (await editor.isWritten(tags)).unwrapOr(true)
+}
+
+function backupWarnings(service: ServiceSettings, backup: Backup | undefined): Prose[] {
+  if (backup === undefined) return needsBackup(service) ? [WITHOUT_BACKUP] : []
+
+  const missing = (backup.components ?? []).filter(({isIntended, leftOut}) => leftOut !== undefined && !isIntended)
+  return missing.map((component) => leftOutText(component))
+}
+
 function afterInstalling(progress: Progress, applied: Result<Applied, Failure>): Progress {
   if (applied.isErr()) return {...progress, phase: 'validate', problem: applied.error.message}
 
@@ -602,7 +690,7 @@ function afterInstalling(progress: Progress, applied: Result<Applied, Failure>):
 }
 
 function isRecorded(update: AvailableUpdate): boolean {
-  return update.state !== 'on hold' && update.state !== 'phased' && !isUnchecked(update)
+  return !update.isNewTag && update.state !== 'on hold' && update.state !== 'phased' && !isUnchecked(update)
 }
 
 function nonEmpty<T>(list: readonly T[]): readonly T[] | undefined {

@@ -3,9 +3,11 @@ import {shortBackupId} from '../../autopilot/backup/catalog/selection.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {ROLLBACKS, rollbackText} from '../../autopilot/cli/output/runs.js'
 import type {SharedPath} from '../../autopilot/core/drivers/restorer.js'
+import {changedLineText} from '../../autopilot/core/settings/tag-change.js'
 import type {Backup} from '../../autopilot/core/state/catalog-records.js'
 import {plannedEffects, RollbackRuns} from '../../autopilot/updates/rollback.js'
 import {keptText, pathsToKeep} from '../../autopilot/updates/shared-paths.js'
+import {tagsChangedBy} from '../../autopilot/updates/tags/install.js'
 import {UpdateBackups} from '../../autopilot/updates/update-backups.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
@@ -39,7 +41,13 @@ export default class AutopilotRollback extends AutopilotCommand {
     const updater = await this.unwrap(autopilot.updaters.of(service!))
     const runs = autopilot.part(RollbackRuns)
     const rollbackPoint = await this.unwrap(runs.find(service!, updater))
-    const effects = this.unwrap(await plannedEffects(updater, rollbackPoint))
+    const changedLines = tagsChangedBy(autopilot.state, rollbackPoint.run, service!.name)?.lines ?? []
+    const effects = [
+      ...changedLines.map(
+        (line) => `the rollback changes ${changedLineText({...line, before: line.after, after: line.before})}`,
+      ),
+      ...this.unwrap(await plannedEffects(updater, rollbackPoint)),
+    ]
     if (flags['dry-run']) {
       const backup = autopilot.part(UpdateBackups).find(rollbackPoint.run, service!)
       const createdAt = new Date(rollbackPoint.time).toISOString()

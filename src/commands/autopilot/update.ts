@@ -8,11 +8,14 @@ import type {Autopilot} from '../../autopilot/core/autopilot.js'
 import {interruptedSteps} from '../../autopilot/core/runs/history.js'
 import {isListedAs} from '../../autopilot/core/settings/known-guest.js'
 import type {ServiceSettings} from '../../autopilot/core/settings/settings.js'
+import {changedLineText, TAG_LEVELS, type TagLevel, type TagPlan} from '../../autopilot/core/settings/tag-change.js'
 import {checkAllNodes, checkServices, selectGuests, unlistedGuests} from '../../autopilot/updates/check-all.js'
 import {hasSoftware} from '../../autopilot/updates/overview.js'
-import {previewUpdate} from '../../autopilot/updates/preview.js'
+import {previewUpdate, type UpdatePreview} from '../../autopilot/updates/preview.js'
+import {recordOf, searchRequestedTags} from '../../autopilot/updates/tags/install.js'
 import {UpdateRuns} from '../../autopilot/updates/update.js'
-import {countFlag, dryRunFlag, selectorFlag} from '../../cli/flags.js'
+import {confirm} from '../../cli/change.js'
+import {confirmFlags, countFlag, dryRunFlag, selectorFlag} from '../../cli/flags.js'
 import {summarizeResults, exitCodeOfResults} from '../../cli/output/results.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {counted} from '../../domain/text/lines.js'
@@ -28,6 +31,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
     '<%= config.bin %> <%= command.id %> --check -l tag=prod',
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> nextcloud',
+    '<%= config.bin %> <%= command.id %> vaultwarden --newer minor',
   ]
   static override args = serviceArgs
   static override strict = false
@@ -39,6 +43,13 @@ export default class AutopilotUpdate extends AutopilotCommand {
     }),
     'ignore-min-age': Flags.boolean({description: 'Also install updates that are newer than updates.min_age.'}),
     ...selectorFlag,
+    newer: Flags.option({
+      description:
+        'Move the images of one Compose project to their newest tags up to this level. Shows the lines that change in its files, and asks. A rollback changes them back.',
+      options: TAG_LEVELS,
+      exclusive: ['check'],
+    })(),
+    ...confirmFlags,
     ...dryRunFlag,
     ...runFlags,
     parallel: countFlag({default: 1, description: 'Number of services to update in parallel.', max: 64}),
@@ -48,6 +59,12 @@ export default class AutopilotUpdate extends AutopilotCommand {
 
   async run() {
     const {argv, flags} = await this.parse(AutopilotUpdate)
+    if (flags.newer !== undefined && argv.length !== 1) {
+      this.fail('usage', '--newer needs the name of exactly one service', {
+        hint: prose`To list the newer tags: ${homelab`autopilot update --check`}`,
+      })
+    }
+
     const {services: all} = await this.settingsWithGuests()
     const services =
       argv.length === 0 ? all.filter(({update}) => update !== undefined) : await this.named(all, argv as string[])
@@ -64,7 +81,16 @@ export default class AutopilotUpdate extends AutopilotCommand {
     const ignoresAge = flags['ignore-min-age']
     const autopilot = await this.open(flags.check || flags['dry-run'] ? 'read' : 'create')
     if (flags['dry-run']) {
-      return this.preview(services, (service) => previewUpdate(autopilot, service, ignoresAge), updatePreviewText)
+      const plan = await this.planTags(autopilot, services[0]!, flags.newer)
+      const withTags = (preview: UpdatePreview): UpdatePreview => ({
+        ...preview,
+        ...(plan && {tags: recordOf(plan).tags}),
+      })
+      return this.preview(
+        services,
+        (service) => previewUpdate(autopilot, service, ignoresAge).map(withTags),
+        updatePreviewText,
+      )
     }
 
     const addArguments =
@@ -83,9 +109,33 @@ export default class AutopilotUpdate extends AutopilotCommand {
       )
     }
 
-    return this.report(autopilot, services.length, UPDATES, (onDone, onPhase) =>
-      runs.start(services, {ignoresAge, isNamed, parallel, signal, onDone, onPhase}),
-    )
+    const plan = await this.planTags(autopilot, services[0]!, flags.newer)
+    if (plan !== undefined) {
+      for (const line of plan.lines) this.note(`the update changes ${changedLineText(line)}`)
+
+      const images = [...new Set(plan.images.map(({to}) => to))].join(', ')
+      await confirm(this, `Do you want to update ${names[0]} to ${images}?`, flags)
+    }
+
+    return this.report(autopilot, services.length, UPDATES, (onDone, onPhase) => {
+      const options = {ignoresAge, isNamed, parallel, signal, onDone, onPhase}
+      return plan === undefined ? runs.start(services, options) : runs.startWithTags(services[0]!, plan, options)
+    })
+  }
+
+  /** Returns undefined without `--newer`, or if there are no newer tags. Ends the command if none of them can be used. */
+  private async planTags(
+    autopilot: Autopilot,
+    service: ServiceSettings,
+    level: TagLevel | undefined,
+  ): Promise<TagPlan | undefined> {
+    if (level === undefined) return undefined
+
+    const {obstacles, plan} = await this.unwrap(searchRequestedTags(autopilot, service, level))
+    for (const {hint, message} of obstacles) await this.warning(sentences(message, hint))
+
+    if (plan === undefined) this.note(`${service.name} has no newer ${level} version, so no tag changes`)
+    return plan
   }
 
   /** @param named undefined for the whole home, or for the guests that match the selectors */

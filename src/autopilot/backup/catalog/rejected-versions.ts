@@ -33,7 +33,9 @@ export function rejectLastFailure(state: AutopilotState, service: string): void 
 
 /** Lists the rejected versions as available again, so that the status warns before the next check. */
 export function offerRejectedVersions(state: AutopilotState, service: string): void {
-  const offers = [...(state.updates().get(service) ?? []), ...(REJECTED.get(state, service) ?? [])]
+  // No update installs another tag unasked.
+  const rejected = (REJECTED.get(state, service) ?? []).filter(({isNewTag}) => !isNewTag)
+  const offers = [...(state.updates().get(service) ?? []), ...rejected]
   const isFirst = ({name}: AvailableUpdate, index: number) => offers.findIndex((offer) => offer.name === name) === index
   state.putUpdates(service, offers.filter(isFirst))
 }
@@ -42,6 +44,11 @@ export function offerRejectedVersions(state: AutopilotState, service: string): v
 export function acceptVersions(state: AutopilotState, service: string, installed: readonly AvailableUpdate[]): void {
   const left = REJECTED.get(state, service)?.filter(({name}) => !installed.some((update) => update.name === name))
   if (left !== undefined) REJECTED.set(state, service, left)
+}
+
+/** True if an image with this name and tag was rolled back. */
+export function isRejectedImage(state: AutopilotState, service: string, image: string): boolean {
+  return (REJECTED.get(state, service) ?? []).some(({name}) => name === image)
 }
 
 /** Returns those of the offered updates that were rolled back. */

@@ -16,6 +16,7 @@ import {deletedCopiesText, oldCopies} from '../../backup/deleted-copies.js'
 import type {LeftoverGuest, RestoreResult} from '../../core/drivers/restorer.js'
 import {restoreOutput, type RestoreOutput} from '../../core/runs/output.js'
 import {leftOutText} from '../../core/settings/component.js'
+import {changedLineText} from '../../core/settings/tag-change.js'
 import {type AvailableUpdate, type RollbackPoint, updatesText} from '../../core/settings/update.js'
 import {KEPT_IMAGES} from '../../platforms/docker/compose/types.js'
 import type {RestoredFiles} from '../../platforms/files/restore-files.js'
@@ -63,12 +64,13 @@ export const COPIES: RunTexts<CopyResult, WithCreatedAt<CopyResult>> = {
 
 export const UPDATES: RunTexts<UpdateResult> = {
   title: 'update services',
-  done({backup, service, updates, waiting = [], warnings = [], wayBack: rollbackPointId}) {
+  done({backup, service, tags, updates, waiting = [], warnings = [], wayBack: rollbackPointId}) {
+    const edited = (tags?.lines ?? []).map((line) => `\n  changed ${changedLineText(line)}`).join('')
     const saved = backup === undefined ? '' : `\n  backed up first: ${shortBackupId(backup)}`
     const undo =
       rollbackPointId === undefined ? '' : prose`\n  to undo the update: ${homelab`autopilot rollback ${service}`}`
     const nothing = warnings.length === 0 && waiting.length === 0 ? 'up to date' : 'nothing installed'
-    const text = prose`${service}: ${updates.length === 0 ? nothing : prose`${updatesText(updates)}${saved}${undo}`}`
+    const text = prose`${service}: ${updates.length === 0 ? nothing : prose`${updatesText(updates)}${edited}${saved}${undo}`}`
     return withWarnings(joinProse([text, ...waitingLines(waiting)], '\n  '), warnings)
   },
   nothing: 'nothing to update',
@@ -152,12 +154,13 @@ export function testPreviewText({backup, place, service}: TestPreview): string {
 
 /** Describes a planned update for `update --dry-run`. */
 export function updatePreviewText(preview: UpdatePreview): string {
-  const {backupTo, isStopped, minAgeSeconds, service, strategy, updates} = preview
+  const {backupTo, isStopped, minAgeSeconds, service, strategy, tags, updates} = preview
   if (isStopped) return `would skip ${service} while it is stopped`
 
   const minAgeClause = minAgeSeconds === 0 ? '' : ` that are at least ${formatDuration(minAgeSeconds)} old`
   const lines = [
     `would install the updates of ${service}${minAgeClause}, and roll back if the service is unhealthy afterwards`,
+    ...(tags?.lines ?? []).map((line) => `would change ${changedLineText(line)}`),
   ]
   if (backupTo === false) {
     lines.push('would not back up the service first (backup: false), so a rollback could not restore its data')

@@ -6,6 +6,7 @@ import {counted} from '../../../domain/text/lines.js'
 import type {Plugin} from '../programs/plugin.js'
 import type {RemoteHost} from '../programs/remote-host.js'
 import type {HealthCheck} from './health-check.js'
+import type {TagEditor} from './tag-change.js'
 
 export const PACKAGE_MANAGERS = ['apt', 'dnf', 'apk'] as const
 export type PackageManager = (typeof PACKAGE_MANAGERS)[number]
@@ -73,6 +74,8 @@ interface DetectedUpdate extends UpdateBase {
 /** Updates the images of a Compose project, or the image of a container that Unraid has created. */
 interface ImageUpdate extends UpdateBase {
   readonly strategy: 'compose' | 'unraid'
+  /** The newer tags that scheduled updates write into the files of a Compose project. Default: none. */
+  readonly newer?: 'minor' | 'patch'
 }
 
 export interface ScriptUpdate extends UpdateBase {
@@ -176,6 +179,8 @@ export interface AvailableUpdate {
    * unknown.
    */
   readonly waitingUntil?: string
+  /** Set if the update changes the tag in a file. `name` has the new tag. */
+  readonly isNewTag?: true
   /** ID of the available Docker image. */
   readonly imageId?: string
   /** The newer tags of a `pinned` image. Empty if it has none, and absent if they were not looked up. */
@@ -305,6 +310,8 @@ export interface RollbackEffects {
 }
 
 export interface Updater extends Installer, RollbackProvider {
+  /** Absent unless the service has files that name its image tags. */
+  readonly tags?: TagEditor | undefined
   /** Fails with the reason why the rollback would be refused. */
   rollbackEffects?(to: RollbackPoint): Promise<Result<RollbackEffects, Failure>>
   /** True if a rollback also discards the data written since the rollback point, as that of a snapshot does. */

@@ -1,6 +1,6 @@
 /** Adds newer tags to the result of an update check. They are only reported, so they never count as available updates. */
 
-import type {Result, ResultAsync} from 'neverthrow'
+import {err, ok, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {NewerTags} from '../../../domain/image/newer-tags.js'
 import type {ImageReference} from '../../../domain/image/reference.js'
@@ -76,9 +76,8 @@ export class TagChecks {
     reference: ImageReference,
     isFresh: boolean,
   ): Promise<Result<NewerTags, Failure>> {
-    if (isOnLoopback(reference) && isRemote(service)) {
-      return fail('unreachable', 'the registry is on the loopback address of another host')
-    }
+    const reachable = checkSameRegistry(service, reference)
+    if (reachable.isErr()) return err(reachable.error)
 
     const repository = `${reference.registry}/${reference.repository}`
     const refresh = isFresh ? this.#refreshes.get(repository) : undefined
@@ -88,6 +87,12 @@ export class TagChecks {
     if (isFresh) this.#refreshes.set(repository, lookup)
     return lookup
   }
+}
+
+/** Fails with `unreachable` if an image's name means another registry here than on the service's host. */
+export function checkSameRegistry(service: ServiceSettings, image: ImageReference | undefined): Result<void, Failure> {
+  if (image === undefined || !isOnLoopback(image) || !isRemote(service)) return ok()
+  return fail('unreachable', 'the registry is on the loopback address of another host')
 }
 
 function isRemote(service: ServiceSettings): boolean {

@@ -20,12 +20,17 @@ const environmentsSchema = z.array(z.nullable(z.array(z.string())))
 /**
  * Fails with `conflict` if `docker compose up` would change a container's mounts or drop an environment variable. For
  * example, the user may have run `DATA=/srv docker compose up`, and the autopilot cannot know that value of `DATA`.
+ * @param movedImages the names in which containers differ from the files because the autopilot has changed a tag
  */
-export function checkRecreatable(project: ComposeProject, programs: Programs): ResultAsync<void, Failure> {
+export function checkRecreatable(
+  project: ComposeProject,
+  programs: Programs,
+  movedImages: readonly string[] = [],
+): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     const containers = yield* await containersOf(project, programs)
     yield* checkMounts(project, serviceMounts(containers))
-    const [lost] = yield* lostVariables(project, containers, programs)
+    const [lost] = yield* lostVariables(project, containers, movedImages, programs)
     return lost === undefined ? ok() : err(refusal(project, lost))
   })
 }
@@ -62,6 +67,7 @@ function refusal({host, invocation, name}: ComposeProject, change: string): Fail
 function lostVariables(
   project: ComposeProject,
   containers: readonly Container[],
+  movedImages: readonly string[],
   programs: Programs,
 ): ResultAsync<string[], Failure> {
   return safeTry(async function* () {
@@ -82,7 +88,8 @@ function lostVariables(
         // If a Compose file lists an environment variable without a value, Compose takes the value from the shell.
         return planned === null ? key : undefinedIn.get(`${service.name} ${key}`)
       })
-      if (service.image !== undefined && service.image !== container.imageName && !isKeptName(container.imageName)) {
+      const isExplained = isKeptName(container.imageName) || movedImages.includes(container.imageName)
+      if (service.image !== undefined && service.image !== container.imageName && !isExplained) {
         variables.push(undefinedIn.get(service.name))
       }
 

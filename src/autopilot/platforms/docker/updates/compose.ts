@@ -6,10 +6,9 @@ import type {Clock} from '../../../../domain/time/clock.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {startTimeoutOf, type Updater} from '../../../core/settings/update.js'
-import {readProject} from '../application.js'
 import {checkRecreatable} from '../compose/drift.js'
 import {containersOf, withImages, type ComposeProject} from '../compose/project.js'
-import type {ComposeLocation, ComposeService, Container} from '../compose/types.js'
+import type {ComposeService, Container} from '../compose/types.js'
 import {runDocker} from '../containers.js'
 import {checkReplaceable, outsideUsers} from '../power/providers.js'
 import {hostContainers, reconnectUsers} from '../power/stop-start.js'
@@ -19,6 +18,7 @@ import {ImageUpdates} from './images.js'
 import listOrphans from './list-orphans.sh'
 import {settleReplacements} from './replacements.js'
 import {isActive, type Stack} from './stack.js'
+import {ProjectTags} from './tags/editor.js'
 
 const ORPHANS = shellScript([listOrphans])
 /**
@@ -42,24 +42,27 @@ interface Runner {
 export function composeUpdater(
   service: Pick<
     ServiceSettings,
-    'compose' | 'host' | 'ignoredContainers' | 'name' | 'notBackedUp' | 'project' | 'update'
+    | 'compose'
+    | 'exclude'
+    | 'excludedMounts'
+    | 'host'
+    | 'ignoredContainers'
+    | 'name'
+    | 'notBackedUp'
+    | 'project'
+    | 'update'
   >,
   programs: Programs,
   clock: Clock,
 ): Updater {
   const {compose: path = '', host, project, update} = service
   const location = {path, project, host: update?.host ?? host}
-  return new ImageUpdates(service, composeStack(location, programs, startTimeoutOf(service)), programs, clock)
+  const tags = new ProjectTags(location, service, programs)
+  return new ImageUpdates(service, composeStack(tags, programs, startTimeoutOf(service)), programs, clock)
 }
 
-function composeStack(location: ComposeLocation, programs: Programs, startTimeoutMs: number): Stack {
-  // Read the Compose files only once, so that an update and its rollback work on the same services.
-  let cached: ComposeProject | undefined
-  const loadProject = (): ResultAsync<ComposeProject, Failure> =>
-    safeTry(async function* () {
-      cached ??= yield* readProject(location, programs)
-      return ok(cached)
-    })
+function composeStack(tags: ProjectTags, programs: Programs, startTimeoutMs: number): Stack {
+  const loadProject = () => tags.load()
 
   // Compose stops a container before it starts the new one, so an interruption would leave the application off.
   const runner = {programs: programs.uninterruptible(), limitMs: Math.max(startTimeoutMs, MIN_UP_MS)}
@@ -67,12 +70,13 @@ function composeStack(location: ComposeLocation, programs: Programs, startTimeou
     loadProject().andThen((project) => new ResultAsync(programs.finish(Promise.resolve(work(project)))))
 
   return {
+    tags,
     pullHint: 'Check the network and docker login. To skip an image, set pull_policy: never for it in the Compose file',
 
     read: async (change) =>
       safeTry(async function* () {
         const project = yield* loadProject()
-        if (change !== undefined) yield* checkRecreatable(project, programs)
+        if (change !== undefined) yield* checkRecreatable(project, programs, tags.movedImages)
         return ok(project)
       }),
 

@@ -5,6 +5,7 @@ import type {Clock} from '../../../../domain/time/clock.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {storedName, type ServiceSettings} from '../../../core/settings/settings.js'
+import type {TagEditor} from '../../../core/settings/tag-change.js'
 import {
   startTimeoutOf,
   type AgedUpdates,
@@ -78,6 +79,10 @@ export class ImageUpdates implements Updater {
       timeoutMs: startTimeoutOf(service),
       ignored: service.ignoredContainers ?? [],
     })
+  }
+
+  get tags(): TagEditor | undefined {
+    return this.#stack.tags
   }
 
   get startTimeoutMs(): number {

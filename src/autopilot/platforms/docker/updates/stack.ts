@@ -1,5 +1,6 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
+import type {TagEditor} from '../../../core/settings/tag-change.js'
 import type {ComposeService, Container} from '../compose/types.js'
 
 interface StackDefinition {
@@ -24,6 +25,8 @@ export interface StartOrder {
 export interface Stack {
   /** The hint to show if an image cannot be pulled. */
   readonly pullHint: string
+  /** Changes the image names that `read` returns. Absent if the tool has no files with them. */
+  readonly tags?: TagEditor
   /**
    * Returns the definitions of the containers that are updated together. If `change` is given, also checks that
    * recreating them loses no data, and fails with `conflict` otherwise.

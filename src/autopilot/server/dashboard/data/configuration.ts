@@ -411,6 +411,7 @@ function updateOf(update: UpdateSettings): object | undefined {
     ...(strategy === 'script' && {command: update.command[0], check: update.check?.[0], undo: update.undo?.[0]}),
     ...(strategy === 'helper-script' && {check: update.check?.[0]}),
     ...(strategy === 'plugin' && {plugin: update.plugin.name}),
+    ...(strategy === 'compose' && {newer: update.newer}),
     host: host && hostSetting(host),
     snapshot,
     restart,

@@ -1,3 +1,4 @@
+import os from 'node:os'
 import {err, type Result} from 'neverthrow'
 import {moveText, section} from '../../cli/node/move-command.js'
 import {policyOf} from '../../cli/placement-flags.js'
@@ -9,6 +10,7 @@ import type {Failure} from '../../domain/failure.js'
 import {maxBackupAge} from '../backup/catalog/schedule.js'
 import {assess} from '../backup/catalog/verdict.js'
 import type {Autopilot} from '../core/autopilot.js'
+import {ownName} from '../core/settings/location.js'
 import {primaryTargets} from '../core/settings/target.js'
 import {updatesText} from '../core/settings/update.js'
 import {NodeUpgradeService, type NodeUpgradePlan} from '../updates/nodes/service.js'
@@ -36,6 +38,8 @@ export async function nodeUpgradeService(
         nodeRoute: installation.nodeRoute,
         parallel: PARALLEL,
         ownBootId: bootId(),
+        ownName: ownName(),
+        ownMacs: Object.values(os.networkInterfaces()).flatMap((cards = []) => cards.map(({mac}) => mac.toUpperCase())),
         drains: {
           journals: journalsOf(environment, context.name),
           policy: policyOf({}, context),
@@ -52,6 +56,7 @@ export function upgradePlanText({
   byHa,
   moves,
   node,
+  restarts,
   shutdowns,
   tasks,
   updates,
@@ -63,6 +68,12 @@ export function upgradePlanText({
     ...section('Guests that HA will migrate off the node and back:', byHa, () => ''),
     ...section('Guests to migrate off the node and back:', moves, moveText),
     ...section('Guests to shut down and restart:', shutdowns, () => ''),
+    ...(restarts === undefined ? [] : [singleNodeText(restarts)]),
     ...warnings.map((warning) => `Warning: ${warning}`),
   ].join('\n  ')
+}
+
+function singleNodeText(restarts: readonly string[]): string {
+  if (restarts.length === 0) return 'No guest is stopped.'
+  return `If the node needs a reboot, these guests are shut down and started again: ${restarts.join(', ')}`
 }

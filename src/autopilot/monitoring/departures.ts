@@ -49,8 +49,9 @@ export function closeUnconfigured(autopilot: Autopilot): void {
 /** Closes what concerns nodes and storages that were removed. One that is only unreachable has not left. */
 export function closeLeftCluster({health, ledger}: Autopilot, cluster: ClusterHealthFacts): void {
   const gone = [...health.last().values()].filter((item) => hasLeftCluster(item, cluster))
-  // The step of a node's upgrade has the name of that node's health.
-  const isUpgradeOfGone = ({key, kind}: Subject): boolean => kind === 'update' && gone.some(({name}) => name === key)
+  // A node's upgrade and its reboot have the name of that node's health.
+  const isUpgradeOfGone = ({key, kind}: Subject): boolean =>
+    (kind === 'update' || kind === 'reboot') && gone.some(({name}) => name === key)
   const hasLeft = ({subject}: Problem): boolean =>
     isMonitored(subject) ? hasLeftCluster(subject, cluster) : isUpgradeOfGone(subject)
   ledger.report(hasLeft, [], {text: 'it is no longer in the cluster'})

@@ -1,4 +1,5 @@
 import {Errors, type Command, type Hook, type Interfaces} from '@oclif/core'
+import {compact} from '../../domain/compact.js'
 import {failureExitCode, failure, type Failure} from '../../domain/failure.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {closest} from '../../domain/text/suggest.js'
@@ -23,7 +24,8 @@ const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
   const rest = isTyped ? line.slice(typed.length) : argv
   const commands = config.commands.filter((command) => !command.hidden)
   const tree = new CommandTree(commands)
-  const failed = (await tree.surplusWords(words)) ?? (await unknownCommand(words, tree, config))
+  const failed =
+    (await tree.surplusWords(words)) ?? (await unknownCommand(words, tree, config, id.startsWith('proxmox:')))
   await reportFailure(
     new Hints(runtime.platform, typedContext(runtime.argv)).inFields(failed),
     runtime,
@@ -35,7 +37,12 @@ const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
 /** Removes `proxmox`. No other top-level word has the name of a topic below it, so one tree is enough for all commands. */
 const withoutProxmox = (id: string): string => id.replace(/^proxmox:/, '')
 
-async function unknownCommand(words: Path, tree: CommandTree, config: Interfaces.Config): Promise<Failure> {
+async function unknownCommand(
+  words: Path,
+  tree: CommandTree,
+  config: Interfaces.Config,
+  meansProxmox: boolean,
+): Promise<Failure> {
   if (/^(-c|--context)=?$/.test(words[0] ?? '')) {
     return failure('usage', '--context needs the name of a context', {
       hint: prose`To list them: ${homelab`context list`}`,
@@ -54,11 +61,14 @@ async function unknownCommand(words: Path, tree: CommandTree, config: Interfaces
 
   const known = tree.known(words)
   const guess = tree.meant(words)
-  const meant = guess.commands.map((command) => homelab`${command}`)
+  // The word `proxmox` may be left out, so people also leave out `autopilot`.
+  const namesake = known.length === 0 && !meansProxmox ? tree.ofAutopilot(words) : undefined
+  const commands = new Map(compact([namesake, ...guess.commands]).map((command) => [command.join(' '), command]))
+  const meant = [...commands.values()].map((command) => homelab`${command}`)
   const list = prose`To list the commands: ${homelab`${known.length === 0 ? [] : tree.inFull(known)} --help`}`
   const byRule = meant.length === 0 ? list : prose`did you mean: ${joinProse(meant, ', or: ')}`
   return failure('usage', `unknown command "${words.slice(0, known.length + 1).join(' ')}"`, {
-    hint: (await searchHint(config, guess, list)) ?? byRule,
+    hint: (namesake === undefined ? await searchHint(config, guess, list) : undefined) ?? byRule,
   })
 }
 
@@ -117,6 +127,11 @@ class CommandTree {
   inFull(path: Path): Path {
     const [id = ''] = [...this.#commands].find(([id]) => `${id} `.startsWith(`${path.join(' ')} `)) ?? []
     return [...(this.#commands.get(id)?.id.startsWith('proxmox:') === true ? ['proxmox'] : []), ...path]
+  }
+
+  /** The autopilot's command that is named like the first word, if it has one. */
+  ofAutopilot([word = '', ...rest]: Path): Path | undefined {
+    return this.isCommand(['autopilot', word]) ? this.#line(`autopilot ${word}`, rest) : undefined
   }
 
   /** Suggested commands with placeholders. The typed arguments are only included for commands that change nothing. */

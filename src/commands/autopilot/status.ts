@@ -19,6 +19,7 @@ import {currentHealth} from '../../autopilot/monitoring/current-health.js'
 import {reviewStop} from '../../autopilot/monitoring/stops.js'
 import {Survival} from '../../autopilot/restore/survival/survival.js'
 import {reportDaemon} from '../../autopilot/setup/install/daemon-report.js'
+import {reviewNodeReboots} from '../../autopilot/updates/nodes/reboots.js'
 import {reviewReboots} from '../../autopilot/updates/reboots.js'
 import {listFlags, textFlag} from '../../cli/flags.js'
 import {compact} from '../../domain/compact.js'
@@ -72,6 +73,7 @@ export default class AutopilotStatus extends AutopilotCommand {
       await Promise.all([
         auditIfDue(autopilot, {isAsked: true}),
         reviewReboots(autopilot, asked),
+        reviewNodeReboots(autopilot),
         reviewMisnamedImages(autopilot, asked),
       ])
       closeSuperseded(autopilot)

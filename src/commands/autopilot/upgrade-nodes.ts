@@ -14,6 +14,7 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
   static override description = [
     'While a node is upgraded, its guests keep running on the other nodes. The command needs SSH access to each node as root.',
     'Each node is upgraded in these steps:\n1. Check quorum, guest backups and running tasks.\n2. Migrate the guests to other nodes.\n3. Install all package updates, and reboot if needed.\n4. Wait until the node has rejoined the cluster and its storages are active.\n5. Migrate the guests back to the upgraded node.',
+    'A single node only gets its packages, after the same checks. No guest is stopped, and a needed reboot stays open as a warning. With --reboot, Proxmox VE shuts the guests down, and the command starts them again afterwards.',
     'The node upgrade stops at the first problem. A stopped upgrade exits with code 8 if nothing was changed, and 12 otherwise. After you fix the problem, continue the node upgrade with `homelab autopilot resume`.',
   ].join('\n\n')
   static override examples = [
@@ -23,6 +24,10 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
     },
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> pve2 pve3 --blocked shutdown',
+    {
+      description: 'Upgrade a single node, and reboot it if needed',
+      command: '<%= config.bin %> <%= command.id %> --reboot',
+    },
   ]
   static override args = {node: Args.string({description: 'Nodes to upgrade. Default: all nodes.', ignoreStdin: true})}
   static override strict = false
@@ -35,6 +40,10 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
     }),
     'with-local-disks': Flags.boolean({
       description: 'Also migrate guests with local disks, by copying the disks to the target node.',
+    }),
+    reboot: Flags.boolean({
+      description:
+        'Reboot a single node if it needs that, and start its guests again. Asks first. The nodes of a cluster need no flag.',
     }),
     'without-backups': Flags.boolean({description: 'Upgrade a node even if some of its guests have no recent backup.'}),
     'allow-quorum-loss': Flags.boolean({
@@ -49,6 +58,7 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
       shutDownBlocked: flags.blocked === 'shutdown',
       withLocalDisks: flags['with-local-disks'],
       withoutBackups: flags['without-backups'],
+      reboot: flags.reboot,
     }
     const autopilot = await this.open()
     const context = await this.unwrap(this.clusterContext())
@@ -63,7 +73,9 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
     this.progress.stop()
     const text = found.map((plan) => upgradePlanText(plan)).join('\n')
     if (flags['dry-run']) return showResults(this, markAsPreviews(plans), chosen.length, {text})
-    if (this.prompt.possible && !flags.yes) {
+
+    const stopsGuests = flags.reboot && found.some(({restarts}) => restarts !== undefined)
+    if ((this.prompt.possible || stopsGuests) && !flags.yes) {
       this.note(text)
       await confirm(this, `Upgrade ${chosen.join(', ')}?`, flags)
     }

@@ -18,6 +18,7 @@ import {PushReports} from '../../monitoring/checks/reports.js'
 import {DoctorMonitor} from '../../monitoring/doctor-monitor.js'
 import {Monitor} from '../../monitoring/monitor.js'
 import {Outbox} from '../../notifications/outbox.js'
+import {reviewNodeReboots} from '../../updates/nodes/reboots.js'
 import {reviewReboots} from '../../updates/reboots.js'
 import type {RunExecutor} from './execute.js'
 import {Heartbeat} from './heartbeat.js'
@@ -156,6 +157,7 @@ export class Daemon {
       this.every(RECONNECT_MS, current, () => this.outage.check(this.runs.isIdle)),
       this.every(AUDIT_MS, current, () => auditIfDue(this.autopilot)),
       this.every(SCAN_MS, current, () => refreshTargets(this.autopilot.fresh(), primaryTargets(settings))),
+      this.every(SCAN_MS, current, () => reviewNodeReboots(this.autopilot.fresh())),
       this.every(SCAN_MS, current, () => reviewReboots(this.autopilot.fresh(), settings.services)),
       this.every(SCAN_MS, current, () => reviewMisnamedImages(this.autopilot.fresh(), settings.services)),
       ...(settings.copies.length === 0

@@ -13,6 +13,8 @@ import type {StepOutcome} from '../../core/settings/run.js'
 import {type Applied, type AvailableUpdate, updatesText} from '../../core/settings/update.js'
 import type {Step} from '../../core/state/state.js'
 import {isInstallable, skippedUpdateWarnings} from '../found.js'
+import {REBOOT_NEEDED} from '../reboots.js'
+import {reportNodeReboot} from './reboots.js'
 import {
   nextUpgradeStep,
   type NextUpgradeStep,
@@ -35,6 +37,8 @@ export interface UpgradingNodes {
   /** Reboots the node. Does nothing if its boot ID has changed, because then it has already rebooted. */
   restart(node: string, bootId: string): Promise<Result<void, Failure>>
   return(node: string): Promise<Result<void, Failure>>
+  /** Starts those of the guests that are not running. */
+  startGuests(node: string, vmids: readonly number[]): Promise<Result<void, Failure>>
 }
 
 interface UpgradeTarget {
@@ -49,6 +53,8 @@ export interface UpgradedNode {
   /** The updates that were installed on the node. */
   readonly updates: readonly AvailableUpdate[]
   readonly restarted: boolean
+  /** Set if a single node still needs a reboot. */
+  readonly needsReboot?: true
   readonly warnings?: readonly string[]
 }
 
@@ -112,10 +118,10 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
     const interrupted = interruptedSteps(state, this.kind, names).find(({result}) => result?.phase !== 'check')
     if (interrupted?.result?.phase === undefined) return ok(undefined)
 
-    const {phase} = interrupted.result
+    const {isSingle, phase} = interrupted.result
     const nodeName = interrupted.service.slice(PREFIX.length)
     return fail('refused', `run ${interrupted.run} has not finished the upgrade of ${nodeName}`, {
-      hint: prose`${NODE_STATE_BY_PHASE[phase]}. To continue: ${homelab`autopilot resume ${interrupted.run}`}`,
+      hint: prose`${nodeState(phase, isSingle)}. To continue: ${homelab`autopilot resume ${interrupted.run}`}`,
       details: {run: interrupted.run},
     })
   }
@@ -171,7 +177,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
 
     const stop = (failed: Failure): Result<never, Failure> => {
       const untouched = progress.phase === 'check' && !state.steps(run, this.kind).some((step) => hasChanged(step))
-      return err({...stopped(run, node, progress.phase, failed), ...(!untouched && {kind: 'upgrade-stopped'})})
+      return err({...stopped(run, node, progress, failed), ...(!untouched && {kind: 'upgrade-stopped'})})
     }
 
     if (progress.phase === 'check') {
@@ -219,7 +225,12 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
         }
 
         case 'install': {
-          reportPhase('install updates')
+          if (progress.phase === 'check') {
+            enter({phase: 'install', isSingle: true, storages: view.activity?.activeStorages ?? []}, 'install updates')
+          } else {
+            reportPhase('install updates')
+          }
+
           const applied = await nodes.install(node, run)
           // Record what was actually installed: another process or an earlier attempt may have installed some of the
           // updates.
@@ -242,7 +253,11 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
         }
 
         case 'restart': {
-          enter({phase: 'restart', bootId: step.bootId}, 'restart')
+          // A second attempt may find some guests already shut down.
+          const running = progress.isSingle && [
+            ...new Set([...(progress.running ?? []), ...(view.activity?.vmids ?? [])]),
+          ]
+          enter({phase: 'restart', bootId: step.bootId, ...defined({running})}, 'restart')
           const restarted = await nodes.restart(node, step.bootId)
           ignoreFailure(restarted, 'the connection may close first; the boot ID shows whether the node rebooted')
           requested = true
@@ -250,8 +265,9 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
         }
 
         case 'return': {
-          enter({phase: 'return'}, 'migrate guests back')
-          done = await nodes.return(node)
+          const {running} = progress
+          enter({phase: 'return'}, running === undefined ? 'migrate guests back' : 'start the guests')
+          done = await (running === undefined ? nodes.return(node) : nodes.startGuests(node, running))
           break
         }
 
@@ -261,11 +277,14 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
       if (signal.aborted) return fail('interrupted', 'interrupted')
       if (done.isErr()) return stop(done.error)
       if (step.act === 'return' || step.act === 'finish') {
+        const needsReboot = step.act === 'finish' && view.system.unwrapOr(undefined)?.needsRestart === true
+        reportNodeReboot(this.autopilot, node, needsReboot)
         return ok({
           node,
           run,
           updates: installed,
           restarted: progress.bootId !== undefined,
+          ...(needsReboot && {needsReboot}),
           ...(warnings.length > 0 && {warnings}),
         })
       }
@@ -275,15 +294,19 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
   }
 }
 
-export function upgradedText({restarted, updates, warnings = []}: Omit<UpgradedNode, 'node' | 'run'>): string {
+export function upgradedText(upgraded: Omit<UpgradedNode, 'node' | 'run'>): string {
+  const {needsReboot, restarted, updates, warnings = []} = upgraded
   const nothing = warnings.length === 0 ? 'up to date' : 'nothing installed'
   const installed = updates.length === 0 ? nothing : updatesText(updates)
-  return [restarted ? `${installed}; restarted` : installed, ...warnings].join('\n  ')
+  return [restarted ? `${installed}; restarted` : installed, ...(needsReboot ? [REBOOT_NEEDED] : []), ...warnings].join(
+    '\n  ',
+  )
 }
 
 /** Extracts the saved progress of a node upgrade, without the error of the previous attempt. */
-function progressOf({bootId, drainWarnings, installed, storages, updates, warnings}: Partial<UpgradeProgress>): object {
-  return defined({bootId, drainWarnings, installed, storages, updates, warnings})
+function progressOf(saved: Partial<UpgradeProgress>): object {
+  const {bootId, drainWarnings, installed, isSingle, running, storages, updates, warnings} = saved
+  return defined({bootId, drainWarnings, installed, isSingle, running, storages, updates, warnings})
 }
 
 function timeoutFailure(
@@ -313,13 +336,25 @@ const NODE_STATE_BY_PHASE: Readonly<Record<UpgradePhase, string>> = {
   return: 'The node is upgraded, but some of its guests may still be on other nodes',
 }
 
+const SINGLE_NODE_STATE: Readonly<Partial<Record<UpgradePhase, string>>> = {
+  install: 'No guest was stopped, and some updates may be missing',
+  installed: 'No guest was stopped, and all updates are installed',
+  restart: 'All updates are installed, and a restart was requested',
+  return: 'The node is upgraded, but some of its guests may still be stopped',
+}
+
+function nodeState(phase: UpgradePhase, isSingle: true | undefined): string {
+  return (isSingle && SINGLE_NODE_STATE[phase]) ?? NODE_STATE_BY_PHASE[phase]
+}
+
 /** Returns the failure for a stopped upgrade, with a hint that describes the node's state and how to continue. */
-function stopped(run: string, node: string, phase: UpgradePhase, {details, hint, kind, message}: Failure): Failure {
+function stopped(run: string, node: string, {isSingle, phase}: UpgradeProgress, failed: Failure): Failure {
+  const {details, hint, kind, message} = failed
+  // Only another node can send the packet that wakes a node.
+  const wake = prose`To power it on: ${homelab`proxmox node wake ${node}`}`
   const remedy =
-    phase === 'restart'
-      ? (hint ?? prose`Check the console of ${node}. To power it on: ${homelab`proxmox node wake ${node}`}`)
-      : hint
-  const hints = [NODE_STATE_BY_PHASE[phase], remedy, prose`To continue: ${homelab`autopilot resume ${run}`}`]
+    phase === 'restart' ? (hint ?? sentences(`Check the console of ${node}`, isSingle ? undefined : wake)) : hint
+  const hints = [nodeState(phase, isSingle), remedy, prose`To continue: ${homelab`autopilot resume ${run}`}`]
   return {
     kind,
     message: `the upgrade of ${node} stopped: ${message}`,

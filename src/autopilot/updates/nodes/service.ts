@@ -5,6 +5,7 @@ import {defined} from '../../../domain/defined.js'
 import {updateFindings} from '../../../domain/doctor/node-rules.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {guestLabel, guestNameOrId, type Guest} from '../../../domain/guest.js'
+import {parseNics} from '../../../domain/guest/address.js'
 import type {DrainPlan} from '../../../domain/migration/drain.js'
 import {blockedText} from '../../../domain/migration/plan.js'
 import {maintenanceCommand, nodeNotFound} from '../../../domain/node/node.js'
@@ -12,7 +13,7 @@ import {takesMemory} from '../../../domain/placement/facts.js'
 import {nodeCommand} from '../../../domain/shell/node-commands.js'
 import {notSimulated} from '../../../domain/shell/simulation.js'
 import {isGuestConsole} from '../../../domain/task/locks.js'
-import {homelab, prose, runOn, type Prose} from '../../../domain/text/advice.js'
+import {prose, runOn, type Prose} from '../../../domain/text/advice.js'
 import {counted, trimmedLines} from '../../../domain/text/lines.js'
 import {naturalOrder} from '../../../domain/text/natural-order.js'
 import {ClusterInfoRepository} from '../../../repositories/cluster/cluster.js'
@@ -21,6 +22,7 @@ import {NodeRepository} from '../../../repositories/node/nodes.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {NodeStorageRepository} from '../../../repositories/storage/node-storages.js'
 import {BackupAuditService} from '../../../services/audit/audit.js'
+import {PowerService} from '../../../services/guest/power.js'
 import {DrainService, type DrainSettings} from '../../../services/migration/drain.js'
 import {MaintenanceMode} from '../../../services/migration/maintenance.js'
 import {ReturnService} from '../../../services/migration/return.js'
@@ -33,6 +35,7 @@ import {rebootTest} from '../packages.js'
 import type {UpgradingNodes} from './runs.js'
 import {
   quorumRisk,
+  selfRisk,
   missingBackupFailure,
   type ClusterView,
   type NodeView,
@@ -55,6 +58,9 @@ interface NodeUpgradeSettings extends GuestAccess {
    * upgraded.
    */
   readonly ownBootId: string
+  /** The host name and MAC addresses of this machine, by which it is recognized as a guest. */
+  readonly ownName: string
+  readonly ownMacs: readonly string[]
 }
 
 /** Describes what an upgrade of a node would do. */
@@ -63,6 +69,8 @@ export interface NodeUpgradePlan extends Pick<DrainPlan, 'byHa' | 'moves' | 'shu
   readonly updates: readonly AvailableUpdate[]
   /** The Proxmox tasks that are running and must finish before the upgrade. */
   readonly tasks: readonly string[]
+  /** Set for a single node: the guests that its reboot would shut down, or none without a reboot. */
+  readonly restarts?: readonly string[]
   /** What the migrations mean for the backups of the guests. */
   readonly warnings?: readonly string[]
 }
@@ -111,8 +119,20 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     const system = await this.system(node)
     if (system.isErr()) return err(system.error)
 
+    const {isSingle} = cluster.value
+    const isOwnGuest = isSingle && rules.reboot ? await this.hasThisMachine(node) : ok(false)
+    if (isOwnGuest.isErr()) return err(isOwnGuest.error)
+
+    const ownRisk = selfRisk(node, isOwnGuest.value ? {isThisMachine: true} : system.value, cluster.value, rules)
+    if (ownRisk !== undefined) return err(ownRisk)
+
     const updates = await this.available(node, true)
     if (updates.isErr()) return err(updates.error)
+    if (isSingle) {
+      const {guests, tasks} = activity.value
+      const restarts = rules.reboot ? guests : []
+      return ok({node, byHa: [], moves: [], shutdowns: [], restarts, tasks, updates: updates.value})
+    }
 
     const drain = await this.drainPlan(node, rules)
     if (drain.isOk() && !drain.value.preview.possible && !drain.value.preview.maintenance) {
@@ -157,11 +177,8 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
         })
       }
 
-      return bootId === this.settings.ownBootId
-        ? fail('refused', `homelab runs on ${node}, and would stop when ${node} restarts`, {
-            hint: 'Run the upgrade from another machine, or from a VM that can be migrated',
-          })
-        : ok({bootId, needsRestart: restart === 'restart'})
+      const isThisMachine = bootId === this.settings.ownBootId
+      return ok({bootId, needsRestart: restart === 'restart', ...(isThisMachine && {isThisMachine})})
     })
   }
 
@@ -222,6 +239,37 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
       })
   }
 
+  async startGuests(node: string, vmids: readonly number[]): Promise<Result<void, Failure>> {
+    const listed = await this.cluster.current({nodes: [node]})
+    if (listed.isErr()) return err(listed.error)
+
+    const left: string[] = []
+    for (const guest of listed.value.guests.filter(({vmid}) => vmids.includes(vmid))) {
+      const started = await this.pve.service(PowerService).power('start', guest, {}, this.settings.waitOptions())
+      if (started.isErr()) left.push(`${guestLabel(guest)}: ${started.error.message}`)
+    }
+
+    return left.length === 0
+      ? ok()
+      : fail('refused', `${counted(left.length, 'guest')} did not start: ${left.join('; ')}`)
+  }
+
+  /** True if this machine is a running guest of a node. */
+  private hasThisMachine(node: string): ResultAsync<boolean, Failure> {
+    const {ownMacs, ownName} = this.settings
+    const isOwn = (guest: Guest): ResultAsync<boolean, Failure> =>
+      this.guests
+        .config(guest)
+        .map(
+          (config) =>
+            guest.name === ownName || parseNics(guest.type, config).some(({mac = ''}) => ownMacs.includes(mac)),
+        )
+    return this.cluster
+      .current({nodes: [node]})
+      .andThen(({guests}) => ResultAsync.combine(guests.filter((guest) => takesMemory(guest)).map(isOwn)))
+      .map((answers) => answers.includes(true))
+  }
+
   /**
    * Returns advice for an APT repository that cannot be read. If the node uses the Proxmox enterprise repository
    * without a subscription, suggests the no-subscription repository.
@@ -276,9 +324,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
   private clusterView(): ResultAsync<ClusterView, Failure> {
     return this.cluster.status().andThen(({cluster, members}) =>
       cluster === undefined || members.length < 2
-        ? fail('refused', 'the cluster has only one node, so its guests cannot be migrated for an upgrade', {
-            hint: prose`Upgrade the node manually (${runOn('node')`apt update && apt dist-upgrade`}), then: ${homelab`proxmox node reboot`}`,
-          })
+        ? ok<ClusterView>({quorate: true, members, votes: new Map(), hasHa: false, isSingle: true})
         : ResultAsync.combine([
             this.nodes.votes(),
             this.nodes.quorumDevice(members.length),
@@ -309,6 +355,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
           ...(recovers ? ['Ceph recovery'] : []),
         ],
         guests: running.map((guest) => guestLabel(guest)),
+        vmids: running.map(({vmid}) => vmid),
         activeStorages: storages.filter(({active}) => active).map(({storage}) => storage),
         unsaved: withoutBackup,
       }))

@@ -12,6 +12,8 @@ export interface UpgradeRules {
   /** Shut down guests that cannot be moved, and start them again afterwards. */
   readonly shutDownBlocked: boolean
   readonly withLocalDisks: boolean
+  /** Reboot a single node if it needs that. The nodes of a cluster are always rebooted. */
+  readonly reboot?: boolean
 }
 
 /**
@@ -35,6 +37,10 @@ export interface UpgradeProgress {
   readonly storages?: readonly string[]
   /** The node's boot ID before the reboot. A different ID means that the node has rebooted. */
   readonly bootId?: string
+  /** Set for a single node, whose guests stay on it. */
+  readonly isSingle?: true
+  /** The VMIDs of the guests that ran on a single node before its reboot. */
+  readonly running?: readonly number[]
 }
 
 /** The state of the cluster as reported by one of its members. */
@@ -45,6 +51,8 @@ export interface ClusterView {
   readonly device?: QuorumDevice
   /** True if the cluster has HA guests. HA fences (resets) nodes that lose quorum. */
   readonly hasHa: boolean
+  /** Set if there is no other node to which guests could move. */
+  readonly isSingle?: true
 }
 
 /** The state of a node's operating system. */
@@ -52,6 +60,8 @@ export interface SystemView {
   /** The kernel's boot ID, which changes with every boot. */
   readonly bootId: string
   readonly needsRestart: boolean
+  /** Set if homelab runs on the node itself. */
+  readonly isThisMachine?: true
 }
 
 /** The present state of a node. */
@@ -64,6 +74,7 @@ export interface NodeView {
     readonly tasks: readonly string[]
     /** The names of the guests that are running on the node. */
     readonly guests: readonly string[]
+    readonly vmids?: readonly number[]
     readonly activeStorages: readonly string[]
     /** The node's guests that have no recent backup. Only checked before the node upgrade starts. */
     readonly unsaved?: readonly string[]
@@ -96,22 +107,27 @@ export function nextUpgradeStep(
   }
 
   const restarted = phase === 'restart' && system.value.bootId !== progress.bootId
-  if (restarted || (phase === 'installed' && !system.value.needsRestart)) return ok(stepAfterUpgrade(progress, view))
+  if (restarted) return ok(stepAfterUpgrade(progress, view))
+
+  const isSingle = progress.isSingle ?? cluster.unwrapOr(undefined)?.isSingle ?? false
+  const willRestart = system.value.needsRestart && (!isSingle || rules.reboot === true)
+  if (phase === 'installed' && !willRestart) return ok(isSingle ? {act: 'finish'} : stepAfterUpgrade(progress, view))
   if (phase === 'restart' && requested) return ok({waitFor: `${node} to restart`})
   if (cluster.isErr()) return ok({waitFor: 'the cluster to answer', problem: cluster.error})
 
   const {activity} = view
   if (activity === undefined) return ok({waitFor: `the Proxmox VE services of ${node} to answer`})
-  if (phase === 'check' && progress.updates?.length === 0 && !system.value.needsRestart) return ok({act: 'finish'})
+  if (phase === 'check' && progress.updates?.length === 0 && !willRestart) return ok({act: 'finish'})
 
-  const risk = quorumRisk(node, cluster.value, rules)
+  const risk = quorumRisk(node, cluster.value, rules) ?? selfRisk(node, system.value, cluster.value, rules)
   if (risk !== undefined) return err(risk)
 
   const unsaved = phase === 'check' ? missingBackupFailure(node, activity.unsaved) : undefined
   if (unsaved !== undefined) return err(unsaved)
   if (activity.tasks.length > 0) return ok({waitFor: `these tasks on ${node} to finish: ${activity.tasks.join(', ')}`})
+  if (isSingle && phase === 'check') return ok({act: 'install'})
   if (phase === 'check' || phase === 'drain') return ok({act: 'drain'})
-  if (activity.guests.length > 0) {
+  if (activity.guests.length > 0 && !isSingle) {
     return fail('refused', `guests were started on ${node} during its upgrade: ${activity.guests.join(', ')}`, {
       hint: prose`Migrate those guests first: ${homelab`proxmox node drain ${node}`}`,
     })
@@ -127,6 +143,8 @@ export function quorumRisk(
   rules: Pick<UpgradeRules, 'allowQuorumLoss'>,
 ): Failure | undefined {
   const {device, hasHa, members, quorate, votes} = cluster
+  if (cluster.isSingle) return undefined
+
   const refuse = (message: string, hint: Prose): Failure => ({kind: 'no-quorum', message, hint})
   if (!quorate) {
     return refuse(
@@ -156,6 +174,21 @@ export function quorumRisk(
     : undefined
 }
 
+/** Returns a `refused` failure if the upgrade may reboot the machine that runs it. */
+export function selfRisk(
+  node: string,
+  {isThisMachine}: Pick<SystemView, 'isThisMachine'>,
+  {isSingle}: ClusterView,
+  {reboot}: UpgradeRules,
+): Failure | undefined {
+  if (!isThisMachine || (isSingle && !reboot)) return undefined
+
+  const hint = isSingle
+    ? prose`Install the updates without a reboot: ${homelab`autopilot upgrade-nodes`}. Then reboot the node, which starts the guests that have onboot: ${homelab`proxmox node reboot ${node} --force`}. Or use --reboot from another machine`
+    : 'Run the upgrade from another machine, or from a VM that can be migrated'
+  return failure('refused', `homelab runs on ${node}, and would stop when ${node} restarts`, {hint})
+}
+
 export function missingBackupFailure(node: string, unsaved: readonly string[] = []): Failure | undefined {
   return unsaved.length === 0
     ? undefined
@@ -168,13 +201,17 @@ export function missingBackupFailure(node: string, unsaved: readonly string[] = 
  * Returns the next step after a node has installed its updates. The upgrade waits until the node and its storages are
  * online, and then migrates the guests back.
  */
-function stepAfterUpgrade({storages = []}: UpgradeProgress, {activity, cluster, node}: NodeView): NextUpgradeStep {
+function stepAfterUpgrade(progress: UpgradeProgress, {activity, cluster, node}: NodeView): NextUpgradeStep {
+  const {isSingle, storages = []} = progress
   if (cluster.isErr()) return {waitFor: 'the cluster to answer', problem: cluster.error}
 
   const {members, quorate} = cluster.value
   if (!members.some((member) => member.node === node && member.online)) return {waitFor: `${node} to join the cluster`}
   if (!quorate) return {waitFor: 'the cluster to have quorum'}
   if (activity === undefined) return {waitFor: `the Proxmox VE services of ${node} to start`}
+
+  // Proxmox VE first starts the guests with onboot, in their order.
+  if (isSingle && activity.tasks.includes('startall')) return {waitFor: `${node} to start its guests`}
 
   const missing = storages.filter((storage) => !activity.activeStorages.includes(storage))
   return missing.length > 0

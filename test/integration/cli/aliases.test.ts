@@ -327,6 +327,14 @@ describe('commands from other tools', () => {
     })
   }
 
+  for (const typed of ['status', 'restore photos', 'update']) {
+    it(`${typed}: the autopilot's command of that name comes first`, async () => {
+      const {exitCode, stderr} = await runCommand(typed.split(' '))
+      expect(exitCode).to.equal(2)
+      expect(stderr).to.include(`hint: did you mean: homelab autopilot ${typed.split(' ')[0]}`)
+    })
+  }
+
   it('commands from other tools get the same suggestion with --help', async () => {
     const {exitCode, stderr} = await runCommand(['vm', 'restart', 'db', '--help'])
     expect(exitCode).to.equal(2)

@@ -29,6 +29,7 @@ import type {StoredFinding} from '../../autopilot/core/state/catalog-records.js'
 import type {Typed} from '../../cli/ask-missing.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../cli/flags.js'
+import {showResults} from '../../cli/output/results.js'
 import type {Question} from '../../cli/terminal/questions.js'
 import {compact} from '../../domain/compact.js'
 import {homelab, joinProse, prose, type Advice, type Prose} from '../../domain/text/advice.js'
@@ -67,7 +68,7 @@ interface Ignoring {
 export default class AutopilotIgnore extends AutopilotCommand {
   static override summary = 'Stop reporting findings permanently, by adding exceptions to the config file.'
   static override description = [
-    'Adds the folder of a finding to the `volatile` list of its service, or a missing disk or mount to `not_backed_up`. Comments in the config file are kept. All findings that the entry covers are listed. Notices are then acknowledged, which releases their held backups. A part that was never backed up is waived at once, and other problems end with the next backup. With several arguments, the JSON output is an array.',
+    'Adds the folder of a finding to the `volatile` list of its service, or a missing disk or mount to `not_backed_up`. Comments in the config file are kept. All findings that the entry covers are listed. Notices are then acknowledged, which releases their held backups. A part that was never backed up is waived at once, and other problems end with the next backup. With several arguments, nothing is saved unless all of them can be ignored.',
     'A finding of the backup audit, or about a full disk in a guest, goes to `audit.ignore` of the context, with its guests and its reason. Another guest or another reason is still reported.',
     'With `SERVICE/CONTAINER`, the container goes to the `ignore` list of its Docker service. The built-in health check then leaves it out.',
     'In a terminal, the command lets you choose the folder and asks for confirmation. To undo it, remove the entry with `homelab autopilot edit`.',
@@ -125,14 +126,13 @@ export default class AutopilotIgnore extends AutopilotCommand {
       })
     }
 
-    // Nothing is saved unless all of them can be ignored.
     const plans = []
     for (const id of ids) plans.push(await this.plan(id, flags.path))
 
     const previews = plans.map(({preview}) => preview).join('\n')
     if (flags['dry-run']) {
       const results = plans.map(({proposal, result}) => ({...result, ...proposal, changed: false, dryRun: true}))
-      return this.present(ids.length === 1 ? results[0]! : results, {text: previews, nameKey: 'id'})
+      return this.show(results, previews)
     }
 
     const wasShown = !flags.yes && plans.some(({mustAsk}) => mustAsk)
@@ -151,8 +151,14 @@ export default class AutopilotIgnore extends AutopilotCommand {
       lines.push(...compact([!wasShown && added]), ...outcomes)
     }
 
-    const text = joinProse([...new Set(lines)], '\n')
-    return this.present(ids.length === 1 ? results[0]! : results, {text, nameKey: 'id'})
+    return this.show(results, joinProse([...new Set(lines)], '\n'))
+  }
+
+  private show<T extends {readonly id: string}>(results: readonly T[], text: Prose) {
+    if (results.length === 1) return this.present(results[0]!, {text, nameKey: 'id'})
+
+    const done = results.map((value) => ({ok: true as const, target: value.id, value}))
+    return showResults(this, done, done.length, {text, nameKey: 'id'})
   }
 
   private async plan(id: string, path: string | undefined): Promise<Ignoring> {

@@ -25,8 +25,8 @@ describe('the restore of a VM with an ISO image', () => {
   })
 
   it('keeps an ISO image on a storage that cannot be listed', async () => {
-    cluster.intercept = ({path}) =>
-      path.endsWith('/storage/local/content')
+    cluster.intercept = ({path}, query) =>
+      path.endsWith('/storage/local/content') && !query.includes('content=backup')
         ? {answer: {status: 403, reason: 'Permission check failed (/storage/local, Datastore.Audit)', body: ''}}
         : undefined
     await restore()

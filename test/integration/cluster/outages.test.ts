@@ -15,14 +15,14 @@ describe('outages in a cluster', () => {
 
   it('no command stops a guest temporarily without quorum', async () => {
     const cluster = await homelab.startCluster({speed: 'stepped'})
-    await homelab.run('backup run dns --storage nas')
+    const backup = /nas:backup\/\S+\.zst/.exec((await homelab.run('backup run dns --storage nas')).output)![0]
     await homelab.run('snapshot create dns before')
     await homelab.run('ha add db')
     await cluster.simulator.faults.add({kind: 'no-quorum'})
     await cluster.simulator.advance(30)
 
     for (const line of [
-      'backup restore dns --in-place --stop',
+      `backup restore ${backup} --in-place --stop`,
       'backup run dns --storage nas --mode stop',
       'snapshot rollback dns before',
       'lxc reboot dns',

@@ -162,7 +162,7 @@ for (const pveVersion of RELEASES) {
       })
       expect(made.steps.map(({step}: {step: string}) => step)).to.deep.equal(['configure', 'resize', 'start'])
       const config = await configOf('web')
-      expect(config).to.include({hostname: 'web', cores: 2, memory: 1024, tags: 'new', nameserver: '192.0.2.1'})
+      expect(config).to.include({hostname: 'web', cores: 2, memory: 1024, tags: 'new;old', nameserver: '192.0.2.1'})
       expect(config.description.trim()).to.equal('a copy')
       expect(config.rootfs).to.contain('size=3G')
       expect(config.mp0).to.contain('mp=/srv').and.to.contain('backup=1')

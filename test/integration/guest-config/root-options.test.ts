@@ -218,7 +218,7 @@ describe('root-only options and snippets', () => {
       await homelab.cluster.simulator.powerOff('pve3')
       await homelab.cluster.simulator.advance(seconds)
       const upload = 'snippet upload hook.sh --storage local'
-      expect((await homelab.run(`${upload} --dry-run`)).output).to.contain('pve3 is skipped')
+      expect((await homelab.run(`${upload} --dry-run`, {exitCode: 9})).output).to.contain('pve3 is skipped')
       expect((await homelab.run(upload, {exitCode: 9})).output)
         .to.contain('to pve1, pve2')
         .and.to.contain('pve3 is skipped, because it is offline')

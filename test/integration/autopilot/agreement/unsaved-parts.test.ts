@@ -112,7 +112,7 @@ describe('all commands agree about a part of a guest that no backup holds', () =
     expect((await site.homelab('autopilot', 'ignore', ...ids, 'ffffff')).exitCode).to.equal(EXIT_CODES['not-found'])
     expect(site.home.read(FILE)).to.equal(before)
 
-    const results = (await site.homelab('autopilot', 'ignore', ...ids, '--json')).json()
+    const {results} = (await site.homelab('autopilot', 'ignore', ...ids, '--json')).json()
     expect(results, JSON.stringify(results)).to.have.length(3)
     await site.run('autopilot status')
     expect(alertsOf(site).filter(({phase}) => phase === 'ends')).to.deep.equal([])

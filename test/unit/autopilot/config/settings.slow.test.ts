@@ -45,6 +45,8 @@ const CONTEXTS: Readonly<Record<string, readonly object[]>> = {
 }
 /** Keys that have only one value, or belong to a channel: those are sent by test/system/notifications.test.ts. */
 const isElsewhere = (name: string): boolean => name === '.hypervisor.type' || /^\.notifications\(/.test(name)
+/** It matters only beside an encrypted first destination. */
+const needsEncryption = (name: string): boolean => name === '.backup.copies.encrypt'
 /** An ESXi host without a password is invalid, so there is no file to compare with. test/system/esxi logs in with it. */
 const isRequiredSecret = (name: string): boolean => name.startsWith('.esxi_hosts.password')
 
@@ -111,7 +113,7 @@ function inert(schema: Schema, path: string, place: Place): string[] {
   const [base] = valuesOf(schema) as object[]
   return Object.entries(properties).flatMap(([key, inner]) => {
     const name = `${at}.${key}`
-    if (isElsewhere(name) || isRequiredSecret(name)) return []
+    if (isElsewhere(name) || isRequiredSecret(name) || needsEncryption(name)) return []
     if (JSON.stringify(inner).includes('"properties"')) {
       return inert(inner, name, (value) => place({...base, ...CONTEXTS[at]?.[0], [key]: value}))
     }

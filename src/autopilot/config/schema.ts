@@ -425,6 +425,17 @@ const checkTimeout = optional(
   'Time limit for this health check. Default: `monitoring.timeout`, or 10s in a restore test.',
 )
 
+const checkPace = {
+  every: optional(
+    duration,
+    'Time between two runs of this health check in the daemon, at least 5s. Its last result stands until then. Default: `monitoring.interval`.',
+  ),
+  failure_threshold: optional(
+    count,
+    'Number of consecutive failures of this health check after which the service counts as down. Default: `monitoring.failure_threshold`.',
+  ),
+}
+
 const healthCheck = z.discriminatedUnion(
   'type',
   CHECKS.flatMap(({description, otherTypes = [], settings, type}) =>
@@ -433,6 +444,7 @@ const healthCheck = z.discriminatedUnion(
       : [type, ...otherTypes].map((name) =>
           z.strictObject({
             timeout: checkTimeout,
+            ...checkPace,
             type: described(
               z.literal(name),
               name === type ? description : `Alternative name for the health check type \`${type}\`.`,
@@ -761,6 +773,8 @@ export interface RawChannel extends Readonly<Record<string, unknown>> {
 export interface RawHealthCheck extends Readonly<Record<string, unknown>> {
   readonly type: string
   readonly timeout?: string
+  readonly every?: string
+  readonly failure_threshold?: number
 }
 /** A service as written in the config file. Each service type adds its own keys. */
 export type RawService = Readonly<Record<string, unknown>> & z.infer<z.ZodMiniObject<typeof commonService>>

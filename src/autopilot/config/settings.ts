@@ -27,6 +27,7 @@ import {
 } from '../core/settings/settings.js'
 import {isInCluster} from '../core/settings/target.js'
 import type {UpdateSchedule, UpdateSettings, UpdateWaits} from '../core/settings/update.js'
+import {holdsSecretHeader} from '../monitoring/checks/http-headers.js'
 import {isProjectCheck} from '../monitoring/checks/probe.js'
 import {isSecret, newChannel} from '../notifications/channels/kind.js'
 import {CHANNEL_SECRETS, CHANNELS} from '../notifications/channels/list.js'
@@ -329,7 +330,7 @@ function checksOf(raw: RawService, timeoutMs: number, reading: ConfigContext): S
 }
 
 function checkOf(
-  {timeout, type, ...settings}: RawHealthCheck,
+  {every, failure_threshold: failureThreshold, timeout, type, ...settings}: RawHealthCheck,
   defaults: {
     readonly host: RemoteHost | undefined
     readonly timeoutMs: number
@@ -344,8 +345,10 @@ function checkOf(
     name: service.name,
     hostOf: (host) => defined({host: host === undefined ? defaults.host : hostOf(host)}),
     pluginOf: (named) => pluginOf(named, reading, ownPlugin(service, reading), timeoutMs),
+    secretOf: (fields, name) => secretOf(fields, name, reading),
   })
-  return {type: kind.type, timeoutMs, ...(own ?? withAbsoluteCaFile(settings, reading))}
+  const pace = defined({everyMs: every === undefined ? undefined : durationMs(every, 0), failureThreshold})
+  return {type: kind.type, timeoutMs, ...pace, ...withAbsoluteCaFile(own ?? settings, reading)}
 }
 
 function ownPlugin(raw: RawService, reading: ConfigContext): Plugin | undefined {
@@ -575,6 +578,7 @@ export function holdsPlainSecret(value: unknown, inChannel = false): boolean {
   return Object.entries(value).some(
     ([key, inner]) =>
       (typeof inner === 'string' && (inChannel ? CHANNEL_SECRETS.includes(key) : /password$/.test(key))) ||
+      (key === 'headers' && holdsSecretHeader(inner)) ||
       (key === 'options' ? secretsOf(inner).length > 0 : holdsPlainSecret(inner, key === 'notifications')),
   )
 }

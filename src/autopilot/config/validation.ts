@@ -1,6 +1,6 @@
 import type {Violation} from '../../config/format/cross-checks.js'
+import {parseConfigDuration} from '../../domain/time/duration.js'
 import {SECRET_SOURCES} from '../core/settings/fields.js'
-import {command} from '../monitoring/checks/command.js'
 import {isSecret} from '../notifications/channels/kind.js'
 import {CHANNEL_SECRETS, CHANNELS} from '../notifications/channels/list.js'
 import {checkKindOf} from '../platforms/check-kinds.js'
@@ -16,10 +16,12 @@ const fieldsOf = (value: unknown): Fields =>
   typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Fields) : {}
 const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
 
-const SECRETS = [...new Set(['password', 'repository_password', ...CHANNEL_SECRETS])]
+const SECRETS = [...new Set(['password', 'repository_password', 'value', ...CHANNEL_SECRETS])]
 
 /** The service types whose name is only a label. Other types use it to find their guest or unit, or pass it to a plugin. */
 export const RENAMEABLE_TYPES = ['generic', 'docker', 'host']
+
+const MIN_EVERY_MS = 5000
 
 /** Checks the config file against rules that involve several keys, which the schema cannot express. */
 export function checkFile(value: unknown): Violation[] {
@@ -126,16 +128,9 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
   }
 
   for (const [index, check] of listOf(service['health_checks']).map(fieldsOf).entries()) {
-    if (checkKindOf({type: String(check['type'])}) !== command || 'command' in check !== 'script' in check) continue
-
-    const isMissing = !('command' in check)
-    violations.push({
-      path: [...at, 'health_checks', index, isMissing ? 'command' : 'script'],
-      message: isMissing ? 'is missing' : 'this setting cannot be combined with "command"',
-      remedy: isMissing
-        ? 'add a command that exits with 0 when the service is healthy'
-        : 'keep either "command" or "script"',
-    })
+    for (const found of checkHealthCheck(check)) {
+      violations.push({...found, path: [...at, 'health_checks', index, ...found.path]})
+    }
   }
 
   for (const [index, database] of listOf(service['databases']).entries()) {
@@ -181,6 +176,14 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
   if (kind === compose && 'container' in service) violations.push(...checkContainer(service, at))
 
   return violations
+}
+
+function checkHealthCheck(check: Fields): Violation[] {
+  const own = checkKindOf({type: String(check['type'])}).violations?.(check) ?? []
+  if (parseConfigDuration(String(check['every'])).unwrapOr(Infinity) >= MIN_EVERY_MS) return own
+
+  const remedy = `use ${MIN_EVERY_MS / 1000}s or more`
+  return [...own, {path: ['every'], message: `${String(check['every'])} is too short`, remedy}]
 }
 
 function checkDatabase(database: Fields, at: readonly PropertyKey[]): Violation[] {
@@ -280,7 +283,7 @@ function variableViolations(value: unknown, at: readonly PropertyKey[]): Violati
           {
             path: at,
             message: `the value contains \${${name}}, but variables are not expanded`,
-            remedy: SECRETS.includes(key) ? `use ${key}_env: ${name}` : 'write the value itself instead of a variable',
+            remedy: variableRemedy(key, name, at.at(-2) === 'headers'),
           },
         ]
   }
@@ -289,6 +292,11 @@ function variableViolations(value: unknown, at: readonly PropertyKey[]): Violati
   return Object.entries(fieldsOf(value)).flatMap(([key, inner]) =>
     SHELL_KEYS.test(key) ? [] : variableViolations(inner, [...at, key]),
   )
+}
+
+function variableRemedy(key: string, variable: string, isHeader: boolean): string {
+  if (isHeader) return `use ${key}: {value_env: ${variable}}, with the whole value in that variable`
+  return SECRETS.includes(key) ? `use ${key}_env: ${variable}` : 'write the value itself instead of a variable'
 }
 
 /** Finds secrets that have more than one source, such as both `password` and `password_file`. */

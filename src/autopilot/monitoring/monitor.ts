@@ -34,10 +34,12 @@ import {dockerDaemons, observeDocker} from './docker-daemons.js'
 import {reportHealth, type Judged} from './health-problems.js'
 import {LateResults} from './late-results.js'
 import {OwnNetwork} from './own-network.js'
+import {highestThreshold, Pace, roundMs} from './pace.js'
 import {judgeStability, mergeNews, providingServices, seenContainers} from './stability.js'
 import {isStoppableApplication, reviewStop, declareStopStep} from './stops.js'
 import {observeThisMachine} from './this-machine.js'
 import {isOpen, isUndecided, isOlder, evaluateHealth, type HealthRules, type Observation} from './up-or-down.js'
+import {verdictOf} from './verdict.js'
 
 const UPLINK = monitored('internet')
 
@@ -55,12 +57,14 @@ interface ObserveOptions {
   readonly sharesLogin?: boolean | undefined
   /** True to also ask what containers have done since the last recorded check. */
   readonly watchesCrashes?: boolean | undefined
+  /** True to leave out the checks that are not due. */
+  readonly isPaced?: boolean | undefined
 }
 
-const FRESH = {maxAgeMs: 0, withCluster: false} as const
+const FRESH = {isPaced: false, maxAgeMs: 0, withCluster: false} as const
 
 /** The state of the cluster and of the internet connection. Both are read before the services are checked. */
-interface CheckContext extends Pick<ObserveOptions, 'sharesLogin' | 'watchesCrashes'> {
+interface CheckContext extends Pick<ObserveOptions, 'isPaced' | 'sharesLogin' | 'watchesCrashes'> {
   /** Why the internet connection is down. Absent if the connection works. */
   readonly offline?: CheckProblem
   readonly cluster?: Result<ClusterHealthFacts, Failure>
@@ -94,7 +98,8 @@ export class Monitor {
 
   /**
    * Runs health checks, and records their results and problems in one transaction.
-   * @param repeat true to retry failed checks within this call, false to run each check only once
+   * @param repeat true to retry failed checks within this call, false to run those that are due once
+   * @param only the subjects to check; default: everything that belongs to the services
    * @param maxAgeMs how long the results of the cluster and internet checks may be cached
    * @param withCluster true to also check nodes and storages
    */
@@ -103,21 +108,33 @@ export class Monitor {
     signal: AbortSignal,
     {
       maxAgeMs = 0,
+      only,
       repeat = true,
       withCluster = this.autopilot.settings.monitoring.cluster,
-    }: {readonly maxAgeMs?: number; readonly repeat?: boolean; readonly withCluster?: boolean} = {},
+    }: {
+      readonly maxAgeMs?: number
+      readonly only?: readonly Monitored[]
+      readonly repeat?: boolean
+      readonly withCluster?: boolean
+    } = {},
   ): Promise<readonly Health[]> {
     const {health: records, settings, state, timing} = this.autopilot
-    const {failureThreshold, successThreshold} = settings.monitoring
     const checked = new Map<string, Health>()
     const attempts: Judged[] = []
-    let open: Selection | undefined
-    const rounds = repeat ? failureThreshold + successThreshold : 1
+    let open = only && byName(only)
+    const rounds = repeat ? highestThreshold(services, settings.monitoring) + settings.monitoring.successThreshold : 1
     for (let round = 0; round < rounds && open?.size !== 0; round++) {
       if (round > 0) await timing.sleep(RETRY_MS, signal)
 
       const waitMs = repeat ? Infinity : settings.monitoring.intervalMs / 2
-      const found = await this.observe(services, {only: open, maxAgeMs, withCluster, waitMs, watchesCrashes: true})
+      const found = await this.observe(services, {
+        only: open,
+        isPaced: !repeat,
+        maxAgeMs,
+        withCluster,
+        waitMs,
+        watchesCrashes: true,
+      })
       const all = await this.autopilot
         .part(OwnNetwork)
         .judge(found, async () => (await this.wayOut.get(maxAgeMs / 4)).value)
@@ -145,11 +162,12 @@ export class Monitor {
    * True if this health check failure was already counted in the current interval. For example, three failing apps each
    * trigger a check of their shared database, but its failure must count only once.
    */
-  private isSameFailure({at, problem}: Observation, last: Health | undefined): boolean {
-    const {intervalMs} = this.autopilot.settings.monitoring
+  private isSameFailure(observation: Observation, last: Health | undefined): boolean {
+    const {at, isRepeated, problem, roundMs: intervalMs = this.autopilot.settings.monitoring.intervalMs} = observation
     return (
       problem !== undefined &&
       !problem.isReported &&
+      !isRepeated &&
       last?.state === 'failing' &&
       Math.abs(at - last.checkedAt) < intervalMs / 2
     )
@@ -258,7 +276,10 @@ export class Monitor {
   private async observeNow(
     services: readonly ServiceChecks[],
     only: Selection | undefined,
-    {maxAgeMs, sharesLogin, waitMs, watchesCrashes, withCluster}: ObserveOptions = {...FRESH, waitMs: Infinity},
+    {isPaced, maxAgeMs, sharesLogin, waitMs, watchesCrashes, withCluster}: ObserveOptions = {
+      ...FRESH,
+      waitMs: Infinity,
+    },
   ): Promise<Observation[]> {
     const isDue = (subject: Monitored): boolean => only?.has(subject.name) ?? true
     const due = services.filter((service) => isChecked(service) && isDue(monitored('service', service.name)))
@@ -285,6 +306,7 @@ export class Monitor {
       offline,
       cluster: clusterFound?.value,
       clusterAt: clusterFound?.at,
+      isPaced,
       sharesLogin,
       watchesCrashes,
     })
@@ -397,7 +419,12 @@ export class Monitor {
     const crashWatch = context.watchesCrashes
       ? {known, report: (found: ContainerNews) => void news.push(found)}
       : undefined
-    const {outcomes, verdict} = await this.probeAll(checks, needed, context, crashWatch)
+    const pace = this.autopilot.part(Pace)
+    const standing = context.isPaced ? pace.standing(checked) : []
+    const {outcomes, verdict} = await this.probeAll(checks, needed, context, {crashWatch, standing})
+    // Only the rounds that watch crashes are recorded.
+    if (context.watchesCrashes) pace.remember(checked, verdict.at, outcomes)
+
     const containers = news.length === 0 ? undefined : {...mergeNews(news), known}
     const contact = this.autopilot.part(OwnNetwork).contactOf(outcomes)
     const certificates = observeCertificates(this.autopilot, name, outcomes)
@@ -424,42 +451,44 @@ export class Monitor {
     checks: readonly HealthCheck[],
     dependsOn: readonly Monitored[],
     {offline, sharesLogin}: CheckContext,
-    crashWatch?: CrashWatch,
-  ): Promise<{outcomes: ProbedCheck[]; verdict: Pick<Observation, 'at' | 'dependsOn' | 'problem' | 'responseMs'>}> {
-    const {timing} = this.autopilot
+    {crashWatch, standing = []}: {readonly crashWatch?: CrashWatch | undefined; readonly standing?: ProbedCheck[]} = {},
+  ): Promise<{outcomes: ProbedCheck[]; verdict: Omit<Observation, 'event' | keyof Monitored>}> {
+    const {settings, timing} = this.autopilot
     const checker = this.autopilot.part(Checker)
     const started = timing.now()
     // Skip the checks of public URLs while the internet connection is down, because each would only wait for its
     // timeout.
-    const outcomes = await Promise.all(
-      checks.map(async (check) => {
-        const certificates: (string | undefined)[] = []
-        const isCutOff = offline !== undefined && this.isExternal(check)
-        const problem = isCutOff
-          ? noAnswer(`no ${UPLINK.name}`)
-          : await checker.probe(check, {
-              crashWatch,
-              onCertificate: (warning) => certificates.push(warning),
-              sharesLogin,
-            })
-        return {check, problem, certificates}
-      }),
+    const fresh = await Promise.all(
+      checks
+        .filter((check) => !standing.some((result) => result.check === check))
+        .map(async (check) => {
+          const certificates: (string | undefined)[] = []
+          const isCutOff = offline !== undefined && this.isExternal(check)
+          const problem = isCutOff
+            ? noAnswer(`no ${UPLINK.name}`)
+            : await checker.probe(check, {
+                crashWatch,
+                onCertificate: (warning) => certificates.push(warning),
+                sharesLogin,
+              })
+          return {check, problem, certificates}
+        }),
     )
-    const failed = outcomes.filter(({problem}) => problem !== undefined)
-    // If several checks of a service failed, report one on the local network first, because an internet outage cannot
-    // explain that failure.
-    const certain = failed.filter(({problem}) => !isInconclusive(problem))
-    const unchecked = failed.find(({problem}) => problem?.kind !== 'redirected') ?? failed[0]
-    const first =
-      certain.find(({problem}) => problem?.isReported) ??
-      certain.find(({check}) => !this.isExternal(check)) ??
-      certain[0] ??
-      unchecked
-    const reasons = failed.map(({problem}) => problem?.reason).join('\n')
-    const reported = first?.problem?.kind === 'redirected' ? {...first.problem, reason: reasons} : first?.problem
-    const responseMs = first === undefined && checks.length > 0 ? Math.round(timing.now() - started) : undefined
-    const needed = first !== undefined && this.isExternal(first.check) ? [...dependsOn, UPLINK] : dependsOn
-    return {outcomes, verdict: {at: started, dependsOn: needed, ...defined({problem: reported, responseMs})}}
+    const {failedCheck, ...verdict} = verdictOf(fresh, standing, {
+      failureThreshold: settings.monitoring.failureThreshold,
+      isExternal: (check) => this.isExternal(check),
+    })
+    const responseMs = failedCheck === undefined && fresh.length > 0 ? Math.round(timing.now() - started) : undefined
+    return {
+      outcomes: [...fresh, ...standing],
+      verdict: {
+        ...verdict,
+        ...defined({responseMs}),
+        at: started,
+        dependsOn: failedCheck !== undefined && this.isExternal(failedCheck) ? [...dependsOn, UPLINK] : dependsOn,
+        roundMs: roundMs(checks, settings.monitoring),
+      },
+    }
   }
 
   /**

@@ -79,6 +79,8 @@ export function judgeStability(
   for (const attempt of attempts) {
     const {checkedAt: at, problem: reason} = attempt.health
     const crashes = attempt.health === health && news !== undefined ? timedCrashes(news, at, last) : []
+    if (attempt.observation.isRepeated && crashes.length === 0) continue
+
     timeline = withResult(timeline, {at, outcome: outcomeOf(attempt, isExcused), reason, crashes}, quietMs)
   }
 

@@ -26,6 +26,12 @@ export interface Observation extends Monitored {
   readonly isExpected?: boolean
   /** Set if the service is stopped on purpose. There is no `problem` then. */
   readonly isStopped?: true
+  /** Set if the result only repeats that of checks which were not due. It then counts neither way. */
+  readonly isRepeated?: true
+  /** The `failure_threshold` of the check that has failed. */
+  readonly failureThreshold?: number
+  /** The time between two results of this subject. Default: `monitoring.interval`. */
+  readonly roundMs?: number
   readonly responseMs?: number
   /** Set if a storage is so full that backups to it fail. */
   readonly isFull?: true
@@ -120,12 +126,13 @@ function next(
   root: RootCause,
   rules: HealthRules,
 ): Pick<Health, 'count' | 'state'> {
-  const {name, problem} = observation
+  const {failureThreshold = rules.failureThreshold, isRepeated, name, problem} = observation
+  const step = isRepeated ? 0 : 1
   // Neither a retry nor maintenance changes the date of a certificate.
   if (observation.kind === 'certificate') return {state: problem === undefined ? 'up' : 'down', count: 0}
   if (observation.isStopped) return {state: 'stopped', count: 0}
   if (last?.state === 'down') {
-    const count = problem === undefined ? last.count + 1 : 0
+    const count = problem === undefined ? last.count + step : 0
     const isLooping = observation.containers?.seen.some(({isBetweenCrashes}) => isBetweenCrashes) === true
     return count >= rules.successThreshold && !isLooping ? {state: 'up', count: 0} : {state: 'down', count}
   }
@@ -140,8 +147,8 @@ function next(
   if (root.name !== name) return {state: 'unreachable', count: 0}
   if (last?.state === 'unknown' && isUnchecked(observation)) return {state: 'unknown', count: 0}
 
-  const count = (last?.state === 'failing' ? last.count : 0) + 1
-  if (count < rules.failureThreshold && !problem.isReported) return {state: 'failing', count}
+  const count = (last?.state === 'failing' ? last.count : 0) + step
+  if (isRepeated || (count < failureThreshold && !problem.isReported)) return {state: 'failing', count}
   return {state: isUnchecked(observation) ? 'unknown' : 'down', count: 0}
 }
 

@@ -35,7 +35,7 @@ export const networkProbe: NetworkProbe = {
     const tls = anyCertificate ? unverifiedTls() : undefined
     const follow = async (signal: AbortSignal): Promise<ProbeResult> => {
       const response = await request(chain.url, {
-        headers: chain.headers,
+        ...chain.next,
         signal,
         tls,
         ...lookupOptions(chain.url.hostname),

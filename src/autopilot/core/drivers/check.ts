@@ -1,10 +1,12 @@
 import type * as z from 'zod/mini'
+import type {Violation} from '../../../config/format/cross-checks.js'
 import type {Plugin} from '../programs/plugin.js'
 import type {Programs} from '../programs/program.js'
 import type {RemoteHost} from '../programs/remote-host.js'
 import type {CheckOutcome} from '../settings/check-outcome.js'
 import type {CrashWatch} from '../settings/crashes.js'
 import type {HealthCheck} from '../settings/health-check.js'
+import type {ReadSecret} from '../settings/settings.js'
 
 /**
  * A health check that runs as a script inside a guest. The script prints nothing if the check passes, and the problem
@@ -31,6 +33,8 @@ interface CheckedService {
   hostOf(host: string | undefined): {readonly host?: RemoteHost}
   /** Returns the plugin that is configured for a health check. Default: the service's own plugin. */
   pluginOf(settings: object): Plugin
+  /** Returns the secret that `fields` give as `name`, `name_file`, `name_command` or `name_env`. */
+  secretOf(fields: object, name: string): ReadSecret | undefined
 }
 
 export interface HealthCheckContext {
@@ -70,6 +74,8 @@ export interface CheckKind {
    * different type of check. By default, the settings are used unchanged.
    */
   read?(settings: object, service: CheckedService): object
+  /** Finds the mistakes in a check's entry in the config file that its schema cannot express. */
+  violations?(entry: Readonly<Record<string, unknown>>): Violation[]
   /** True if the health check starts external programs. Only a limited number of such checks run at the same time. */
   readonly usesPrograms?: boolean
   /**

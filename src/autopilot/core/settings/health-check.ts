@@ -7,6 +7,10 @@ import {isPrivate, parseIp} from '../../../domain/text/ip-address.js'
 export interface HealthCheck extends Readonly<Record<string, unknown>> {
   readonly type: string
   readonly timeoutMs: number
+  /** Default: `monitoring.interval`. */
+  readonly everyMs?: number
+  /** Default: that of `monitoring`. */
+  readonly failureThreshold?: number
 }
 
 /** Matches host names that exist only in a local network. The last two endings come from home routers. */

@@ -38,6 +38,24 @@ export const command: CheckKind = {
   description: 'The health check passes if a command exits with code 0.',
   otherTypes: ['database', 'custom'],
   settings,
+  violations(entry) {
+    if ('command' in entry !== 'script' in entry) return []
+    return 'command' in entry
+      ? [
+          {
+            path: ['script'],
+            message: 'this setting cannot be combined with "command"',
+            remedy: 'keep either "command" or "script"',
+          },
+        ]
+      : [
+          {
+            path: ['command'],
+            message: 'is missing',
+            remedy: 'add a command that exits with 0 when the service is healthy',
+          },
+        ]
+  },
   read: ({command: line, host, script = []}: CheckWith<typeof settings>, service) => ({
     command: commandArguments(line ?? script),
     ...service.hostOf(host),

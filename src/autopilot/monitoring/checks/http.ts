@@ -2,12 +2,14 @@ import type {IncomingMessage} from 'node:http'
 import type {TLSSocket} from 'node:tls'
 import {ok, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
+import type {Violation} from '../../../config/format/cross-checks.js'
 import {readCaFile, unverifiedTls, verifiedTls} from '../../../config/network/authorities.js'
 import {readResponse, request} from '../../../config/network/http-request.js'
 import {described, optional} from '../../../domain/described.js'
 import type {Failure} from '../../../domain/failure.js'
 import {namedScript} from '../../../domain/shell/script-name.js'
 import {shellScript} from '../../../domain/shell/script.js'
+import {redact} from '../../../domain/text/redact.js'
 import {isRedirect, MAX_REDIRECTS, RedirectChain} from '../../../domain/text/redirect.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
 import {jsonOf} from '../../../domain/unknown-value.js'
@@ -16,10 +18,21 @@ import {cannotCheck, checkFailed, outcomeFor, type CheckOutcome} from '../../cor
 import {caFile, text, webAddress} from '../../core/settings/fields.js'
 import checkHttp from './check-http.sh'
 import {expiryWarning} from './expiry.js'
+import {headersSetting, headerViolations, readHeaders, secretValues, type Headers} from './http-headers.js'
 import {lookupOf, describeSocketError, socketProblem} from './socket.js'
+import {insidePort} from './tcp.js'
 
 const settings = {
-  url: described(webAddress, 'URL that the health check requests with GET.'),
+  url: described(webAddress, 'URL that the health check requests.'),
+  method: optional(
+    z.enum(['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']),
+    'HTTP method of the request. Default: `GET`, or `POST` with a `body`.',
+  ),
+  body: optional(
+    text,
+    'Body of the request. JSON is sent as `application/json`, unless `headers` has a `Content-Type`.',
+  ),
+  headers: headersSetting,
   expected_status: optional(
     z.union([z.int(), z.array(z.int()).check(z.minLength(1))]),
     'HTTP status codes with which the health check passes. An HTTP health check follows redirects on the same host unless `expected_status` lists a redirect code. Default: any code below 400, but a redirect to another host counts as not checked.',
@@ -43,7 +56,7 @@ const settings = {
     true,
   ),
 }
-export type HttpCheck = CheckWith<typeof settings>
+export type HttpCheck = CheckWith<Omit<typeof settings, 'headers'>> & {readonly headers?: Headers}
 
 const MAX_BODY_MIB = 16
 
@@ -56,11 +69,35 @@ export const http: CheckKind = {
   type: 'http',
   description: 'The health check passes if a URL returns the expected HTTP response.',
   settings,
+  read({headers, ...others}: CheckWith<typeof settings>, {secretOf}) {
+    if (headers === undefined) return others
+
+    const readers = Object.entries(headers).map(([name, value]) => [
+      name,
+      secretOf(typeof value === 'string' ? {value} : value, 'value'),
+    ])
+    return {...others, headers: Object.fromEntries(readers) as Headers}
+  },
+  violations,
   hostOf,
   targetOf: ({url}: HttpCheck) => withoutSecrets(new URL(url)),
   find,
   inside,
 }
+
+function violations(entry: Readonly<Record<string, unknown>>): Violation[] {
+  const unusable = entry['method'] === 'HEAD' ? ['body', 'contains', 'json'].filter((key) => key in entry) : []
+  return [
+    ...headerViolations(entry['headers']),
+    ...unusable.map((key) => ({
+      path: [key],
+      message: 'a HEAD request and its response have no body',
+      remedy: `remove ${key}, or use another method`,
+    })),
+  ]
+}
+
+const methodOf = ({body, method}: HttpCheck): string => method ?? (body === undefined ? 'GET' : 'POST')
 
 const followsRedirects = ({expected_status: expected = []}: HttpCheck): boolean => ![expected].flat().some(isRedirect)
 
@@ -73,20 +110,35 @@ function authoritiesOf({ca_file: file, verify_ssl: verifies}: HttpCheck): Result
   return file === undefined || verifies === false ? ok(undefined) : readCaFile(file)
 }
 
-async function find(check: HttpCheck, {onCertificate, signal}: HealthCheckContext): Promise<CheckOutcome> {
+async function find(check: HttpCheck, context: HealthCheckContext): Promise<CheckOutcome> {
+  const headers = await readHeaders(check.headers ?? {})
+  if (headers.isErr()) return cannotCheck(headers.error.message)
+
+  const {body} = check
+  const type = body !== undefined && jsonOf(body) !== undefined ? {'content-type': 'application/json'} : {}
+  const chain = new RedirectChain(check.url, {body, headers: {...type, ...headers.value}, method: methodOf(check)})
+  return follow(chain, check, context, (shown) => redact(shown, secretValues(headers.value)))
+}
+
+/** @param mask removes secrets from the server's text, before that is cut */
+async function follow(
+  chain: RedirectChain,
+  check: HttpCheck,
+  {onCertificate, signal}: HealthCheckContext,
+  mask: (text: string) => string,
+): Promise<CheckOutcome> {
   const authorities = authoritiesOf(check)
   if (authorities.isErr()) return cannotCheck(authorities.error.message)
 
-  const chain = new RedirectChain(check.url)
   const original = chain.url
   const describe = (problem: string | undefined): string | undefined => {
-    const target = withoutSecrets(chain.url).slice(0, 200)
+    const target = mask(withoutSecrets(chain.url)).slice(0, 200)
     const subject = chain.url === original ? original.host : `${original.host} redirects to ${target}, which`
     return problem && `${subject} ${problem}`
   }
 
   for (;;) {
-    const response = await get(chain, check, authorities.value, signal)
+    const response = await send(chain, check, authorities.value, signal)
     if (response instanceof Error) return socketProblem(response, describe(describeSocketError(response))!)
 
     try {
@@ -97,20 +149,20 @@ async function find(check: HttpCheck, {onCertificate, signal}: HealthCheckContex
 
       const otherHost = check.expected_status === undefined ? chain.otherHost(response) : undefined
       if (otherHost !== undefined) {
-        return {kind: 'redirected', reason: redirectReason(check, otherHost.slice(0, 200))}
+        return {kind: 'redirected', reason: redirectReason(check, mask(otherHost).slice(0, 200))}
       }
 
       const step = followsRedirects(check) ? chain.follow(response) : 'final'
       if (step === 'loop') return checkFailed(`${original.host} redirects more than ${MAX_REDIRECTS} times`)
-      if (step === 'final') return outcomeFor(describe(await responseProblem(check, response)))
+      if (step === 'final') return outcomeFor(describe(await responseProblem(check, response, mask)))
     } finally {
       response.destroy()
     }
   }
 }
 
-async function get(
-  {headers, url}: RedirectChain,
+async function send(
+  {next, url}: RedirectChain,
   check: HttpCheck,
   authorities: string | undefined,
   signal: AbortSignal,
@@ -118,10 +170,14 @@ async function get(
   const lookup = await lookupOf(hostOf(check), signal)
   const own = authorities === undefined ? undefined : verifiedTls(authorities)
   const tls = check.verify_ssl === false ? unverifiedTls() : own
-  return request(url, {headers, signal, tls, ...lookup}).catch((error: Error) => error)
+  return request(url, {...next, signal, tls, ...lookup}).catch((error: Error) => error)
 }
 
-async function responseProblem(check: HttpCheck, response: IncomingMessage): Promise<string | undefined> {
+async function responseProblem(
+  check: HttpCheck,
+  response: IncomingMessage,
+  mask: (text: string) => string,
+): Promise<string | undefined> {
   const {contains, expected_status: expected, json} = check
   const status = response.statusCode ?? 0
   if (!(expected === undefined ? status < 400 : [expected].flat().includes(status))) return `answers ${status}`
@@ -137,7 +193,8 @@ async function responseProblem(check: HttpCheck, response: IncomingMessage): Pro
   }
 
   if (contains !== undefined && !text.includes(contains)) return `returned a response without "${contains}"`
-  return json === undefined ? undefined : jsonProblem(text, json)
+  const problem = json && jsonProblem(text, json)
+  return problem && mask(problem).slice(0, 200)
 }
 
 function jsonProblem(text: string, wanted: NonNullable<HttpCheck['json']>): string | undefined {
@@ -154,7 +211,7 @@ function jsonProblem(text: string, wanted: NonNullable<HttpCheck['json']>): stri
             : undefined,
         document,
       )
-    if (found !== value) return `returned the unexpected JSON value ${path}: ${shown(found)}`.slice(0, 200)
+    if (found !== value) return `returned the unexpected JSON value ${path}: ${shown(found)}`
   }
 
   return undefined
@@ -171,6 +228,12 @@ function shown(value: unknown): string {
 
 function inside(check: HttpCheck): InsideCheck {
   const {contains, expected_status: expected = [], json, url} = check
+  // A script is a command line in the guest, which must not have a secret. So only the port of such a check is tested.
+  if (check.headers !== undefined || check.body !== undefined || methodOf(check) !== 'GET') {
+    const {port, protocol} = new URL(url)
+    return insidePort(Number(port || (protocol === 'https:' ? 443 : 80)))
+  }
+
   const authorities = authoritiesOf(check)
   if (authorities.isErr()) {
     const report = shellLine(['printf', String.raw`%s\n`, `cannot check: ${authorities.error.message}`])

@@ -26,6 +26,16 @@ export const push: CheckKind = {
     service: name,
     intervalMs: parseConfigDuration(interval)._unsafeUnwrap(),
   }),
+  violations: (entry) =>
+    'every' in entry
+      ? [
+          {
+            path: ['every'],
+            message: 'a push check is judged in every round',
+            remedy: 'use interval to say how often your script reports',
+          },
+        ]
+      : [],
   targetOf: () => undefined,
   async find({intervalMs, service}: PushCheck, {lastReport}) {
     const {agoMs, hasNewFailure, isGood} = lastReport(service)

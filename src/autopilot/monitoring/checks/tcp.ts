@@ -1,6 +1,6 @@
 import {described} from '../../../domain/described.js'
 import {namedScript} from '../../../domain/shell/script-name.js'
-import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
+import type {CheckKind, CheckWith, InsideCheck} from '../../core/drivers/check.js'
 import {hostName, port} from '../../core/settings/fields.js'
 import {lookupOf, describeSocketError, socketProblem} from './socket.js'
 
@@ -34,11 +34,13 @@ export const tcp: CheckKind = {
     })
   },
 
-  inside({port}: TcpCheck) {
-    const hex = port.toString(16).toUpperCase().padStart(4, '0')
-    // Search /proc/net for a listening socket (state 0A). Unlike `ss` or `netstat`, /proc/net exists on every Linux
-    // system.
-    const script = `grep -qsE '^ *[0-9]+: [0-9A-F]+:${hex} [0-9A-F]+:0000 0A' /proc/net/tcp /proc/net/tcp6 || echo no process is listening on this port`
-    return {name: `port ${port}`, script: namedScript('check-port', script)}
-  },
+  inside: ({port}: TcpCheck) => insidePort(port),
+}
+
+export function insidePort(port: number): InsideCheck {
+  const hex = port.toString(16).toUpperCase().padStart(4, '0')
+  // Search /proc/net for a listening socket (state 0A). Unlike `ss` or `netstat`, /proc/net exists on every Linux
+  // system.
+  const script = `grep -qsE '^ *[0-9]+: [0-9A-F]+:${hex} [0-9A-F]+:0000 0A' /proc/net/tcp /proc/net/tcp6 || echo no process is listening on this port`
+  return {name: `port ${port}`, script: namedScript('check-port', script)}
 }

@@ -11,12 +11,14 @@ import {reviewProblems} from '../../backup/review-problems.js'
 import {refreshTargets} from '../../backup/verify.js'
 import {configWarnings} from '../../config/load.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {monitored} from '../../core/settings/monitored.js'
 import type {ServiceChecks, ServiceSettings} from '../../core/settings/settings.js'
 import {primaryTargets} from '../../core/settings/target.js'
 import {pushServices} from '../../monitoring/checks/push.js'
 import {PushReports} from '../../monitoring/checks/reports.js'
 import {DoctorMonitor} from '../../monitoring/doctor-monitor.js'
 import {Monitor} from '../../monitoring/monitor.js'
+import {roundMs} from '../../monitoring/pace.js'
 import {Outbox} from '../../notifications/outbox.js'
 import {reviewNodeReboots} from '../../updates/nodes/reboots.js'
 import {reviewReboots} from '../../updates/reboots.js'
@@ -203,12 +205,28 @@ export class Daemon {
     }
 
     await this.attempt('monitoring', () => check(services, 0))
-    await Promise.all(
-      Array.from({length: batches}, async (_, part) => {
+    await Promise.all([
+      this.monitorOften(signal),
+      ...Array.from({length: batches}, async (_, part) => {
         const chosen = services.filter((__, at) => at % batches === part)
         const offset = ((part + 1) * intervalMs) / batches
         await timing.sleep(Math.min(offset, started + offset - timing.now()), signal)
         await this.every(intervalMs, signal, () => check(chosen, part))
+      }),
+    ])
+  }
+
+  /** Adds rounds for the services with a check that runs more often than `monitoring.interval`. */
+  private async monitorOften(signal: AbortSignal): Promise<void> {
+    const {monitoring} = this.autopilot.settings
+    const maxAgeMs = monitoring.intervalMs * CACHE_FRACTION
+    await Promise.all(
+      monitoring.services.map(async (service) => {
+        const everyMs = roundMs(service.checks, monitoring)
+        if (everyMs === monitoring.intervalMs) return
+
+        const options = {only: [monitored('service', service.name)], repeat: false, maxAgeMs}
+        await this.every(everyMs, signal, () => this.autopilot.part(Monitor).check([service], signal, options))
       }),
     )
   }

@@ -10,10 +10,13 @@ import {probe} from '../../../autopilot/monitoring/checks/probe.js'
 import {push} from '../../../autopilot/monitoring/checks/push.js'
 import {CHECKS, checkKindOf} from '../../../autopilot/platforms/check-kinds.js'
 import {AddCommand, addFlags, checkName, type Addition} from '../../../autopilot/setup/add/command.js'
+import {headerFlags, headersFromFlags} from '../../../autopilot/setup/add/header-flags.js'
 import {unanswered} from '../../../autopilot/setup/add/questions.js'
 import {kindQuestions, readSettings, settingFlags} from '../../../autopilot/setup/add/setting-flags.js'
 import type {Typed} from '../../../cli/ask-missing.js'
+import {textFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
+import {defined} from '../../../domain/defined.js'
 import {fail} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
@@ -23,10 +26,10 @@ const KINDS = CHECKS.filter(({settings}) => settings !== undefined)
 export default class AutopilotAddCheck extends AddCommand {
   static override summary = 'Add a health check to a service.'
   static override description =
-    'Runs the health check once, and adds it to the config file if it passes. The daemon then runs it every minute. To monitor something that is not a service yet, such as a router, use --new.'
+    'Runs the health check once, and adds it to the config file if it passes. The daemon then runs it every minute, or as often as --every says. To monitor something that is not a service yet, such as a router, use --new.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> nextcloud http --url https://cloud.lan/status.php',
-    '<%= config.bin %> <%= command.id %> db tcp --host db.lan --port 5432',
+    '<%= config.bin %> <%= command.id %> db tcp --host db.lan --port 5432 --every 20s',
     '<%= config.bin %> <%= command.id %> router ping --host 192.168.1.1 --new',
   ]
   static override args = {
@@ -35,7 +38,17 @@ export default class AutopilotAddCheck extends AddCommand {
   }
   static override flags = {
     new: Flags.boolean({description: 'Create the service. It is monitored, but not backed up.'}),
+    every: textFlag(
+      'Time between two runs of the check, such as 20s or 1h. Default: `monitoring.interval`.',
+      'DURATION',
+    ),
+    'failure-threshold': Flags.integer({
+      description: 'Failures in a row after which the service is down. Default: `monitoring.failure_threshold`.',
+      helpValue: 'COUNT',
+      min: 1,
+    }),
     ...settingFlags(KINDS),
+    ...headerFlags,
     ...addFlags,
   }
 
@@ -54,7 +67,16 @@ export default class AutopilotAddCheck extends AddCommand {
     const {args, flags} = await this.parse(AutopilotAddCheck)
     const name = args.service
     const kind = KINDS.find(({type}) => type === args.type)!
-    const check = {type: kind.type, ...this.unwrap(readSettings(kind, KINDS, flags, this.runtime.cwd))}
+    const {cwd} = this.runtime
+    const check = {
+      type: kind.type,
+      ...this.unwrap(readSettings(kind, KINDS, flags, cwd)),
+      ...defined({
+        headers: this.unwrap(headersFromFlags(kind.type, flags, cwd)),
+        every: flags.every,
+        failure_threshold: flags['failure-threshold'],
+      }),
+    }
     if (Object.values(check).some((value) => hasPasswordInUrl(String(value)))) {
       this.fail('usage', 'the URL contains a password, which other users can see in a command line', {
         hint: prose`Add this check in the editor instead: ${homelab`autopilot edit`}`,

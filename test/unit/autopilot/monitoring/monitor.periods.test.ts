@@ -30,6 +30,7 @@ async function house(...services: ServiceChecks[]) {
   const outcomes = new Map<string, CheckOutcome>()
   const crashing = new Set<string>()
   const news: string[] = []
+  const runs: string[] = []
   const monitoring = {intervalMs: 60_000, failureThreshold: 3, successThreshold: 1, maintenance: [], cluster: false}
   const autopilot: StubAutopilot = new StubAutopilot({
     timing,
@@ -48,6 +49,7 @@ async function house(...services: ServiceChecks[]) {
         if (check.type === 'push') return push.find(check, {lastReport} as HealthCheckContext)
 
         const name = String(check['host'])
+        runs.push(name)
         const providers = name === 'loader' ? ['vpn'] : []
         const seen = [{id: name, name, startedAt: '', isRunning: true, restartCount: 0, providers}]
         crashWatch?.report({
@@ -70,7 +72,16 @@ async function house(...services: ServiceChecks[]) {
   }
 
   const events = () => news.map((line) => line.split(':')[0])
-  return {autopilot, crashing, events, minutes, news, outcomes, timing}
+  /** Rounds of ten seconds, as the daemon makes for a service with such a check. */
+  async function rounds(count: number): Promise<void> {
+    for (let round = 0; round < count; round++) {
+      timing.advance(10_000)
+      await autopilot.part(Monitor).check(services, new AbortController().signal, {repeat: false, maxAgeMs: 54_000})
+    }
+  }
+
+  const runsOf = (name: string) => runs.filter((other) => other === name).length
+  return {autopilot, crashing, events, minutes, news, outcomes, rounds, runsOf, timing}
 }
 
 describe('monitoring over a period', () => {
@@ -170,5 +181,69 @@ describe('monitoring over a period', () => {
         expect(events()).to.deep.equal(failing.map((name) => `${name} service_down`))
       })
     }
+  })
+})
+
+describe('checks with their own pace', () => {
+  const HOURLY = {...ping('slow'), everyMs: 3_600_000}
+  const FAST = {...ping('fast'), everyMs: 10_000}
+
+  it('runs each check at its own interval', async () => {
+    const {rounds, runsOf} = await house(service('wiki', {checks: [FAST, ping('usual'), HOURLY]}))
+    await rounds(720)
+    expect(['fast', 'usual', 'slow'].map(runsOf)).to.deep.equal([720, 120, 2])
+  })
+
+  it('counts a failure once, however many rounds it stands', async () => {
+    const {events, minutes, outcomes} = await house(service('wiki', {checks: [ping('usual'), HOURLY]}))
+    outcomes.set('slow', checkFailed('answers 502'))
+    await minutes(120)
+    expect(events()).to.deep.equal([])
+    await minutes(1)
+    expect(events()).to.deep.equal(['wiki service_down'])
+    outcomes.clear()
+    await minutes(59)
+    expect(events()).to.have.length(1)
+    await minutes(1)
+    expect(events()).to.deep.equal(['wiki service_down', 'wiki service_recovered'])
+  })
+
+  it('does not call a service unstable for one failure of a rare check', async () => {
+    const {events, minutes, outcomes} = await house(service('wiki', {checks: [HOURLY]}))
+    outcomes.set('slow', checkFailed('answers 502'))
+    await minutes(1)
+    outcomes.clear()
+    await minutes(180)
+    expect(events()).to.deep.equal([])
+  })
+
+  for (const [name, failureThreshold, needed] of [
+    ['fast', 8, 8],
+    ['fast', 1, 1],
+    ['usual', 8, 13],
+  ] as const) {
+    it(`is down after ${needed} rounds if the ${name} check fails, and the fast one allows ${failureThreshold} failures`, async () => {
+      const {events, outcomes, rounds} = await house(
+        service('wiki', {checks: [{...FAST, failureThreshold}, ping('usual')]}),
+      )
+      await rounds(6)
+      outcomes.set(name, checkFailed('answers 502'))
+      await rounds(needed - 1)
+      expect(events()).to.deep.equal([])
+      await rounds(1)
+      expect(events()).to.deep.equal(['wiki service_down'])
+    })
+  }
+
+  it('does not end an outage that another process has found with an older pass', async () => {
+    const wiki = service('wiki', {checks: [HOURLY]})
+    const {autopilot, events, minutes, outcomes, timing} = await house(wiki)
+    await minutes(5)
+    outcomes.set('slow', checkFailed('answers 502'))
+    timing.advance(1000)
+    const own = {...wiki, checks: [{...HOURLY, failureThreshold: 1}]}
+    await new Monitor(autopilot).check([own], new AbortController().signal, {repeat: false})
+    await minutes(5)
+    expect(events()).to.deep.equal(['wiki service_down'])
   })
 })

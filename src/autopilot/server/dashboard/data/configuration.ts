@@ -427,4 +427,6 @@ const checkOf = (check: HealthCheck): object => ({
   type: check.type,
   target: targetOf(check),
   timeout: time(check.timeoutMs),
+  every: check.everyMs === undefined ? undefined : time(check.everyMs),
+  failure_threshold: check.failureThreshold,
 })

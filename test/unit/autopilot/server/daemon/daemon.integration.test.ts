@@ -443,4 +443,18 @@ describe('the daemon', () => {
     await clock.tickAsync(1000)
     expect(names(1)).to.deep.equal(['0s a b c', '0.5s a c', '1s b'])
   })
+
+  it('adds rounds only for a service with a check that runs more often', async () => {
+    const rounds: string[] = []
+    check = async (services, _signal, options) => {
+      if (options?.only !== undefined) rounds.push(`${(Date.now() - START) / 1000}s ${services[0]!.name}`)
+      return []
+    }
+
+    const services = [20_000, HOUR_MS].map((everyMs) => ({name: `${everyMs}`, dependsOn: [], checks: [{everyMs}]}))
+    const monitoring = {cluster: false, intervalMs: 60_000, services} as unknown as AutopilotSettings['monitoring']
+    void daemon({monitoring}).run(stop.signal)
+    await clock.tickAsync(50_000)
+    expect(rounds).to.deep.equal(['0s 20000', '20s 20000', '40s 20000'])
+  })
 })

@@ -9,6 +9,7 @@ import {serviceSubject} from '../problems/subject.js'
 import {isInstallable, skippedUpdateWarnings} from './found.js'
 import {lastCheck} from './last-check.js'
 import {lastNodeChecks, type NodeCheck} from './nodes/check.js'
+import {nodeRebootSubject} from './nodes/reboots.js'
 
 const MAX_NAMES = 3
 
@@ -84,8 +85,9 @@ export function serviceSummary(
   }
 }
 
-export function nodeSummary(_autopilot: Autopilot, {checkedAt, node, reason, updates}: NodeCheck): UpdateSummary {
-  return {...summaryOf(node, 'node', reason ?? updates), checkedAt}
+export function nodeSummary({ledger}: Autopilot, {checkedAt, node, reason, updates}: NodeCheck): UpdateSummary {
+  const needsReboot = ledger.find(nodeRebootSubject(node)) !== undefined
+  return {...summaryOf(node, 'node', reason ?? updates), checkedAt, needsReboot}
 }
 
 export function summaryOf(name: string, type: string, found: readonly AvailableUpdate[] | string): UpdateSummary {

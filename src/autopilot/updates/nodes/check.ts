@@ -6,6 +6,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 import type {AvailableUpdate} from '../../core/settings/update.js'
 import type {AutopilotState} from '../../core/state/state.js'
 import {StoredValue} from '../../core/state/stored-value.js'
+import {reviewNodeReboots} from './reboots.js'
 
 export interface NodeCheck {
   readonly node: string
@@ -31,7 +32,17 @@ export function lastNodeChecks(state: AutopilotState): readonly NodeCheck[] {
 export async function checkNodes(autopilot: Autopilot): Promise<readonly NodeCheck[]> {
   const checks = autopilot.settings.monitoring.cluster ? await readNodes(autopilot) : []
   NODE_CHECKS.set(autopilot.state, '', checks)
+  await reviewNodeReboots(autopilot)
   return checks
+}
+
+/** Removes installed packages from the last check of a node, so that they are not offered until the next one. */
+export function forgetNodeUpdates(state: AutopilotState, node: string, installed: readonly AvailableUpdate[]): void {
+  const isLeft = (update: AvailableUpdate): boolean => !installed.some(({name}) => name === update.name)
+  const checks = lastNodeChecks(state).map((check) =>
+    check.node === node ? {...check, updates: check.updates.filter((update) => isLeft(update))} : check,
+  )
+  NODE_CHECKS.set(state, '', checks)
 }
 
 async function readNodes(autopilot: Autopilot): Promise<NodeCheck[]> {

@@ -14,6 +14,7 @@ import {type Applied, type AvailableUpdate, updatesText} from '../../core/settin
 import type {Step} from '../../core/state/state.js'
 import {isInstallable, skippedUpdateWarnings} from '../found.js'
 import {REBOOT_NEEDED} from '../reboots.js'
+import {forgetNodeUpdates} from './check.js'
 import {reportNodeReboot} from './reboots.js'
 import {
   nextUpgradeStep,
@@ -279,6 +280,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
       if (step.act === 'return' || step.act === 'finish') {
         const needsReboot = step.act === 'finish' && view.system.unwrapOr(undefined)?.needsRestart === true
         reportNodeReboot(this.autopilot, node, needsReboot)
+        forgetNodeUpdates(this.autopilot.state, node, installed)
         return ok({
           node,
           run,

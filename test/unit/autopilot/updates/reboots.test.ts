@@ -7,6 +7,8 @@ import {Updaters} from '../../../../src/autopilot/platforms/updaters.js'
 import {weeklySummary} from '../../../../src/autopilot/server/daemon/summary.js'
 import {applyMinAgeToAll} from '../../../../src/autopilot/updates/age.js'
 import {recordCheck} from '../../../../src/autopilot/updates/last-check.js'
+import {forgetNodeUpdates} from '../../../../src/autopilot/updates/nodes/check.js'
+import {reportNodeReboot} from '../../../../src/autopilot/updates/nodes/reboots.js'
 import {updateOverview} from '../../../../src/autopilot/updates/overview.js'
 import {reviewReboots} from '../../../../src/autopilot/updates/reboots.js'
 import {UpdateRuns} from '../../../../src/autopilot/updates/update.js'
@@ -74,6 +76,16 @@ describe('what an update leaves for the owner', () => {
 
     lab.configure({services: [serviceNamed('db', {backup: false})]})
     expect(weeklySummary(lab.autopilot).body).not.to.contain('Updates available')
+  })
+
+  it('an upgraded node has its reboot in the overview, and no longer its installed packages', () => {
+    const {state} = lab.autopilot
+    const updates = [{name: 'pve-manager'}, {name: 'kept-back'}]
+    lab.configure({monitoring: {...lab.settings.monitoring, cluster: true}})
+    state.writeValue('node-update-checks', '', [{node: 'pve1', checkedAt: 0, updates}])
+    forgetNodeUpdates(state, 'pve1', updates.slice(0, 1))
+    reportNodeReboot(lab.autopilot, 'pve1', true)
+    expect(updateOverview(lab.autopilot)[0]).to.include({name: 'pve1', updates: 1, needsReboot: true})
   })
 
   it('a check finds a reboot that other updates have made necessary', async () => {

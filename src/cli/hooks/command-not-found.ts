@@ -24,8 +24,7 @@ const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
   const rest = isTyped ? line.slice(typed.length) : argv
   const commands = config.commands.filter((command) => !command.hidden)
   const tree = new CommandTree(commands)
-  const failed =
-    (await tree.surplusWords(words)) ?? (await unknownCommand(words, tree, config, id.startsWith('proxmox:')))
+  const failed = (await tree.surplusWords(words)) ?? (await unknownCommand(words, tree, config, line[0] === 'proxmox'))
   await reportFailure(
     new Hints(runtime.platform, typedContext(runtime.argv)).inFields(failed),
     runtime,
@@ -129,9 +128,10 @@ class CommandTree {
     return [...(this.#commands.get(id)?.id.startsWith('proxmox:') === true ? ['proxmox'] : []), ...path]
   }
 
-  /** The autopilot's command that is named like the first word, if it has one. */
+  /** The autopilot's command that is named like the first word, unless the words are only swapped, as in `start vm`. */
   ofAutopilot([word = '', ...rest]: Path): Path | undefined {
-    return this.isCommand(['autopilot', word]) ? this.#line(`autopilot ${word}`, rest) : undefined
+    const isSwapped = this.isCommand([rest[0] ?? '', word])
+    return this.isCommand(['autopilot', word]) && !isSwapped ? this.#line(`autopilot ${word}`, rest) : undefined
   }
 
   /** Suggested commands with placeholders. The typed arguments are only included for commands that change nothing. */

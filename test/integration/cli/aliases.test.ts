@@ -72,7 +72,7 @@ const MEANT: Readonly<Record<string, string>> = {
   'proxmox update': 'proxmox node updates NODE, or: homelab autopilot upgrade-nodes',
   'proxmox vm autostart db on': 'proxmox vm set NAME --on-boot',
   'proxmox tasks': 'proxmox task list',
-  status: 'proxmox cluster status',
+  status: 'autopilot status, or: homelab proxmox cluster status',
   'proxmox vm undo':
     'proxmox undo ID, or: homelab proxmox snapshot rollback NAME, or: homelab proxmox backup restore BACKUP',
   vms: 'proxmox vm list',
@@ -90,8 +90,8 @@ const MEANT: Readonly<Record<string, string>> = {
   'exec db ls': 'proxmox vm exec NAME',
   'ssh db': 'proxmox vm ssh NAME',
   'vm login db': 'proxmox vm ssh NAME',
-  'start db': 'proxmox vm start NAME',
-  'stop db': 'proxmox vm stop NAME',
+  'start db': 'autopilot start, or: homelab proxmox vm start NAME',
+  'stop db': 'autopilot stop, or: homelab proxmox vm stop NAME',
   'shutdown db': 'proxmox vm shutdown NAME',
   'vm power off db': 'proxmox vm stop NAME',
   'vm boot db': 'proxmox vm start NAME',
@@ -118,7 +118,8 @@ const MEANT: Readonly<Record<string, string>> = {
   'snapshot remove db before': 'proxmox snapshot delete NAME',
   'vm backups db': 'proxmox backup list db',
   'backup db': 'proxmox backup run GUEST',
-  'restore db': 'proxmox snapshot rollback NAME, or: homelab proxmox backup restore BACKUP',
+  'restore db':
+    'autopilot restore, or: homelab proxmox snapshot rollback NAME, or: homelab proxmox backup restore BACKUP',
   'backup status': 'proxmox backup list',
   'backup schedule': 'proxmox job create GUEST',
   nodes: 'proxmox node list',
@@ -128,7 +129,7 @@ const MEANT: Readonly<Record<string, string>> = {
   'server create web': 'proxmox vm create NAME TEMPLATE',
   'node update pve1': 'proxmox node updates pve1',
   'node upgrade pve1': 'proxmox node updates pve1, or: homelab autopilot upgrade-nodes',
-  update: 'proxmox node updates NODE, or: homelab autopilot upgrade-nodes',
+  update: 'autopilot update, or: homelab proxmox node updates NODE, or: homelab autopilot upgrade-nodes',
   upgrade: 'proxmox node updates NODE, or: homelab autopilot upgrade-nodes',
   'drain pve1': 'proxmox node drain NODE',
   'node undrain pve1': 'proxmox node return NODE',
@@ -174,7 +175,8 @@ const MEANT: Readonly<Record<string, string>> = {
   'grant anna db': 'proxmox acl add GUEST --user USER@pve --role PVEVMUser --create-user',
   'vm share db anna': 'proxmox acl add GUEST --user USER@pve --role PVEVMUser --create-user',
   'unshare db anna': 'proxmox acl remove GUEST --user USER@pve --role PVEVMUser',
-  'restore db yesterday': 'proxmox snapshot rollback NAME, or: homelab proxmox backup restore BACKUP',
+  'restore db yesterday':
+    'autopilot restore, or: homelab proxmox snapshot rollback NAME, or: homelab proxmox backup restore BACKUP',
   'disk bigger': 'proxmox vm disk resize NAME DISK SIZE',
   'lxc memory dns 1G': 'proxmox lxc set NAME --memory SIZE',
   'vm permissions db': 'proxmox acl list',
@@ -190,8 +192,8 @@ const MEANT: Readonly<Record<string, string>> = {
   'vm convert db': 'proxmox vm template NAME',
   'vm export db': 'proxmox export KIND NAME, or: homelab proxmox backup run GUEST',
   'cp file.txt db:/tmp': 'proxmox vm file push NAME LOCAL REMOTE',
-  'logs db': 'proxmox task list --guest db',
-  logs: 'proxmox task list --guest NAME',
+  'logs db': 'autopilot logs, or: homelab proxmox task list --guest db',
+  logs: 'autopilot logs, or: homelab proxmox task list --guest NAME',
   events: 'proxmox cluster log',
   'vm history db': 'proxmox history NAME, or: homelab proxmox task list --guest db',
   jobs: 'proxmox job list',
@@ -200,7 +202,7 @@ const MEANT: Readonly<Record<string, string>> = {
   stats: 'proxmox vm stats',
   usage: 'proxmox storage usage',
   health: 'doctor',
-  check: 'doctor',
+  check: 'autopilot check, or: homelab doctor',
   'cluster nodes': 'proxmox node list',
   'vm onboot db': 'proxmox vm set NAME --on-boot',
   'vm enable db': 'proxmox vm set NAME --on-boot',
@@ -226,7 +228,7 @@ const MEANT: Readonly<Record<string, string>> = {
   'use home': 'context use',
   demo: 'simulator start',
   repair: 'doctor',
-  dashboard: 'autopilot serve',
+  dashboard: 'autopilot dashboard, or: homelab autopilot serve',
   'task failed': 'proxmox task list --errors',
   'ha enable db': 'proxmox ha add NAME',
   'reset password': 'proxmox user password USER',
@@ -324,14 +326,6 @@ describe('commands from other tools', () => {
       const {exitCode, stderr} = await runCommand(typed.split(' '))
       expect(exitCode).to.equal(2)
       expect(stderr).to.include(`hint: the help has these matches:\n  homelab ${found}`)
-    })
-  }
-
-  for (const typed of ['status', 'restore photos', 'update']) {
-    it(`${typed}: the autopilot's command of that name comes first`, async () => {
-      const {exitCode, stderr} = await runCommand(typed.split(' '))
-      expect(exitCode).to.equal(2)
-      expect(stderr).to.include(`hint: did you mean: homelab autopilot ${typed.split(' ')[0]}`)
     })
   }
 

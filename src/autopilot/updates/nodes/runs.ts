@@ -213,8 +213,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
       let done: Result<void, Failure> = ok(undefined)
       switch (step.act) {
         case 'drain': {
-          const {activeStorages} = view.activity ?? {}
-          enter({phase: 'drain', storages: progress.storages ?? activeStorages ?? []}, 'migrate guests to other nodes')
+          enter({phase: 'drain', storages: progress.storages ?? activeStorages(view)}, 'migrate guests to other nodes')
           done = await nodes.drain(node, progress.rules, (found) => {
             for (const warning of found) {
               enter({drainWarnings: [...new Set([...(progress.drainWarnings ?? []), warning])]}, warning)
@@ -227,7 +226,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
 
         case 'install': {
           if (progress.phase === 'check') {
-            enter({phase: 'install', isSingle: true, storages: view.activity?.activeStorages ?? []}, 'install updates')
+            enter({phase: 'install', isSingle: true, storages: activeStorages(view)}, 'install updates')
           } else {
             reportPhase('install updates')
           }
@@ -254,10 +253,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
         }
 
         case 'restart': {
-          // A second attempt may find some guests already shut down.
-          const running = progress.isSingle && [
-            ...new Set([...(progress.running ?? []), ...(view.activity?.vmids ?? [])]),
-          ]
+          const running = guestsToStart(progress, view)
           enter({phase: 'restart', bootId: step.bootId, ...defined({running})}, 'restart')
           const restarted = await nodes.restart(node, step.bootId)
           ignoreFailure(restarted, 'the connection may close first; the boot ID shows whether the node rebooted')
@@ -294,6 +290,15 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
       waiting = timing.now()
     }
   }
+}
+
+function activeStorages({activity}: NodeView): readonly string[] {
+  return activity?.activeStorages ?? []
+}
+
+/** Returns the guests to start after the reboot of a single node. A second attempt may find some already shut down. */
+function guestsToStart({isSingle, running = []}: UpgradeProgress, {activity}: NodeView): number[] | undefined {
+  return isSingle && [...new Set([...running, ...(activity?.vmids ?? [])])]
 }
 
 export function upgradedText(upgraded: Omit<UpgradedNode, 'node' | 'run'>): string {

@@ -9,6 +9,7 @@ import {configurationJsonSchema, configurationPage} from './configuration.mjs'
 import {httpApiPage, metricsPage} from './daemon.mjs'
 import {guestFilesPage, guestJsonSchemas} from './guest-files.mjs'
 import {jsonFieldsPage} from './json-fields.mjs'
+import {limitsPage} from './limits.mjs'
 import {resourcePages, resourcesJsonSchema} from './resources.mjs'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -25,6 +26,7 @@ export async function generatedDocs() {
     ...resourcePages(),
     'json-fields.md': jsonFieldsPage(),
     'exit-codes.md': exitCodesPage(),
+    'limits.md': limitsPage(),
     'environment.md': environmentPage(build),
     'http-api.md': httpApiPage(),
     'metrics.md': metricsPage(),

@@ -7,11 +7,11 @@ import {guardFile} from '../config/file-guard.js'
 import {loadConfiguration} from '../config/load-configuration.js'
 import {fileNameOf, stateFolder, type AppEnvironment} from '../config/locations.js'
 import {trustedAuthorities} from '../config/network/authorities.js'
+import {readText} from '../config/read-text.js'
 import {ENVIRONMENT_CONTEXT, resolveContext} from '../config/resolve-context.js'
 import {resolveSecret} from '../config/resolve-secret.js'
 import {fail, failAsync, type Failure} from '../domain/failure.js'
 import {homelab, prose} from '../domain/text/advice.js'
-import {decodeText} from '../domain/text/decode.js'
 import type {Secret} from '../domain/text/secret.js'
 import {openConnection, type Connection} from '../proxmox/connection.js'
 import {endpointCacheFile} from '../proxmox/endpoint-memory-file.js'
@@ -162,7 +162,7 @@ function loadTrust(trust: TrustSetting): Result<Trust, Failure> {
   if (trust.kind !== 'ca') return ok(trust)
 
   try {
-    return decodeText(fs.readFileSync(trust.file), `CA file ${trust.file}`)
+    return readText(trust.file, `CA file ${trust.file}`)
       .map((pem): Trust => ({kind: 'ca', pem}))
       .mapErr((failed) => ({...failed, kind: 'config-invalid'}))
   } catch (error) {

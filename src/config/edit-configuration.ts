@@ -3,12 +3,12 @@ import path from 'node:path'
 import {err, errAsync, ok, type Result, type ResultAsync} from 'neverthrow'
 import {type Document, parseDocument} from 'yaml'
 import {failure, type Failure} from '../domain/failure.js'
-import {decodeText} from '../domain/text/decode.js'
 import {guardFile} from './file-guard.js'
 import {withFileLock} from './file-lock.js'
 import {parseText} from './format/parse-text.js'
 import type {AppEnvironment} from './locations.js'
 import {configurationFailure} from './problem.js'
+import {readText} from './read-text.js'
 import {mayBeInUse, replaceFile} from './replace-file.js'
 
 /** Changes a YAML document in place. If it returns a failure, the file is not written. */
@@ -38,7 +38,7 @@ function rewrite(target: string, environment: AppEnvironment, edit: Edit): Resul
     const guarded = stats === undefined ? [] : guardFile(target, environment.uid)
     if (guarded.length > 0) return err(configurationFailure(guarded))
 
-    const read = stats === undefined ? ok('') : decodeText(fs.readFileSync(target), target)
+    const read = stats === undefined ? ok('') : readText(target)
     if (read.isErr()) return err({...read.error, kind: 'config-invalid'})
 
     const before = read.value

@@ -1,5 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
+import {LIMITS} from '../domain/limits.js'
 import {runOn} from '../domain/text/advice.js'
 import type {ConfigProblem} from './problem.js'
 
@@ -14,8 +15,6 @@ export function guardFile(file: string, uid: number | undefined): ConfigProblem[
   return [...guardOwner(file, stats, uid), ...guardFolder(path.dirname(fs.realpathSync(file)), uid)]
 }
 
-const MAX_PROJECT_BYTES = 2 ** 16
-
 /**
  * Checks a project file that may be untrusted, e.g. in a cloned repository. It could link to an endless device, or keep
  * the parser busy for minutes.
@@ -23,7 +22,7 @@ const MAX_PROJECT_BYTES = 2 ** 16
 export function guardProjectFile(file: string): ConfigProblem[] {
   const stats = fs.statSync(file)
   if (!stats.isFile()) return [{file, message: 'is not a file', remedy: 'remove it'}]
-  return stats.size > MAX_PROJECT_BYTES
+  return stats.size > LIMITS.projectFileBytes
     ? [{file, message: 'is larger than 64 KiB', remedy: 'shorten it, or use --no-project'}]
     : []
 }

@@ -2,12 +2,14 @@ import fs from 'node:fs'
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {dictionary} from '../domain/dictionary.js'
 import {fail, failAsync, failure, type Failure} from '../domain/failure.js'
+import {LIMITS} from '../domain/limits.js'
 import {exitText, killedText} from '../domain/shell/signals.js'
 import {homelab, prose, runOn} from '../domain/text/advice.js'
-import {decodeText} from '../domain/text/decode.js'
+import {decodeText, textTooLarge} from '../domain/text/decode.js'
 import {Secret} from '../domain/text/secret.js'
 import type {SecretSource} from './configuration.js'
 import {guardFile} from './file-guard.js'
+import {readTextBytes} from './read-text.js'
 
 /** Time limit of a command that prints a secret, in ms: long enough to unlock a password store. */
 const COMMAND_TIMEOUT_MS = 10_000
@@ -71,7 +73,8 @@ export function readSecretFile(file: string, uid: number | undefined): Result<Ui
         })
       }
 
-      return ok(fs.readFileSync(descriptor))
+      const bytes = readTextBytes(descriptor)
+      return bytes.length > LIMITS.textBytes ? err({...textTooLarge(file), kind: 'config-invalid'}) : ok(bytes)
     } finally {
       fs.closeSync(descriptor)
     }

@@ -1,4 +1,5 @@
 import {defined} from '../domain/defined.js'
+import {LIMITS} from '../domain/limits.js'
 import {isSecretParameter, redact, REDACTED} from '../domain/text/redact.js'
 import type {Clock} from '../domain/time/clock.js'
 import {NoAuthenticator, TokenAuthenticator, type Authenticator} from './auth.js'
@@ -89,7 +90,6 @@ const TIMEOUT_MS = 40_000
 const MAX_CONNECTIONS = 8
 /** The Date header has a resolution of one second, and is slightly out of date when it arrives. */
 const CLOCK_PRECISION_MS = 2000
-const MAX_ANSWER_BYTES = 128 * 2 ** 20
 
 /** Sends requests to any endpoint of the cluster that answers. */
 export class Engine {
@@ -427,7 +427,7 @@ export class Engine {
         connectTimeoutMs: this.#dialer.timeoutMs,
         timeoutMs: this.#settings.timeoutMs ?? TIMEOUT_MS,
         maxConnections: this.#settings.maxConnections ?? MAX_CONNECTIONS,
-        maxAnswerBytes: this.#settings.maxAnswerBytes ?? MAX_ANSWER_BYTES,
+        maxAnswerBytes: this.#settings.maxAnswerBytes ?? LIMITS.proxmoxAnswerBytes,
       })
       this.#https.set(endpoint, http)
     }

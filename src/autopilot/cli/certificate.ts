@@ -4,6 +4,7 @@ import {isIP} from 'node:net'
 import path from 'node:path'
 import {ok, Result} from 'neverthrow'
 import type {AppEnvironment} from '../../config/locations.js'
+import {readText} from '../../config/read-text.js'
 import {replaceFile} from '../../config/replace-file.js'
 import {selfSignedCertificate, type Certificate} from '../../domain/access/certificate.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
@@ -29,8 +30,7 @@ export async function certificateFor(flags: ServeFlags, options: TlsOptions): Pr
 }
 
 function readCertificate(certFile: string, keyFile: string): Result<Certificate, Failure> {
-  const read = (): Certificate | undefined =>
-    pairOf(fs.readFileSync(certFile, 'utf8'), fs.readFileSync(keyFile, 'utf8'))
+  const read = (): Certificate | undefined => pairOf(readText(certFile).unwrapOr(''), readText(keyFile).unwrapOr(''))
   const cannotUseCertificate = `cannot use --tls-cert ${certFile} with --tls-key ${keyFile}`
   const hint = 'Pass a certificate and its unencrypted private key, both in PEM format'
   return Result.fromThrowable(read, (error) =>

@@ -2,6 +2,7 @@ import {isDeepStrictEqual} from 'node:util'
 import {ok, Result} from 'neverthrow'
 import {isMap, isNode, isPair, isScalar, isSeq, parseAllDocuments, type Pair, type YAMLMap, type YAMLSeq} from 'yaml'
 import {fail, type Failure} from '../../domain/failure.js'
+import {CONFIG_ALIASES} from '../../domain/limits.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {escapeControls, inline} from './draft.js'
 
@@ -149,7 +150,9 @@ function documentsOf(text: string) {
 /** Parses YAML text, and returns one value per document. Returns an empty array if the text is invalid. */
 export function yamlValues(text: string): unknown[] {
   const documents = documentsOf(text)
-  return documents.some(({errors}) => errors.length > 0) ? [] : documents.map((document): unknown => document.toJS())
+  return documents.some(({errors}) => errors.length > 0)
+    ? []
+    : documents.map((document): unknown => document.toJS(CONFIG_ALIASES))
 }
 
 /** Returns the value at a path in parsed YAML, or undefined. */

@@ -10,6 +10,7 @@ import {parseChecked, parseEach} from '../../config/format/parse-checked.js'
 import {configFolder, stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {problemLine, problemsFailure, type ConfigProblem} from '../../config/problem.js'
 import {approvedDigest} from '../../config/project-approval.js'
+import {readText} from '../../config/read-text.js'
 import {replaceFile} from '../../config/replace-file.js'
 import type {ApprovedProject} from '../../domain/access/approved-project.js'
 import {defined} from '../../domain/defined.js'
@@ -17,7 +18,6 @@ import {dictionary} from '../../domain/dictionary.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
-import {decodeText} from '../../domain/text/decode.js'
 import {drillProblems} from '../core/settings/drill.js'
 import {dependencyProblems} from '../core/settings/health-check.js'
 import type {KnownGuest} from '../core/settings/known-guest.js'
@@ -100,7 +100,7 @@ export function isDefaultFile(environment: AppEnvironment, file: string): boolea
 
 /** Returns the contents of a config file, or undefined if the file does not exist. */
 export function existingText(file: string): string | undefined {
-  return fs.existsSync(file) ? decodeText(fs.readFileSync(file), file).unwrapOr('') : undefined
+  return fs.existsSync(file) ? readText(file).unwrapOr('') : undefined
 }
 
 /**
@@ -436,7 +436,7 @@ function read(file: string, source: string, {uid}: AppEnvironment): Result<strin
   try {
     const problems = guardFile(fs.existsSync(file) ? file : source, uid)
     if (problems.length > 0) return err(problems)
-    return decodeText(fs.readFileSync(source), file).mapErr(({hint = '', message}) => [{file, message, remedy: hint}])
+    return readText(source, file).mapErr(({hint = '', message}) => [{file, message, remedy: hint}])
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code ?? String(error)
     const missing = code === 'ENOENT'

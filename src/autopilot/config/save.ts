@@ -6,11 +6,11 @@ import {digestOf, isFile} from '../../config/autopilot-files.js'
 import {withFileLock} from '../../config/file-lock.js'
 import {secretsFolder, type AppEnvironment} from '../../config/locations.js'
 import {approve} from '../../config/project-approval.js'
+import {readText} from '../../config/read-text.js'
 import {replaceFile} from '../../config/replace-file.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {homelab, prose} from '../../domain/text/advice.js'
-import {decodeText} from '../../domain/text/decode.js'
 import {localZone} from '../../domain/time/zone.js'
 import type {AutopilotSettings} from '../core/settings/settings.js'
 import {definesService, insertSetting, yamlValues, type Insertion} from './insert.js'
@@ -139,7 +139,7 @@ export function checkEditable(file: string, environment: AppEnvironment): Result
     if (approvedProject(file, environment)?.isCurrent === false) return err(changedSinceApproval(file))
 
     fs.accessSync(path.dirname(fs.realpathSync(file)), fs.constants.W_OK)
-    return decodeText(fs.readFileSync(file), file)
+    return readText(file)
   } catch (error) {
     return err(unwritable(file, error))
   }

@@ -2,9 +2,12 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, Result, ResultAsync} from 'neverthrow'
 import {freeBytes} from '../../config/process/disk-space.js'
+import {readTextBytes} from '../../config/read-text.js'
 import {renameWhenClosed, replaceFile} from '../../config/replace-file.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {LIMITS} from '../../domain/limits.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
+import {textTooLarge} from '../../domain/text/decode.js'
 import type {LocalArchive} from '../../services/backup/download.js'
 import {unreadable} from '../../services/file/hashed-source.js'
 import {checkUnused, unwritable} from './download.js'
@@ -31,7 +34,8 @@ export function readNotes(archive: string): Result<string | undefined, Failure> 
 
     const descriptor = fs.openSync(file, fs.constants.O_RDONLY | NO_FOLLOW)
     try {
-      return ok(fs.readFileSync(descriptor, 'utf8'))
+      const bytes = readTextBytes(descriptor)
+      return bytes.length > LIMITS.textBytes ? err(textTooLarge(file)) : ok(bytes.toString())
     } finally {
       fs.closeSync(descriptor)
     }

@@ -18,10 +18,10 @@ import {loadConfiguration, loadProjectFile} from '../../config/load-configuratio
 import {stateFolder, userFile} from '../../config/locations.js'
 import {approve, approvedDigest, isApproved} from '../../config/project-approval.js'
 import {projectFile} from '../../config/project-file.js'
+import {readText} from '../../config/read-text.js'
 import {resolveContext} from '../../config/resolve-context.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
-import {decodeText} from '../../domain/text/decode.js'
 import {AccessService} from '../../services/access/tokens.js'
 import {BaseCommand} from '../base-command.js'
 import {approvalLines, contextRow, currentOf, type CheckedLogin, type ContextRow} from './fields.js'
@@ -85,7 +85,7 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
     const project = {contexts: {}, machineClasses: {}, digest: digestOf(file)}
     this.#project = project
     const [, ...others] = filesOf(file)
-    return decodeText(fs.readFileSync(file), name).asyncMap(async (text) => ({
+    return readText(file, name).asyncMap(async (text) => ({
       file,
       approved: isApproved(file, project, this.environment),
       lines: [

@@ -5,6 +5,7 @@ import type {SecretSource} from '../../config/configuration.js'
 import type {NewLogin} from '../../config/contexts.js'
 import {firstLine} from '../../config/resolve-secret.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
+import {LIMITS} from '../../domain/limits.js'
 import {prose, runOn} from '../../domain/text/advice.js'
 import type {Secret} from '../../domain/text/secret.js'
 import {splitCommand} from '../../domain/text/split-command.js'
@@ -149,9 +150,11 @@ function commandSource(text: string): Result<SecretSource, Failure> {
 
 async function firstLineOf(runtime: Runtime): Promise<Result<Secret, Failure>> {
   const chunks: Buffer[] = []
+  let length = 0
   for await (const chunk of runtime.stdin) {
     chunks.push(Buffer.from(chunk))
-    if (chunks.at(-1)?.includes('\n') === true) break
+    length += chunk.length
+    if (length > LIMITS.textBytes || chunks.at(-1)?.includes('\n') === true) break
   }
 
   return firstLine(Buffer.concat(chunks), 'stdin').mapErr((failed) => ({

@@ -2,10 +2,10 @@ import {err, ok, type Result} from 'neverthrow'
 import {verifiedTls} from '../../config/network/authorities.js'
 import {ProtocolSwitch, readResponse, request} from '../../config/network/http-request.js'
 import {failure, type Failure, type FailureKind} from '../../domain/failure.js'
+import {LIMITS} from '../../domain/limits.js'
 import {isTimeLimitAbort, withTimeLimit} from '../../domain/time/time-limit.js'
 import type {ExternalNetwork} from '../../repositories/pve.js'
 
-const MAX_BYTES = 4 * 2 ** 20
 const MAX_REDIRECTS = 5
 const TIMEOUT_MS = 30_000
 const HEADERS = {Accept: 'text/plain, */*'}
@@ -57,8 +57,10 @@ async function ask(url: string, signal: AbortSignal, ca: string | undefined): Pr
       return err(cannot(kind, url, `server returned ${status}`))
     }
 
-    const {bytes, isCut} = await readResponse(reply, MAX_BYTES)
-    return isCut ? err(cannot('protocol-error', url, `larger than ${MAX_BYTES / 2 ** 20} MiB`)) : ok(bytes.toString())
+    const {bytes, isCut} = await readResponse(reply, LIMITS.downloadedTextBytes)
+    return isCut
+      ? err(cannot('protocol-error', url, `larger than ${LIMITS.downloadedTextBytes / 2 ** 20} MiB`))
+      : ok(bytes.toString())
   } catch (error) {
     if (error instanceof ProtocolSwitch) return err(cannot('protocol-error', url, error.message))
     return err(unreachable(url, error as NodeJS.ErrnoException))

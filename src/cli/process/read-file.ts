@@ -1,22 +1,24 @@
-import {readFile} from 'node:fs/promises'
+import {createReadStream} from 'node:fs'
 import os from 'node:os'
+import {buffer} from 'node:stream/consumers'
 import {ResultAsync} from 'neverthrow'
 import {expandHome} from '../../config/locations.js'
 import {failure, type Failure} from '../../domain/failure.js'
+import {LIMITS} from '../../domain/limits.js'
 import {decodeText} from '../../domain/text/decode.js'
 import type {Runtime} from './runtime.js'
 
 /**
- * Reads stdin as UTF-8 or UTF-16 text. Fails with `usage` if the data is not text, and with `unexpected` on a read
+ * Reads stdin as UTF-8 or UTF-16 text. Fails with `usage` if the data is not text or too large, and with `unexpected` on a read
  * error.
  */
 export function readStdin(runtime: Runtime): ResultAsync<string, Failure> {
-  return readStdinBytes(runtime, Infinity).andThen((bytes) => decodeText(bytes, 'stdin'))
+  return readStdinBytes(runtime, LIMITS.textBytes).andThen((bytes) => decodeText(bytes, 'stdin'))
 }
 
-/** Reads a UTF-8 or UTF-16 text file. Fails with `usage` if the file is unreadable or not text. */
+/** Reads a UTF-8 or UTF-16 text file. Fails with `usage` if the file is unreadable, too large or not text. */
 export function readTextFile(path: string): ResultAsync<string, Failure> {
-  return ResultAsync.fromPromise(readFile(path), (error) =>
+  return ResultAsync.fromPromise(buffer(createReadStream(path, {end: LIMITS.textBytes})), (error) =>
     failure('usage', `cannot read "${path}": ${(error as NodeJS.ErrnoException).code ?? 'unknown reason'}`, {
       hint: 'Use the path of a text file, or - for stdin',
     }),

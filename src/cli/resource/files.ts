@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, Result} from 'neverthrow'
 import {problemsFailure, type ConfigProblem} from '../../config/problem.js'
+import {readTextBytes} from '../../config/read-text.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {byName} from '../../domain/resource/format.js'
 import {keyOf, type Desired} from '../../domain/resource/resource.js'
@@ -21,7 +22,7 @@ const OTHER_FILES = /^(\.|node_modules$)|\.schema\.json$/
  * content decides.
  */
 function isConfigFile(file: string): boolean {
-  return /^homelab\.ya?ml$/.test(path.basename(file)) && !/^(kind|name):/m.test(fs.readFileSync(file, 'utf8'))
+  return /^homelab\.ya?ml$/.test(path.basename(file)) && !/^(kind|name):/m.test(readTextBytes(file).toString())
 }
 
 /**

@@ -3,6 +3,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, fail, type Failure} from '../../domain/failure.js'
 import {guestOnNode, guestNameOrId, type Guest} from '../../domain/guest.js'
+import {LIMITS} from '../../domain/limits.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {utf8Text} from '../../domain/text/bytes.js'
 import {GuestService} from '../../services/lookup/guests.js'
@@ -16,7 +17,6 @@ import {printable} from '../output/text-width.js'
 import {readStdinBytes} from '../process/read-file.js'
 
 const EXPLAIN_AFTER_MS = 2000
-const MAX_SHARED_INPUT_BYTES = 16 * 1024 ** 2
 
 export const SEVERAL_GUESTS_HELP =
   "With several guests or a selector, each one gets a copy of stdin, and no terminal. A pipe that sends nothing in the first 2 seconds is refused, unless you add --stdin or --no-stdin. Each guest's output appears when its command ends, with its name before each line. If the command fails in any guest, the exit code is 9."
@@ -128,7 +128,7 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
       isIdle = flags.stdin === undefined && !stdin.readableDidRead
       if (isIdle) stdin.destroy?.()
     }, EXPLAIN_AFTER_MS)
-    const read = await readStdinBytes(this.runtime, MAX_SHARED_INPUT_BYTES)
+    const read = await readStdinBytes(this.runtime, LIMITS.sharedInputBytes)
     clearTimeout(timer)
     if (isIdle) {
       this.fail('usage', 'nothing was run, because stdin is open but has sent nothing for 2 seconds', {
@@ -137,7 +137,7 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
     }
 
     const input = this.unwrap(read)
-    if (input.length > MAX_SHARED_INPUT_BYTES) {
+    if (input.length > LIMITS.sharedInputBytes) {
       this.fail('usage', 'the input for several guests is limited to 16 MiB', {
         hint: 'Run the command once for each guest',
       })

@@ -12,6 +12,7 @@ import {
   type Document,
 } from 'yaml'
 import type {ZodMiniType} from 'zod/mini'
+import {CONFIG_ALIASES, LIMITS} from '../../domain/limits.js'
 import type {ConfigProblem} from '../problem.js'
 import type {Violation} from './cross-checks.js'
 import {violationsOf, type Vocabulary} from './violations.js'
@@ -101,7 +102,7 @@ export function readValues(
   for (const document of documents) {
     const read = valuesIn(document, {exactNumbers}, several)
     if (read.isErr()) {
-      return err([problemAt({offset: document.range[0], message: read.error, remedy: 'write it without aliases'})])
+      return err([problemAt({offset: document.range[0], message: read.error, remedy: 'use fewer aliases'})])
     }
 
     for (const {at, value} of read.value) {
@@ -144,8 +145,13 @@ function syntaxProblems(document: Document): SyntaxProblem[] {
   }))
   if (problems.length > 0) return problems
 
+  // `Alias.resolve` would search the whole document for each alias.
+  const anchors = new Map<string, unknown>()
+  const resolved = (node: unknown): unknown => (isAlias(node) ? anchors.get(node.source) : node)
   visit(document, {
     Node(role, node, ancestors) {
+      if (!isAlias(node) && node.anchor !== undefined) anchors.set(node.anchor, node)
+
       const report = (message: string, remedy: string): symbol => {
         problems.push({offset: node.range?.[0] ?? 0, message, remedy})
         return visit.SKIP
@@ -153,12 +159,14 @@ function syntaxProblems(document: Document): SyntaxProblem[] {
 
       if (ancestors.length > MAX_DEPTH) return report('is nested too deeply', 'use fewer levels')
 
-      const target = isAlias(node) ? node.resolve(document) : node
+      const target = resolved(node)
       if (target === undefined) {
         return report('has an alias without an anchor', 'define &name before *name, or quote the text')
       }
 
-      if (ancestors.includes(target)) return report('has an alias inside its own anchor', 'remove the alias')
+      if (ancestors.some((ancestor) => ancestor === target)) {
+        return report('has an alias inside its own anchor', 'remove the alias')
+      }
       if (role === 'key' && !isScalar(target)) {
         return report('has a list or a map as a key', 'use a name, or quote the text')
       }
@@ -169,7 +177,12 @@ function syntaxProblems(document: Document): SyntaxProblem[] {
       }
 
       const parent = ancestors.at(-1)
-      if (role === 'value' && isPair(parent) && isMergeKey(parent.key) && !isMergeable(target, document)) {
+      if (
+        role === 'value' &&
+        isPair(parent) &&
+        isMergeKey(parent.key) &&
+        !isMergeable(target, (source) => resolved(source) ?? (isAlias(source) && source.resolve(document)))
+      ) {
         return report('merges something that is not a map', 'use a map or an alias of a map after <<')
       }
 
@@ -181,9 +194,9 @@ function syntaxProblems(document: Document): SyntaxProblem[] {
 
 const isMergeKey = (key: unknown): boolean => isScalar(key) && typeof key.value === 'symbol'
 
-function isMergeable(node: unknown, document: Document): boolean {
+function isMergeable(node: unknown, resolved: (source: unknown) => unknown): boolean {
   const sources: readonly unknown[] = isSeq(node) ? node.items : [node]
-  return sources.every((source) => isMap(isAlias(source) ? source.resolve(document) : source))
+  return sources.every((source) => isMap(resolved(source)))
 }
 
 function valuesIn(
@@ -209,8 +222,10 @@ function valuesIn(
 
 function toValue(document: Document): Result<unknown, string> {
   try {
-    return ok(document.toJS() ?? null)
+    return ok(document.toJS(CONFIG_ALIASES) ?? null)
   } catch (error) {
+    // Aliases without an anchor were reported before, so only the limit causes this type of error.
+    if (error instanceof ReferenceError) return err(`uses an anchor more than ${LIMITS.anchorUses} times`)
     return err(error instanceof Error ? error.message : 'cannot be read')
   }
 }

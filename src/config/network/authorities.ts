@@ -5,6 +5,7 @@ import {ok, Result} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {memoize} from '../../domain/memoize.js'
+import {readTextBytes} from '../read-text.js'
 
 /** Where Debian and Arch, Fedora, openSUSE, and Alpine and macOS keep the bundle of their authorities. */
 const SYSTEM_BUNDLES = [
@@ -22,7 +23,7 @@ const MAX_CACHED = 32
 export const AUTHORITY_VARIABLES = ['NODE_EXTRA_CA_CERTS', 'SSL_CERT_DIR', 'SSL_CERT_FILE']
 
 const readText = Result.fromThrowable(
-  (file: string) => fs.readFileSync(file, 'utf8'),
+  (file: string) => readTextBytes(file).toString(),
   (error) => (error as NodeJS.ErrnoException).code,
 )
 const namesIn = Result.fromThrowable((folder: string) => fs.readdirSync(folder))

@@ -12,6 +12,8 @@ export interface LogLine {
 
 /** Maximum number of lines: half from the start, half from the end. */
 const MAX_LINES = 20
+/** How many different errors and warnings are counted at a time. */
+const MAX_KINDS = 1000
 /** Number of lines to show before the last line, if a log has no error lines. */
 const CONTEXT = 3
 
@@ -22,25 +24,53 @@ const WARNING = /\bwarn(?:ing)?s?\b/i
 const NOISE =
   /^TASK (?:OK|WARNINGS: \d+)$|^INFO: (?:Failed at |Backup job finished with errors)|aborting phase \d+ - |^INFO: (?:include|exclude) |error_policy|werror|rerror|on_error/i
 
-/**
- * Errors and warnings, each once. For a failed task without errors in its log, the last lines.
- * @param failed whether the task failed
- */
-export function relevantLogLines(log: readonly string[], failed: boolean): LogLine[] {
-  const found = new Map<string, LogLine>()
-  for (const [index, text] of log.entries()) {
-    const level = classifyLine(text)
-    if (level === undefined) continue
+/** Keeps what matters of a log that arrives in pages, in memory that does not grow with its length. */
+export class LogDigest {
+  readonly #found = new Map<string, LogLine>()
+  #last: readonly LogLine[] = []
+  #length = 0
+  #hasError = false
 
-    const key = text.replaceAll(/\d+/g, '#')
-    const known = found.get(key)
-    if (known === undefined) found.set(key, {line: index + 1, text, level})
-    else found.set(key, {...known, times: (known.times ?? 1) + 1})
+  add(page: readonly string[]): this {
+    for (const [index, text] of page.entries()) {
+      const level = classifyLine(text)
+      if (level !== undefined) this.#note({line: this.#length + index + 1, text, level})
+    }
+
+    this.#length += page.length
+    const last = page.slice(-MAX_LINES)
+    const first = this.#length - last.length + 1
+    const added = last.map((text, index): LogLine => ({line: first + index, text, level: 'info'}))
+    this.#last = [...this.#last, ...added].slice(-MAX_LINES)
+    return this
   }
 
-  const lines = [...found.values()]
-  const said = lines.some(({text, level}) => level === 'error' && !text.startsWith('TASK ERROR: '))
-  return shortened(failed && !said ? withContext(log, lines) : lines)
+  last(count: number): LogLine[] {
+    return this.#last.slice(-count)
+  }
+
+  /** Errors and warnings, each once. For a failed task without errors in its log, the last lines. */
+  relevant(hasFailed: boolean): LogLine[] {
+    const lines = [...this.#found.values()]
+    return shortened(hasFailed && !this.#hasError ? withContext(this.#last, lines) : lines)
+  }
+
+  #note(found: LogLine): void {
+    const {level, text} = found
+    this.#hasError ||= level === 'error' && !text.startsWith('TASK ERROR: ')
+    const key = text.replaceAll(/\d+/g, '#')
+    const known = this.#found.get(key)
+    this.#found.set(key, known === undefined ? found : {...known, times: (known.times ?? 1) + 1})
+    if (this.#found.size <= MAX_KINDS) return
+
+    // Only the first and the last ones are shown.
+    for (const middle of [...this.#found.keys()].slice(MAX_LINES, -MAX_LINES)) this.#found.delete(middle)
+  }
+}
+
+/** Like `LogDigest.relevant`, for a whole log. */
+export function relevantLogLines(log: readonly string[], failed: boolean): LogLine[] {
+  return new LogDigest().add(log).relevant(failed)
 }
 
 /** Matches what the programs that read a backup print when they fail. zstd starts with the name of its input. */
@@ -82,10 +112,9 @@ function classifyLine(text: string): LogLine['level'] | undefined {
   return WARNING.test(text) ? 'warning' : undefined
 }
 
-function withContext(log: readonly string[], lines: readonly LogLine[]): LogLine[] {
-  const end = log.at(-1)?.startsWith('TASK ') === true ? log.length - 1 : log.length
-  const before = log
-    .map((text, index): LogLine => ({line: index + 1, text, level: 'info'}))
+function withContext(last: readonly LogLine[], lines: readonly LogLine[]): LogLine[] {
+  const end = last.at(-1)?.text.startsWith('TASK ') === true ? last.length - 1 : last.length
+  const before = last
     .slice(Math.max(0, end - CONTEXT), end)
     .filter(({line, text}) => text.trim() !== '' && lines.every((known) => known.line !== line))
   return [...lines, ...before].sort((a, b) => a.line - b.line)

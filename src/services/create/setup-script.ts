@@ -12,6 +12,7 @@ import {
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import type {UserData} from '../../domain/guest-config/user-data.js'
 import {guestLabel, type GuestOnNode} from '../../domain/guest.js'
+import {LIMITS} from '../../domain/limits.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import {sentences} from '../../domain/text/advice.js'
 import {awakeTime} from '../../domain/time/clock.js'
@@ -25,8 +26,6 @@ import {retryIfLocked, retryIfLost} from '../operation/repeat.js'
 import {checkDeadline, type WaitOptions} from '../operation/wait-options.js'
 import {CANNOT_RESUME, notesWithState, readFirstBootState} from './first-boot.js'
 
-/** A script that loops can fill its disk with output, so only the end of a larger log is read. */
-const MAX_LOG_BYTES = 64 * 1024 ** 2
 const READ_TIMEOUT_MS = 120_000
 const MAX_PROGRESS_LENGTH = 80
 
@@ -224,8 +223,8 @@ function readEnd(
 
 /** Also works after an interruption, so that the log can still be saved. */
 function readLog(container: GuestOnNode, script: SetupScript): ResultAsync<Uint8Array, Failure> {
-  return read(container, script, ['tail', '-c', String(MAX_LOG_BYTES), SCRIPT_LOG]).andThen(({exitCode, stdout}) =>
-    exitCode === 0 ? ok(stdout) : fail('not-found', `cannot read ${SCRIPT_LOG}`),
+  return read(container, script, ['tail', '-c', String(LIMITS.setupLogBytes), SCRIPT_LOG]).andThen(
+    ({exitCode, stdout}) => (exitCode === 0 ? ok(stdout) : fail('not-found', `cannot read ${SCRIPT_LOG}`)),
   )
 }
 

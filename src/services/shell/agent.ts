@@ -2,6 +2,7 @@ import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import type {FailureReason} from '../../domain/failure-details.js'
 import {failure, hasReason, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {LIMITS} from '../../domain/limits.js'
 import type {AgentReplies, AgentQuery, TrimmedPath} from '../../domain/shell/agent-answers.js'
 import {namedScript} from '../../domain/shell/script-name.js'
 import {homelab, prose, runOn} from '../../domain/text/advice.js'
@@ -14,9 +15,6 @@ import {compareReleases, ReleaseGate} from '../access/release.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {checkDeadline, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
-
-/** Maximum size of a command's input; limit of `input-data` in `POST …/agent/exec`. */
-export const MAX_INPUT_BYTES = 64 * 1024
 
 interface CommandRequest {
   /** The program and its arguments; no shell is involved. */
@@ -86,7 +84,7 @@ export class AgentService extends Service {
    * command is still running; `outcome-unknown` if it was started, but its result cannot be read
    */
   exec(vm: Guest, request: CommandRequest, waitOptions: WaitOptions): ResultAsync<CommandEnd, Failure> {
-    if ((request.input?.length ?? 0) > MAX_INPUT_BYTES) return errAsync(tooMuchInput())
+    if ((request.input?.length ?? 0) > LIMITS.agentInputBytes) return errAsync(tooMuchInput())
 
     const input = request.input === undefined || request.input.length === 0 ? undefined : byteText(request.input)
     return this.releases
@@ -175,7 +173,7 @@ function withShellHint(failed: Failure, vm: Guest): Failure {
 function tooMuchInput(): Failure {
   return failure('usage', 'the input is larger than 64 KiB, the limit of the guest agent', {
     hint: prose`Copy it into the guest first: ${homelab`proxmox vm file push`}, or use: ${homelab`proxmox vm ssh`}`,
-    details: {reason: 'input-too-large', maxBytes: MAX_INPUT_BYTES},
+    details: {reason: 'input-too-large', maxBytes: LIMITS.agentInputBytes},
   })
 }
 

@@ -2,6 +2,7 @@ import {createHash} from 'node:crypto'
 import {errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {LIMITS} from '../../domain/limits.js'
 import {warnOnFailure} from '../../domain/minor-failure.js'
 import {isFileForbidden, isFileMissing, isOutOfSpace} from '../../domain/shell/system-messages.js'
 import {homelab, prose} from '../../domain/text/advice.js'
@@ -17,8 +18,6 @@ import {AgentService, type CommandEnd} from './agent.js'
  * of older servers.
  */
 const PIECE_BYTES = 42 * 1024
-/** Maximum size of a file. It needs several hundred requests and some minutes; larger files are copied with SSH. */
-export const MAX_PUSH_BYTES = 16 * 1024 * 1024
 
 const CHECK = 'command -v base64 >/dev/null 2>&1 && command -v sha256sum >/dev/null 2>&1 || exit 90; : >"$1"'
 const APPEND = 'base64 -d >>"$1"'
@@ -44,7 +43,7 @@ export class GuestFileService extends Service {
    * @returns `refused` for more than 16 MiB, before anything is sent
    */
   push(vm: Guest, path: string, content: Uint8Array, waitOptions: WaitOptions): ResultAsync<PushedFile, Failure> {
-    if (content.length > MAX_PUSH_BYTES) return errAsync(tooLarge(vm, `the content for ${path}`))
+    if (content.length > LIMITS.agentFileBytes) return errAsync(tooLarge(vm, `the content for ${path}`))
 
     const sha256 = createHash('sha256').update(content).digest('hex')
     const bytes = content.length
@@ -172,7 +171,7 @@ function scriptFailed(vm: Guest, [path = '']: readonly string[], {exitCode, stde
 function tooLarge(vm: Guest, what: string): Failure {
   return failure('refused', `${what} is larger than 16 MiB, the limit of the guest agent of ${guestLabel(vm)}`, {
     hint: prose`Copy it over SSH. To print the address for scp: ${homelab`proxmox vm ip ${vm.name ?? vm.vmid}`}`,
-    details: {reason: 'file-too-large', maxBytes: MAX_PUSH_BYTES},
+    details: {reason: 'file-too-large', maxBytes: LIMITS.agentFileBytes},
   })
 }
 

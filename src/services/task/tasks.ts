@@ -39,6 +39,8 @@ type StoppedTask = StopPreview & TaskResult
 
 /** Without a terminal, the log is read only once per this many polls, to save requests. */
 const POLLS_PER_LOG = 8
+/** Proxmox VE reads the log from its beginning for each page, so small pages would be slow. */
+const LOG_PAGE_LINES = 50_000
 /** On a terminal, the log is read at most this often, unless the user sets the poll interval. */
 const LOG_INTERVAL_MS = 1000
 
@@ -120,6 +122,15 @@ export class TaskService extends Service {
     return readUpid(upidText).asyncAndThen((upid) => this.taskList.log(upid))
   }
 
+  /** Yields a log from a line on, in pages, because that of a long task can have millions of lines. */
+  async *logPages(upidText: string, start = 0): AsyncGenerator<Result<string[], Failure>> {
+    for (let seen = start; ; seen += LOG_PAGE_LINES) {
+      const page = await readUpid(upidText).asyncAndThen((upid) => this.taskList.log(upid, seen, LOG_PAGE_LINES))
+      if (page.isErr() || page.value.length > 0) yield page
+      if (page.isErr() || page.value.length < LOG_PAGE_LINES) return
+    }
+  }
+
   /** Yields new log lines until the task has ended. */
   async *follow(upidText: string, waitOptions: WaitOptions): AsyncGenerator<Result<string[], Failure>> {
     const upid = readUpid(upidText)
@@ -134,19 +145,23 @@ export class TaskService extends Service {
       // The status is read before the log. So if the task has ended, the log is complete.
       const status = await this.taskList.status(upid.value)
       reportAnswer(waitOptions, upidText, status)
-      const lines = status.isErr() ? err(status.error) : await this.taskList.log(upid.value, seen)
-      if (lines.isErr() && !TRANSIENT_FAILURES.has(lines.error.kind)) {
-        yield err(lines.error)
+      let failed = status.isErr() ? status.error : undefined
+      for await (const page of failed === undefined ? this.logPages(upidText, seen) : []) {
+        if (page.isErr()) {
+          failed = page.error
+        } else {
+          seen += page.value.length
+          attempt = 0
+          yield page
+        }
+      }
+
+      if (failed !== undefined && !TRANSIENT_FAILURES.has(failed.kind)) {
+        yield err(failed)
         return
       }
 
-      if (lines.isOk() && lines.value.length > 0) {
-        seen += lines.value.length
-        attempt = 0
-        yield ok(lines.value)
-      }
-
-      if (status.isOk() && !status.value.running) return
+      if (failed === undefined && status.isOk() && !status.value.running) return
 
       await this.clock.sleep(this.pauseMs(waitOptions, attempt, started), waitOptions.signal)
       const waitFailure = checkDeadline(waitOptions, this.clock, `task ${upidText}`, upidText)

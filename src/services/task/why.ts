@@ -1,8 +1,8 @@
-import {ok, type Result, ResultAsync} from 'neverthrow'
+import {err, ok, type Result, ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import type {TaskCause} from '../../domain/task/cause.js'
-import {relevantLogLines, type LogLine} from '../../domain/task/log.js'
+import {LogDigest, type LogLine} from '../../domain/task/log.js'
 import {isShortTaskId} from '../../domain/task/short-id.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {homelab, prose, type Advice, type Prose} from '../../domain/text/advice.js'
@@ -58,24 +58,34 @@ export class TaskWhyService extends Service {
   private explainTask(upid: string): ResultAsync<TaskExplanation, Failure> {
     return ResultAsync.combine([
       this.tasks.show(upid),
-      this.tasks.log(upid),
+      new ResultAsync(this.digestOf(upid)),
       this.cluster
         .resources('vm')
         .map(({guests}) => guests)
         .orElse(() => ResultAsync.fromSafePromise(Promise.resolve<Guest[]>([]))),
     ]).map(([task, log, guests]) => buildExplanation(task, log, guests))
   }
+
+  private async digestOf(upid: string): Promise<Result<LogDigest, Failure>> {
+    const digest = new LogDigest()
+    for await (const page of this.tasks.logPages(upid)) {
+      if (page.isErr()) return err(page.error)
+      digest.add(page.value)
+    }
+
+    return ok(digest)
+  }
 }
 
-function buildExplanation(task: TaskSummary, log: readonly string[], guests: readonly Guest[]): TaskExplanation {
+function buildExplanation(task: TaskSummary, log: LogDigest, guests: readonly Guest[]): TaskExplanation {
   const own = guestAt(guests, Number(task.id))
   const known = {...task, ...(own !== undefined && {guest: own})}
   if (task.state === 'running') {
-    const lines = log.map((text, index): LogLine => ({line: index + 1, text, level: 'info'})).slice(-LINES_OF_RUNNING)
+    const lines = log.last(LINES_OF_RUNNING)
     return {
       ...known,
       lines,
-      causes: /trying to acquire (?:cfs )?lock/.test(log.at(-1) ?? '')
+      causes: /trying to acquire (?:cfs )?lock/.test(lines.at(-1)?.text ?? '')
         ? [
             {
               reason: 'waits-for-lock',
@@ -88,7 +98,7 @@ function buildExplanation(task: TaskSummary, log: readonly string[], guests: rea
     }
   }
 
-  const lines = relevantLogLines(log, task.state === 'failed')
+  const lines = log.relevant(task.state === 'failed')
   const causes = findCauses(task, lines, guests)
   const next = causes.find((cause) => cause.next !== undefined)?.next
   return {

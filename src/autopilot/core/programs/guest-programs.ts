@@ -1,6 +1,7 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {LIMITS} from '../../../domain/limits.js'
 import {containerNotRunning} from '../../../domain/shell/container-not-running.js'
 import {nodeCommand, type NodeCommand} from '../../../domain/shell/node-commands.js'
 import type {NodeTarget} from '../../../domain/shell/ssh-command.js'
@@ -25,11 +26,6 @@ export interface GuestAccess {
  * limits of their own.
  */
 const TIMEOUT_MS = 3_600_000
-/**
- * Output limit for a program in a container, which could otherwise print forever. For VMs, the guest agent has its own
- * limit.
- */
-const MAX_BYTES = 2 ** 22
 
 export function guestAccess({installation, programs}: Autopilot): GuestAccess {
   return {programs, nodeRoute: installation.nodeRoute, waitOptions: () => installation.waitOptions(TIMEOUT_MS)}
@@ -67,7 +63,7 @@ export class GuestPrograms extends Service {
   onNode(node: string, words: NodeCommand): ResultAsync<string, Failure> {
     const {nodeRoute, programs} = this.access
     return nodeRoute(this.pve, node).andThen(
-      (target) => new ResultAsync(programs.run(asRoot(target, words), {mostBytes: MAX_BYTES})),
+      (target) => new ResultAsync(programs.run(asRoot(target, words), {mostBytes: LIMITS.guestProgramOutputBytes})),
     )
   }
 

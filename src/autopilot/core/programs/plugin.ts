@@ -1,6 +1,7 @@
 import {err, ok, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {failure, type Failure} from '../../../domain/failure.js'
+import {LIMITS} from '../../../domain/limits.js'
 import {killedText} from '../../../domain/shell/signals.js'
 import {lastErrorLines} from '../../../domain/text/lines.js'
 import {redact} from '../../../domain/text/redact.js'
@@ -56,7 +57,6 @@ export function secretsOf(value: unknown, isSecret = false): string[] {
  * and the user would have to run `config trust` again.
  */
 const NO_CACHE = {PYTHONDONTWRITEBYTECODE: '1'}
-const MAX_BYTES = 2 ** 20
 const MAX_MESSAGE_LENGTH = 500
 /** After a plugin has exited, how long to wait for its child processes to finish transferring data. */
 const LINGER_MS = 2000
@@ -123,7 +123,7 @@ export async function callPlugin<Keys extends z.core.$ZodShape>(
     for (const stream of [child.stdout, child.stderr]) {
       stream.on('data', ({length}: Buffer | string) => {
         bytes += length
-        if (bytes <= MAX_BYTES) return
+        if (bytes <= LIMITS.pluginOutputBytes) return
 
         problem = 'the program printed more than 1 MiB'
         stream.destroy()

@@ -4,7 +4,7 @@ import {once} from 'node:events'
 import {setTimeout as sleep} from 'node:timers/promises'
 import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
-import {fail, failure, withDetails, type Failure} from '../../../domain/failure.js'
+import {failure, withDetails, type Failure} from '../../../domain/failure.js'
 import {shellScript} from '../../../domain/shell/script.js'
 import {killedText, signalOfExitCode} from '../../../domain/shell/signals.js'
 import {notSimulated, type SimulatedHosts} from '../../../domain/shell/simulation.js'
@@ -19,6 +19,7 @@ import {AfterMark, MARK} from './banner.js'
 import {isDockerDenied, isDockerDown} from './docker-messages.js'
 import {abandon, DYING_MS, killProcessGroup, ProgramTimeout} from './ending.js'
 import {gateRefusal, isGateMissing} from './gate-messages.js'
+import {receiveOutput, useOutput, type OutputUse} from './output.js'
 import {currentTransfer} from './progress.js'
 import {addressOf, sshOptions, UNATTENDED_SSH, type RemoteHost} from './remote-host.js'
 import {lastRetryCause} from './restic-messages.js'
@@ -399,15 +400,10 @@ export class Programs {
    * Runs a program to completion, and returns its output. Fails with `not-supported` if it is not installed,
    * `unreachable` if SSH cannot connect or the program stalls, `permission` if the autopilot's restricted SSH key may
    * not run it, and `task-failed` otherwise.
-   * @param mostBytes the program is stopped if its output exceeds this size
    */
   async run(
     program: Program,
-    {
-      accepted,
-      input = '',
-      mostBytes = Infinity,
-    }: {readonly accepted?: readonly number[]; readonly input?: string; readonly mostBytes?: number} = {},
+    {accepted, input = '', ...use}: OutputUse & {readonly accepted?: readonly number[]; readonly input?: string} = {},
   ): Promise<Result<string, Failure>> {
     const simulated = this.simulation()
     if (simulated !== undefined && program.host !== undefined) {
@@ -416,7 +412,7 @@ export class Programs {
       return result.andThen(({exitCode, stderr, stdout}) => {
         const end = {code: exitCode, stderr: Buffer.from(stderr).toString().trimEnd(), notFound: false}
         const failed = failureOfProgram(program, end, accepted)
-        return failed === undefined ? ok(Buffer.from(stdout).toString()) : err(failed)
+        return failed === undefined ? ok(useOutput(Buffer.from(stdout).toString(), use)) : err(failed)
       })
     }
 
@@ -425,19 +421,10 @@ export class Programs {
     if (loginFailure !== undefined) return err(loginFailure)
 
     const {ended, process: child, stop} = await this.start(program, true)
-    const parts: Buffer[] = []
-    let left = mostBytes
-    child.stdout.on('data', (part: Buffer) => {
-      left -= part.length
-      if (left >= 0) parts.push(part)
-      else stop()
-    })
+    const output = receiveOutput(child.stdout, use, stop)
     child.stdin.end(input)
-    const end = await ended
-    if (left < 0) return fail('task-failed', `${program.command} printed more than ${mostBytes} bytes`)
-
-    const failed = failureOfProgram(program, end, accepted)
-    return failed === undefined ? ok(Buffer.concat(parts).toString()) : err(failed)
+    const failed = failureOfProgram(program, await ended, accepted)
+    return output(program.command).andThen((text) => (failed === undefined ? ok(text) : err(failed)))
   }
 
   /** Waits for the shared connection of a remote program, so that programs that start together log in only once. */

@@ -1,4 +1,3 @@
-import {createInterface} from 'node:readline'
 import type {Writable} from 'node:stream'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
@@ -6,6 +5,7 @@ import {defined} from '../../../domain/defined.js'
 import {failAsync, failure, type Failure} from '../../../domain/failure.js'
 import type {Clock} from '../../../domain/time/clock.js'
 import type {Sink} from '../../core/drivers/payload.js'
+import {receiveOutput} from '../../core/programs/output.js'
 import {failureOfProgram, type Ended, type Program, type Programs, type View} from '../../core/programs/program.js'
 import {metered} from '../../core/programs/progress.js'
 import {CAUSE_PATTERNS, lockText, resticReports, withoutStackTrace} from '../../core/programs/restic-messages.js'
@@ -222,8 +222,8 @@ async function collect(
   {feed, onLine}: RunOptions,
   guard: GuardedProgram | undefined,
 ): Promise<ResticExit> {
-  const {ended, process: child} = await programs.start(guard?.program ?? program)
-  const chunks: Buffer[] = []
+  const {ended, process: child, stop} = await programs.start(guard?.program ?? program)
+  const lines: string[] = []
   let stderr = ''
   child.stderr.on('data', (text: string) => {
     stderr += text
@@ -234,14 +234,19 @@ async function collect(
     child,
     packBytes(program.env ?? {}),
   )
-  const receive = onLine ?? ((line: string) => chunks.push(Buffer.from(`${line}\n`)))
-  if (onLine === undefined && isStatus === undefined) child.stdout.on('data', (chunk: Buffer) => chunks.push(chunk))
-  else createInterface({input: child.stdout}).on('line', (line) => isStatus?.(line) === true || receive(line))
+  // Apart from their status lines, the commands that report progress print only a summary and their errors.
+  const receive = onLine ?? ((line: string) => void lines.push(`${line}\n`))
+  const isWhole = onLine === undefined && isStatus === undefined
+  const use = isWhole ? {} : {onLine: (line: string) => void (isStatus?.(line) === true || receive(line))}
+  const output = receiveOutput(child.stdout, use, stop)
   if (await feed?.(child.stdin)) guard?.confirm()
 
   child.stdin.end()
   const end = await ended
-  return {stdout: Buffer.concat(chunks).toString(), stderr, code: end.code, failure: failureOf(program, end, stderr)}
+  return output('restic').match<ResticExit>(
+    (text) => ({stdout: text + lines.join(''), stderr, code: end.code, failure: failureOf(program, end, stderr)}),
+    (failed) => ({stdout: '', stderr, code: undefined, failure: failed}),
+  )
 }
 
 async function pipeOutput(programs: Programs, program: Program, sink: Sink): Promise<ResticExit> {

@@ -65,7 +65,10 @@ export const command: CheckKind = {
 
   async find({command: [file = '', ...args], host, outputs}: CommandCheck, {programs}) {
     const accepted = outputs === undefined ? [0] : STATE_EXIT_CODES
-    const done = await programs.run({command: file, args, host}, {accepted, mostBytes: MAX_BYTES})
+    const done = await programs.run(
+      {command: file, args, host},
+      {accepted, discardsOutput: outputs === undefined, mostBytes: MAX_BYTES},
+    )
     return done.match(
       (text) => {
         const output = text.trim()

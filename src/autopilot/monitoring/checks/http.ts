@@ -7,11 +7,13 @@ import {readCaFile, unverifiedTls, verifiedTls} from '../../../config/network/au
 import {readResponse, request} from '../../../config/network/http-request.js'
 import {described, optional} from '../../../domain/described.js'
 import type {Failure} from '../../../domain/failure.js'
+import {LIMITS} from '../../../domain/limits.js'
 import {namedScript} from '../../../domain/shell/script-name.js'
 import {shellScript} from '../../../domain/shell/script.js'
 import {redact} from '../../../domain/text/redact.js'
 import {isRedirect, MAX_REDIRECTS, RedirectChain} from '../../../domain/text/redirect.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
+import {formatSize} from '../../../domain/text/size.js'
 import {jsonOf} from '../../../domain/unknown-value.js'
 import type {CheckKind, HealthCheckContext, CheckWith, InsideCheck} from '../../core/drivers/check.js'
 import {cannotCheck, checkFailed, outcomeFor, type CheckOutcome} from '../../core/settings/check-outcome.js'
@@ -57,8 +59,6 @@ const settings = {
   ),
 }
 export type HttpCheck = CheckWith<Omit<typeof settings, 'headers'>> & {readonly headers?: Headers}
-
-const MAX_BODY_MIB = 16
 
 const hostOf = ({url}: HttpCheck): string => new URL(url).hostname.replace(/^\[|\]$/g, '')
 
@@ -184,12 +184,12 @@ async function responseProblem(
   if (contains === undefined && json === undefined) return undefined
 
   const until = json === undefined ? contains : undefined
-  const body = await readResponse(response, MAX_BODY_MIB * 2 ** 20, until).catch((error: Error) => error)
+  const body = await readResponse(response, LIMITS.checkedBodyBytes, until).catch((error: Error) => error)
   if (body instanceof Error) return describeSocketError(body)
 
   const text = body.bytes.toString()
   if (body.isCut && (until === undefined || !text.includes(until))) {
-    return `returned more than ${MAX_BODY_MIB} MiB, which is the limit for contains and json`
+    return `returned more than ${formatSize(LIMITS.checkedBodyBytes)}, which is the limit for contains and json`
   }
 
   if (contains !== undefined && !text.includes(contains)) return `returned a response without "${contains}"`

@@ -27,5 +27,7 @@ export const command = channelKind({
  * alerts. Fails with `not-supported` if the program is missing, and with `task-failed` if it exits with an error or is killed.
  */
 export async function sendWith(program: Program, input: string, programs: Programs): Promise<Result<void, Failure>> {
-  return (await programs.within(MAX_MS, (limited) => limited.run(program, {input}))).map(() => undefined)
+  return (await programs.within(MAX_MS, (limited) => limited.run(program, {input, discardsOutput: true}))).map(
+    () => undefined,
+  )
 }

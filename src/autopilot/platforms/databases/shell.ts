@@ -1,11 +1,10 @@
 import {ResultAsync} from 'neverthrow'
 import {programErrorText, type Failure} from '../../../domain/failure.js'
+import {LIMITS} from '../../../domain/limits.js'
 import {WITHOUT_TERMINAL} from '../../core/programs/as-user.js'
 import type {Programs, Running} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 
-/** Limit for what a script may print, in bytes. A container may be hostile. */
-const MAX_OUTPUT_BYTES = 32 * 2 ** 20
 /** The exit code of a script that lacks a program, from sysexits.h. 127 would mean that the host has no shell. */
 export const EX_UNAVAILABLE = 69
 
@@ -51,7 +50,7 @@ export class Shell {
     const closesInput = this.prefix.length > 0 && input === '' && inputFile === ''
     const words = [...this.prefix, 'sh', '-c', closesInput ? `exec </dev/null; ${script}` : script, 'sh', ...args]
     const program = {command: 'sh', args: ['-c', REDIRECT, 'sh', inputFile, outputFile, ...words], host: this.host}
-    const run = (programs: Programs) => programs.run(program, {input, mostBytes: MAX_OUTPUT_BYTES})
+    const run = (programs: Programs) => programs.run(program, {input, mostBytes: LIMITS.databaseScriptOutputBytes})
     const ended = limitMs === undefined ? run(this.programs) : this.programs.within(limitMs, run)
     return new ResultAsync(ended).mapErr((failed) => ({...failed, message: programErrorText(failed)}))
   }

@@ -31,7 +31,9 @@ export function withHooks<T>(
     // The hook may unmount a disk, which the view would keep in use.
     await runner.view?.close()
     const program = {command: 'sh', args: strictShellArguments(line, files.hookFolder?.(service)), host}
-    const ended = await runner.outsideView().within(commandMs, (limited) => limited.run(program))
+    const ended = await runner
+      .outsideView()
+      .within(commandMs, (limited) => limited.run(program, {discardsOutput: true}))
     return ended.mapErr((failed) => ({...failed, message: `${hook}: ${failed.message}`}))
   }
 

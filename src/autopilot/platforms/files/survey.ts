@@ -28,12 +28,16 @@ export function surveyFiles(
     const args = packing.args
       .map((arg) => (arg === '--file=-' ? '--file=/dev/null' : arg))
       .filter((arg) => arg !== '--sparse')
-    const text = yield* await programs.run({...packing, args: [...LISTING, ...args]}, {accepted: TAR_ACCEPTED})
-    if (text.trim() !== '' && !ANY_ENTRY.test(text)) {
-      return fail('unexpected', 'tar printed a list of files in an unknown format')
+    let bytes = 0
+    let hasText = false
+    let hasEntry = false
+    const onLine = (line: string): void => {
+      bytes += Number(FILE_SIZE.exec(line)?.[1] ?? 0)
+      hasText ||= line.trim() !== ''
+      hasEntry ||= ANY_ENTRY.test(line)
     }
 
-    const sizes = text.split('\n').map((line) => Number(FILE_SIZE.exec(line)?.[1] ?? 0))
-    return ok(sizes.reduce((sum, size) => sum + size, 0))
+    yield* await programs.run({...packing, args: [...LISTING, ...args]}, {accepted: TAR_ACCEPTED, onLine})
+    return hasText && !hasEntry ? fail('unexpected', 'tar printed a list of files in an unknown format') : ok(bytes)
   })
 }

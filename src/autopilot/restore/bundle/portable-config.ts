@@ -6,8 +6,9 @@ import {AUTOPILOT_FILE, filesOf} from '../../../config/autopilot-files.js'
 import {absolute} from '../../../config/format/settings-of.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {readCaFile} from '../../../config/network/authorities.js'
+import {readText} from '../../../config/read-text.js'
 import type {Failure} from '../../../domain/failure.js'
-import {decodeText} from '../../../domain/text/decode.js'
+import {CONFIG_ALIASES, LIMITS} from '../../../domain/limits.js'
 import {replaceMachineSettings} from '../../config/hypervisor.js'
 import {secretOf, variablesOf, type ConfigContext} from '../../core/config-context.js'
 import {secretCommandEnvironment, withoutOtherStorages} from '../../core/programs/environment.js'
@@ -20,7 +21,6 @@ import {environmentFiles, portableVariables} from '../kit/access.js'
 /** The folder of recovered secrets, relative to the config file. */
 export const SECRETS = 'secrets/recovered'
 export const YAML_STYLE = {lineWidth: 0, flowCollectionPadding: false} as const
-const MAX_PLUGIN_BYTES = 2 ** 20
 const SOURCE = /^(\w+)_(?:command|env|file)$/
 const URL_LOGIN = /\/\/[^/\s"@:]*:[^/\s"]*@/g
 
@@ -63,12 +63,12 @@ export async function portableConfig(
     if (name.startsWith('plugins.d')) addPlugin(config, source, name, withSecrets)
     if (source !== main && !/^services\.d\/[^./][^/]*\.ya?ml$/.test(name)) continue
 
-    const parsed = parseAllDocuments(decodeText(fs.readFileSync(source), source).unwrapOr(''), {merge: true})
+    const parsed = parseAllDocuments(readText(source).unwrapOr(''), {merge: true})
     // When secrets must be left out, also strip YAML comments and anchors, because they can contain secrets too.
     const documents: Document[] = parsed.map((document) =>
       withSecrets && !hasReferences(document)
         ? document
-        : new Document(document.toJS(), {aliasDuplicateObjects: false}),
+        : new Document(document.toJS(CONFIG_ALIASES), {aliasDuplicateObjects: false}),
     )
     for (const [index, document] of documents.entries()) {
       if (source === main) replaceMachineSettings(document, {type: 'proxmox'})
@@ -100,7 +100,7 @@ function addPlugin({files, lacks}: PortableConfig, source: string, name: string,
   const {mode, size} = fs.statSync(source)
   const binary = (mode & 0o100) === 0 ? 'data' : 'program'
   const isPrivate = binary === 'data' && (mode & 0o044) === 0
-  const isWanted = size <= MAX_PLUGIN_BYTES && (withSecrets || !isPrivate)
+  const isWanted = size <= LIMITS.bundledPluginBytes && (withSecrets || !isPrivate)
   const text = isWanted
     ? Result.fromThrowable(() => fs.readFileSync(source, 'base64'))().unwrapOr(undefined)
     : undefined
@@ -149,7 +149,7 @@ function fieldsOf(document: Document, prefix: readonly string[]): Field[] {
         key,
         value: (pair.value as {toJS?(document: Document): unknown} | null)?.toJS?.(document),
         title: [...prefix, ...keys].join('.'),
-        repository: key === 'environment_file' ? repositoryIn(parent.toJS(document)) : '',
+        repository: key === 'environment_file' ? repositoryIn(parent.toJS(document, CONFIG_ALIASES)) : '',
         isFreeForm,
         isInlineSecret: !isFreeForm && (key.endsWith('password') || (setting !== undefined && isSecret(setting))),
         replace(name, value) {

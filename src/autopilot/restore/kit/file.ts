@@ -1,7 +1,7 @@
-import fs from 'node:fs'
 import {ok, Result} from 'neverthrow'
 import {LineCounter, parseDocument, stringify} from 'yaml'
 import * as z from 'zod/mini'
+import {readTextBytes} from '../../../config/read-text.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {decodeText} from '../../../domain/text/decode.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
@@ -100,7 +100,7 @@ function readRisk({destination = 'its destination', folder, repository}: KitAcce
  */
 export function readKit(file: string): Result<KitContent, Failure> {
   return Result.fromThrowable(
-    () => fs.readFileSync(file),
+    () => readTextBytes(file),
     (error) =>
       failure('not-found', `cannot read the recovery kit ${file} (${(error as NodeJS.ErrnoException).code})`, {
         hint: 'Type the printed recovery kit into a file, and pass its path to --kit',

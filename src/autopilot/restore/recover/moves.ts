@@ -7,6 +7,7 @@ import {parseAllDocuments, visit, type Document, type YAMLMap} from 'yaml'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {CONFIG_ALIASES} from '../../../domain/limits.js'
 import {isWithin, localPath, outermost, overlaps} from '../../core/programs/paths.js'
 import {addressOf, hostOf} from '../../core/programs/remote-host.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
@@ -113,7 +114,7 @@ export function withMoves(text: string, moves: Moves, {services}: AutopilotSetti
   for (const document of documents) {
     visit(document, {
       Map(_, map) {
-        const values = map.toJS(document) as Record<string, unknown>
+        const values = map.toJS(document, CONFIG_ALIASES) as Record<string, unknown>
         const service = services.find(({name}) => name === values['name'] && 'backup_paths' in values)
         if (service !== undefined && isMovable(service)) moveService(document, map, service, moves)
 
@@ -158,7 +159,7 @@ function yamlOf(documents: readonly Document[]): string {
 function moveService(document: Document, map: YAMLMap, {movedPaths, paths}: ServiceSettings, moves: Moves): void {
   if (paths.every((folder) => movedPath(folder, moves) === folder)) return
 
-  const values = map.toJS(document) as Record<string, unknown>
+  const values = map.toJS(document, CONFIG_ALIASES) as Record<string, unknown>
   const move = (_key: string, value: unknown): unknown => (typeof value === 'string' ? movedPath(value, moves) : value)
   for (const key of PATH_KEYS) {
     if (key in values) map.set(key, document.createNode(JSON.parse(JSON.stringify(values[key]), move)))

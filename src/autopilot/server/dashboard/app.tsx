@@ -22,7 +22,7 @@ import {addFiles} from './files.js'
 import {addPages} from './page-routes.js'
 import {ErrorPage} from './pages/error.js'
 import {isPage, refuse, statusOf} from './refuse.js'
-import {receive} from './request.js'
+import {discardBody, receive} from './request.js'
 import type {Site} from './site.js'
 
 const ICON =
@@ -74,12 +74,15 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
   }
 
   const app = new Hono({getPath: (request) => withoutSession(getPath(request))})
-  app.use(receive())
-  app.on(['GET', 'POST'], ['/push/:secret', '/push/:secret/:result'], (c) => {
+  app.on(['GET', 'POST'], ['/push/:secret', '/push/:secret/:result'], async (c) => {
     const isRecorded = pushed.report(c.req.param('secret'), c.req.param('result'), c.req.query('status'))
-    return isRecorded ? c.text('ok') : refuse(c, NOT_FOUND)
+    if (!isRecorded) return refuse(c, NOT_FOUND)
+
+    await discardBody(c)
+    return c.text('ok')
   })
   app.use(
+    receive(),
     sameOriginOnly(site.access),
     guard(site.access, () => timing.now(), pages.showError),
   )

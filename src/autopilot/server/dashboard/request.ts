@@ -1,13 +1,13 @@
 import type {Context, MiddlewareHandler} from 'hono'
 import {bodyLimit} from 'hono/body-limit'
+import {LIMITS} from '../../../domain/limits.js'
 import type {Range} from './data/facts.js'
 
-const MAX_KIB = 64
 /** The file browser submits the paths of up to 1,000 files to this page. */
-const RESTORE = {path: /^\/services\/[^/]+\/do\/restore$/, maxKib: 1024}
+const RESTORE = /^\/services\/[^/]+\/do\/restore$/
 
-const limitOf = (kib: number): MiddlewareHandler =>
-  bodyLimit({maxSize: kib * 1024, onError: (c) => c.text(`the request body is larger than ${kib} KiB`, 413)})
+const limitOf = (maxSize: number): MiddlewareHandler =>
+  bodyLimit({maxSize, onError: (c) => c.text(`the request body is larger than ${maxSize / 1024} KiB`, 413)})
 
 /**
  * Reads the complete request body before any route runs. An unreadable body, such as an aborted upload, gets status
@@ -15,7 +15,7 @@ const limitOf = (kib: number): MiddlewareHandler =>
  */
 export function receive(): MiddlewareHandler {
   return async (c, next) => {
-    const limit = limitOf(RESTORE.path.test(c.req.path) ? RESTORE.maxKib : MAX_KIB)
+    const limit = limitOf(RESTORE.test(c.req.path) ? LIMITS.dashboardRestoreBytes : LIMITS.dashboardRequestBytes)
     try {
       const tooLarge = await limit(c, async () => {})
       if (tooLarge) return tooLarge
@@ -28,6 +28,11 @@ export function receive(): MiddlewareHandler {
 
     return next()
   }
+}
+
+/** Reads a body to its end without keeping it. A client that is cut off while it sends would report a failure. */
+export async function discardBody(c: Context): Promise<void> {
+  await c.req.raw.body?.pipeTo(new WritableStream()).catch(() => {})
 }
 
 /** Returns the text fields of a submitted form, or no fields if the body is not a valid form. */

@@ -7,9 +7,12 @@ import {AUTOPILOT_FILE, filesOf} from '../../../config/autopilot-files.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import {sourceOf} from '../../../config/format/settings-of.js'
 import {secretsFolder, userFile, type AppEnvironment} from '../../../config/locations.js'
+import {readTextBytes} from '../../../config/read-text.js'
 import {resolveSecret} from '../../../config/resolve-secret.js'
 import {ignoreRuleText} from '../../../domain/audit/ignore.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {CONFIG_ALIASES, LIMITS} from '../../../domain/limits.js'
+import {textTooLarge} from '../../../domain/text/decode.js'
 import {replaceMachineSettings} from '../../config/hypervisor.js'
 import {isMultiLineSecret} from '../../core/config-context.js'
 import {secretCommandEnvironment} from '../../core/programs/environment.js'
@@ -77,7 +80,9 @@ export async function filesToDeploy(
 
     // Only the values are copied, because comments and anchors can hold old passwords.
     const parsed = parseAllDocuments(fs.readFileSync(configFile, 'utf8'), {merge: true})
-    const documents = parsed.map((document) => new Document(document.toJS(), {aliasDuplicateObjects: false}))
+    const documents = parsed.map(
+      (document) => new Document(document.toJS(CONFIG_ALIASES), {aliasDuplicateObjects: false}),
+    )
     // This comes first, so that the password of the user's own login is not among the secrets below.
     if (configFile === main) for (const document of documents) replaceMachineSettings(document, {context: CONTEXT})
 
@@ -160,7 +165,8 @@ function sources(document: Document): {readonly pair: Pair; readonly base: strin
 
 function readFile(file: string, name: string): Result<Uint8Array, Failure> {
   try {
-    return ok(fs.readFileSync(file))
+    const bytes = readTextBytes(file)
+    return bytes.length > LIMITS.textBytes ? err(textTooLarge(`${name}_file: ${file}`)) : ok(bytes)
   } catch (error) {
     return fail('config-invalid', `${name}_file: ${file} cannot be read (${(error as NodeJS.ErrnoException).code})`, {
       hint: 'check the path and permissions of the file',

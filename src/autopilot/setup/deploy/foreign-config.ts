@@ -10,6 +10,7 @@ import {Document, parseAllDocuments} from 'yaml'
 import {AUTOPILOT_FILE} from '../../../config/autopilot-files.js'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {CONFIG_ALIASES} from '../../../domain/limits.js'
 import {shellScript} from '../../../domain/shell/script.js'
 import {utf8Text} from '../../../domain/text/bytes.js'
 import {replaceMachineSettings} from '../../config/hypervisor.js'
@@ -168,7 +169,7 @@ function parseListing(listing: string): Result<Map<string, ConfigFile>, Failure>
 function parseValues({path: name, text}: ConfigFile): Result<unknown[], Failure> {
   const documents = [...parseAllDocuments(Buffer.from(text, 'base64').toString('utf8'), {merge: true})]
   const convert = Result.fromThrowable(
-    () => JSON.parse(JSON.stringify(documents.map((document): unknown => document.toJS()))) as unknown[],
+    () => JSON.parse(JSON.stringify(documents.map((document): unknown => document.toJS(CONFIG_ALIASES)))) as unknown[],
   )
   const values = documents.some(({errors}) => errors.length > 0) ? undefined : convert().unwrapOr(undefined)
   return values === undefined ? fail('refused', `${name} is not valid YAML`) : ok(values)

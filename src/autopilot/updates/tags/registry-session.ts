@@ -7,9 +7,9 @@ import {unverifiedTls} from '../../../config/network/authorities.js'
 import {readResponse, request} from '../../../config/network/http-request.js'
 import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js'
 import type {ImageReference} from '../../../domain/image/reference.js'
+import {LIMITS} from '../../../domain/limits.js'
 import {isLoopbackHost} from '../../../domain/shell/simulation.js'
 
-const MAX_BYTES = 16 * 2 ** 20
 const MAX_REDIRECTS = 5
 /** For each page: one for the registry, and one for another registry to which it redirects. */
 const MAX_TOKENS = 2
@@ -118,8 +118,10 @@ export class RegistrySession {
         return ok({url, status, headers, json: undefined})
       }
 
-      const {bytes, isCut} = await readResponse(response, MAX_BYTES)
-      if (isCut) return fail('refused', `the registry's answer is larger than ${MAX_BYTES / 2 ** 20} MiB`)
+      const {bytes, isCut} = await readResponse(response, LIMITS.registryPageBytes)
+      if (isCut) {
+        return fail('refused', `the registry's answer is larger than ${LIMITS.registryPageBytes / 2 ** 20} MiB`)
+      }
       return ok({url, status, headers, json: parseJson(bytes).unwrapOr(undefined)})
     }
 

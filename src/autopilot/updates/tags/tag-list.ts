@@ -4,13 +4,12 @@ import {ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import type {ImageReference} from '../../../domain/image/reference.js'
+import {LIMITS} from '../../../domain/limits.js'
 import {withTimeLimit} from '../../../domain/time/time-limit.js'
 import {RegistrySession, type RegistryAnswer, type RegistryOptions} from './registry-session.js'
 
 /** Amazon ECR refuses larger pages. Quay sends at most 100 tags, whatever is asked. */
 const PAGE_SIZE = 1000
-const MAX_PAGES = 1000
-const MAX_TAGS = 100_000
 const MAX_TAG_LENGTH = 128
 const TIMEOUT_MINUTES = 5
 
@@ -42,7 +41,9 @@ function readPages(session: RegistrySession, image: ImageReference): ResultAsync
       const listed = page.data.tags ?? []
       const before = tags.size
       for (const tag of listed) if (tag.length <= MAX_TAG_LENGTH) tags.add(tag)
-      if (tags.size > MAX_TAGS) return fail('refused', `the repository has more than ${MAX_TAGS} tags`)
+      if (tags.size > LIMITS.registryTags) {
+        return fail('refused', `the repository has more than ${LIMITS.registryTags} tags`)
+      }
 
       // The `Link` header is optional, so a full page may have a successor without one.
       const isFull = listed.length === PAGE_SIZE && tags.size > before
@@ -51,7 +52,9 @@ function readPages(session: RegistrySession, image: ImageReference): ResultAsync
       if (visited.has(next.href)) return fail('protocol-error', 'the pages of the tag list form a loop')
 
       visited.add(next.href)
-      if (visited.size === MAX_PAGES) return fail('refused', `the tag list has more than ${MAX_PAGES} pages`)
+      if (visited.size === LIMITS.registryPages) {
+        return fail('refused', `the tag list has more than ${LIMITS.registryPages} pages`)
+      }
 
       answer = yield* session.get(next)
     }

@@ -31,18 +31,15 @@ To find out why a task failed, use "task why".`
     const {args, flags} = await this.parse(TaskLog)
     const tasks = await this.use(TaskService)
     const upid = await this.upid(args.upid)
-    if (!flags.follow) {
-      const lines = await this.unwrap(tasks.log(upid))
-      return this.present({upid, lines}, {text: lines.join('\n'), verbatim: true})
+    const lines: string[] = []
+    for await (const more of flags.follow ? tasks.follow(upid, this.waitOptions(flags)) : tasks.logPages(upid)) {
+      const page = this.unwrap(more)
+      // Text is printed as it arrives. Only a document needs all lines at once.
+      if (this.format === 'table') this.line(page.join('\n'))
+      else for (const line of page) lines.push(line)
     }
 
-    const lines: string[] = []
-    for await (const more of tasks.follow(upid, this.waitOptions(flags))) {
-      for (const line of this.unwrap(more)) {
-        lines.push(line)
-        this.line(line)
-      }
-    }
+    if (!flags.follow) return this.present({upid, lines}, {text: ''})
 
     const {state, exitStatus = ''} = await this.unwrap(tasks.show(upid))
     const outcome = state === 'running' ? 'failed' : state

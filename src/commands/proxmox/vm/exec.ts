@@ -2,7 +2,8 @@ import {durationFlag} from '../../../cli/flags.js'
 import type {FlagValues} from '../../../cli/list-command.js'
 import {execFlags, GuestExecCommand, SEVERAL_GUESTS_HELP} from '../../../cli/shell/exec-command.js'
 import type {Guest} from '../../../domain/guest.js'
-import {MAX_INPUT_BYTES, AgentService} from '../../../services/shell/agent.js'
+import {LIMITS} from '../../../domain/limits.js'
+import {AgentService} from '../../../services/shell/agent.js'
 
 const vmExecFlags = {
   ...execFlags,
@@ -38,7 +39,7 @@ After Ctrl-C or a timeout, your command keeps running in the VM and homelab prin
 
   protected async execute(vm: Guest, command: readonly string[], flags: Flags) {
     const agent = await this.use(AgentService)
-    const input = this.sharedInput ?? (await this.stdinBytes(flags, MAX_INPUT_BYTES))
+    const input = this.sharedInput ?? (await this.stdinBytes(flags, LIMITS.agentInputBytes))
     const request = {command, ...(input !== undefined && {input})}
     return agent.exec(vm, request, this.waitOptions(flags))
   }

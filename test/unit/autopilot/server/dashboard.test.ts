@@ -468,6 +468,10 @@ describe('dashboard', () => {
       expect(own.part(PushReports).last('db').isGood, success).to.equal(true)
     }
 
+    // A script may send its whole log.
+    expect((await ask(`${pathname}/23`, {}, {method: 'POST', body: 'error\n'.repeat(200_000)})).status).to.equal(200)
+    expect(own.part(PushReports).last('db').isGood).to.equal(false)
+
     expect(await problem()).to.equal('the monitored script reported a failure')
     for (const wrong of ['/push/wrong', `${pathname}/start`]) expect((await ask(wrong, {})).status).to.equal(404)
 

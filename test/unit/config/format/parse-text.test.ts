@@ -187,8 +187,8 @@ machineClasses:
   })
 
   it('refuses excessive YAML aliases', () => {
-    const bomb = `a: &a [x,x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b,*b]\nd: [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]\n`
-    expect(expectErr(parseText(bomb, folders))[0]?.remedy).to.equal('write it without aliases')
+    const bomb = `a: &a [x,x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b,*b]\nd: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]\ne: [*d,*d,*d,*d,*d,*d,*d,*d,*d,*d]\n`
+    expect(expectErr(parseText(bomb, folders))[0]?.remedy).to.equal('use fewer aliases')
   })
 
   it('never shows a secret in a problem', () => {

@@ -1,11 +1,10 @@
 import {deflateRawSync, inflateRawSync} from 'node:zlib'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
+import {LIMITS} from '../../../../domain/limits.js'
 import type {FileSet, ListedFile} from '../../../core/drivers/payload.js'
 import {sortKey, type IndexEntry} from './index-file.js'
 
-/** Memory limit for the file list received from a remote host. It is enough for about three million files. */
-const MAX_LISTING_BYTES = 400 * 2 ** 20
 /**
  * Separates the fields of a `PackedFile` string. It consists of NUL bytes, which file names cannot contain and which
  * sort before all other characters.
@@ -58,7 +57,7 @@ export function sortedListing(files: FileSet): ResultAsync<[PackedList, readonly
 
     const packed = [sortKey(path), sizeBytes, inode, fingerprint].join(SEPARATOR)
     bytes += packed.length
-    if (bytes > MAX_LISTING_BYTES) throw new Error('there are too many files')
+    if (bytes > LIMITS.remoteListingBytes) throw new Error('there are too many files')
 
     listing.push(packed)
   })

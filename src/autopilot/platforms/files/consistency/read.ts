@@ -2,6 +2,7 @@ import {err, ok, okAsync, ResultAsync, safeTry, type Err, type Result} from 'nev
 import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {LIMITS} from '../../../../domain/limits.js'
 import {ignoreFailure, warnOnFailure} from '../../../../domain/minor-failure.js'
 import {withCleanup, type ListedFile, type Payload} from '../../../core/drivers/payload.js'
 import {isMedia, MEDIA_PATTERNS} from '../../../core/media.js'
@@ -26,8 +27,6 @@ const PAUSE_SECONDS = 30
 const MAX_COPY_BYTES = 4 * 2 ** 30
 const MAX_ATTEMPTS = 3
 const MAX_NAMED_FILES = 5
-/** Memory limit for one listing, which is enough for about 500,000 files. */
-const MAX_LISTING_BYTES = 2 ** 28
 /** The approximate memory that a listed file takes in addition to its path. */
 const LISTED_FILE_BYTES = 400
 /** Proxmox VE rewrites status files here every few seconds. The database behind this folder is copied consistently. */
@@ -212,7 +211,7 @@ class ConsistentReader {
     let bytes = 0
     const listed = fileSet(selection, programs).list((file) => {
       bytes += file.path.length + LISTED_FILE_BYTES
-      if (bytes > MAX_LISTING_BYTES) throw new Error('there are too many files')
+      if (bytes > LIMITS.consistencyListingBytes) throw new Error('there are too many files')
       if (!isWithin(file.path, folder)) listing.set(file.path, file)
     })
     return listed.map(() => listing)

@@ -2,7 +2,8 @@ import type {LocalSource} from '../../../../cli/process/local-file.js'
 import {readBytes} from '../../../../cli/process/read-file.js'
 import {fileFlags, GuestFilePushCommand, type CopiedFile, type FileFlags} from '../../../../cli/shell/file-commands.js'
 import type {Guest} from '../../../../domain/guest.js'
-import {MAX_PUSH_BYTES, GuestFileService} from '../../../../services/shell/files.js'
+import {LIMITS} from '../../../../domain/limits.js'
+import {GuestFileService} from '../../../../services/shell/files.js'
 
 export default class VmFilePush extends GuestFilePushCommand {
   static override summary = 'Copy a file to a VM through its guest agent.'
@@ -26,7 +27,7 @@ scp FILE "$(homelab proxmox vm ip NAME):"`
 
   protected async push(vm: Guest, path: string, source: LocalSource, flags: FileFlags): Promise<CopiedFile> {
     const files = await this.use(GuestFileService)
-    const content = await this.unwrap(readBytes(source.bytes, source.name ?? 'stdin', MAX_PUSH_BYTES))
+    const content = await this.unwrap(readBytes(source.bytes, source.name ?? 'stdin', LIMITS.agentFileBytes))
     return this.unwrap(files.push(vm, path, content, this.waitOptions(flags)))
   }
 }

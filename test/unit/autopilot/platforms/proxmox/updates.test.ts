@@ -116,7 +116,7 @@ describe('programs in a container', () => {
     const programs = new Programs({PATH: `${folder}:${process.env['PATH']}`})
     const inside = new GuestPrograms(pve, {programs, nodeRoute: directRoute, waitOptions: () => ({deadline: 9})})
     const failed = expectErr(await inside.run({...guest, type: 'lxc'}, ['true']))
-    expect(failed.message).to.match(/^pct printed more than \d+ bytes$/)
+    expect(failed.message).to.match(/^pct printed more than 4 MiB$/)
     fs.rmSync(folder, {recursive: true})
   })
 })

@@ -41,6 +41,7 @@ import {ScanBatch, scanTarget} from './scan.js'
 import {recordStored, storeReplica, type StoreOptions} from './store.js'
 import {didNotFit, storeInTurn} from './turns.js'
 import {reviewUncovered} from './uncovered.js'
+import {defersUpkeep} from './upkeep.js'
 
 export interface BackupOptions extends StoreOptions {
   /** Overrides two refusals: an unfinished restore, and a VMID that seems to belong to another guest. */
@@ -187,7 +188,8 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
     const updated = []
     for (const target of targets) {
       const replica = autopilot.catalog.replicas(target).find(({receipt}) => receipt.run === run)
-      if (replica !== undefined) updated.push({target, time: replica.receipt.time})
+      const isDeferred = defersUpkeep(autopilot, target, options)
+      if (replica !== undefined) updated.push({target, time: replica.receipt.time, isDeferred})
     }
 
     const maintained = await maintainPools(autopilot, run, updated)
@@ -217,7 +219,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
   private async backUp(
     run: string,
     service: ServiceSettings,
-    {batch, force = false, protect}: BackupOptions,
+    {batch, force = false, protect, ...options}: BackupOptions,
     before: Step<'backup'>,
   ): Promise<Result<ServiceResult, Failure>> {
     const {autopilot} = this
@@ -242,7 +244,8 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
       const made: NewBackup = finished ?? (yield* makeBackup(autopilot, target, {run, force, isResumed, stopWarning}))
       const {receipt} = made
       await reviewOwners(autopilot, service)
-      const maintenance = await maintainUnlessPooled(autopilot, {target, time: receipt.time})
+      const isDeferred = defersUpkeep(autopilot, target, options)
+      const maintenance = await maintainUnlessPooled(autopilot, {target, time: receipt.time, isDeferred})
       if (made.cleanupFailure !== undefined) {
         return err(stillStoppedFailure(service.name, receipt.id, made.cleanupFailure))
       }

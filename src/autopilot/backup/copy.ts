@@ -42,6 +42,7 @@ import {copiesAhead, holdWhileCopying} from './running-copies.js'
 import {ScanBatch, scanTarget} from './scan.js'
 import {recordStored, storeReplica, type StoreOptions} from './store.js'
 import {didNotFit, storeInTurn} from './turns.js'
+import {defersUpkeep} from './upkeep.js'
 import {readReplica, refreshTargets, scrubTarget} from './verify.js'
 
 export interface CopyResult {
@@ -240,7 +241,8 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     // A repository runs one command at a time, so the check of a small copy would wait for the upload of a large one.
     const isRepository = targets.some(({destination}) => repositoryAddress(destination.backup) !== undefined)
     const parallel = isRepository ? 1 : options.parallel
-    await pruneBeforeCopies(autopilot, run, targets)
+    const withUpkeep = targets.filter((target) => !defersUpkeep(autopilot, target, options))
+    await pruneBeforeCopies(autopilot, run, withUpkeep)
     const {results} = await super.executeRun(run, ordered, {
       ...options,
       parallel,
@@ -249,7 +251,8 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     const updated = []
     for (const target of targets) {
       const result = results.find((candidate) => candidate.target === target.name)
-      if (result?.ok) updated.push({target, time: Date.parse(result.value.time)})
+      const isDeferred = defersUpkeep(autopilot, target, options)
+      if (result?.ok) updated.push({target, time: Date.parse(result.value.time), isDeferred})
     }
 
     const maintained = await maintainPools(autopilot, run, updated)
@@ -260,7 +263,9 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     const completed = this.reportDeleted(run, targets[0]!.destination.name, amended)
     // After copying backups to a destination, also update its recovery bundle (the configuration backup). For a rarely
     // connected disk, this may be the only chance.
-    const reached = new Set(updated.map(({target}) => target.destination.name))
+    const reached = new Set(
+      updated.filter(({target}) => withUpkeep.includes(target)).map(({target}) => target.destination.name),
+    )
     const bundles = bundleTargets(autopilot.settings).filter(({destination}) => reached.has(destination.name))
     for (const target of bundles) {
       const refreshed = await refreshBundle(autopilot, target, {run})
@@ -315,7 +320,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
   private async copy(
     run: string,
     target: BackupTarget,
-    {batch}: StoreOptions,
+    {batch, ...options}: StoreOptions,
     before: Step<'copy'>,
   ): Promise<Result<CopyResult, Failure>> {
     const {autopilot} = this
@@ -332,7 +337,8 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
         ? ensureBundle(autopilot, target, {run}).map(({isNew, receipt}): Copied => ({isNew, receipt}))
         : copyNewest(autopilot, target, {batch, isResumed})
       const {isNew, receipt} = copied
-      const maintenance = await maintainUnlessPooled(autopilot, {target, time: receipt.time})
+      const isDeferred = defersUpkeep(autopilot, target, options)
+      const maintenance = await maintainUnlessPooled(autopilot, {target, time: receipt.time, isDeferred})
       const ofProtected = service.name === CLUSTER_EXPORT ? [] : await copyProtected(autopilot, target)
       const warnings = [...(copied.warnings ?? []), ...ofProtected]
       const result = {

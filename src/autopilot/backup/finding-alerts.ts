@@ -41,6 +41,7 @@ const TITLES: Readonly<Record<FindingCode, (noun: 'backup' | 'copy') => string>>
   'guest-replaced': () => 'guest was replaced',
   'history-deleted': (noun) => `${plural(noun)} were deleted`,
   'installation-cloned': () => 'another machine writes to your backups',
+  'job-setting': () => 'a Proxmox job overrides the settings of a guest',
   'low-space': () => 'not enough space',
   'not-immutable': () => 'copies are not protected from deletion',
   'not-restorable': () => 'guests cannot be restored with the current credentials',

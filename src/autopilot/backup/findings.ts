@@ -363,7 +363,7 @@ function overdueFinding(autopilot: Autopilot, target: BackupTarget, hasOtherProb
 
   // The status shows at once a gap that the owner has made, but the next run gets its chance before an alert.
   const isOwnGap = hasDeletedRecentBackup(autopilot, target, now) || isJustResumed(autopilot, target, now)
-  if (isOwnGap && !isAgeReported(autopilot, target)) return []
+  if ((isOwnGap || isCatchingUp(autopilot, target)) && !isAgeReported(autopilot, target)) return []
   if (!destination.isPrimary) {
     // Do not report a copy as overdue if there is no newer backup to copy. The overdue backup has its own alert.
     const original = targetStatus(autopilot, primaryTarget(settings, service), now).newest
@@ -498,4 +498,13 @@ export function repairHint(
     : `Repair ${withoutLogin(address)}, unless you already have`
   const verify = homelab`autopilot backup verify ${services} ${isPrimary ? [] : ['--from', name]}`
   return prose`${where}. ${RESTIC_REPAIR_STEPS}. Then store the data again and verify it: ${storeCommand(target, services)}; ${verify}`
+}
+
+/** A shorter schedule makes the last backup too old at once, and the daemon then starts a new one. */
+function isCatchingUp({state}: Autopilot, {destination, name, service}: BackupTarget): boolean {
+  if (!destination.isPrimary || service.schedule === undefined) return false
+
+  const [current, previous] = state.stepsOf(name, 2, ['backup'])
+  if (current === undefined || current.state === 'done' || previous?.outcome !== 'ok') return false
+  return state.activeRuns().has(current.run)
 }

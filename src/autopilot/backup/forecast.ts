@@ -8,13 +8,15 @@ import {formatSize} from '../../domain/text/size.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {isFolderResponsive} from '../core/backup-folder.js'
-import type {DestinationSettings, ServiceSettings} from '../core/settings/settings.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
 import {
   copyTargets,
   isActive,
   isInCluster,
   PRIMARY,
   primaryTarget,
+  retentionAt,
+  scheduleOf,
   targetsOf,
   type BackupTarget,
 } from '../core/settings/target.js'
@@ -63,13 +65,14 @@ export interface DestinationForecast {
   readonly download?: {readonly nowBytes?: number; readonly fullBytes?: number}
 }
 
-/** Returns the schedule and the retention policy of a destination, by default of the primary one. */
-export function keepOptions({settings, timing}: Autopilot, destination?: DestinationSettings): KeepOptions {
+/** Returns how often a service's backups arrive at a destination, and how many are kept there. */
+export function keepOptions({settings, timing}: Autopilot, target: BackupTarget): KeepOptions {
   const {backup, timeZone} = settings
-  const schedule = destination?.schedule ?? backup.schedule
-  const intervalMs = backupInterval({backup: {...backup, schedule}, timeZone}, timing.now()) * 1000 || DAY_MS
-  const retention = destination?.prune === false ? {} : (destination?.backup ?? backup).retention
-  return {intervalMs, retention}
+  const {destination, service} = target
+  const intervals = compact([scheduleOf(settings, service), destination.schedule]).map(
+    (schedule) => backupInterval({backup: {...backup, schedule}, timeZone}, timing.now()) * 1000 || DAY_MS,
+  )
+  return {intervalMs: Math.max(...intervals), retention: destination.prune ? retentionAt(target) : {}}
 }
 
 /** Returns the receipts of a service's existing backups at one destination, oldest first. */
@@ -133,9 +136,8 @@ async function forecastDestination(
   const {folder, isPooled: deduplicates} = driver ?? {}
   if (folder === undefined && deduplicates === undefined) return undefined
 
-  const options = keepOptions(autopilot, first.destination)
   const unknown: string[] = []
-  const sum = {used: 0, now: 0, archives: 0, chunks: 0, added: 0}
+  const sum = {used: 0, now: 0, archives: 0, chunks: 0, addedPerMonth: 0}
   for (const target of targets) {
     const known = measured.get(target.service.name) ?? recordedNeed(autopilot, target.service)
     if (known === undefined) {
@@ -145,15 +147,17 @@ async function forecastDestination(
 
     const need = isInCluster(target.service) ? guestNeedInRestic(known) : known
     const existing = receiptsAt(autopilot, target).length
+    const options = keepOptions(autopilot, target)
+    const ofBackups = keepOptions(autopilot, primaryTarget(autopilot.settings, target.service))
     // A destination with its own schedule receives the changes of several backups at once.
-    const added = changedOver(need, options.intervalMs / keepOptions(autopilot).intervalMs)
+    const added = changedOver(need, options.intervalMs / ofBackups.intervalMs)
     const {archives, chunks} = storageUse({...need, changedBytes: added}, existing, options)
     const {nowBytes} = deduplicates ? chunks : archives
     sum.now += nowBytes
     sum.used += existing === 0 ? 0 : nowBytes
     sum.archives += Math.round(archives.fullBytes + need.backupBytes)
     sum.chunks += Math.round(chunks.fullBytes + added)
-    sum.added += added
+    sum.addedPerMonth += (added * MONTH_MS) / options.intervalMs
   }
 
   const isKnown = unknown.length < targets.length
@@ -165,8 +169,7 @@ async function forecastDestination(
     ...(unknown.length > 0 && {unknown}),
   }
   if (folder === undefined) {
-    const monthly = (stored: number) =>
-      monthlyReadBack(stored, (sum.added * MONTH_MS) / options.intervalMs, backup.readBack)
+    const monthly = (stored: number) => monthlyReadBack(stored, sum.addedPerMonth, backup.readBack)
     return {...forecast, download: isKnown ? {nowBytes: monthly(sum.now), fullBytes: monthly(neededBytes)} : {}}
   }
 

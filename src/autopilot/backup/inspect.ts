@@ -43,6 +43,7 @@ export const CONTENT_FINDINGS = FINDING_CODES.filter(
       'exclude-pattern',
       'guest-disk-full',
       'installation-cloned',
+      'job-setting',
       'low-space',
       'not-immutable',
       'not-restorable',

@@ -5,7 +5,7 @@ import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Destination} from '../core/drivers/destination.js'
 import {Transfers} from '../core/runs/transfers.js'
-import {bundleTargets, targetsOf, type BackupTarget} from '../core/settings/target.js'
+import {bundleTargets, retentionAt, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import type {FindingDraft, Receipt, Replica} from '../core/state/catalog-records.js'
 import {expiredReplicas} from './catalog/retention.js'
 import {assess} from './catalog/verdict.js'
@@ -15,6 +15,7 @@ import {checkProtections, protectedRuns, saveProtections} from './protections.js
 import {copyHolds} from './running-copies.js'
 import {isManaged, ScanBatch, scanTarget} from './scan.js'
 import {updateHolds} from './update-holds.js'
+import {recordUpkeep} from './upkeep.js'
 import {protectHeld, scrubTarget} from './verify.js'
 
 /** A service and the destination at which a backup of it was just stored. */
@@ -22,6 +23,8 @@ interface UpdatedTarget {
   readonly target: BackupTarget
   /** Time of the new backup, in ms since 1970. */
   readonly time: number
+  /** True to read back no old data, and not to prune a repository. See `defersUpkeep`. */
+  readonly isDeferred?: boolean
 }
 
 /** The result of verifying and pruning a destination after a backup was stored there. */
@@ -32,6 +35,8 @@ export interface Maintenance {
 }
 
 const NOTHING: Maintenance = {deleted: [], warnings: []}
+/** With any limit, `scrubTarget` verifies only new and modified backups. */
+const URGENT_ONLY = Number.MAX_SAFE_INTEGER
 /** A server may prune only weekly, or keep more than the config file says. This many extra backups cause no notice. */
 const TOLERATED_EXTRA_BACKUPS = 30
 
@@ -186,7 +191,7 @@ export function expiredAmong(
   if (!destination.prune || destination.isPaused || catalog.owningJob(target) !== undefined) return []
   if (checkProtections(autopilot).isErr()) return []
 
-  const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until}
+  const rules = {retention: retentionAt(target), timeZone: settings.timeZone, until}
   const holds = [
     ...catalog.holds(service.name),
     ...updateHolds(autopilot, target, replicas),
@@ -270,14 +275,18 @@ async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[])
   const targets = updated.map(({target}) => target)
   const batch = new ScanBatch(autopilot, targets)
   const failures = new Map<BackupTarget, Result<never, Failure>>()
-  for (const target of targets) {
+  const postponed = new Set<BackupTarget>()
+  for (const {isDeferred, target} of updated) {
+    if (!isDeferred) recordUpkeep(autopilot, target)
+    else if (await isPooled(autopilot, target)) postponed.add(target)
+
     const checked = await scanTarget(autopilot, target, {batch, isNamed: true}).andThen(({destination}) =>
-      scrubTarget(autopilot, target, destination),
+      scrubTarget(autopilot, target, destination, isDeferred ? URGENT_ONLY : Infinity),
     )
     if (checked.isErr()) failures.set(target, err(checked.error))
   }
 
-  const verified = updated.filter(({target}) => !failures.has(target))
+  const verified = updated.filter(({target}) => !failures.has(target) && !postponed.has(target))
   const pruned = await prune(autopilot, verified)
   // If the prune failed, it may have found damage in the repository. List the backups again to record which are
   // affected.
@@ -288,6 +297,9 @@ async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[])
   }
 
   const results = targets.map((target) => {
+    // Without an attempt to prune, an earlier failure to do so is not over.
+    if (postponed.has(target) && !failures.has(target)) return [target.name, NOTHING] as const
+
     const result = failures.get(target) ?? pruned.map((deleted) => deleted.get(target.name) ?? [])
     return [target.name, report(autopilot, target, result)] as const
   })

@@ -17,6 +17,7 @@ import {
   sharedDestination,
   targetsBefore,
   targetsOf,
+  retentionAt,
   type BackupTarget,
 } from '../core/settings/target.js'
 import {
@@ -288,7 +289,7 @@ function recordDeletedReplicas(
   const now = timing.now()
   const replicas = catalog.replicas(target)
   const remaining = replicas.filter(({receipt}) => !gone.some((replica) => replica.receipt.id === receipt.id))
-  const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until: now + CLOCK_TOLERANCE_MS}
+  const rules = {retention: retentionAt(target), timeZone: settings.timeZone, until: now + CLOCK_TOLERANCE_MS}
   const holds = catalog.holds(service.name)
   const expired = expiredReplicas(replicas, {...rules, holds}).map(({receipt}) => receipt.id)
   // Some storages prune backups on their own, but never protected ones. So a protected backup that has disappeared must

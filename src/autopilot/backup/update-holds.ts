@@ -1,7 +1,7 @@
 import type {Autopilot} from '../core/autopilot.js'
 import {timeOfRun} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import type {BackupTarget} from '../core/settings/target.js'
+import {retentionAt, type BackupTarget} from '../core/settings/target.js'
 import type {Hold, Replica} from '../core/state/catalog-records.js'
 import {assess, isUsable} from './catalog/verdict.js'
 
@@ -13,11 +13,8 @@ const RECENT_UPDATES = 200
  * service.
  * - The newest regular backups. Otherwise, pre-update backups could use up the `keep_last` limit and push them out.
  */
-export function updateHolds(
-  autopilot: Autopilot,
-  {destination, service}: BackupTarget,
-  replicas: readonly Replica[],
-): Hold[] {
+export function updateHolds(autopilot: Autopilot, target: BackupTarget, replicas: readonly Replica[]): Hold[] {
+  const {service} = target
   const updates = updatesWithBackup(autopilot, service)
   if (updates.length === 0) return []
 
@@ -26,7 +23,7 @@ export function updateHolds(
     .filter((replica) => !backupRuns.has(replica.receipt.run) && isUsable(assess(replica)))
     .map(({receipt}) => receipt)
     .sort((a, b) => b.time - a.time)
-  return [...rollbackPoints(autopilot, service), ...regular.slice(0, destination.backup.retention.last ?? 0)]
+  return [...rollbackPoints(autopilot, service), ...regular.slice(0, retentionAt(target).last ?? 0)]
 }
 
 /** Returns the pre-update backups that a rollback may still need. */

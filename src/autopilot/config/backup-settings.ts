@@ -65,7 +65,10 @@ function backendOf({backend, repository}: RawBackup): BackupSettings['backend'] 
   return backend ?? (repository === undefined ? 'files' : 'restic')
 }
 
-function retentionOf({retention, retention_days: days}: RawBackup): Retention {
+export function retentionOf({
+  retention,
+  retention_days: days,
+}: Pick<RawBackup, 'retention' | 'retention_days'>): Retention {
   if (retention !== undefined) {
     return defined(Object.fromEntries(KEEP_RULES.map((rule) => [rule, retention[`keep_${rule}`]])))
   }
@@ -91,6 +94,7 @@ export function copyDestinationsOf(raw: RawBackup, reading: ConfigContext): Dest
       name,
       prune: prune !== false && immutable !== true,
       ...defined({schedule, location: place}),
+      ...((own.retention ?? own.retention_days) !== undefined && {hasOwnRetention: true as const}),
       ...(enabled === false && {isPaused: true as const}),
       ...(immutable === true && {isImmutable: true as const}),
       ...(hasEncryptedSource && isReadable && encrypt !== false && {lacksEncryption: true as const}),

@@ -594,9 +594,17 @@ const commonService = {
     true,
   ),
   backup: optional(z.boolean(), 'Set to `false` to exclude the service from backups. Default: `backup.enabled`.'),
+  schedule: optional(
+    schedule,
+    'Schedule on which the daemon backs up this service, such as `hourly`. Not for guests that a Proxmox job backs up. Default: `backup.schedule`.',
+  ),
+  retention: optional(
+    retention,
+    'Retention policy for this service. It replaces `backup.retention`, and also applies to copy destinations without their own `retention`. Not for guests that a Proxmox job backs up.',
+  ),
   max_age: optional(
     duration,
-    'Age at which the newest backup of this service counts as too old, such as `7d` for a laptop that is often offline. Default: `backup.max_age`.',
+    'Age at which the newest backup of this service counts as too old, such as `7d` for a laptop that is often offline. Default: two missed runs of its own `schedule`, or else `backup.max_age`.',
   ),
   not_backed_up: optional(
     z.array(text),

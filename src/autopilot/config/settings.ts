@@ -36,7 +36,7 @@ import {esxiHostOf, esxiVmOf} from '../platforms/esxi/config.js'
 import {withoutPreset} from '../platforms/files/presets.js'
 import type {RawDatabase} from '../platforms/files/settings.js'
 import {kindOf} from '../platforms/service-kinds.js'
-import {backupOf, copyDestinationsOf, ineffectiveBackupKeys} from './backup-settings.js'
+import {backupOf, copyDestinationsOf, ineffectiveBackupKeys, retentionOf} from './backup-settings.js'
 import {guestServices, guestOverrides, exceptMatcher, serviceFor} from './guest-services.js'
 import {expandHypervisor, type LongForm} from './hypervisor.js'
 import {platformOf} from './platforms.js'
@@ -248,6 +248,9 @@ function ignoredServiceKeyWarnings({name, type, ...service}: RawService): string
   )
   return [
     ...foreign.map(([key]) => `update.${key} of ${name} has no effect with strategy: ${String(update?.['strategy'])}`),
+    ...(service.backup === false && service.schedule !== undefined
+      ? [`the schedule of ${name} has no effect with backup: false`]
+      : []),
     ...(service['node'] === undefined
       ? []
       : [`the "node" key of ${name} has no effect: the autopilot detects which node a guest is on`]),
@@ -391,6 +394,7 @@ function serviceOf(
     ...defined({host: host === undefined ? undefined : hostOf(host), plugin, post, pre, sqlite}),
     ...defined({storedAs: raw.stored_as, movedPaths: raw.moved_paths && movedPathsOf(raw.moved_paths)}),
     ...defined({consistency: raw.consistency, databases: raw.databases?.map((entry) => databaseOf(entry, reading))}),
+    ...defined({schedule: raw.schedule, retention: raw.retention && retentionOf(raw)}),
     ...(raw.max_age !== undefined && {maxAgeMs: durationMs(raw.max_age, 0)}),
     ...(backup?.command_timeout !== undefined && {commandMs: durationMs(backup.command_timeout, HOUR_MS)}),
     exclude: exclude.map((pattern) => normalizePattern(pattern)),

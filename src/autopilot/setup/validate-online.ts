@@ -5,6 +5,7 @@ import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import {BackupRuns, type BackupPreview} from '../backup/backup.js'
 import {allCopyTargets, checkCopyable} from '../backup/copy.js'
 import {downloadLines} from '../backup/forecast.js'
+import {jobConflicts} from '../backup/job-settings.js'
 import {listBackups} from '../backup/lookup.js'
 import {ScanBatch} from '../backup/scan.js'
 import {databaseLines} from '../cli/output/databases.js'
@@ -96,6 +97,7 @@ export async function validateOnline(command: {warning(text: Prose): Promise<voi
     ok: false as const,
     error,
   }))
+  const conflicts = (await jobConflicts(autopilot, backedUp, batch)).map((found) => ({...found, ok: false as const}))
   const access = await testAccess(autopilot, batch)
   for (const warning of access.warnings) await command.warning(warning)
 
@@ -125,6 +127,7 @@ export async function validateOnline(command: {warning(text: Prose): Promise<voi
     ...unsupported,
     ...copies,
     ...readOnly,
+    ...conflicts,
     ...secrets,
     ...denied,
   ]
@@ -138,7 +141,7 @@ export async function validateOnline(command: {warning(text: Prose): Promise<voi
         ? `${result.target}: ${result.value.copies === 1 ? '1 copy' : `${result.value.copies} copies`}`
         : failedText(result),
     ),
-    ...readOnly.map((problem) => prose`${failedText(problem)}\n  ${problem.error.hint}`),
+    ...[...readOnly, ...conflicts].map((problem) => prose`${failedText(problem)}\n  ${problem.error.hint}`),
     ...secrets.map((result) => (result.ok ? `${result.target}: ready` : failedText(result))),
     ...accessLines(access),
     ...(readOnly.length === 0 ? fitting : []),

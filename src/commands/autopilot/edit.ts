@@ -1,11 +1,13 @@
 import path from 'node:path'
-import {ok, ResultAsync} from 'neverthrow'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {jobConflicts, mayConflictWithJob} from '../../autopilot/backup/job-settings.js'
 import {mayKeepLess, retentionLosses} from '../../autopilot/backup/retention-losses.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {describeKeys} from '../../autopilot/config/key-help.js'
 import {checkUnambiguous, findAutopilotFile} from '../../autopilot/config/load.js'
 import {checkEditable, saveConfig} from '../../autopilot/config/save.js'
 import type {KnownGuest} from '../../autopilot/core/settings/known-guest.js'
+import type {AutopilotSettings} from '../../autopilot/core/settings/settings.js'
 import {confirmFlags} from '../../cli/flags.js'
 import {reportFailure} from '../../cli/output/report.js'
 import {editText, type EditedText} from '../../cli/process/editor.js'
@@ -16,7 +18,7 @@ export default class AutopilotEdit extends AutopilotCommand {
   static override summary = 'Edit the autopilot config file, and validate it before saving.'
   static override description = [
     'Opens a copy of the config file in $VISUAL, $EDITOR or vi (Notepad on Windows). When you close the editor, a valid copy replaces the config file, and a running daemon picks up the change. If the copy has errors, the command shows them and offers to edit it again.',
-    'If the new retention policy would delete backups that are kept today, the command lists them and asks first.',
+    'If a new retention policy or schedule would delete backups that are kept today, the command lists them and asks first.',
     'If the config file changes while you edit, nothing is saved and the exit code is 6. Whenever your text is not saved, the command names the file that holds it.',
   ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %>', 'EDITOR=nano <%= config.bin %> <%= command.id %>']
@@ -72,6 +74,7 @@ export default class AutopilotEdit extends AutopilotCommand {
       const settings = await this.load({file, text})
         .andThrough(checkUnambiguous)
         .andThrough((loaded) => new ResultAsync(this.checkNotEmptied(loaded)))
+        .andThrough((loaded) => new ResultAsync(this.checkJobs(loaded)))
       if (settings.isOk()) {
         for (const warning of settings.value.warnings) await this.warning(warning)
         return text
@@ -86,12 +89,19 @@ export default class AutopilotEdit extends AutopilotCommand {
     }
   }
 
+  private async checkJobs(settings: AutopilotSettings): Promise<Result<void, Failure>> {
+    if (!settings.services.some(mayConflictWithJob)) return ok()
+
+    const [conflict] = await jobConflicts(await this.openWith(settings, 'read'), settings.services)
+    return conflict === undefined ? ok() : err(conflict.error)
+  }
+
   /** Shows the backups that the new text expires, and ends the command unless the user agrees. */
   private async confirmRetention(file: string, before: string, after: string, isConfirmed: boolean): Promise<void> {
     const load = (text: string, guests: readonly KnownGuest[] = []) =>
       this.load({file, text, guests, onUnapproved() {}})
     const edited = await this.unwrap(load(after))
-    if (!mayKeepLess((await load(before)).unwrapOr(undefined), edited)) return
+    if (!mayKeepLess((await load(before)).unwrapOr(undefined), edited, this.runtime.now())) return
 
     const autopilot = await this.openWith(edited, 'read')
     const guests = autopilot.state.guests()

@@ -16,7 +16,7 @@ import {
   UPDATES,
   UPGRADES,
 } from '../../autopilot/cli/output/runs.js'
-import {runHistory, unfinishedParent} from '../../autopilot/core/runs/history.js'
+import {runRow, unfinishedParent} from '../../autopilot/core/runs/history.js'
 import type {RunResult} from '../../autopilot/core/runs/service-runs.js'
 import {recoveryArguments, unfinishedRecovery} from '../../autopilot/restore/recover/records.js'
 import {runsOf, type Runs} from '../../autopilot/server/daemon/kinds.js'
@@ -24,8 +24,11 @@ import {NodeUpgrades} from '../../autopilot/updates/nodes/runs.js'
 import {summarizeResults} from '../../cli/output/results.js'
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 import type {Failure} from '../../domain/failure.js'
+import {DAY_MS} from '../../domain/time/duration.js'
 
 const RECENT_RUNS = 100
+/** With hourly backups, that many runs may cover only a few days. */
+const RECENT_MS = 14 * DAY_MS
 
 interface Resumable {
   resume(run: string, options: BackupOptions): Promise<Result<RunResult<object>, Failure>>
@@ -81,7 +84,10 @@ export default class AutopilotResume extends AutopilotCommand {
     }
 
     const autopilot = await this.open('create')
-    const unfinished = runHistory(autopilot.state, RECENT_RUNS).filter(({open}) => open > 0)
+    const unfinished = autopilot.state
+      .runsSince(autopilot.timing.now() - RECENT_MS, RECENT_RUNS)
+      .map(runRow)
+      .filter(({open}) => open > 0)
     // Resume a restore first, because a half-restored service blocks its own backups.
     const first = unfinished.find(({kind}) => kind === 'restore') ?? unfinished[0]
     const run = args.run ?? (first && (unfinishedParent(autopilot.state, first.run) ?? first.run))

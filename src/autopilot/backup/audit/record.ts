@@ -13,6 +13,7 @@ import type {AuditedFault, FindingDraft, StoredFinding} from '../../core/state/c
 import {AUDITED_GUESTS, makesBackups} from '../catalog/audited.js'
 import {ALL_SERVICES, reconcile} from '../catalog/findings.js'
 import {applyFindings, reportFindings} from '../findings.js'
+import {jobSettingFindings} from '../job-settings.js'
 import {newestComponents} from '../unsaved-parts.js'
 import {carriedOverFaults, findGaps, findingsToAlert, isConclusive, isDisproved} from './compare.js'
 import {draftFindings} from './drafts.js'
@@ -66,6 +67,7 @@ export function recordAudit(
     ignoredTests: detected.filter((fault) => fault.code === 'test-failed' && !counts(fault)),
   })
   reviewStorageSettings(autopilot, facts)
+  reportFindings(autopilot, {service: ALL_SERVICES, codes: ['job-setting']}, jobSettingFindings(autopilot))
   reviewTakeovers(autopilot, facts)
   const hiddenPools = hiddenPoolFindings(autopilot, facts)
   reportFindings(autopilot, {service: ALL_SERVICES, codes: ['pool-hidden']}, hiddenPools)

@@ -25,6 +25,7 @@ import {isInCluster, primaryTargets, type BackupTarget} from '../../core/setting
 import {StoredValue} from '../../core/state/stored-value.js'
 import {AUDIT_FAILURE} from '../catalog/audited.js'
 import {assess} from '../catalog/verdict.js'
+import {mayConflictWithJob} from '../job-settings.js'
 import {refreshTargets} from '../verify.js'
 import {hiddenPoolsInExcept} from './hidden-pools.js'
 import {withLookups} from './lookups.js'
@@ -102,6 +103,7 @@ async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): P
     settings.services
       .filter(isInCluster)
       .map(({backup, maxAgeMs, name, notBackedUp, storage}) => [name, backup, storage, maxAgeMs, notBackedUp]),
+    settings.services.filter(mayConflictWithJob).map(({name, retention, schedule}) => [name, schedule, retention]),
     // These services may back up the mounts of a guest.
     others.map((service) => [machineOf(service), service.paths, service.compose, service.exclude]),
     settings.backup.maxAgeMs,

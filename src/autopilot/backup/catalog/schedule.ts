@@ -1,11 +1,13 @@
 import {nextScheduled} from '../../../domain/time/schedule.js'
-import type {AutopilotSettings} from '../../core/settings/settings.js'
+import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import type {BackupTarget} from '../../core/settings/target.js'
 
 type Schedules = Pick<AutopilotSettings, 'backup' | 'timeZone'>
 
 /** Time that a scheduled backup may take before it counts as missed. */
 export const GRACE_SECONDS = 6 * 3600
+const MIN_GRACE_SECONDS = 3600
+const COMPARED_GAPS = 4
 /**
  * How many hours to look back for a schedule's last due time. Searching is slow, so the shortest period is tried first.
  */
@@ -19,18 +21,46 @@ const MAX_RECENT_TIMES = 100
  * Returns the maximum age of a service's newest backup, in seconds. This is the `max_age` setting. Without that
  * setting, the limit is reached when two scheduled backups in a row are missing.
  */
-export function maxBackupAge({backup, timeZone}: Schedules, now: number): number {
+export function maxBackupAge({backup, timeZone}: Schedules, now: number, graceSeconds = GRACE_SECONDS): number {
   return backup.maxAgeMs === undefined
-    ? now / 1000 - secondLastDue(backup.schedule, timeZone, now)
+    ? now / 1000 - secondLastDue(backup.schedule, timeZone, now, graceSeconds)
     : backup.maxAgeMs / 1000
+}
+
+/** Applies a service's own schedule to the settings. `backup.max_age` is meant for the general schedule, so it goes. */
+export function withOwnSchedule<T extends Schedules>(settings: T, {schedule}: ServiceSettings): T {
+  if (schedule === undefined) return settings
+
+  const {maxAgeMs: _general, ...backup} = settings.backup
+  return {...settings, backup: {...backup, schedule}}
+}
+
+/** An hourly service must not stay ok for the six hours that a nightly backup or an upload may take. */
+function graceOf({backup: {schedule}}: Schedules, {destination, service}: BackupTarget): number {
+  if (!destination.isPrimary || service.schedule !== schedule) return GRACE_SECONDS
+
+  // The shortest gap, from a fixed date. With the current gap, a stale service would become ok after office hours.
+  let grace = GRACE_SECONDS
+  let previous = nextScheduled(schedule, 0, 'UTC') ?? 0
+  for (let count = 0; count < COMPARED_GAPS && grace > MIN_GRACE_SECONDS; count++) {
+    const next = nextScheduled(schedule, previous, 'UTC')
+    if (next === undefined) break
+
+    grace = Math.min(grace, next - previous)
+    previous = next
+  }
+
+  return Math.max(MIN_GRACE_SECONDS, grace)
 }
 
 /**
  * Returns the age in seconds at which a service's newest backup at a destination counts as too old. The limit for a
  * copy destination is never stricter than for the primary one.
  */
-export function maxReplicaAge(settings: Schedules, {destination, service}: BackupTarget, now: number): number {
-  const ofBackups = service.maxAgeMs === undefined ? maxBackupAge(settings, now) : service.maxAgeMs / 1000
+export function maxReplicaAge(settings: Schedules, target: BackupTarget, now: number): number {
+  const {destination, service} = target
+  const ofBackups =
+    service.maxAgeMs === undefined ? maxBackupAge(settings, now, graceOf(settings, target)) : service.maxAgeMs / 1000
   if (destination.isPrimary) return ofBackups
 
   const {backup, schedule} = destination
@@ -51,7 +81,7 @@ export function maxReplicaAge(settings: Schedules, {destination, service}: Backu
 export function plannedOfflineMs(settings: Schedules, target: BackupTarget, now: number): number {
   const {backup, isPrimary, isSynced, schedule} = target.destination
   const isPlanned = !isPrimary && !isSynced && (schedule !== undefined || backup.maxAgeMs !== undefined)
-  return isPlanned ? maxReplicaAge(settings, target, now) * 1000 : 0
+  return isPlanned ? maxReplicaAge(withOwnSchedule(settings, target.service), target, now) * 1000 : 0
 }
 
 /** Returns the number of seconds between two scheduled backups. */
@@ -64,8 +94,8 @@ export function backupInterval({backup: {schedule}, timeZone}: Schedules, now: n
  * Returns the second to last scheduled time before now. Simply subtracting two intervals would be wrong for schedules
  * with gaps, such as no backups on weekends.
  */
-function secondLastDue(schedule: string, timeZone: string, now: number): number {
-  return recentTime(schedule, timeZone, now / 1000 - GRACE_SECONDS, 2)
+function secondLastDue(schedule: string, timeZone: string, now: number, graceSeconds = GRACE_SECONDS): number {
+  return recentTime(schedule, timeZone, now / 1000 - graceSeconds, 2)
 }
 
 /**

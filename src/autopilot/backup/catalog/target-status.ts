@@ -3,7 +3,7 @@ import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {primaryTarget, type BackupTarget} from '../../core/settings/target.js'
 import type {Observation, Receipt, Condition} from '../../core/state/catalog-records.js'
 import type {Catalog} from '../../core/state/catalog.js'
-import {maxReplicaAge, plannedOfflineMs} from './schedule.js'
+import {maxReplicaAge, plannedOfflineMs, withOwnSchedule} from './schedule.js'
 import {UNSIGNED} from './selection.js'
 import {isUsable, verdict, type Verdict} from './verdict.js'
 
@@ -73,10 +73,10 @@ export function ageSecondsOf(time: number | undefined, now: number): number | un
   return time === undefined || isInFuture(time, now) ? undefined : Math.max(0, Math.round((now - time) / 1000))
 }
 
-/** Returns the settings with the backup schedule that applies to a service, which may be that of a Proxmox job. */
+/** Returns the settings with the backup schedule that applies to a service, which may be its own or that of a Proxmox job. */
 export function schedulesOf({catalog, settings}: CatalogView, target: BackupTarget): AutopilotSettings {
   const job = catalog.owningJob(target) ?? catalog.owningJob(primaryTarget(settings, target.service))
-  if (job === undefined) return settings
+  if (job === undefined) return withOwnSchedule(settings, target.service)
 
   const {schedule, timeZone = settings.timeZone} = job
   return {...settings, timeZone, backup: {...settings.backup, schedule}}

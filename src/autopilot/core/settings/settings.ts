@@ -40,6 +40,10 @@ export interface ServiceSettings {
   readonly guestName?: string
   /** True for a guest that was deleted. Its backups are kept. Only set if the config file has `guests: all`. */
   readonly isGone?: true
+  /** Overrides `BackupSettings.schedule`. */
+  readonly schedule?: string
+  /** Overrides `BackupSettings.retention`. Read it with `retentionAt`. */
+  readonly retention?: Retention
   /** Overrides `BackupSettings.maxAgeMs`, for example for a laptop that is offline for a week. */
   readonly maxAgeMs?: number
   /** Storage for the backups of this guest, instead of the one in `BackupSettings`. */
@@ -261,6 +265,8 @@ export interface DestinationSettings {
   /** Schedule for copies to this destination. If absent, copies are made after each backup. */
   readonly schedule?: string
   readonly bytesPerSecond?: number
+  /** Set for a copy destination whose entry has a retention policy, which wins over that of a service. */
+  readonly hasOwnRetention?: true
   /** False if retention rules must never delete backups at this destination. */
   readonly prune: boolean
   /**

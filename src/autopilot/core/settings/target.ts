@@ -1,5 +1,7 @@
+import type {Retention} from '../../../domain/backup/retention.js'
 import {defined} from '../../../domain/defined.js'
 import {failure, type Failure} from '../../../domain/failure.js'
+import {groupBy} from '../../../domain/group-by.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {AutopilotSettings, BackupSettings, DestinationSettings, ServiceSettings} from './settings.js'
 
@@ -59,6 +61,26 @@ export function copyTargets(
       .filter((service) => receives(destination, service))
       .map((service) => ({name: `${service.name}@${destination.name}`, service, destination})),
   )
+}
+
+/** Returns the retention policy of a target: that of the copy destination, else the service's, else the general one. */
+export function retentionAt({destination, service}: BackupTarget): Retention {
+  return (destination.hasOwnRetention ? undefined : service.retention) ?? destination.backup.retention
+}
+
+/** Returns the schedule on which the daemon backs up a service, unless a Proxmox job does. */
+export function scheduleOf({backup}: Pick<Destinations, 'backup'>, service: ServiceSettings): string {
+  return service.schedule ?? backup.schedule
+}
+
+/** Groups the services with backups by their schedule, apart from those that follow `backup.schedule`. */
+export function ownSchedules(settings: Pick<AutopilotSettings, 'backup' | 'services'>): Map<string, ServiceSettings[]> {
+  const services = settings.services.filter((service) => service.backup && hasOwnSchedule(settings, service))
+  return groupBy(services, (service) => scheduleOf(settings, service))
+}
+
+export function hasOwnSchedule(settings: Pick<Destinations, 'backup'>, service: ServiceSettings): boolean {
+  return scheduleOf(settings, service) !== settings.backup.schedule
 }
 
 /** False if the target's destination is paused. Work that the user has not aimed at that destination skips it. */

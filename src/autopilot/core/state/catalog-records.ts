@@ -199,6 +199,7 @@ export const FINDING_CODES = [
   'storage-setting',
   // Problems with the settings of a service.
   'exclude-pattern',
+  'job-setting',
   'part-unsaved',
   // Problems with a host.
   'data-uncovered',

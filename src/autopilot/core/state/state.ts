@@ -189,6 +189,14 @@ export class AutopilotState implements ValueStore {
     return this.database.all(sql, id, limit).map((row) => runOf(row))
   }
 
+  /** Returns the runs since a time in ms since 1970, newest first, and older ones if there are fewer than `atLeast`. */
+  runsSince(time: number, atLeast: number): Run[] {
+    const count = numberIn(
+      this.database.get('select count(*) as count from runs where started_at >= ?', time)?.['count'],
+    )
+    return this.runs(Math.max(count ?? 0, atLeast))
+  }
+
   /**
    * True if this installation performed the run, and not another one that shares the backup storage. The state database
    * may have been recreated, so runs from before its first record are assumed to be ours.

@@ -139,7 +139,7 @@ export class StorageEstimates {
       .guest(service)
       .andThen((guest) => storageOf({...target, reads}, guest))
       .unwrapOr(undefined)
-    const resticCopies = storageUse(guestNeedInRestic(need), existing, keepOptions(this.autopilot)).chunks
+    const resticCopies = storageUse(guestNeedInRestic(need), existing, keepOptions(this.autopilot, target)).chunks
     return ok({
       ...rest,
       vzdump: archives,
@@ -149,9 +149,11 @@ export class StorageEstimates {
     })
   }
 
-  private sum({name, type}: ServiceSettings, need: StorageNeed, existing: number) {
+  private sum(service: ServiceSettings, need: StorageNeed, existing: number) {
+    const {name, type} = service
+    const options = keepOptions(this.autopilot, primaryTarget(this.autopilot.settings, service))
     this.needs.set(name, need)
-    const {archives, backups, chunks} = storageUse(need, existing, keepOptions(this.autopilot))
+    const {archives, backups, chunks} = storageUse(need, existing, options)
     return {service: name, type, sizeBytes: need.sizeBytes, backups, changes: need.changes, archives, chunks}
   }
 }

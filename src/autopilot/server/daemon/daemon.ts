@@ -252,7 +252,7 @@ export class Daemon {
     while (!current.aborted) {
       // Without a working state database, run only backups. Updates need the database to record their rollback point,
       // and restore tests need it to record their temporary guest.
-      const jobs = this.runs.jobs.filter(({name}) => name === 'backup' || !this.autopilot.state.isTemporary)
+      const jobs = this.runs.jobs.filter(({isBackup}) => isBackup || !this.autopilot.state.isTemporary)
       this.isWarm ||= Math.abs(timing.now() - this.startedAt) >= WARM_UP_MS
       const ready = jobs.filter(({name}) => name !== 'summary' || this.isWarm)
       for (const job of ready) await this.attempt(job.name, async () => this.begin(this.runs.due(job), signal))

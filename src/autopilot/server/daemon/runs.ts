@@ -1,6 +1,8 @@
 import {ok, type Result} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {nextScheduled} from '../../../domain/time/schedule.js'
+import {newestIntact} from '../../backup/lookup.js'
 import {bundleWarning} from '../../backup/lost-guests.js'
 import {dueBundles} from '../../backup/missing-bundles.js'
 import {storeExport} from '../../backup/recovery-bundle.js'
@@ -10,8 +12,10 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {unfinishedParent} from '../../core/runs/history.js'
 import {isOpen, runLockName} from '../../core/runs/service-runs.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import {hasOwnSchedule, ownSchedules, primaryTarget} from '../../core/settings/target.js'
 import {checkNotPaused} from '../../core/state/pause.js'
 import type {Run, Step} from '../../core/state/state.js'
+import {StoredValue} from '../../core/state/stored-value.js'
 import {Outbox} from '../../notifications/outbox.js'
 import {reviewTests} from '../../restore/restore-tests/reminders.js'
 import {checkNodes} from '../../updates/nodes/check.js'
@@ -26,6 +30,10 @@ interface Job {
   readonly schedule: string
   /** How long after its scheduled time a missed job may still start. */
   readonly windowMs: number
+  /** Set for the jobs that make backups. */
+  readonly isBackup?: true
+  /** For a new job, the time from which its runs count as missed, in ms since 1970. Default: now. */
+  since?(): number
   /** Records the job in the state database, so that it survives a crash. Returns the function that runs the job. */
   begin(): (signal: AbortSignal) => Promise<void>
 }
@@ -52,9 +60,13 @@ const RECENT_RUNS = 50
 const MAX_CRASHES = 3
 const TAKEOVER_POLL_MS = 1000
 /**
- * Daily fallback schedule for exporting the cluster configuration. The export also runs after every scheduled backup.
+ * Daily fallback schedule for exporting the cluster configuration. The export also runs at `backup.schedule`.
  */
 const EXPORT_SCHEDULE = '06:00'
+/** When the daemon last tried to store the recovery bundle, in ms since 1970. */
+const LAST_EXPORT = new StoredValue<number>('last-export')
+/** More than a day, so that a nightly `backup.schedule` always comes first. */
+const MAX_EXPORT_GAP_MS = 25 * 3_600_000
 
 /** Plans and executes the daemon's runs: scheduled jobs, retries of missed jobs, and runs that users request. */
 export class DaemonRuns {
@@ -87,8 +99,9 @@ export class DaemonRuns {
 
   /** The scheduled jobs that the current settings define. */
   get jobs(): readonly Job[] {
-    const {backup, clusterExport, restoreTests, services, summarySchedule, updates} = this.autopilot.settings
-    const backedUp = services.filter((service) => service.backup)
+    const {settings} = this.autopilot
+    const {backup, clusterExport, restoreTests, services, summarySchedule, updates} = settings
+    const backedUp = services.filter((service) => service.backup && !hasOwnSchedule(settings, service))
     const updated = services.filter(({update}) => update !== undefined)
     const exportJob: Job = {
       name: 'export',
@@ -97,22 +110,12 @@ export class DaemonRuns {
       begin: () => (signal) => this.exportCluster(signal),
     }
     return [
-      {
-        name: 'backup',
-        schedule: backup.schedule,
-        windowMs: Number.POSITIVE_INFINITY,
-        begin: () => {
-          const run = backedUp.length > 0 ? this.runs().backup.plan(backedUp, true) : undefined
-          return async (signal) => {
-            const hasWork = run !== undefined && (await this.runs().backup.leaveToJobs(run, backedUp))
-            if (hasWork) await this.carryOut('backup', run, signal)
-
-            await refreshTargets(this.autopilot.fresh(), [])
-            await this.exportCluster(signal)
-          }
-        },
-      },
-      ...(clusterExport === undefined || !this.autopilot.settings.monitoring.cluster ? [] : [exportJob]),
+      this.backupJob('backup', backup.schedule, backedUp, async (signal) => {
+        await refreshTargets(this.autopilot.fresh(), [])
+        await this.exportCluster(signal)
+      }),
+      ...[...ownSchedules(settings)].map(([schedule, group]) => this.ownBackupJob(schedule, group)),
+      ...(clusterExport === undefined || !settings.monitoring.cluster ? [] : [exportJob]),
       {
         name: 'update',
         schedule: updates.schedule,
@@ -129,6 +132,36 @@ export class DaemonRuns {
       ...(restoreTests.schedule === undefined ? [] : [this.restoreTestJob(restoreTests.schedule)]),
       ...(summarySchedule === undefined ? [] : [this.summaryJob(summarySchedule)]),
     ]
+  }
+
+  private backupJob(name: string, schedule: string, services: readonly ServiceSettings[], after: Work['work']): Job {
+    const begin = () => {
+      const run = services.length > 0 ? this.runs().backup.plan(services, true) : undefined
+      return async (signal: AbortSignal) => {
+        const hasWork = run !== undefined && (await this.runs().backup.leaveToJobs(run, services))
+        if (hasWork) await this.carryOut('backup', run, signal)
+
+        await after(signal)
+      }
+    }
+
+    return {name, schedule, windowMs: Number.POSITIVE_INFINITY, isBackup: true, begin}
+  }
+
+  /**
+   * The job of the services that share a schedule of their own. It gets a new name when they or the schedule change, and
+   * then catches up from their last backups, which may be too old by the new schedule.
+   */
+  private ownBackupJob(schedule: string, services: readonly ServiceSettings[]): Job {
+    const {autopilot} = this
+    const name = `backup of ${services.map((service) => service.name).join(', ')} (${schedule})`
+    const job = this.backupJob(name, schedule, services, async (signal) => {
+      const gapMs = Math.abs(autopilot.timing.now() - (LAST_EXPORT.get(autopilot.state, '') ?? 0))
+      if (gapMs >= MAX_EXPORT_GAP_MS) await this.exportCluster(signal)
+    })
+    const timeOf = (service: ServiceSettings) =>
+      newestIntact(autopilot, primaryTarget(autopilot.settings, service))?.time
+    return {...job, since: () => Math.min(autopilot.timing.now(), ...compact(services.map(timeOf)))}
   }
 
   private restoreTestJob(schedule: string): Job {
@@ -238,8 +271,7 @@ export class DaemonRuns {
     const active = state.activeRuns()
     const isLeft = (run: string, {name}: ServiceSettings): boolean =>
       state.steps(run).some((step) => step.service === name && step.state !== 'done')
-    return state
-      .runs(RECENT_RUNS)
+    return this.recentRuns()
       .filter((run) => run.kind === kind && active.has(run.id))
       .find(({id}) => services.every((service) => isLeft(id, service)))?.id
   }
@@ -248,7 +280,8 @@ export class DaemonRuns {
    * Starts a job if its scheduled time has passed, even if the daemon was down at that time. The start is recorded in a
    * transaction, so that two processes cannot both start the job.
    */
-  due({begin, name, schedule, windowMs}: Job): Work[] {
+  due(job: Job): Work[] {
+    const {begin, name, schedule, windowMs} = job
     const {settings, state, timing} = this.autopilot
     if (this.checkNotPaused().isErr()) return []
 
@@ -256,6 +289,8 @@ export class DaemonRuns {
       const now = timing.now()
       const remembered = this.lastStarts.get(name) ?? 0
       if (remembered <= now && remembered > (state.lastTime(name) ?? 0)) state.setLastTime(name, remembered)
+
+      if (job.since !== undefined && state.lastTime(name) === undefined) state.setLastTime(name, job.since())
 
       const last = state.lastTime(name)
       // Start the schedule from now if the job is new, or if its last run time is in the future because the clock was
@@ -293,7 +328,7 @@ export class DaemonRuns {
 
     const active = state.activeRuns()
     const {windowMs} = settings.updates
-    const recent = state.runs(RECENT_RUNS)
+    const recent = this.recentRuns()
     const isRecovering = recent.some(({endedAt, kind}) => kind === 'recover' && endedAt === undefined)
     const maxAgeMs = (kind: Run['kind']): number => {
       if (kind === 'restore') return MAX_RESTORE_PAUSE_MS
@@ -373,6 +408,12 @@ export class DaemonRuns {
     return steps.some((step) => step !== undefined && isOpen(step))
   }
 
+  /** Frequent backups must not hide a run that can still be resumed. */
+  private recentRuns(): Run[] {
+    const {state, timing} = this.autopilot
+    return state.runsSince(timing.now() - MAX_RESUME_AGE_MS, RECENT_RUNS)
+  }
+
   private runs(): Runs {
     // Every run gets a new runner, so that it uses no cached data from an earlier run.
     return runsOf(this.autopilot.fresh())
@@ -427,6 +468,7 @@ export class DaemonRuns {
     if (clusterExport === undefined || signal.aborted) return
     if (this.checkNotPaused().isErr()) return
 
+    LAST_EXPORT.set(autopilot.state, '', autopilot.timing.now())
     const stored = await storeExport(autopilot, clusterExport)
     const problems = stored.isOk() ? (stored.value.warnings ?? []) : [bundleWarning(stored.error)]
     for (const problem of problems) this.log(`cluster configuration export: ${String(problem)}`)

@@ -9,7 +9,7 @@ import {expiredAmong} from '../../backup/prune.js'
 import {isManaged, measurementOf} from '../../backup/scan.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
-import {copyTargets, type BackupTarget} from '../../core/settings/target.js'
+import {copyTargets, retentionAt, type BackupTarget} from '../../core/settings/target.js'
 import type {Receipt, Replica} from '../../core/state/catalog-records.js'
 
 interface Options {
@@ -35,13 +35,17 @@ export async function confirmExistingCopies(
   const {retention} = destination.backup
   if (keepsAll(retention)) return undefined
 
-  const policy = `the retention policy (${formatRetention(retention)})`
   const services = autopilot.settings.services.filter(({backup}) => backup)
+  const targets = copyTargets({copies: [destination]}, services)
+  const exceptions = targets
+    .filter((target) => retentionAt(target) !== retention)
+    .map((target) => `${target.service.name}: ${formatRetention(retentionAt(target))}`)
+  const policy = `the retention policy (${[formatRetention(retention), ...exceptions].join('; ')})`
   const batch = {}
   const losses: string[] = []
   let unlisted: Failure | undefined
   command.progress.start('look for existing copies')
-  for (const target of copyTargets({copies: [destination]}, services)) {
+  for (const target of targets) {
     const found = await expiredCopies(autopilot, target, {batch, isDeployed})
     if (found.isErr()) unlisted ??= found.error
     else if (found.value.expired.length > 0) losses.push(lossText(target, found.value))

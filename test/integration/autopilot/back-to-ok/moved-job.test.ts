@@ -46,6 +46,15 @@ describe('the way back to ok: a job that moves to another storage', () => {
     expect(site.home.read('homelab-autopilot.yaml')).to.contain('fallback_storage: pbs').and.not.contain('storage: nas')
   })
 
+  backToOk('job-setting', 'the schedule of a guest in a job is removed', () => site, {
+    cause: async () => site.configure({fallback_storage: 'nas'}, {schedule: 'hourly'}),
+    follow({text}) {
+      expect(text).to.contain('job set nightly --schedule hourly')
+      site.configure({fallback_storage: 'nas'})
+    },
+    nextRun: () => site.nextDay(),
+  })
+
   backToOk('taken-over', 'a disabled job is enabled again', () => site, {
     cause: () => site.run('job set nightly --disable'),
     follow: () => site.run('job set nightly --enable'),

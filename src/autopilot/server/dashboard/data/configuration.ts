@@ -168,14 +168,19 @@ function storageOf(backup: BackupSettings): object {
       readBack && ('share' in readBack ? `${Number((readBack.share * 100).toFixed(4))}%` : formatSize(readBack.bytes)),
     proxmox_backup_server: server && {...server, ...serverLogin, password: hidden(serverLogin?.password)},
     direct_storage: isDirect ? {path, shared: isShared, node_paths: nodePaths} : undefined,
-    retention: Object.fromEntries(Object.entries(retention).map(([unit, count]) => [`keep_${unit}`, count])),
+    retention: retentionOf(retention),
   }
+}
+
+function retentionOf(retention: BackupSettings['retention']): object {
+  return Object.fromEntries(Object.entries(retention).map(([unit, count]) => [`keep_${unit}`, count]))
 }
 
 function copyOf(copy: DestinationSettings): object {
   const {
     backup,
     bytesPerSecond,
+    hasOwnRetention: _hasOwnRetention,
     isImmutable: immutable,
     isPrimary: _isPrimary,
     isSynced,
@@ -342,7 +347,9 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     primary: _primary,
     restorePaths,
     restoreTest,
+    retention,
     runsOn,
+    schedule,
     sqlite,
     storage,
     storedAs,
@@ -360,6 +367,8 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     type,
     vmid,
     backup,
+    schedule,
+    retention: retention && retentionOf(retention),
     storage,
     max_age: maxAgeMs && time(maxAgeMs),
     host: host && hostSetting(host),

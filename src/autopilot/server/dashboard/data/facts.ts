@@ -1,4 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
 import {dictionary} from '../../../../domain/dictionary.js'
 import {failure, type Failure} from '../../../../domain/failure.js'
@@ -22,7 +23,15 @@ import type {Health} from '../../../core/settings/health.js'
 import {isOfService, monitored} from '../../../core/settings/monitored.js'
 import type {ProblemEvent, Severity} from '../../../core/settings/notification.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
-import {primaryTarget, targetsOf, targetNamed} from '../../../core/settings/target.js'
+import {
+  copyTargets,
+  hasOwnSchedule,
+  ownSchedules,
+  primaryTarget,
+  scheduleOf,
+  targetsOf,
+  targetNamed,
+} from '../../../core/settings/target.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
 import type {Condition} from '../../../core/state/catalog-records.js'
 import type {CheckedHour} from '../../../core/state/health-records.js'
@@ -285,29 +294,34 @@ export class Facts {
 
   /** Returns the next run of each scheduled job, the earliest first. */
   nextJobs(): ScheduledJob[] {
-    const {backup, copies, restoreTests, services, timeZone, updates} = this.autopilot.settings
-    const now = this.autopilot.timing.now()
-    const hasBackups = services.some((service) => service.backup)
+    const {settings, timing} = this.autopilot
+    const {backup, copies, restoreTests, services, timeZone, updates} = settings
+    const backedUp = services.filter((service) => service.backup)
     const jobs = [
-      hasBackups && {name: 'backup', schedule: backup.schedule},
-      hasBackups && restoreTests.schedule !== undefined && {name: 'restore test', schedule: restoreTests.schedule},
+      backedUp.some((service) => !hasOwnSchedule(settings, service)) && {name: 'backup', schedules: [backup.schedule]},
+      ...[...ownSchedules(settings)].map(([schedule, group]) => ({
+        name: `backup of ${group.map(({name}) => name).join(', ')}`,
+        schedules: [schedule],
+      })),
+      backedUp.length > 0 && {name: 'restore test', schedules: compact([restoreTests.schedule])},
       services.some(({update}) => update !== undefined) && {
         name: updates.mode === 'apply' ? 'update' : 'update check',
-        schedule: updates.schedule,
+        schedules: [updates.schedule],
       },
       // A copy destination without its own schedule receives each backup right after the backup is made.
       ...copies
         .filter(({isPaused}) => !isPaused)
-        .map(({backup: {schedule}, name, schedule: own}) => ({
-          name: `copy to ${name}`,
-          schedule: own ?? schedule,
+        .map((copy) => ({
+          name: `copy to ${copy.name}`,
+          schedules: copyTargets({copies: [copy]}, backedUp).map(
+            ({service}) => copy.schedule ?? scheduleOf(settings, service),
+          ),
         })),
     ]
-    return jobs
-      .flatMap((job) => {
-        const at = job === false ? undefined : nextScheduled(job.schedule, now / 1000, timeZone)
-        return job === false || at === undefined ? [] : [{name: job.name, at: at * 1000}]
-      })
+    const nextTime = (schedule: string) => (nextScheduled(schedule, timing.now() / 1000, timeZone) ?? Infinity) * 1000
+    return compact(jobs)
+      .map(({name, schedules}) => ({name, at: Math.min(...[...new Set(schedules)].map(nextTime))}))
+      .filter(({at}) => Number.isFinite(at))
       .sort((a, b) => a.at - b.at)
   }
 

@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import sinon from 'sinon'
 import type {Autopilot} from '../../../src/autopilot/core/autopilot.js'
+import {primaryTarget} from '../../../src/autopilot/core/settings/target.js'
 import {DaemonRuns} from '../../../src/autopilot/server/daemon/runs.js'
 import AutopilotServe from '../../../src/commands/autopilot/serve.js'
 import {DAY_MS} from '../../../src/domain/time/duration.js'
@@ -121,6 +122,20 @@ describe('a simulated month with services at their own pace', function () {
       const count = (name: string) => autopilot.state.stepsOf(name, 1000, ['backup']).length
       // The outage takes 12 hourly backups and 2 nightly ones, and each service catches up once.
       expect([count('db'), count('dns')]).to.deep.equal([30 * 6 + 3 - 12 + 1, 31 - 2 + 1])
+    })
+  })
+
+  it('stores the recovery bundle once a day, also if every service has its own schedule', async () => {
+    const backup = {storage: 'nas', schedule: 'sun 03:30', restore_testing: {enabled: false}}
+    const services = [{name: 'dns', type: 'lxc', schedule: '9..11:00'}]
+    lab.folder.write('homelab-autopilot.yaml', JSON.stringify({timezone: 'UTC', backup, services}))
+    await runDaemon(timeOf(1, '12:00'))
+
+    await serve(async (autopilot) => {
+      const {catalog, settings} = autopilot
+      const bundles = catalog.replicas(primaryTarget(settings, settings.clusterExport!))
+      expect(bundles.map(({receipt}) => label(receipt.time))).to.deep.equal(['1 06:00', '0 06:00'])
+      expect(backupsOf(200).slice(0, 3)).to.deep.equal(['1 11:00', '1 10:00', '1 09:00'])
     })
   })
 })

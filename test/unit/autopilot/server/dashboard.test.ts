@@ -617,6 +617,16 @@ describe('dashboard', () => {
     expect(await read('/?q=%3Cimg')).not.to.contain('<img')
   })
 
+  it('says when a service with its own schedule is backed up and copied next', async () => {
+    const settings = settingsFor(['db'])
+    const services = settings.services.map((service) => ({...service, schedule: '02:15'}))
+    const copies = [{name: 'attic', prune: true, backup: {...settings.backup, root: '/mnt/attic'}}]
+    autopilot.reload(
+      newAutopilot({settings: {...settings, services, copies}, state, health, timing: new FakeClock(NOW)}),
+    )
+    expect(await read('/')).to.match(/Next: backup of db [^·]*02:15 · copy to attic [^·]*02:15/)
+  })
+
   it('says what comes next, and what to do where nothing is yet', async () => {
     const coming = 'Next: backup at 03:30 · copy to attic at 04:00 · restore test on 1 Mar 2026, 05:00'
     const settings = settingsFor(['db'])

@@ -1,5 +1,6 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
 import {hasPrivilege} from '../../domain/access/permissions.js'
+import type {Dependencies, DependentFacts} from '../../domain/audit/dependencies.js'
 import type {AuditFacts} from '../../domain/audit/facts.js'
 import type {IgnoreRule} from '../../domain/audit/ignore.js'
 import {omittedParts} from '../../domain/audit/omissions.js'
@@ -10,11 +11,12 @@ import {byVmid, type Guest} from '../../domain/guest.js'
 import type {VmidSpan} from '../../domain/guest/vmid.js'
 import {isTestGuest} from '../../domain/restore-test/test-guest.js'
 import {AccessRepository} from '../../repositories/access/access.js'
+import {NotificationRepository} from '../../repositories/cluster/notifications.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
 import {ClusterFactsReader} from './cluster-facts.js'
 import {reportedAddresses} from './guest-addresses.js'
-import {GuestFactsReader} from './guest-facts.js'
+import {currentConfig, GuestFactsReader, type SavedConfigs} from './guest-facts.js'
 import {AuditRequests} from './requests.js'
 
 const TIMEOUT_MS = 60_000
@@ -40,6 +42,8 @@ interface AuditQuery extends Omit<AuditOptions, 'isSelection'> {
   readonly signal?: AbortSignal
   /** True for guests to leave out. Unlike `vmids`, this keeps the findings that concern no guest. */
   readonly skip?: (guest: Guest) => boolean
+  /** Spares reading the saved configurations that an earlier audit has read. */
+  readonly savedConfigs?: SavedConfigs
   onProgress?(done: number, total: number): void
 }
 
@@ -62,6 +66,7 @@ export class BackupAuditService extends Service {
   collect({
     allAddresses = false,
     onProgress,
+    savedConfigs,
     signal,
     skip,
     templates,
@@ -69,12 +74,10 @@ export class BackupAuditService extends Service {
     timeoutMs = TIMEOUT_MS,
     vmids,
   }: AuditQuery): ResultAsync<AuditFacts, Failure> {
-    const {cluster, pve} = this
+    const {pve} = this
+    const inventory = this.inventory(timeoutMs)
     return safeTry(async function* () {
-      const [resources, permissions] = yield* ResultAsync.combine([
-        within(cluster.current({storages: 'all'}), INVENTORY_REQUESTS * timeoutMs),
-        within(pve.repository(AccessRepository).permissions(), timeoutMs),
-      ] as const)
+      const [resources, permissions] = yield* inventory
       if (resources.guests.length === 0 && !hasPrivilege(permissions, '/vms/*', 'VM.Audit')) {
         return fail('permission', 'cannot audit the backups: this login may not see any guest', {
           hint: 'Give it the role PVEAuditor on /',
@@ -83,7 +86,7 @@ export class BackupAuditService extends Service {
 
       const requests = new AuditRequests(timeoutMs, signal)
       const facts = await new ClusterFactsReader(pve, requests, asReported(resources), permissions).read()
-      const reader = new GuestFactsReader(pve, requests, facts)
+      const reader = new GuestFactsReader(pve, requests, facts, savedConfigs)
       const guests = resources.guests
         .filter(({template, vmid}) => vmids?.includes(vmid) ?? (templates || !template))
         .filter((guest) => !skip?.(guest))
@@ -99,5 +102,41 @@ export class BackupAuditService extends Service {
       if (signal?.aborted) return fail('interrupted', 'the audit was interrupted')
       return ok({...known, reportedAddresses: addresses})
     })
+  }
+
+  /**
+   * Reads only the facts that some faults depend on. Fails like `collect`.
+   * @param guests all guests of the cluster
+   */
+  collectFor(
+    {needsCluster, vmids}: Dependencies,
+    guests: readonly Guest[],
+    signal: AbortSignal,
+  ): ResultAsync<DependentFacts, Failure> {
+    const {pve} = this
+    const requests = new AuditRequests(TIMEOUT_MS, signal)
+    const readConfig = async (vmid: number) => {
+      const guest = guests.find((candidate) => candidate.vmid === vmid)
+      const config = guest && (await requests.send(guest.node, () => currentConfig(pve, guest)))
+      return [vmid, config?.unwrapOr(undefined)] as const
+    }
+
+    const shared: ResultAsync<Omit<DependentFacts, 'configs'>, Failure> = needsCluster
+      ? this.inventory(TIMEOUT_MS)
+          .map(([resources, permissions]) =>
+            new ClusterFactsReader(pve, requests, asReported(resources), permissions).read(),
+          )
+          .map((cluster) => ({cluster, notifications: cluster.notifications}))
+      : within(pve.repository(NotificationRepository).setup(), TIMEOUT_MS)
+          .orElse(() => ok(undefined))
+          .map((notifications) => ({cluster: undefined, notifications}))
+    return shared.map(async (facts) => ({...facts, configs: new Map(await Promise.all(vmids.map(readConfig)))}))
+  }
+
+  private inventory(timeoutMs: number) {
+    return ResultAsync.combine([
+      within(this.cluster.current({storages: 'all'}), INVENTORY_REQUESTS * timeoutMs),
+      within(this.pve.repository(AccessRepository).permissions(), timeoutMs),
+    ] as const)
   }
 }

@@ -1,4 +1,4 @@
-import {ok} from 'neverthrow'
+import {ok, type Result} from 'neverthrow'
 import {leftOutDisks, unsavedDisks, wasSaved} from '../../domain/audit/contents.js'
 import {enabledJobs} from '../../domain/audit/coverage.js'
 import {
@@ -11,8 +11,9 @@ import {
 import {lifetimeOf, madeElsewhere} from '../../domain/audit/lifetime.js'
 import {newestFirst, type Backup} from '../../domain/backup/backup.js'
 import {isUsable} from '../../domain/backup/coverage.js'
-import {parseSavedConfig} from '../../domain/backup/saved-config.js'
-import {isOutcomeUnknown} from '../../domain/failure.js'
+import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
+import {isOutcomeUnknown, type Failure} from '../../domain/failure.js'
+import {groupBy} from '../../domain/group-by.js'
 import type {Guest} from '../../domain/guest.js'
 import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
@@ -29,32 +30,43 @@ import type {AuditRequests} from './requests.js'
 /** Enough for 7 daily, 4 weekly and 12 monthly backups. */
 const MAX_SEARCHED = 24
 
+/** A memory of the configurations in backups, which never change. */
+export interface SavedConfigs {
+  get(backup: Backup): SavedConfig['values'] | undefined
+  set(backup: Backup, values: SavedConfig['values']): void
+}
+
+export function currentConfig(pve: Pve, guest: Guest): PromiseLike<Result<GuestConfig, Failure>> {
+  return followingMigration(pve.repository(Inventory), guest, (located) =>
+    pve.repository(GuestRepository).config(located, {current: true}),
+  )
+}
+
 /** Reads the facts of single guests. That usually takes two requests: the current and the last saved configuration. */
 export class GuestFactsReader {
   private readonly isFromElsewhere: (backup: Backup) => boolean
+  private readonly backupsOf: ReadonlyMap<number | undefined, readonly Backup[]>
 
   constructor(
     private readonly pve: Pve,
     private readonly requests: AuditRequests,
     private readonly facts: ClusterFacts,
+    private readonly savedConfigs?: SavedConfigs,
   ) {
+    this.backupsOf = groupBy(facts.backups, ({vmid}) => vmid)
     this.isFromElsewhere = madeElsewhere(facts)
   }
 
   async read(guest: Guest): Promise<GuestFacts> {
     const {facts, pve} = this
-    const backups = facts.backups
-      .filter(({type, vmid}) => vmid === guest.vmid && type === guest.type)
+    const backups = (this.backupsOf.get(guest.vmid) ?? [])
+      .filter(({type}) => type === guest.type)
       // A damaged backup stays in the list, because the rules report it.
       .filter((backup) => (isUsable(backup) || backup.verified === false) && !isInFuture(timeOf(backup), facts.nowMs))
     const unread = {guest, backups, foreign: [], controllers: []}
     if (facts.nodes.get(guest.node)?.isOnline !== true) return unread
 
-    const answer = await this.requests.send(guest.node, () =>
-      followingMigration(pve.repository(Inventory), guest, (located) =>
-        pve.repository(GuestRepository).config(located, {current: true}),
-      ),
-    )
+    const answer = await this.requests.send(guest.node, () => currentConfig(pve, guest))
     if (answer.isErr()) return {...unread, failure: answer.error}
 
     const config = answer.value
@@ -149,13 +161,20 @@ export class GuestFactsReader {
   private async inspect(backup: Backup, guest: Guest): Promise<InspectedBackup> {
     if (backup.detailsHidden) return backup
 
+    const known = this.savedConfigs?.get(backup)
+    if (known !== undefined) return {...backup, saved: known}
+
     // Asking the guest's own node spreads the work over the cluster.
     const isOnOwnNode = this.facts.usage.some(
       ({available, node, storage}) => available && node === guest.node && storage === backup.storage,
     )
     const node = backup.shared && isOnOwnNode ? guest.node : backup.node
     const text = await this.requests.send(node, () => this.pve.repository(BackupRepository).config(node, backup.volume))
-    return text.isOk() ? {...backup, saved: parseSavedConfig(text.value).values} : {...backup, unreadable: text.error}
+    if (text.isErr()) return {...backup, unreadable: text.error}
+
+    const saved = parseSavedConfig(text.value).values
+    this.savedConfigs?.set(backup, saved)
+    return {...backup, saved}
   }
 }
 

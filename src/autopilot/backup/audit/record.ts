@@ -26,13 +26,13 @@ import {waiversOf} from './waivers.js'
 /**
  * Applies the audit's rules to the facts, saves one finding per failing job or other cause, and queues their alerts.
  * A finding stays open while its guests cannot be checked.
- * @returns `needsRecheck`: true if something could not be checked, or a service has a problem
+ * @returns whether something could not be checked, and whether the backups of a service have a problem
  */
 export function recordAudit(
   autopilot: Autopilot,
   collected: AuditFacts,
   auditIgnore: readonly IgnoreRule[],
-): {readonly needsRecheck: boolean} {
+): {readonly hasGaps: boolean; readonly hasProblem: boolean} {
   const recorded = autopilot.catalog.findings(ALL_SERVICES)
   const facts = {...collected, audited: collected.audited.map((subject) => withService(autopilot, subject, recorded))}
   const detected = auditFaults(facts, {tests: autopilot.testRecord?.list() ?? []}).map((fault) =>
@@ -73,7 +73,7 @@ export function recordAudit(
   reportFindings(autopilot, {service: ALL_SERVICES, codes: ['pool-hidden']}, hiddenPools)
 
   const hasGaps = gaps.uncheckedVmids.size > 0 || gaps.runningJobs.size > 0 || hiddenPools.length > 0
-  return {needsRecheck: hasGaps || drafts.some(isProblemOfService)}
+  return {hasGaps, hasProblem: drafts.some(isProblemOfService)}
 }
 
 function isRemoved(facts: AuditFacts, storage: string): boolean {

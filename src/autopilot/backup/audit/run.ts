@@ -1,5 +1,6 @@
 import {createHash} from 'node:crypto'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {canonicalText, dependenciesOf, type DependentFacts} from '../../../domain/audit/dependencies.js'
 import type {AuditFacts} from '../../../domain/audit/facts.js'
 import {omittedParts} from '../../../domain/audit/omissions.js'
 import {GRACE_MS} from '../../../domain/audit/runs.js'
@@ -21,7 +22,8 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {machineOf, serviceHost} from '../../core/settings/location.js'
 import {ALL_NODES} from '../../core/settings/monitored.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {isInCluster, primaryTargets, type BackupTarget} from '../../core/settings/target.js'
+import {isInCluster, primaryTarget, primaryTargets, type BackupTarget} from '../../core/settings/target.js'
+import type {AuditedFault} from '../../core/state/catalog-records.js'
 import {StoredValue} from '../../core/state/stored-value.js'
 import {AUDIT_FAILURE} from '../catalog/audited.js'
 import {assess} from '../catalog/verdict.js'
@@ -30,6 +32,7 @@ import {refreshTargets} from '../verify.js'
 import {hiddenPoolsInExcept} from './hidden-pools.js'
 import {withLookups} from './lookups.js'
 import {recordAudit} from './record.js'
+import {StoredConfigs} from './saved-configs.js'
 import {trackSchedules} from './schedules.js'
 import {serviceOfGuest} from './scope.js'
 
@@ -37,7 +40,10 @@ import {serviceOfGuest} from './scope.js'
 interface LastAudit {
   readonly auditedAt: number
   readonly dueAt: number
+  /** True if something could not be checked. */
   readonly needsRecheck: boolean
+  /** Digest of the facts that the open findings depend on. */
+  readonly causes?: string
   /** Digest of the jobs and settings that were audited. */
   readonly inputs: string
   /** Digest of what was known about the backups, the tests and the cluster. */
@@ -49,7 +55,7 @@ interface LastAudit {
 const LAST_AUDIT = new StoredValue<LastAudit>('last-audit')
 
 const POLL_TIMEOUT_MS = 8000
-/** An audit reads a saved configuration of every guest, which wakes the backup disks. */
+/** After this time, an audit reads a saved configuration of every guest again, which wakes the backup disks. */
 const MAX_AGE_MS = 12 * 3_600_000
 /** Applies instead of `MAX_AGE_MS` while a service has a problem or a `max_age`, or after an incomplete audit. */
 const RECHECK_MS = 3_600_000
@@ -127,8 +133,9 @@ async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): P
   // During a run, the list of backups changes with every guest.
   const hasEvidence = (isGapOver || !allBackups.some(isRunning)) && evidenceOf(autopilot, resources) !== last?.evidence
   const isOld = now >= (last?.dueAt ?? 0) || isInFuture(auditedAt, now)
-  const isWanted = isAsked && (last?.needsRecheck === true || mayBeFixed(autopilot) || now - auditedAt >= RECHECK_MS)
-  if (!hasNews && !hasEvidence && !isOld && !isWanted && inputs === last?.inputs) return ok()
+  const isWanted = isAsked && (last?.needsRecheck === true || now - auditedAt >= RECHECK_MS)
+  const isCurrent = !hasNews && !hasEvidence && !isOld && !isWanted && inputs === last?.inputs
+  if (isCurrent && !(isAsked && (await mayBeFixed(autopilot, pve, resources, last)))) return ok()
 
   // The scans tell which guests the autopilot backs up itself.
   await refreshTargets(autopilot.fresh(), guestTargets(autopilot), 0)
@@ -136,7 +143,8 @@ async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): P
   const evidence = evidenceOf(autopilot, resources)
   const skip = (guest: Guest) => guest.template && serviceOfGuest(autopilot, guest) === undefined
   const testVmids = settings.restoreTests.vmids
-  const facts = await pve.service(BackupAuditService).collect({signal, skip, templates: true, testVmids})
+  const savedConfigs = new StoredConfigs(state, now, now - MAX_AGE_MS)
+  const facts = await pve.service(BackupAuditService).collect({savedConfigs, signal, skip, templates: true, testVmids})
   if (facts.isErr()) return err(facts.error)
 
   const hasOmissions = facts.value.audited.some((subject) => omittedParts(subject, facts.value).length > 0)
@@ -148,24 +156,64 @@ async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): P
     // Another process may have recorded a newer audit meanwhile.
     if ((LAST_AUDIT.get(state, '')?.auditedAt ?? 0) !== auditedAt) return
 
-    const {needsRecheck} = recordAudit(autopilot, trackSchedules(autopilot, located), ignore)
+    const {hasGaps, hasProblem} = recordAudit(autopilot, trackSchedules(autopilot, located), ignore)
     const hasAgeLimit = [settings.backup, ...settings.services].some(({maxAgeMs}) => maxAgeMs !== undefined)
-    const dueAt = Math.min(now + (needsRecheck || hasAgeLimit ? RECHECK_MS : MAX_AGE_MS), ...runDeadlines(facts.value))
+    const expiresAt = savedConfigs.save() + MAX_AGE_MS
+    const recheckAt = hasGaps || hasProblem || hasAgeLimit ? now + RECHECK_MS : Infinity
+    const dueAt = Math.min(expiresAt, recheckAt, ...runDeadlines(facts.value))
     LAST_AUDIT.set(state, '', {
       auditedAt: now,
       dueAt: Math.max(dueAt, now + MIN_GAP_MS),
       inputs,
       evidence,
-      needsRecheck,
+      needsRecheck: hasGaps,
+      causes: causesIn(autopilot, facts.value),
       lastEnd: Math.max(isInFuture(lastEnd, now) ? 0 : lastEnd, ...ended.map(endOf)),
     })
   })
   return ok()
 }
 
-/** True if a finding is open whose fix the poll may not see, such as a changed disk option. It does see a first backup. */
-function mayBeFixed({catalog}: Autopilot): boolean {
-  return catalog.openFindings().some(({audit}) => audit !== undefined && audit.code !== 'first-backup-pending')
+/** The open faults whose fix the poll may not see, such as a changed disk option. It does see a first backup. */
+function openFaults({catalog}: Autopilot): AuditedFault[] {
+  const faults = catalog.openFindings().flatMap(({audit}) => audit?.faults ?? [])
+  return faults.filter(({code}) => code !== 'first-backup-pending')
+}
+
+/** True if something has changed that an open finding depends on. */
+async function mayBeFixed(
+  autopilot: Autopilot,
+  pve: Pve,
+  {guests}: ClusterResources,
+  last: LastAudit,
+): Promise<boolean> {
+  const faults = openFaults(autopilot)
+  if (faults.length === 0) return false
+
+  const facts = await pve.service(BackupAuditService).collectFor(dependenciesOf(faults), guests, autopilot.signal)
+  return facts.isErr() || digestOfCauses(autopilot, facts.value) !== last.causes
+}
+
+/** Returns the digest that `mayBeFixed` will find while nothing changes. */
+function causesIn(
+  autopilot: Autopilot,
+  {audited, reportedAddresses: _, testGuests: __, ...cluster}: AuditFacts,
+): string {
+  const {needsCluster, vmids} = dependenciesOf(openFaults(autopilot))
+  const configs = new Map(vmids.map((vmid) => [vmid, audited.find(({guest}) => guest.vmid === vmid)?.config]))
+  const {notifications} = cluster
+  return digestOfCauses(autopilot, {cluster: needsCluster ? cluster : undefined, configs, notifications})
+}
+
+function digestOfCauses(autopilot: Autopilot, facts: DependentFacts): string {
+  const {catalog, settings} = autopilot
+  // The backup of a folder can answer a mount that vzdump leaves out.
+  const others = openFaults(autopilot).some(({isOmission}) => isOmission) ? settings.services : []
+  const newest = others.map((service) => {
+    const [replica] = isInCluster(service) ? [] : catalog.eachReplica(primaryTarget(settings, service))
+    return replica?.receipt.id
+  })
+  return digest([canonicalText(facts), newest])
 }
 
 function guestTargets({settings}: Autopilot): BackupTarget[] {

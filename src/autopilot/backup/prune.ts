@@ -243,7 +243,9 @@ export function prune(
     const deleted = new Map<string, string[]>()
     for (const [target, ofTarget] of expired) {
       const ids = ofTarget.map(({id}) => id)
-      for (const id of ids) catalog.forget(target, id)
+      state.transaction(() => {
+        for (const id of ids) catalog.forget(target, id)
+      })
 
       deleted.set(target.name, ids)
       autopilot.part(DeletedCopies).add(target, ids)

@@ -113,7 +113,12 @@ export function scanTarget(
   let owner: Owner = {}
   return safeTry(async function* () {
     const destination = yield* drivers.destination(target)
-    const listed = await destination.list({known, withOthers, ...defined({batch: batched && batch, isNamed})})
+    const listed = await destination.list({
+      known,
+      recorded: before,
+      withOthers,
+      ...defined({batch: batched && batch, isNamed}),
+    })
     if (listed.isErr() && batched !== undefined) owner = await ownerOf(destination, batch)
 
     const listing = yield* listed
@@ -250,7 +255,19 @@ function recordListed(
   const {damage, isExternal, isProtected, isVerified, objectId, receipt, serverVerification} = listed
   const at = timing.now()
   const protection = isProtected ? (known?.protection ?? 'user') : undefined
-  const replica: Replica = {receipt, observations: [], ...known, objectId, protection, isExternal, serverVerification}
+  // The recorded receipt stands in for the listed one while the stamp is the same, so they must agree.
+  const {checksum, sizeBytes} = known?.receipt ?? receipt
+  const stamp = checksum === receipt.checksum && sizeBytes === receipt.sizeBytes ? listed.stamp : undefined
+  const replica: Replica = {
+    receipt,
+    observations: [],
+    ...known,
+    objectId,
+    protection,
+    stamp,
+    isExternal,
+    serverVerification,
+  }
   const seen: Observation[] = [{kind: 'listed', at, ...measurementOf(listed), damage}]
   const after = (): ReturnType<typeof assess> =>
     assess({receipt: replica.receipt, observations: [...replica.observations, ...seen]})
@@ -264,6 +281,7 @@ function recordListed(
     isSameListing &&
     seen.length === 1 &&
     known?.objectId === objectId &&
+    known?.stamp === stamp &&
     known?.protection === protection &&
     known?.isExternal === isExternal &&
     known?.serverVerification === serverVerification

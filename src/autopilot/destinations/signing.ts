@@ -22,12 +22,14 @@ export type SignatureState = 'changed' | 'signed' | 'unsigned'
  */
 export class SigningKey {
   readonly #private: KeyObject
+  readonly #public: KeyObject
   /** The public half of the backup signing key, as base64url. */
   readonly id: string
 
   constructor(seed: Buffer) {
     this.#private = createPrivateKey({key: Buffer.concat([PRIVATE, seed]), format: 'der', type: 'pkcs8'})
-    const publicKey = createPublicKey(this.#private).export({format: 'der', type: 'spki'})
+    this.#public = createPublicKey(this.#private)
+    const publicKey = this.#public.export({format: 'der', type: 'spki'})
     this.id = publicKey.subarray(PUBLIC.length).toString('base64url')
   }
 
@@ -69,7 +71,7 @@ export class SigningKey {
     const [id, value = ''] = typeof signature === 'string' ? signature.split('.') : []
     if (id !== this.id) return 'unsigned'
 
-    const isSigned = verify(null, textOf(manifest), createPublicKey(this.#private), Buffer.from(value, 'base64url'))
+    const isSigned = verify(null, textOf(manifest), this.#public, Buffer.from(value, 'base64url'))
     return isSigned ? 'signed' : 'changed'
   }
 }

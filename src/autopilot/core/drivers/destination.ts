@@ -2,7 +2,7 @@ import type {ResultAsync} from 'neverthrow'
 import type {StorageAccess} from '../../../domain/cluster/stalled.js'
 import type {Failure} from '../../../domain/failure.js'
 import {isWithin} from '../programs/paths.js'
-import type {Damage, FileEntry, Label, ReadResult, Receipt, Summary} from '../state/catalog-records.js'
+import type {Damage, FileEntry, Label, ReadResult, Receipt, Replica, Summary} from '../state/catalog-records.js'
 import type {PathTest} from './file-lines.js'
 import type {Payload, PayloadForm} from './payload.js'
 
@@ -107,6 +107,8 @@ export interface ReadOptions {
 }
 
 export interface ListOptions extends StorageAccess {
+  /** The recorded backups, for their `stamp`. */
+  readonly recorded?: readonly Replica[]
   /**
    * The backups that are already recorded for this service and destination. If the service's guest was deleted, these
    * records show under which storage and VMID to look for its backups.
@@ -227,6 +229,11 @@ export interface Listed {
    * for example one disk mounted twice.
    */
   readonly objectId?: string
+  /**
+   * Changes with everything from which this entry was made. While it is the same, a later listing need not read and
+   * verify the backup's metadata again. Absent for a backup that is damaged or not authentic.
+   */
+  readonly stamp?: string
   /** Known damage to this backup, found while listing the destination or by an earlier repository check. */
   readonly damage?: Damage
   /**

@@ -154,6 +154,8 @@ export interface Replica {
    * Absent if it is not protected.
    */
   readonly protection?: 'hold' | 'user' | undefined
+  /** See `Listed.stamp`. */
+  readonly stamp?: string | undefined
   /** See `Listed.isExternal`. */
   readonly isExternal?: true | undefined
   /** See `Listed.serverVerification`. */

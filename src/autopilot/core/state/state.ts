@@ -182,10 +182,10 @@ export class AutopilotState implements ValueStore {
    */
   runs(limit: number, id?: string): Run[] {
     const sql = `select runs.*, count(service) as steps, sum(outcome is 'ok') as ok, sum(outcome is 'failed') as failed
-      from (select * from runs where id = coalesce(?, id) order by started_at desc, id desc limit ?) as runs left join steps on run = id
+      from (select * from runs ${id === undefined ? '' : 'where id = ?'} order by started_at desc, id desc limit ?) as runs left join steps on run = id
       group by id order by runs.started_at desc, id desc`
     // Cache the list of runs, because the metrics endpoint counts all runs on every request.
-    if (id === undefined) return [...this.database.cached(['runs', 'steps'], runOf, sql, null, limit)]
+    if (id === undefined) return [...this.database.cached(['runs', 'steps'], runOf, sql, limit)]
     return this.database.all(sql, id, limit).map((row) => runOf(row))
   }
 

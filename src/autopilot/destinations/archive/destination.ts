@@ -3,19 +3,16 @@ import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {shareOf} from '../../core/backup-folder.js'
-import type {Destination, Listed, Listing} from '../../core/drivers/destination.js'
+import type {Destination, Listing} from '../../core/drivers/destination.js'
 import {unreadable} from '../../core/drivers/payload.js'
-import {storedName} from '../../core/settings/settings.js'
 import type {BackupTarget} from '../../core/settings/target.js'
-import type {Receipt} from '../../core/state/catalog-records.js'
+import type {Receipt, Replica} from '../../core/state/catalog-records.js'
 import type {DestinationKind} from '../kind.js'
 import {adoptFolder, openMarkedFolder} from '../marker.js'
-import type {SharedFolder} from '../shared-folder.js'
-import {signingKeyOf} from '../signing.js'
 import {folderAddressOf, tryInFolder, withFolder, type ServiceFolder} from './folder.js'
-import {listedFrom, readManifest} from './manifest.js'
+import {listBackups} from './listing.js'
 import {listArchiveFiles, openReplica, verifyReplica} from './read.js'
-import {beginUpload, removeBackup} from './upload.js'
+import {beginUpload, removeBackups} from './upload.js'
 
 /**
  * The destination driver for a folder of archives, with one subfolder per service. Each backup consists of a compressed
@@ -38,7 +35,7 @@ function destinationFor(target: BackupTarget, autopilot: Autopilot): Destination
     distance: shareOf(root) === undefined ? 0 : 1,
     folder: root,
     describe: () => open().map((at) => folderAddressOf(at)),
-    list: () => open().andThen((at) => list(at)),
+    list: ({recorded = []}) => open().andThen((at) => list(at, recorded)),
     begin: (label, options) => open(true).andThen((at) => beginUpload(at, label, options)),
     get: (receipt, onDamage) => openForReading().andThen((at) => openReplica(at, receipt, onDamage)),
     files: (receipt, query) => openForReading().andThen((at) => listArchiveFiles(at, receipt, query)),
@@ -48,27 +45,26 @@ function destinationFor(target: BackupTarget, autopilot: Autopilot): Destination
   }
 }
 
-function list(at: ServiceFolder): ResultAsync<Listing, Failure> {
+function list(at: ServiceFolder, recorded: readonly Replica[]): ResultAsync<Listing, Failure> {
   return safeTry(async function* () {
     const {device, medium} = at.disk
-    const replicas = yield* tryInFolder(at, 'read', () => withFolder(at, (folder) => folder && replicasIn(at, folder)))
+    const replicas = yield* tryInFolder(at, 'read', () =>
+      withFolder(at, (folder) => folder && listBackups(at, folder, recorded)),
+    )
     yield* at.disk.check()
     return ok({address: folderAddressOf(at), device, ...defined({medium}), replicas: replicas ?? []})
-  })
-}
-
-function replicasIn({autopilot, disk, target}: ServiceFolder, folder: SharedFolder): Listed[] {
-  const key = signingKeyOf(autopilot)
-  return folder.names().flatMap((name) => {
-    const manifest = name.endsWith('.json') ? readManifest(folder, name, storedName(target.service), key) : undefined
-    return manifest === undefined ? [] : [listedFrom(folder, manifest, disk.medium)]
   })
 }
 
 function remove(at: ServiceFolder, receipts: readonly Receipt[]): ResultAsync<void, Failure> {
   const removed = tryInFolder(at, 'write to', () =>
     withFolder(at, (folder) => {
-      if (folder !== undefined) for (const {id} of receipts) removeBackup(folder, id)
+      if (folder !== undefined) {
+        removeBackups(
+          folder,
+          receipts.map(({id}) => id),
+        )
+      }
     }),
   )
   return removed.andThen(() => at.disk.check())

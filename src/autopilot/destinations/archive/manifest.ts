@@ -149,7 +149,10 @@ export function listedFrom(folder: SharedFolder, manifest: StoredManifest, mediu
  * fingerprints in the state database.
  */
 export function fingerprintOf(folder: SharedFolder, archive: string): string {
-  const stats = folder.stat(archive)
+  return fingerprintFrom(folder.stat(archive))
+}
+
+export function fingerprintFrom(stats: ReturnType<SharedFolder['stat']>): string {
   return `${stats?.size} ${stats?.ctimeMs ?? 0}`
 }
 

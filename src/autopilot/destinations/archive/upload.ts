@@ -73,13 +73,12 @@ export function beginUpload(at: ServiceFolder, label: Label, options: UploadOpti
   })
 }
 
-/**
- * Deletes all files of a backup. The manifest is deleted first, so that a half-deleted backup never appears in
- * listings.
- */
-export function removeBackup(folder: SharedFolder, id: string): void {
-  folder.remove(`${id}.json`)
-  for (const name of folder.names()) if (name.startsWith(`${id}.`)) folder.remove(name)
+/** Deletes all files of some backups. The manifests go first, so that a half-deleted backup never appears in listings. */
+export function removeBackups(folder: SharedFolder, ids: readonly string[]): void {
+  for (const id of ids) folder.remove(`${id}.json`)
+
+  const prefixes = new Set(ids.map((id) => `${id}.`))
+  for (const name of folder.names()) if (prefixes.has(name.slice(0, name.indexOf('.') + 1))) folder.remove(name)
 }
 
 function uploadTo(context: UploadContext): Upload {
@@ -234,7 +233,7 @@ function publish({at, folder, id, options}: UploadContext, manifest: Manifest): 
   folder.flush()
 
   const replaced = options.replaces?.id
-  if (replaced !== undefined && replaced !== id) removeBackup(folder, replaced)
+  if (replaced !== undefined && replaced !== id) removeBackups(folder, [replaced])
 
   // Remove any other files with this backup's ID. A replaced backup may have used a different compression, and so a
   // different file extension.

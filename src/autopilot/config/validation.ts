@@ -3,7 +3,7 @@ import {parseConfigDuration} from '../../domain/time/duration.js'
 import {SECRET_SOURCES} from '../core/settings/fields.js'
 import {isSecret} from '../notifications/channels/kind.js'
 import {CHANNEL_SECRETS, CHANNELS} from '../notifications/channels/list.js'
-import {checkKindOf} from '../platforms/check-kinds.js'
+import {CHECKS} from '../platforms/check-kinds.js'
 import {compose} from '../platforms/docker/service.js'
 import {withoutPreset} from '../platforms/files/presets.js'
 import {fileSettings} from '../platforms/files/settings.js'
@@ -179,7 +179,10 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
 }
 
 function checkHealthCheck(check: Fields): Violation[] {
-  const own = checkKindOf({type: String(check['type'])}).violations?.(check) ?? []
+  const own =
+    CHECKS.find(({otherTypes = [], type}) => [type, ...otherTypes].includes(String(check['type'])))?.violations?.(
+      check,
+    ) ?? []
   if (parseConfigDuration(String(check['every'])).unwrapOr(Infinity) >= MIN_EVERY_MS) return own
 
   const remedy = `use ${MIN_EVERY_MS / 1000}s or more`

@@ -10,7 +10,7 @@ import type {Receipt, Replica} from '../../core/state/catalog-records.js'
 import type {DestinationKind} from '../kind.js'
 import {adoptFolder, openMarkedFolder} from '../marker.js'
 import {folderAddressOf, tryInFolder, withFolder, type ServiceFolder} from './folder.js'
-import {listBackups} from './listing.js'
+import {listArchives} from './listing.js'
 import {listArchiveFiles, openReplica, verifyReplica} from './read.js'
 import {beginUpload, removeBackups} from './upload.js'
 
@@ -49,7 +49,7 @@ function list(at: ServiceFolder, recorded: readonly Replica[]): ResultAsync<List
   return safeTry(async function* () {
     const {device, medium} = at.disk
     const replicas = yield* tryInFolder(at, 'read', () =>
-      withFolder(at, (folder) => folder && listBackups(at, folder, recorded)),
+      withFolder(at, (folder) => folder && listArchives(at, folder, recorded)),
     )
     yield* at.disk.check()
     return ok({address: folderAddressOf(at), device, ...defined({medium}), replicas: replicas ?? []})

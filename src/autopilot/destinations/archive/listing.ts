@@ -11,7 +11,7 @@ import {fingerprintFrom, listedFrom, readManifest} from './manifest.js'
  * Lists the backups in a service's folder. A manifest is read and verified only if it, its archive or the key has changed
  * since it was recorded. Restores and verifications always read it.
  */
-export function listBackups(
+export function listArchives(
   {autopilot, disk, target}: ServiceFolder,
   folder: SharedFolder,
   recorded: readonly Replica[],

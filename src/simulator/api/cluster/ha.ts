@@ -80,8 +80,8 @@ export const clusterHaRoutes: Routes = {
     return null
   },
 
-  'POST /cluster/ha/resources/{sid}/migrate': (call) => request(call, 'migrate'),
-  'POST /cluster/ha/resources/{sid}/relocate': (call) => request(call, 'relocate'),
+  'POST /cluster/ha/resources/{sid}/migrate': (call) => requestMove(call, 'migrate'),
+  'POST /cluster/ha/resources/{sid}/relocate': (call) => requestMove(call, 'relocate'),
 
   'GET /cluster/ha/groups'(call) {
     migratedToRules(call, 'index groups')
@@ -191,7 +191,7 @@ function checkState({world}: Call, sid: string, wanted?: string): void {
 }
 
 /** The request is only queued, so the caller does not learn whether it is possible. */
-function request(call: Call, verb: 'migrate' | 'relocate'): Json {
+function requestMove(call: Call, verb: 'migrate' | 'relocate'): Json {
   const {sid} = parseSid(call.world, call.required('sid'))
   if (!call.world.store.of('haResources').has(sid)) die(`resource '${sid}' is not HA managed`)
 

@@ -13,7 +13,7 @@ export const RETRY_PAUSES_MS = [200, 2000, 10_000, 30_000, 60_000]
 
 /** Returns the size of a file in bytes. Fails with `not-found` or `locked`. */
 export function fileSize(esxi: Esxi, file: DatastorePath): ResultAsync<number, Failure> {
-  return request(esxi, file, {method: 'HEAD'}).andThen((response) => {
+  return requestFile(esxi, file, {method: 'HEAD'}).andThen((response) => {
     response.destroy()
     const length = response.headers['content-length'] ?? ''
     if (/^\d{1,15}$/.test(length)) return ok(Number(length))
@@ -26,7 +26,7 @@ export function readFile(esxi: Esxi, file: DatastorePath, maxBytes: number): Res
   const {session, signal} = esxi
   return safeTry(async function* () {
     for (let attempt = 0; ; attempt++) {
-      const response = yield* request(esxi, file, {method: 'GET'})
+      const response = yield* requestFile(esxi, file, {method: 'GET'})
       const read = await readBody(session.host, response, signal, maxBytes)
       const pauseMs = RETRY_PAUSES_MS[attempt]
       if (read.isOk() || read.error.kind !== 'unreachable' || pauseMs === undefined) return read
@@ -77,7 +77,7 @@ function openAt(
   sizeBytes: number,
 ): ResultAsync<IncomingMessage, Failure> {
   const headers = offset === 0 ? {} : {Range: `bytes=${offset}-`}
-  return request(esxi, file, {method: 'GET', headers}).andThen((response) => {
+  return requestFile(esxi, file, {method: 'GET', headers}).andThen((response) => {
     const {'content-length': length = String(sizeBytes - offset), 'content-range': range} = response.headers
     // When resuming a download, check that the host honored the `Range` header. Otherwise, the start of the file would
     // be appended to the partial download.
@@ -101,7 +101,7 @@ function changedSize(file: DatastorePath): Failure {
 export function upload(esxi: Esxi, file: DatastorePath, body: Chunks, sizeBytes: number): ResultAsync<void, Failure> {
   const headers = {'Content-Type': 'application/octet-stream', 'Content-Length': sizeBytes}
   return safeTry(async function* () {
-    const response = yield* request(esxi, file, {method: 'PUT', headers, body})
+    const response = yield* requestFile(esxi, file, {method: 'PUT', headers, body})
     response.destroy()
     const stored = yield* fileSize(esxi, file)
     if (stored === sizeBytes) return ok()
@@ -111,7 +111,7 @@ export function upload(esxi: Esxi, file: DatastorePath, body: Chunks, sizeBytes:
   })
 }
 
-function request(
+function requestFile(
   esxi: Esxi,
   file: DatastorePath,
   options: Omit<HttpRequest, 'path'>,

@@ -31,6 +31,7 @@ import {esxiHostSchema} from '../platforms/esxi/config.js'
 import {PRESET_NAMES} from '../platforms/files/presets.js'
 import {fileSettings} from '../platforms/files/settings.js'
 import {SERVICES} from '../platforms/service-kinds.js'
+import {seriesSchema} from './series.js'
 
 /** The schema of the config file. Rules that involve several keys are in `validation.ts`. */
 
@@ -758,6 +759,10 @@ const common = {
   ),
   except: optional(exceptList, 'Guests to exclude from `guests: all`, by name, VMID or a selector such as `tag=test`.'),
   services: optional(listOf(service), 'Services to back up, monitor and update.'),
+  snapshots: optional(
+    listOf(seriesSchema),
+    'Series of rolling snapshots of Proxmox guests. A series deletes only its own snapshots, and they never count as backups.',
+  ),
   drills: optional(z.array(drill), 'Disaster recovery drills that `homelab autopilot drill` can run.'),
 }
 

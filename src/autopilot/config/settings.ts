@@ -51,6 +51,7 @@ import type {
   RawService,
   RawUpdate,
 } from './schema.js'
+import {snapshotSeriesOf} from './series.js'
 import {unusedUpdateExcept, withUpdateRule} from './update-rule.js'
 
 type RawMonitoring = NonNullable<RawCommon['monitoring']>
@@ -106,6 +107,7 @@ export function autopilotSettings(
   const knowsAllServices = raw.guests === undefined || known.length > 0
   const login = hypervisor === undefined ? undefined : loginOf(hypervisor, reading)
   const backup = backupOf(raw.backup ?? {}, reading)
+  const snapshotSeries = (raw.snapshots ?? []).map((series) => snapshotSeriesOf(series))
   return {
     file: reading.file,
     ...defined({approved: reading.approved}),
@@ -129,7 +131,11 @@ export function autopilotSettings(
     copies: copyDestinationsOf(raw.backup ?? {}, reading),
     monitoring: {
       ...monitoringOf(monitoring, services, reading),
-      cluster: hypervisor !== undefined || raw.guests !== undefined || enabled.some((service) => isInCluster(service)),
+      cluster:
+        hypervisor !== undefined ||
+        raw.guests !== undefined ||
+        snapshotSeries.length > 0 ||
+        enabled.some((service) => isInCluster(service)),
     },
     restoreTests: restoreTestsOf(raw.backup?.restore_testing),
     updates: {...updateScheduleOf(updates), ...defined({rule})},
@@ -140,6 +146,7 @@ export function autopilotSettings(
     ...(raw.guests !== undefined && {guests: {listed, isLeftOut: exceptMatcher(raw.except)}}),
     services: enabled,
     skipped: listed.filter((_, index) => own[index]?.enabled === false),
+    ...(snapshotSeries.length > 0 && {snapshotSeries}),
     drills: drillsOf(raw.drills, services, enabled),
     warnings: [
       ...ignoredKeyWarnings(raw),
@@ -217,7 +224,9 @@ function ignoredKeyWarnings(raw: LongForm): string[] {
     ...IGNORED_KEYS,
     ...unusedLoginKeys.map((key) => [`hypervisor.${key}`, 'this key applies only if hypervisor.host is set'] as const),
     ...ineffectiveBackupKeys(raw.backup),
-    ...(raw.guests === undefined ? [['except', 'this key applies only if "guests: all" is set'] as const] : []),
+    ...(raw.guests === undefined && !raw.snapshots?.some(({guests}) => [guests].flat().includes('all'))
+      ? [['except', 'this key applies only if "guests: all" is set'] as const]
+      : []),
     ...(raw.updates?.services === undefined
       ? [['updates.except', 'this key applies only if updates.services is "all"'] as const]
       : []),

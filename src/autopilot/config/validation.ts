@@ -9,6 +9,7 @@ import {withoutPreset} from '../platforms/files/presets.js'
 import {fileSettings} from '../platforms/files/settings.js'
 import type {ServiceKind} from '../platforms/service-kind.js'
 import {SERVICES} from '../platforms/service-kinds.js'
+import {duplicateSeries} from './series.js'
 
 type Fields = Readonly<Record<string, unknown>>
 
@@ -45,6 +46,10 @@ export function checkFile(value: unknown): Violation[] {
     ].flatMap(({at, part}) => [
       ...listOf(part['services']).flatMap((service, index) => checkService(service, [...at, 'services', index])),
       ...duplicateUpdates(listOf(part['services']).map(fieldsOf), at),
+      ...duplicateSeries(
+        listOf(part['snapshots']).map((series) => fieldsOf(series)['name']),
+        at,
+      ),
       ...listOf(part['notifications']).flatMap((channel, index) =>
         checkChannel(fieldsOf(channel), [...at, 'notifications', index]),
       ),

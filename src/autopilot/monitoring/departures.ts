@@ -61,6 +61,7 @@ export function closeLeftCluster({health, ledger}: Autopilot, cluster: ClusterHe
 /** False if the config file lacks the service, destination or channel of a subject, or has turned off what failed. */
 export function isConfigured(settings: AutopilotSettings, subject: Subject): boolean {
   if (isChannel(subject)) return settings.channels.some(({name}) => name === subject.key)
+  if (subject.kind === 'snapshots') return (settings.snapshotSeries ?? []).some(({name}) => name === subject.key)
   if (subject.kind === 'doctor' || subject.kind === 'lock') return settings.monitoring.cluster
   if (isMonitored(subject)) {
     return subject.service === undefined || settings.monitoring.services.some(({name}) => name === subject.service)

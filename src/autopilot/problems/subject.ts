@@ -24,6 +24,8 @@ export type SubjectKind =
   // A finding of the catalog, and the attempt to list a service's backups.
   | 'finding'
   | 'scan'
+  // A series of rolling snapshots.
+  | 'snapshots'
   // The state database.
   | 'state'
 

@@ -434,6 +434,9 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       return !isLate
     }
 
+    // The rollback itself reports what prevents it.
+    const effects = updater.rewindsData ? await updater.rollbackEffects?.(rollbackPoint) : undefined
+    const notes = effects?.isOk() ? effects.value.notes : []
     const rollback = await this.rollBackTo(
       run,
       service,
@@ -451,7 +454,10 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     return rolledBack(name, problem, {
       restored,
       period: restored !== undefined || updater.rewindsData ? period : undefined,
-      notes: await this.doubtsAfterRollback(service, updater, rollbackPoint, {isAutomatic: true, restored}),
+      notes: [
+        ...notes,
+        ...(await this.doubtsAfterRollback(service, updater, rollbackPoint, {isAutomatic: true, restored})),
+      ],
     })
   }
 

@@ -4,6 +4,7 @@ import type {Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import type {MoveRequest} from '../../domain/migration/preconditions.js'
 import {formatSize} from '../../domain/text/size.js'
+import {heldBySeries} from '../../services/migration/held-by-series.js'
 import {MigrateService, type MovedGuest, type MovePreview} from '../../services/migration/migrate.js'
 import {PlacementService, type AlternativeNode} from '../../services/placement/explain.js'
 import {BackupLosses} from '../../services/storage/backup-losses.js'
@@ -18,6 +19,7 @@ import {
   type GuestActionFlags,
   type ReadWords,
 } from './action-command.js'
+import {deleteSeriesFlag, offerSeriesDeletion} from './series-offer.js'
 
 const MANNER_TEXT = {online: 'without downtime', restart: 'with a restart', offline: 'stopped'}
 
@@ -53,6 +55,7 @@ const migrateFlags = {
   }),
   ...memoryCeilingFlag,
   ...overcommitFlag,
+  ...deleteSeriesFlag,
 }
 
 /** Flags for VMs only, which can be migrated online with their local disks. */
@@ -80,6 +83,7 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
   protected readonly past = 'moved'
   private places: ReadonlyMap<number, Result<AlternativeNode, Failure>> = new Map()
   private losesBackups = false
+  private deletesSeries = false
 
   protected override get ask(): AskWhen {
     return this.losesBackups ? 'always' : 'selection'
@@ -96,6 +100,13 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
   }
 
   protected override async prepare(guests: readonly Guest[], flags: MigrateFlags): Promise<void> {
+    this.deletesSeries = await offerSeriesDeletion(this, flags, async () =>
+      heldBySeries(await this.pve(), {
+        includes: ({vmid}) => guests.some((guest) => guest.vmid === vmid),
+        policy: {...policyOf(flags, await this.settings()), localDisks: true},
+        to: flags.to === AUTO ? undefined : flags.to,
+      }),
+    )
     if (flags.to === AUTO) await this.choosePlaces(guests, flags)
 
     const targets = new Map<number, string>()
@@ -116,7 +127,9 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
 
   protected async plan(guest: Guest, flags: MigrateFlags) {
     const service = await this.use(MigrateService)
-    return this.placeOf(guest, flags).asyncAndThen(({node}) => service.plan(guest, requestFrom(flags, node)))
+    return this.placeOf(guest, flags).asyncAndThen(({node}) =>
+      service.plan(guest, {...requestFrom(flags, node), deletesSeries: this.deletesSeries}),
+    )
   }
 
   private async choosePlaces(guests: readonly Guest[], flags: MigrateFlags): Promise<void> {
@@ -132,6 +145,7 @@ export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlag
     this.places = await this.unwrap(
       placements.bestOtherNodes(guests, ({status, type}) => ({
         ...policy,
+        deletesSeries: this.deletesSeries,
         // Local disks of stopped guests and of containers are always copied; only online migrations need the flag.
         localDisks: flags['with-local-disks'] === true || type === 'lxc' || status === 'stopped',
       })),

@@ -5,6 +5,7 @@ import {formatSize} from '../../domain/text/size.js'
 import type {DrainSettings} from '../../services/migration/drain.js'
 import {BaseCommand} from '../base-command.js'
 import {countFlag, alwaysWaitFlags} from '../flags.js'
+import {deleteSeriesFlag} from '../guest/series-offer.js'
 import {memoryCeilingFlag, policyOf, type PlacementFlags} from '../placement-flags.js'
 import {Ssh} from '../shell/ssh.js'
 import {NodeRoutes} from './node-routes.js'
@@ -14,17 +15,18 @@ export const nodeMoveFlags = {
   ...memoryCeilingFlag,
   parallel: countFlag({default: 2, description: 'Number of guests to migrate in parallel.', max: 16}),
   ...alwaysWaitFlags,
+  ...deleteSeriesFlag,
 }
 
 /** Base of commands that move all guests of a node. */
 export abstract class NodeMoveCommand extends BaseCommand {
-  protected async drainSettings(flags: PlacementFlags): Promise<DrainSettings> {
+  protected async drainSettings(flags: PlacementFlags, deletesSeries: boolean): Promise<DrainSettings> {
     const settings = await this.settings()
     const shell = new Ssh(this.runtime, await this.pve())
     const nodes = new NodeRoutes(this.runtime, await this.pve(), settings.ssh)
     return {
       journals: journalsOf(this.environment, settings.name),
-      policy: policyOf(flags, settings),
+      policy: {...policyOf(flags, settings), deletesSeries},
       run: this.environment.unique(),
       rootShell: async (node, words) =>
         nodes.target(node).andThen((target) => runAsRoot(shell, target, words, {batch: true, signal: this.signal})),

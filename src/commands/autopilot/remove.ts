@@ -12,13 +12,13 @@ import {EXIT_CODES} from '../../domain/failure.js'
 import {homelab, joinProse, prose} from '../../domain/text/advice.js'
 
 export default class AutopilotRemove extends EntryCommand {
-  static override summary = 'Remove a folder, service, copy, alert channel or health check.'
+  static override summary = 'Remove a folder, service, copy, alert channel, health check or snapshot series.'
   static override description = [
     'Undoes `homelab autopilot add`: removes the entry from the config file, and closes its alerts. Your own files are never touched. Backups and their passwords stay, and you can still list and restore them.',
     'With `guests: all`, the command forgets a deleted guest. A new guest with the same name is not affected.',
     'With --delete-backups, the command also deletes the backups and copies that this autopilot made of the service. That also works after the service was removed. If a destination is unplugged or append-only, the command names it and exits with 9. Backups on a Proxmox storage are never deleted.',
   ].join('\n\n')
-  static override usage = 'autopilot remove [folder|compose|copy|alert|check] NAME [CHECK]'
+  static override usage = 'autopilot remove [folder|compose|copy|alert|check|snapshots] NAME [CHECK]'
   static override examples = [
     '<%= config.bin %> <%= command.id %> photos',
     '<%= config.bin %> <%= command.id %> photos --delete-backups',

@@ -5,6 +5,7 @@ import {UPGRADES} from '../../autopilot/cli/output/runs.js'
 import {NodeUpgrades} from '../../autopilot/updates/nodes/runs.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
+import {deleteSeriesFlag, offerSeriesDeletion} from '../../cli/guest/series-offer.js'
 import {markAsPreviews, showResults} from '../../cli/output/results.js'
 import {counted} from '../../domain/text/lines.js'
 import {fanOut} from '../../services/operation/fan-out.js'
@@ -41,6 +42,7 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
     'with-local-disks': Flags.boolean({
       description: 'Also migrate guests with local disks, by copying the disks to the target node.',
     }),
+    ...deleteSeriesFlag,
     reboot: Flags.boolean({
       description:
         'Reboot a single node if it needs that, and start its guests again. Asks first. The nodes of a cluster need no flag.',
@@ -53,19 +55,23 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
 
   async run() {
     const {argv, flags} = await this.parse(AutopilotUpgradeNodes)
-    const rules = {
-      allowQuorumLoss: flags['allow-quorum-loss'],
-      shutDownBlocked: flags.blocked === 'shutdown',
-      withLocalDisks: flags['with-local-disks'],
-      withoutBackups: flags['without-backups'],
-      reboot: flags.reboot,
-    }
     const autopilot = await this.open()
     const context = await this.unwrap(this.clusterContext())
     const nodes = await this.unwrap(nodeUpgradeService(autopilot, context, this.environment))
     const chosen = await this.unwrap(nodes.choose(argv as string[]))
     const upgrades = new NodeUpgrades(autopilot, nodes)
     this.unwrap(upgrades.checkNoUnfinishedUpgrade(chosen))
+    const deletesSeries = await offerSeriesDeletion(this, flags, async () =>
+      nodes.heldBySeries(chosen, flags['with-local-disks']),
+    )
+    const rules = {
+      allowQuorumLoss: flags['allow-quorum-loss'],
+      shutDownBlocked: flags.blocked === 'shutdown',
+      withLocalDisks: flags['with-local-disks'],
+      withoutBackups: flags['without-backups'],
+      reboot: flags.reboot,
+      ...(deletesSeries && {deletesSeries}),
+    }
     // Check all nodes first, so that most problems are found before anything changes.
     this.progress.start(`check ${counted(chosen.length, 'node')}`)
     const plans = await fanOut(chosen, String, (node) => nodes.plan(node, rules), {parallel: 4, signal: this.signal})

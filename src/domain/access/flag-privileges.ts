@@ -41,6 +41,11 @@ const RULES: readonly FlagRule[] = [
   },
   {commands: ['lxc migrate'], with: ['--target-storage'], grants: ALLOCATE_DISK},
   {commands: ['lxc migrate', 'vm migrate'], without: '--to', grants: CHOOSE_NODE},
+  {
+    commands: ['lxc migrate', 'node drain', 'node return', 'vm migrate'],
+    with: ['--delete-series'],
+    grants: ['/vms VM.Snapshot'],
+  },
   {commands: ['network create'], with: ['--apply'], grants: ['/nodes Sys.Audit']},
   {commands: ['network create'], with: ['--if-not-exists'], grants: ['/sdn SDN.Audit']},
   // The recorded use of these flags had no guest to migrate.

@@ -70,7 +70,7 @@ export function frozenGuests(guests: readonly Guest[]): Diagnosis[] {
     }))
 }
 
-/** Snapshots that were forgotten or never finished; the automatic ones are left to `snapshot prune`. */
+/** Snapshots that were forgotten or never finished; the automatic ones are left to `snapshot prune`, or to their series. */
 export function snapshotFindings(
   all: readonly {readonly guest: Guest; readonly set: {readonly snapshots: readonly Snapshot[]}}[],
   guests: readonly Guest[],
@@ -80,8 +80,11 @@ export function snapshotFindings(
     // With a lock, the snapshot is being created or deleted, or `lockFindings` reports the guest.
     const incomplete = snapshots.filter(({snapState}) => snapState !== undefined && guest.lock === undefined)
     const old = snapshots.filter(
-      ({automatic, createdAt, snapState}) =>
-        snapState === undefined && !automatic && nowMs - Date.parse(createdAt ?? '') > SNAPSHOT_DAYS * DAY_MS,
+      ({automatic, createdAt, series, snapState}) =>
+        snapState === undefined &&
+        !automatic &&
+        series === undefined &&
+        nowMs - Date.parse(createdAt ?? '') > SNAPSHOT_DAYS * DAY_MS,
     )
     const about = (some: readonly Snapshot[], rest: Omit<Diagnosis, 'subject'>): Diagnosis[] =>
       some.length === 0

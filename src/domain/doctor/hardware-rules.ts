@@ -57,9 +57,14 @@ const monthOf = (date: Date): string => date.toLocaleDateString('en', {month: 'l
 const ALMOST_FULL = 0.8
 const FULL = 0.95
 
+export function isMetadataAlmostFull({metadataBytes = 0, metadataUsedBytes = 0}: StoragePool): boolean {
+  return metadataBytes > 0 && metadataUsedBytes / metadataBytes >= ALMOST_FULL
+}
+
 /** ZFS pools that lack a disk, and thin pools whose metadata is almost full. */
 export function poolFindings(pools: readonly StoragePool[], onNode: OnNode): Diagnosis[] {
-  return pools.flatMap(({health = 'ONLINE', metadataBytes = 0, metadataUsedBytes = 0, name, node}): Diagnosis[] => {
+  return pools.flatMap((pool): Diagnosis[] => {
+    const {health = 'ONLINE', metadataBytes = 0, metadataUsedBytes = 0, name, node} = pool
     const subject = `pool ${name} on ${node}`
     if (health !== 'ONLINE') {
       return [
@@ -77,8 +82,9 @@ export function poolFindings(pools: readonly StoragePool[], onNode: OnNode): Dia
       ]
     }
 
-    const share = metadataBytes === 0 ? 0 : metadataUsedBytes / metadataBytes
-    if (share < ALMOST_FULL) return []
+    if (!isMetadataAlmostFull(pool)) return []
+
+    const share = metadataUsedBytes / metadataBytes
     return [
       {
         code: 'pool-metadata-full',

@@ -40,6 +40,8 @@ export interface MoveRequest {
   readonly storageMap?: string
   /** Ignore the free space of thin storages. */
   readonly overcommit?: boolean
+  /** Delete the snapshots of series, if only they prevent the migration. */
+  readonly deletesSeries?: boolean
   /** Bandwidth limit in KiB/s. */
   readonly bandwidthKib?: number
   /** How long a container gets to shut down. */

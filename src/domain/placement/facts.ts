@@ -46,6 +46,17 @@ export interface PlacementGuest extends Pick<
   readonly needs?: GuestNeeds
   /** The targets of the guest's replication jobs. */
   readonly replicaNodes?: readonly string[]
+  /** Set if the guest has a local disk, and snapshots of a series. */
+  readonly series?: SeriesSnapshots
+}
+
+/** The snapshots that series (rolling snapshots) have taken of a guest. */
+export interface SeriesSnapshots {
+  readonly names: readonly string[]
+  /** For example, `24 snapshots of the series hourly`. */
+  readonly text: string
+  /** True if the guest has no other snapshots. */
+  readonly areAll: boolean
 }
 
 export interface HaResource {

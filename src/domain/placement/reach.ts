@@ -19,6 +19,8 @@ export interface PlacementPolicy {
   readonly localDisks: boolean
   /** Target storage for volumes of each storage. Without an entry, the target has the same name. */
   readonly storageMap?: Readonly<Record<string, string>>
+  /** True if the snapshots of series may be deleted where they prevent a move. */
+  readonly deletesSeries?: boolean
 }
 
 export const PLACEMENT_POLICY: PlacementPolicy = {memoryCeiling: 0.9, localDisks: false}
@@ -87,7 +89,7 @@ export function migrationBlocker(
   const file = stuck.find(({kind}) => kind === 'cdrom')
   if (file !== undefined) return `${file.key} uses a file on local storage ${file.storage}`
 
-  const tie = snapshotMigrationBlocker(guest, index)
+  const tie = snapshotObstacle(guest, index, policy)
   const [disk] = stuck
   // This check comes last, because the option to copy local disks helps only if nothing else prevents the move.
   return tie === undefined && disk !== undefined
@@ -140,6 +142,23 @@ export function snapshotMigrationBlocker(guest: PlacementGuest, index: PlaceInde
     : `${tied.key} on local storage ${tied.storage} cannot be ${live ? 'migrated live' : 'copied'} with snapshots`
 }
 
+/** Like `snapshotMigrationBlocker`, but names the series of the snapshots, and knows whether they may be deleted. */
+function snapshotObstacle(
+  guest: PlacementGuest,
+  index: PlaceIndex,
+  {deletesSeries}: PlacementPolicy,
+  to?: string,
+): string | undefined {
+  const tie = snapshotMigrationBlocker(guest, index, to)
+  const {series} = guest
+  if (tie === undefined || series === undefined) return tie
+  if (!series.areAll) return `${tie} (${series.text}, and others)`
+
+  // A guest with a replica keeps its snapshots, and moves only to that node.
+  if (snapshotMigrationBlocker(guest, index) === undefined) return `${tie} (${series.text})`
+  return deletesSeries === true ? undefined : `${tie} (use --delete-series to delete its ${series.text})`
+}
+
 /** Disks that are copied if the guest moves to a node; empty for its present node. */
 export function copiedDisks(
   guest: PlacementGuest,
@@ -177,7 +196,7 @@ export function reachObstacle(
   if (out !== undefined) return out
   if (leaving?.has(node) === true) return 'its guests are being moved away'
   if (guest.node !== node) {
-    const lack = findUnmetNeed(guest, targetNode, index, policy) ?? snapshotMigrationBlocker(guest, index, node)
+    const lack = findUnmetNeed(guest, targetNode, index, policy) ?? snapshotObstacle(guest, index, policy, node)
     if (lack !== undefined) return lack
   }
 

@@ -1,8 +1,10 @@
+import {compact} from '../compact.js'
 import {listGuestDisks, type GuestDisk} from '../device/disks.js'
 import {failure, type Failure} from '../failure.js'
 import {commandTopic, guestLabel, type Guest, type GuestType} from '../guest.js'
 import {lockMeaning} from '../task/locks.js'
-import {homelab, prose, type Advice} from '../text/advice.js'
+import {homelab, prose, sentences, type Advice} from '../text/advice.js'
+import {seriesText} from './series.js'
 import {listAncestors, type Snapshot, type SnapshotSet} from './snapshot.js'
 
 /** The properties of a storage that decide about snapshots. */
@@ -179,34 +181,59 @@ export function rollbackObstacle(
     )
   }
 
-  for (const disk of disksInSnapshot(guest.type, configs.get(target.name) ?? {})) {
-    const rule = rules.get(disk.storage ?? '')
-    if (rule === undefined || !newestOnly(rule, disk)) continue
+  const [first] = blockedDisks(guest, set, target, configs, rules)
+  if (first === undefined) return undefined
 
-    const newer = newerThan(set, target)
-      .filter(({name}) =>
-        disksInSnapshot(guest.type, configs.get(name) ?? {}).some(({volume}) => volume === disk.volume),
-      )
-      .map(({name}) => name)
-    if (newer.length === 0) continue
-    return failure(
-      'refused',
-      `${guestLabel(guest)} cannot be rolled back to ${target.name}: ${disk.key} is on ${rule.storage} (${rule.volumeChain ? 'volume chain' : 'ZFS'}), which can only roll back to the newest snapshot`,
-      {
-        hint: prose`Newer: ${newer.join(', ')}. Delete them first (${homelab`proxmox snapshot delete ${guest.vmid} ${newer.toReversed()}`})`,
-        details: {
-          reason: 'newer-snapshots',
-          vmid: guest.vmid,
-          snapshot: target.name,
-          disk: disk.key,
-          storage: rule.storage,
-          newer,
-        },
+  const {disk, rule} = first
+  const blocking = blockingSnapshots(guest, set, target, configs, rules)
+  const newer = blocking.map(({name}) => name)
+  const others = blocking.filter(({series}) => series === undefined).map(({name}) => name)
+  return failure(
+    'refused',
+    `${guestLabel(guest)} cannot be rolled back to ${target.name}: ${disk.key} is on ${rule.storage} (${rule.volumeChain ? 'volume chain' : 'ZFS'}), which can only roll back to the newest snapshot`,
+    {
+      hint: sentences(
+        others.length > 0 &&
+          prose`Newer: ${others.join(', ')}. Delete them first (${homelab`proxmox snapshot delete ${guest.vmid} ${others.toReversed()}`})`,
+        others.length < newer.length &&
+          prose`To delete the newer ${seriesText(blocking)} and roll back: ${homelab`proxmox snapshot rollback ${guest.vmid} ${target.name} --delete-series`}`,
+      ),
+      details: {
+        reason: 'newer-snapshots',
+        vmid: guest.vmid,
+        snapshot: target.name,
+        disk: disk.key,
+        storage: rule.storage,
+        newer,
       },
-    )
-  }
+    },
+  )
+}
 
-  return undefined
+/** The newer snapshots that must be deleted before a guest can be rolled back to `target`, oldest first. */
+export function blockingSnapshots(...facts: Parameters<typeof blockedDisks>): Snapshot[] {
+  const [, set] = facts
+  const blocking = new Set(blockedDisks(...facts).flatMap(({newer}) => newer))
+  return set.snapshots.filter((snapshot) => blocking.has(snapshot))
+}
+
+function blockedDisks(
+  {type}: Guest,
+  set: SnapshotSet,
+  target: Snapshot,
+  configs: ReadonlyMap<string, Readonly<Record<string, unknown>>>,
+  rules: ReadonlyMap<string, StorageRule>,
+): {disk: GuestDisk; rule: StorageRule; newer: Snapshot[]}[] {
+  const disksOf = ({name}: Snapshot): GuestDisk[] => disksInSnapshot(type, configs.get(name) ?? {})
+  return compact(
+    disksOf(target).map((disk) => {
+      const rule = rules.get(disk.storage ?? '')
+      if (rule === undefined || !newestOnly(rule, disk)) return undefined
+
+      const newer = newerThan(set, target).filter((other) => disksOf(other).some(({volume}) => volume === disk.volume))
+      return newer.length > 0 && {disk, rule, newer}
+    }),
+  )
 }
 
 /** True if a disk on this storage can only be rolled back to its newest snapshot. */

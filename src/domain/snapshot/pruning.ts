@@ -1,6 +1,6 @@
 import {decideRetention, type KeepRule, type Retention} from '../backup/retention.js'
 import {isInFuture} from '../time/clock.js'
-import type {Snapshot} from './snapshot.js'
+import {datePatternOf, type Snapshot} from './snapshot.js'
 
 /** The snapshots of a guest to keep; `keep`, `olderThanMs` or both are set. */
 export interface PruneRequest {
@@ -17,14 +17,14 @@ export interface PruneDecision {
    * Snapshots with a mark other than `keep` or `remove` are kept and not counted. Otherwise a snapshot dated in the
    * future would count as the newest.
    */
-  readonly mark: 'dated-in-future' | 'foreign' | 'incomplete' | 'keep' | 'remove'
+  readonly mark: 'dated-in-future' | 'foreign' | 'incomplete' | 'keep' | 'remove' | 'series'
   /** Why the snapshot is kept: a rule, or its age. */
   readonly by?: KeepRule | 'age'
 }
 
 /**
  * Decides which snapshots to delete. Those that a rule keeps, or that are not old enough, stay. Incomplete snapshots are left to
- * `snapshot delete`.
+ * `snapshot delete`, and those of a series to that series. Each name pattern with a date counts by itself.
  * @param nowMs in ms since 1970
  * @param timeZone time zone of the hours, days and weeks in the rules
  */
@@ -36,6 +36,7 @@ export function decidePruning(
 ): PruneDecision[] {
   const exemption = (snapshot: Snapshot, time: number): PruneDecision['mark'] | undefined => {
     if (snapshot.snapState !== undefined || snapshot.createdAt === undefined) return 'incomplete'
+    if (snapshot.series !== undefined) return 'series'
     if (!any && !snapshot.automatic) return 'foreign'
     return isInFuture(time * 1000, nowMs) ? 'dated-in-future' : undefined
   }
@@ -43,7 +44,7 @@ export function decidePruning(
   const items = snapshots.map((snapshot) => {
     const time = Math.floor(Date.parse(snapshot.createdAt ?? '') / 1000)
     const mark = exemption(snapshot, time)
-    return {snapshot, mark, time, ...(mark === undefined && {group: 'snapshots'})}
+    return {snapshot, mark, time, ...(mark === undefined && {group: datePatternOf(snapshot.name) ?? 'other names'})}
   })
   const decided = new Map(
     decideRetention(

@@ -20,6 +20,8 @@ export interface Snapshot {
   readonly ram: boolean
   /** True if the name came from a pattern, so that `snapshot prune` may delete the snapshot. */
   readonly automatic: boolean
+  /** The series of rolling snapshots that has taken this one, and will delete it. */
+  readonly series?: string
   /** Present if the snapshot is incomplete: creating (`prepare`) or deleting (`delete`) it was interrupted. */
   readonly snapState?: string
 }
@@ -66,6 +68,15 @@ export function readDescription(text: string | undefined): {
 /** True if a pattern gives each run another name, so that snapshots accumulate. */
 export function recurs(pattern: string): boolean {
   return /\{(?:date|time)\}/.test(pattern)
+}
+
+/**
+ * Returns a text that the names from one pattern with `{date}` have in common, such as `nightly-#`. Undefined for a
+ * name without a date.
+ */
+export function datePatternOf(name: string): string | undefined {
+  const hasDate = /20\d\d(?:0[1-9]|1[0-2])(?:0[1-9]|[12]\d|3[01])/.test(name)
+  return hasDate ? name.replaceAll(/\d{6,}/g, '#') : undefined
 }
 
 /**

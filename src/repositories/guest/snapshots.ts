@@ -2,6 +2,7 @@ import type {ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
+import {seriesOf} from '../../domain/snapshot/series.js'
 import {CURRENT, oldestFirst, readDescription, type Snapshot, type SnapshotSet} from '../../domain/snapshot/snapshot.js'
 import {asFlag, asNumber, asText, requestRecord, requestRows, requestTask, type Fields} from '../reply.js'
 import {GuestApi, type GuestRef} from './guest-api.js'
@@ -81,6 +82,7 @@ function snapshotFrom(row: Fields): Snapshot {
       parent: asText(row.parent),
       createdAt: time === undefined ? undefined : new Date(time * 1000).toISOString(),
       snapState: asText(row.snapstate),
+      series: seriesOf(asText(row.name) ?? '', asText(row.description)),
     }),
     ...readDescription(asText(row.description)),
     ram: asFlag(row.vmstate),

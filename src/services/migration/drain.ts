@@ -25,6 +25,7 @@ import {blockedText, type BlockedPolicy} from '../../domain/migration/plan.js'
 import {inMaintenance, maintenanceCommand} from '../../domain/node/node.js'
 import {takesMemory, type PlacementFacts} from '../../domain/placement/facts.js'
 import type {PlacementPolicy} from '../../domain/placement/reach.js'
+import {seriesDeletions} from '../../domain/placement/series.js'
 import {homelab, prose, runOn, sentences} from '../../domain/text/advice.js'
 import {counted} from '../../domain/text/lines.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -158,7 +159,7 @@ export class DrainService extends Service {
       const {isLoss, warnings} = await drainLosses(this.pve, plan, facts)
       return makePlan({
         preview,
-        warnings,
+        warnings: [...warnings, ...seriesDeletions(facts, plan.moves)],
         destructive: isLoss,
         changes: plan.possible && plan.moves.length + plan.shutdowns.length + plan.byHa.length > 0,
         apply: (applyOptions) => new ResultAsync(this.execute(journalled, options.parallel, applyOptions)),

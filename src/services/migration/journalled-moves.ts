@@ -141,7 +141,13 @@ export class JournalledMoves extends Service {
     const moved = await this.mover.move(
       guest,
       // The plan has already checked the free space.
-      {target: request.to, restart: true, localDisks: request.copies, overcommit: true},
+      {
+        target: request.to,
+        restart: true,
+        localDisks: request.copies,
+        overcommit: true,
+        deletesSeries: this.settings.policy.deletesSeries === true,
+      },
       this.settings.waitOptions,
     )
     if (moved.isOk()) return this.arrived(guest, request, moved.value.node)

@@ -14,11 +14,12 @@ import {
   type MigrationCheck,
   type MoveRequest,
 } from '../../domain/migration/preconditions.js'
+import type {SeriesSnapshots} from '../../domain/placement/facts.js'
 import {haObstacle, NO_HA_RULES} from '../../domain/placement/ha-rules.js'
 import {guestNeeds} from '../../domain/placement/needs.js'
 import {copiedDisks, PLACEMENT_POLICY, PlaceIndex, snapshotMigrationBlocker} from '../../domain/placement/reach.js'
 import type {TaskReport} from '../../domain/task/task.js'
-import {homelab, prose} from '../../domain/text/advice.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
 import {isGuestLockTimeout} from '../../repositories/failure.js'
@@ -34,6 +35,7 @@ import {pollingOptions, reportAnswer, type WaitOptions} from '../operation/wait-
 import {PlacementFactsService} from '../placement/facts.js'
 import {ReachCheck} from '../placement/reach.js'
 import {Service} from '../service.js'
+import {SnapshotDeleteService} from '../snapshot/delete.js'
 import {PoolGuard, type WrittenVolume} from '../storage/pool-guard.js'
 
 /** How long HA may take to start a requested migration (docs/proxmox/cluster.md, "High availability"). */
@@ -65,6 +67,8 @@ interface MoveCandidate {
   readonly refusal?: Failure
   /** The volumes that are written on the target. */
   readonly copies?: readonly WrittenVolume[]
+  /** The snapshots that are deleted first. */
+  readonly series?: SeriesSnapshots
 }
 
 function withTargetHint(failed: Failure): Failure {
@@ -133,7 +137,7 @@ export class MigrateService extends Service {
    */
   plan(listed: Guest, request: MoveRequest): ResultAsync<Plan<MovePreview, MovedGuest>, Failure> {
     return this.examine(listed, request).andThen((candidate): Result<Plan<MovePreview, MovedGuest>, Failure> => {
-      const {check, guest, refusal, running} = candidate
+      const {check, guest, refusal, running, series} = candidate
       if (refusal !== undefined) return err(refusal)
 
       const to = request.target
@@ -153,10 +157,29 @@ export class MigrateService extends Service {
               ...(sizeBytes !== undefined && {sizeBytes}),
             })),
           },
-          commands: [{node: guest.node, command: nativeCommand(guest, request, running)}],
-          apply: (waitOptions) => retryIfLocked(() => this.run(candidate, request, waitOptions), isGuestLockTimeout),
+          warnings: series === undefined ? [] : [`the move deletes ${series.text} of ${guestLabel(guest)}`],
+          commands: [
+            ...(series?.names ?? []).map((name) => guestCommand(guest.type, 'delsnapshot', [guest.vmid, name], {})),
+            nativeCommand(guest, request, running),
+          ].map((command) => ({node: guest.node, command})),
+          apply: (waitOptions) =>
+            this.deleteSeries(candidate, waitOptions).andThen(() =>
+              retryIfLocked(() => this.run(candidate, request, waitOptions), isGuestLockTimeout),
+            ),
         }),
       )
+    })
+  }
+
+  private deleteSeries({guest, series}: MoveCandidate, options: ApplyOptions): ResultAsync<unknown, Failure> {
+    if (series === undefined) return okAsync()
+    return this.steps(async function* () {
+      // A series may have taken another snapshot since the plan.
+      const {names} = (await this.facts.seriesOf(guest)) ?? series
+      const deletion = yield* this.pve
+        .service(SnapshotDeleteService)
+        .plan(guest, names, {force: false, whenMissing: 'ignore'})
+      return deletion.apply({...options, detach: false})
     })
   }
 
@@ -283,8 +306,8 @@ export class MigrateService extends Service {
     guest: Guest,
     {localDisks, running}: MigrationCheck,
     {guests, nodes, storages}: ClusterResources,
-    {overcommit, storageMap, target}: MoveRequest,
-  ): ResultAsync<Pick<MoveCandidate, 'copies' | 'refusal'>, Failure> {
+    {deletesSeries, overcommit, storageMap, target}: MoveRequest,
+  ): ResultAsync<Pick<MoveCandidate, 'copies' | 'refusal' | 'series'>, Failure> {
     if (guest.type === 'qemu' && localDisks.length === 0) return okAsync({})
     return this.guests.config(guest).map(async (config) => {
       const needs = guestNeeds(guest.type, config)
@@ -301,12 +324,22 @@ export class MigrateService extends Service {
       const replicaNodes = replicas.value.get(guest.vmid) ?? []
       const moving = {...guest, needs, replicaNodes, status: running ? ('running' as const) : ('stopped' as const)}
       const tie = snapshotMigrationBlocker(moving, index, target)
-      if (tie !== undefined) {
+      const series = tie === undefined ? undefined : await this.facts.seriesOf(guest)
+      if (tie !== undefined && !(deletesSeries === true && series?.areAll === true)) {
         const canMoveStopped = snapshotMigrationBlocker({...moving, status: 'stopped'}, index, target) === undefined
         const remedy = canMoveStopped
           ? `Shut it down first. Only ZFS disks that are replicated to ${target} move live with snapshots`
           : prose`Delete the snapshots first: ${homelab`proxmox snapshot list ${guest.vmid}`}`
-        return {refusal: cannotMove(guest, target, {reason: tie, remedy})}
+        if (series === undefined) return {refusal: cannotMove(guest, target, {reason: tie, remedy})}
+
+        const reason = `${tie} (${series.text}${series.areAll ? '' : ', and others'})`
+        const offer = series.areAll
+          ? sentences(
+              'To delete them and move the guest, add --delete-series',
+              canMoveStopped && 'To keep them, shut it down first',
+            )
+          : remedy
+        return {refusal: cannotMove(guest, target, {reason, remedy: offer})}
       }
 
       // A migration deletes the local volumes on the source node.
@@ -324,7 +357,7 @@ export class MigrateService extends Service {
         ...(running && guest.type === 'qemu' && {content: 'images'}),
       }))
       const refusal = await this.pve.service(ReachCheck).shortage(target, {storages: copies, ...defined({overcommit})})
-      return defined({copies, refusal})
+      return defined({copies, refusal, series})
     })
   }
 

@@ -8,6 +8,7 @@ import {moveModeOf} from '../../domain/migration/preconditions.js'
 import {haReturns, planReturn, type PlannedStart, type ReturnPlan} from '../../domain/migration/return.js'
 import {inMaintenance, maintenanceCommand} from '../../domain/node/node.js'
 import type {PlacementPolicy} from '../../domain/placement/reach.js'
+import {seriesDeletions} from '../../domain/placement/series.js'
 import {homelab, prose, runOn, sentences} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import {inOrder} from '../operation/in-order.js'
@@ -121,6 +122,7 @@ export class ReturnService extends Service {
       return ok(
         makePlan({
           preview,
+          warnings: seriesDeletions(known, moves),
           changes: moves.length + starts.length + preview.byHa.length > 0 || maintenance,
           apply: (options) => new ResultAsync(this.execute(preview, journal, policy, parallel, options, back)),
         }),

@@ -9,13 +9,16 @@ import {
   type GuestNeeds,
   type HaResource,
   type PlacementFacts,
+  type SeriesSnapshots,
 } from '../../domain/placement/facts.js'
 import {NO_HA_RULES, withPositiveAffinities, type HaRules} from '../../domain/placement/ha-rules.js'
 import {guestNeeds} from '../../domain/placement/needs.js'
+import {seriesText} from '../../domain/snapshot/series.js'
 import {HaRepository, type HaGroup, type HaMember} from '../../repositories/cluster/ha.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {MappingRepository, type ResourceMapping} from '../../repositories/cluster/mappings.js'
 import {hasHaGroups} from '../../repositories/failure.js'
+import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
 import {followingMigration} from '../lookup/follow-guest.js'
@@ -69,8 +72,27 @@ export class PlacementFactsService extends Service {
       const needs = [...configs].map(([vmid, config]) => parseNeeds(vmid, config, resources))
       const mappings = yield* this.mappingsFor(needs)
 
-      return ok(assembleFacts(resources, ha, configs, bridges, mappings, replicas))
+      return ok(await this.withSeries(assembleFacts(resources, ha, configs, bridges, mappings, replicas)))
     })
+  }
+
+  /** The snapshots that series have taken of a guest. Undefined if there are none, or if the list cannot be read. */
+  async seriesOf(guest: Pick<Guest, 'name' | 'node' | 'type' | 'vmid'>): Promise<SeriesSnapshots | undefined> {
+    const listed = await this.limit.run(guest.node, () => this.pve.repository(SnapshotRepository).list(guest))
+    const all = listed.isOk() ? listed.value.snapshots : []
+    const own = all.filter(({series}) => series !== undefined)
+    if (own.length === 0) return undefined
+    return {names: own.map(({name}) => name), text: seriesText(own), areAll: own.length === all.length}
+  }
+
+  private async withSeries(facts: PlacementFacts): Promise<PlacementFacts> {
+    const shared = new Set(facts.storages.filter((state) => state.shared).map(({storage}) => storage))
+    const guests = facts.guests.map(async (guest) => {
+      const mayBeTied = guest.needs?.snapshots === true && guest.needs.disks.some(({storage}) => !shared.has(storage))
+      const series = mayBeTied ? await this.seriesOf(guest) : undefined
+      return series === undefined ? guest : {...guest, series}
+    })
+    return {...facts, guests: await Promise.all(guests)}
   }
 
   /** The targets of replication jobs by VMID. They are read only if one of `guests` is on a node with ZFS. */

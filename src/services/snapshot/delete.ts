@@ -124,6 +124,18 @@ export class SnapshotDeleteService extends Service {
     })
   }
 
+  /** Plans the deletion of all snapshots that a series has taken of a guest. */
+  planSeries(
+    listed: Guest,
+    series: string,
+    force: boolean,
+  ): ResultAsync<Plan<SnapshotDeletion, DeletedSnapshots>, Failure> {
+    return readSnapshotState(this.pve, listed).andThen((state) => {
+      const remove = state.set.snapshots.filter((snapshot) => snapshot.series === series)
+      return this.#planRemoval({state, remove, force}, {})
+    })
+  }
+
   /**
    * @param timeZone time zone for hours, days and weeks; default: that of the guest's node
    * @param fallbackZone used if the node's time zone is unknown

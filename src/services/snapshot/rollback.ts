@@ -4,10 +4,11 @@ import {volumeFates, type VolumeFate} from '../../domain/backup/volume-fates.js'
 import {detachedNotes, volumeWarnings} from '../../domain/backup/volume-text.js'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
-import {fail, failure, isOutcomeUnknown, withDetails, type Failure} from '../../domain/failure.js'
+import {fail, isOutcomeUnknown, withDetails, type Failure} from '../../domain/failure.js'
 import {commandTopic, guestLabel, type Guest} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {
+  blockingSnapshots,
   newerThan,
   newestOnly,
   disksInSnapshot,
@@ -15,6 +16,7 @@ import {
   rollbackObstacle,
   templateObstacle,
 } from '../../domain/snapshot/limits.js'
+import {seriesText} from '../../domain/snapshot/series.js'
 import {findSnapshotByName, type Snapshot} from '../../domain/snapshot/snapshot.js'
 import {isGuestConsole} from '../../domain/task/locks.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
@@ -31,6 +33,7 @@ import {retryIfLocked} from '../operation/repeat.js'
 import {checkDeadline, isTaskStillRunning, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
+import {SnapshotDeleteService} from './delete.js'
 import {readSnapshotState, listSnapshots, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
 
 const TASKS = {qemu: 'qmrollback', lxc: 'vzrollback'} as const
@@ -46,6 +49,8 @@ export interface RollbackPreview {
   readonly volumes: readonly VolumeFate[]
   /** How to attach the volumes that the rollback detaches. */
   readonly notes?: readonly Prose[]
+  /** The newer snapshots of series that are deleted first, because the storage requires it. */
+  readonly seriesSnapshots?: readonly Pick<Snapshot, 'name' | 'series'>[]
 }
 
 /** The inputs of one rollback. */
@@ -58,7 +63,7 @@ interface Rollback {
   readonly run: boolean
 }
 
-export interface RolledBack extends SnapshotChange, Pick<RollbackPreview, 'notes'> {
+export interface RolledBack extends SnapshotChange, Pick<RollbackPreview, 'notes' | 'seriesSnapshots'> {
   readonly previousStatus: string
 }
 
@@ -72,11 +77,13 @@ export class SnapshotRollbackService extends Service {
   /**
    * Finds what prevents the rollback before the guest is stopped.
    * @param start whether the guest runs afterwards; undefined: as it does now
+   * @param deletesSeries deletes the newer snapshots of series, if nothing else prevents the rollback
    */
   plan(
     listed: Guest,
     name: string,
     start: boolean | undefined,
+    {deletesSeries = false} = {},
   ): ResultAsync<Plan<RollbackPreview, RolledBack>, Failure> {
     return this.steps(async function* () {
       const state = yield* readSnapshotState(this.pve, listed)
@@ -86,8 +93,7 @@ export class SnapshotRollbackService extends Service {
       if (refusal !== undefined) return err(refusal)
 
       const saved = yield* this.#snapshots.config(guest, snapshot.name)
-      const obstacle = await this.#storageObstacle(state, snapshot, saved)
-      if (obstacle !== undefined) return err(obstacle)
+      const inTheWay = yield* await this.#checkStorages(state, snapshot, saved, deletesSeries)
       if (status !== 'stopped') yield* await checkCanRestart(this.pve, guest)
 
       const values = asSavedValues(config)
@@ -106,20 +112,59 @@ export class SnapshotRollbackService extends Service {
       const warnings = volumeWarnings(guest.type, volumes)
       if (ram && !run) warnings.push('the memory in the snapshot is discarded; to restore it, use --start')
 
+      const deletions = inTheWay
+        .toReversed()
+        .map((newer) => guestCommand(guest.type, 'delsnapshot', [guest.vmid, newer.name], {}))
       const command = guestCommand(guest.type, 'rollback', [guest.vmid, snapshot.name], run ? {start: true} : {})
       return ok(
         makePlan({
-          preview: defined({snapshot: snapshot.name, createdAt, start: run, volumes, notes}),
+          preview: defined({
+            snapshot: snapshot.name,
+            createdAt,
+            start: run,
+            volumes,
+            notes,
+            seriesSnapshots: listedOrAbsent(inTheWay),
+          }),
           destructive: true,
           warnings,
-          commands: [{node: guest.node, command}],
+          commands: [...deletions, command].map((line) => ({node: guest.node, command: line})),
           apply: (options) =>
-            retryIfLocked(
-              () => this.#rollback({guest, status, snapshot, run}, options),
-              (failed) => isGuestLockTimeout(failed) && failed.details?.rolledBack !== true,
-            ).map((done) => ({...done, ...defined({notes})})),
+            this.steps(async function* () {
+              const deleted = deletesSeries ? yield* this.#deleteNewerSeries(guest, snapshot, saved, options) : []
+              const done = yield* retryIfLocked(
+                () => this.#rollback({guest, status, snapshot, run}, options),
+                (failed) => isGuestLockTimeout(failed) && failed.details?.rolledBack !== true,
+              ).mapErr((failed) =>
+                deleted.length === 0
+                  ? failed
+                  : {...failed, message: `${failed.message} (already deleted: ${seriesText(deleted)})`},
+              )
+              return ok({...done, ...defined({notes, seriesSnapshots: listedOrAbsent(deleted)})})
+            }),
         }),
       )
+    })
+  }
+
+  /** Reads the snapshots again, because a series may have taken another one since the plan. Returns the deleted ones. */
+  #deleteNewerSeries(
+    guest: Guest,
+    target: Snapshot,
+    saved: SnapshotState['config'],
+    options: ApplyOptions,
+  ): ResultAsync<readonly Snapshot[], Failure> {
+    return this.steps(async function* () {
+      const set = yield* listSnapshots(this.pve, guest)
+      if (!newerThan(set, target).some(({series}) => series !== undefined)) return ok([])
+
+      const inTheWay = yield* await this.#checkStorages({guest, set}, target, saved, true)
+      const names = inTheWay.map(({name}) => name).reverse()
+      const deletion = yield* this.pve
+        .service(SnapshotDeleteService)
+        .plan(guest, names, {force: false, whenMissing: 'ignore'})
+      yield* deletion.apply({...options, detach: false})
+      return ok(inTheWay)
     })
   }
 
@@ -163,13 +208,14 @@ export class SnapshotRollbackService extends Service {
 
   /**
    * Checks that the storages of the snapshot's disks allow the rollback. Storages that the login may not see are left
-   * to the server's own checks.
+   * to the server's own checks. Returns the snapshots of series that must be deleted first.
    */
-  async #storageObstacle(
-    {guest, set}: SnapshotState,
+  async #checkStorages(
+    {guest, set}: Pick<SnapshotState, 'guest' | 'set'>,
     target: Snapshot,
     saved: SnapshotState['config'],
-  ): Promise<Failure | undefined> {
+    deletesSeries: boolean,
+  ): Promise<Result<Snapshot[], Failure>> {
     const disks = disksInSnapshot(guest.type, saved)
     const needed = compact(disks.map(({storage}) => storage))
     const seen = await this.#storages
@@ -179,7 +225,7 @@ export class SnapshotRollbackService extends Service {
       seen.some((storageState) => storageState.storage === storage && !(storageState.enabled && storageState.active)),
     )
     if (unavailableDisk !== undefined) {
-      return failure(
+      return fail(
         'refused',
         `${guestLabel(guest)} cannot be rolled back to ${target.name}: the storage of ${unavailableDisk.key}, "${unavailableDisk.storage}", is not available on node ${guest.node}`,
         {
@@ -202,12 +248,16 @@ export class SnapshotRollbackService extends Service {
     })
     for (const {name} of isLimited ? newerThan(set, target) : []) {
       const config = await this.#snapshots.config(guest, name)
-      if (config.isErr()) return config.error
+      if (config.isErr()) return err(config.error)
 
       configs.set(name, config.value)
     }
 
-    return rollbackObstacle(guest, set, target, configs, rules)
+    const blocking = blockingSnapshots(guest, set, target, configs, rules)
+    const inTheWay = deletesSeries ? blocking.filter(({series}) => series !== undefined) : []
+    const left = {...set, snapshots: set.snapshots.filter((snapshot) => !inTheWay.includes(snapshot))}
+    const obstacle = rollbackObstacle(guest, left, target, configs, rules)
+    return obstacle === undefined ? ok(inTheWay) : err(obstacle)
   }
 
   /** Adds the state of the guest to a failure: it stays stopped, and may be locked. */
@@ -282,6 +332,10 @@ export class SnapshotRollbackService extends Service {
     const ended = await this.#tasks.wait(starting.upid, `start of ${guestLabel(guest)}`, waitOptions)
     return ended.map(() => true)
   }
+}
+
+function listedOrAbsent(snapshots: readonly Snapshot[]): RollbackPreview['seriesSnapshots'] {
+  return snapshots.length === 0 ? undefined : snapshots.map(({name, series}) => defined({name, series}))
 }
 
 /** The failure for a guest that was rolled back, but could not be started or stopped afterwards. */

@@ -30,6 +30,20 @@ describe('autopilot upgrade-nodes', () => {
     expect(lab.guests()).to.deep.equal(before)
   })
 
+  it('names the series whose snapshots keep a guest on its node, and deletes them with --delete-series', async () => {
+    const guests = lab.cluster.simulator.world.store.of('guests')
+    const name = 'hourly-20260101-000000'
+    const config = {...guests.get(101)?.config, scsi0: 'local-lvm:vm-101-disk-0,size=1G'}
+    const snapshot = {config, snaptime: 1, description: 'homelab:series=hourly'}
+    guests.update(101, {config: {...config, parent: name}, snapshots: {[name]: snapshot}})
+    const words = ['upgrade-nodes', 'pve2', '--without-backups', '--with-local-disks']
+    expect((await lab.run(...words)).result.error.message).to.contain('1 snapshot of the series hourly')
+
+    const {result} = await lab.run(...words, '--delete-series', '--dry-run')
+    expect(JSON.stringify(result)).to.contain('the move deletes 1 snapshot of the series hourly of git')
+    expect(guests.get(101)?.snapshots).to.have.keys(name)
+  })
+
   it('lets HA migrate its guests, whichever node a group prefers', async () => {
     const {store} = lab.cluster.simulator.world
     store.of('haGroups').put('home', {type: 'group', nodes: 'pve2'})

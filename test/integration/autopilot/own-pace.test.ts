@@ -77,7 +77,16 @@ describe('a simulated month with services at their own pace', function () {
       .map(label)
   }
 
-  it('keeps exactly the backups that two schedules, an update and two days without a daemon leave', async () => {
+  /** A guest's snapshots, newest first, as the start of the name and the day, such as `daily 24`. */
+  function snapshotsOf(vmid: number): string[] {
+    const {snapshots = {}} = lab.cluster.simulator.world.store.of('guests').get(vmid)!
+    return Object.entries(snapshots)
+      .map(([name, {snaptime}]) => ({name: name.replace(/-\d{8}-\d{6}$/, ''), time: Number(snaptime) * 1000}))
+      .sort((a, b) => b.time - a.time)
+      .map(({name, time}) => `${name} ${Math.floor((time - start) / DAY_MS)}`)
+  }
+
+  it('keeps exactly the backups and snapshots that two schedules, two series, an update and two days without a daemon leave', async () => {
     const db = lab.configure(GOOD)
     const dns = 200
     const [updated] = JSON.parse(lab.folder.read('homelab-autopilot.yaml')).services
@@ -97,8 +106,18 @@ describe('a simulated month with services at their own pace', function () {
         {...updated, schedule: '9..14:00', retention: {keep_hourly: 6, keep_daily: 7}},
         {name: 'dns', type: 'lxc', vmid: dns},
       ],
+      snapshots: [
+        // It is due together with a backup of db, and its name begins like that of the other series.
+        {name: 'daily-noon', guests: 'db', schedule: '12:00', keep: 5},
+        {name: 'daily', guests: ['db', dns], schedule: '01:00', keep: 7},
+      ],
     }
     lab.folder.write('homelab-autopilot.yaml', JSON.stringify(config))
+
+    const manual = await lab.cluster.run(['proxmox', 'snapshot', 'create', 'db', 'daily-20200101-010000'], {
+      configDir: lab.folder.path,
+    })
+    expect(manual.exitCode, manual.stderr).to.equal(0)
 
     await runDaemon(timeOf(24, '12:00'))
     await advanceTo(timeOf(26, '12:30'))
@@ -116,7 +135,16 @@ describe('a simulated month with services at their own pace', function () {
       ...['20 03:30', '13 03:30', '6 03:30'],
     ])
     expect(lab.guests.version(db)).to.equal('2.0')
-    expect(lab.snapshotsOf(db), 'the snapshot of the update has expired').to.deep.equal([])
+
+    // Each series has taken one snapshot after the outage. The snapshot of the update has expired.
+    const daily = [30, 29, 28, 27, 26, 24, 23]
+    const noon = [29, 28, 27, 26, 24]
+    expect(snapshotsOf(dns)).to.deep.equal(daily.map((day) => `daily ${day}`))
+    expect(snapshotsOf(db)).to.have.members([
+      ...daily.map((day) => `daily ${day}`),
+      ...noon.map((day) => `daily-noon ${day}`),
+      'daily 0',
+    ])
 
     await serve(async (autopilot) => {
       const count = (name: string) => autopilot.state.stepsOf(name, 1000, ['backup']).length

@@ -37,6 +37,7 @@ const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
   'autopilot:add:compose': () => true,
   'autopilot:add:copy': () => true,
   'autopilot:add:folder': () => true,
+  'autopilot:add:snapshots': () => true,
   'autopilot:add:updates': () => true,
   'autopilot:deploy': () => true,
   'autopilot:edit': () => true,

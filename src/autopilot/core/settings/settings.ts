@@ -16,6 +16,7 @@ import type {MaintenanceWindow} from './health.js'
 import type {ListedService, SelectedGuest} from './known-guest.js'
 import type {Message, NotificationEvent} from './notification.js'
 import type {Platform} from './platform.js'
+import type {SnapshotSeries} from './series.js'
 import type {ConfigSnapshot} from './snapshot.js'
 import type {UpdateSchedule, UpdateSettings} from './update.js'
 
@@ -401,6 +402,8 @@ export interface AutopilotSettings {
   /** The services that the config file disables with `enabled: false`. */
   readonly skipped: readonly Pick<ServiceSettings, 'name' | 'storedAs' | 'type' | 'vmid'>[]
   readonly drills: readonly Drill[]
+  /** The series of rolling snapshots. Absent if the config file has none. */
+  readonly snapshotSeries?: readonly SnapshotSeries[]
   /**
    * The operations that the autopilot may perform when it runs in its own container. Each can be allowed for all
    * guests, none, or the named services. See `deployAllows`.

@@ -305,7 +305,7 @@ export interface RollbackProvider {
 export interface RollbackEffects {
   /** The lines of its plan. */
   readonly planned: readonly string[]
-  /** The lines of its result, which say how to attach the volumes that it detaches. */
+  /** The lines of its result, which name the snapshots that it deletes, and say how to attach detached volumes. */
   readonly notes: readonly Prose[]
 }
 

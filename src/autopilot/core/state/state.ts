@@ -17,6 +17,8 @@ import type {ValueStore} from './stored-value.js'
 
 /** Takes the place of a run ID in the locks of `backup delete`, which records no run. */
 export const DELETION_RUN = 'backup-delete'
+/** The same for a series of snapshots. */
+export const SERIES_RUN = 'snapshots'
 
 /** The phase that a backup adds to its step before it pauses a service. */
 export const PAUSE_PHASE = 'copying changing files during a pause, then uploading'
@@ -553,7 +555,7 @@ export class AutopilotState implements ValueStore {
       const run = String(lock['run'])
       return fail('locked', `a run of ${service} is in progress: ${run} (process ${pid})`, {
         hint:
-          run === DELETION_RUN
+          run === DELETION_RUN || run === SERIES_RUN
             ? 'Try again when it has finished'
             : prose`To see that run: ${homelab`autopilot runs ${run}`}`,
         details: {service, run: lock['run'], processId: Number(pid)},

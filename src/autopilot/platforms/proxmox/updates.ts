@@ -2,6 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {volumeSteps, volumeWarnings} from '../../../domain/backup/volume-text.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
+import {seriesText} from '../../../domain/snapshot/series.js'
 import {prose} from '../../../domain/text/advice.js'
 import {clockOf} from '../../../domain/time/zone.js'
 import type {Pve} from '../../../repositories/pve.js'
@@ -161,7 +162,7 @@ export class GuestUpdates extends Service implements Updater {
     return this.withGuest(async (guest) => {
       const rolled = await this.pve
         .service(SnapshotRollbackService)
-        .plan(guest, id, true)
+        .plan(guest, id, true, {deletesSeries: true})
         .andThen((plan) => plan.apply(this.options))
       return rolled.map(() => undefined)
     })
@@ -169,11 +170,19 @@ export class GuestUpdates extends Service implements Updater {
 
   rollbackEffects({id}: RollbackPoint): Promise<Result<RollbackEffects, Failure>> {
     return this.withGuest(async (guest) => {
-      const plan = await this.pve.service(SnapshotRollbackService).plan(guest, id, true)
-      return plan.map(({preview: {notes = [], volumes}}) => ({
-        planned: [...volumeSteps(volumes), ...volumeWarnings(guest.type, volumes)],
-        notes,
-      }))
+      const plan = await this.pve.service(SnapshotRollbackService).plan(guest, id, true, {deletesSeries: true})
+      return plan.map(({preview: {notes = [], seriesSnapshots, volumes}}) => {
+        const why = 'because its storage rolls back only to the newest snapshot'
+        const newer = seriesSnapshots === undefined ? [] : [`the newer ${seriesText(seriesSnapshots)}, ${why}`]
+        return {
+          planned: [
+            ...newer.map((text) => `the rollback deletes ${text}`),
+            ...volumeSteps(volumes),
+            ...volumeWarnings(guest.type, volumes),
+          ],
+          notes: [...newer.map((text) => `The rollback deleted ${text}`), ...notes],
+        }
+      })
     })
   }
 

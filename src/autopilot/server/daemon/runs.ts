@@ -17,6 +17,7 @@ import {checkNotPaused} from '../../core/state/pause.js'
 import type {Run, Step} from '../../core/state/state.js'
 import {StoredValue} from '../../core/state/stored-value.js'
 import {Outbox} from '../../notifications/outbox.js'
+import {SeriesRounds} from '../../platforms/proxmox/series/rounds.js'
 import {reviewTests} from '../../restore/restore-tests/reminders.js'
 import {checkNodes} from '../../updates/nodes/check.js'
 import {abandonRun} from './abandon.js'
@@ -80,6 +81,7 @@ export class DaemonRuns {
   private readonly upcoming = new Map<string, {readonly last: number; readonly at: number; readonly schedule: string}>()
   /** When each job last started, so that a switch to or from the temporary database neither skips nor repeats it. */
   private readonly lastStarts = new Map<string, number>()
+  private readonly series: SeriesRounds
 
   /**
    * Creates the scheduler.
@@ -90,7 +92,9 @@ export class DaemonRuns {
     private readonly autopilot: Autopilot,
     private readonly log: (text: string) => void,
     private readonly inWorker?: RunExecutor,
-  ) {}
+  ) {
+    this.series = new SeriesRounds(autopilot, log)
+  }
 
   /** True if this process is executing no run. */
   get isIdle(): boolean {
@@ -131,6 +135,8 @@ export class DaemonRuns {
       },
       ...(restoreTests.schedule === undefined ? [] : [this.restoreTestJob(restoreTests.schedule)]),
       ...(summarySchedule === undefined ? [] : [this.summaryJob(summarySchedule)]),
+      // These come last, so that they see the runs that are due at the same time, and wait for them.
+      ...this.seriesJobs(),
     ]
   }
 
@@ -162,6 +168,15 @@ export class DaemonRuns {
     const timeOf = (service: ServiceSettings) =>
       newestIntact(autopilot, primaryTarget(autopilot.settings, service))?.time
     return {...job, since: () => Math.min(autopilot.timing.now(), ...compact(services.map(timeOf)))}
+  }
+
+  private seriesJobs(): Job[] {
+    return (this.autopilot.settings.snapshotSeries ?? []).map((series) => ({
+      name: `snapshots ${series.name}`,
+      schedule: series.schedule,
+      windowMs: Number.POSITIVE_INFINITY,
+      begin: () => (signal) => this.series.run(series, signal),
+    }))
   }
 
   private restoreTestJob(schedule: string): Job {

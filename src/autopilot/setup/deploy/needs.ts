@@ -5,6 +5,7 @@ import type {GuestType} from '../../../domain/guest.js'
 import {sftpServer} from '../../../domain/shell/ssh-address.js'
 import {parsePropertyString} from '../../../domain/text/property-string.js'
 import {remoteHost, type RemoteHost} from '../../core/programs/remote-host.js'
+import {coversFutureGuests} from '../../core/settings/series.js'
 import {
   deployAllows,
   guestSelector,
@@ -39,6 +40,8 @@ interface ClusterFacts {
   readonly vmids: readonly number[]
   /** The default storages for backups and their copies. Guests that are created in the future will use them. */
   readonly defaultStorages: readonly string[]
+  /** The guests that belong to a series of snapshots. */
+  readonly seriesGuests?: readonly {readonly type: GuestType; readonly vmid: number}[]
   /** The SDN zone of each VNet. */
   readonly zones: ReadonlyMap<string, string>
 }
@@ -55,6 +58,7 @@ export type Purpose =
   | 'restores as new guests'
   | 'restores in place'
   | 'root-only restores'
+  | 'snapshots'
   | 'start and stop'
   | 'system files'
   | 'the cluster export'
@@ -140,7 +144,12 @@ const TEST_VM = ['VM.Config.CDROM', 'VM.Config.CPU', 'VM.Config.HWType', 'VM.Con
  */
 export function accessNeeds(settings: AutopilotSettings, facts: ClusterFacts): AccessNeeds {
   const services = settings.services.filter((service) => isInCluster(service) && !service.isGone)
-  const uses = [...clusterUses(settings), ...guestUses(settings, services, facts), ...futureUses(settings, facts)]
+  const uses = [
+    ...clusterUses(settings),
+    ...guestUses(settings, services, facts),
+    ...futureUses(settings, facts),
+    ...seriesUses(settings, facts),
+  ]
   const privileges = uses.flatMap(({grants = [], usesNodes: _, ...need}) =>
     grants.flatMap(([path, ...names]) => names.map((privilege) => ({...need, path, privilege}))),
   )
@@ -210,6 +219,19 @@ function futureUses(settings: AutopilotSettings, facts: ClusterFacts): Use[] {
     const owner = {guest: {type: guestSelector(service)[0]}, isAssumed: true as const}
     return serviceUses(settings, service, '/vms', guest, facts).map((use) => ({...use, ...owner}))
   })
+}
+
+/** An existing guest that joins a series later, for example by a new tag, needs another `deploy`. */
+function seriesUses({snapshotSeries = []}: AutopilotSettings, {seriesGuests = []}: ClusterFacts): Use[] {
+  if (snapshotSeries.length === 0) return []
+
+  const purpose = 'snapshots'
+  const uses: Use[] = [
+    {purpose, grants: GUESTS},
+    ...seriesGuests.map((guest): Use => ({purpose, guest, grants: [[`/vms/${guest.vmid}`, 'VM.Snapshot']]})),
+  ]
+  if (snapshotSeries.some(coversFutureGuests)) uses.push({purpose, isAssumed: true, grants: [['/vms', 'VM.Snapshot']]})
+  return uses
 }
 
 /** The default settings of a new guest that is added automatically because the config file has `guests: all`. */

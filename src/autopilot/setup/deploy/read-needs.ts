@@ -17,6 +17,7 @@ import {isInCluster, targetsOf} from '../../core/settings/target.js'
 import {backupStorage} from '../../destinations/proxmox/storage-choice.js'
 import {isProxmoxStorage, storageOf} from '../../destinations/proxmox/volumes.js'
 import {ClusterReads} from '../../platforms/proxmox/reads.js'
+import {guestsOfSeries} from '../../platforms/proxmox/series/guests.js'
 import {updateObstacle, type RuleContext} from '../../platforms/proxmox/update-obstacles.js'
 import {accessNeeds, futureService, type AccessNeeds, type GuestFacts} from './needs.js'
 
@@ -109,6 +110,12 @@ export function readNeeds(
       .andThen((reader) => reader.rows('/cluster/sdn/vnets'))
       .unwrapOr([])
     const zones = new Map(vnets.map(({vnet, zone}) => [String(vnet), String(zone)]))
-    return ok(accessNeeds(settings, {release, guests, vmids, defaultStorages, zones}))
+    const inSeries = new Map<number, Guest>()
+    for (const series of settings.snapshotSeries ?? []) {
+      for (const guest of (yield* guestsOfSeries(pve, settings, series)).guests) inSeries.set(guest.vmid, guest)
+    }
+
+    const seriesGuests = [...inSeries.values()].map(({type, vmid}) => ({type, vmid}))
+    return ok(accessNeeds(settings, {release, guests, vmids, defaultStorages, zones, seriesGuests}))
   })
 }

@@ -12,13 +12,14 @@ import {
   channelRemoval,
   checkRemoval,
   copyRemoval,
+  seriesRemoval,
   serviceRemoval,
   type ListedService,
   type Removal,
 } from './removals.js'
 
 const SERVICE_KINDS = ['service', 'folder', 'compose']
-const KINDS = new Set([...SERVICE_KINDS, 'copy', 'alert', 'check'])
+const KINDS = new Set([...SERVICE_KINDS, 'copy', 'alert', 'check', 'snapshots'])
 
 /** Something that `autopilot remove` accepts. */
 export interface Entry {
@@ -82,7 +83,7 @@ export function checkDeployedGuest({settings}: Autopilot, {kinds, name, service}
   })
 }
 
-/** Returns the services, copy destinations and notification channels as choices for a prompt. */
+/** Returns the services, copy destinations, notification channels and snapshot series as choices for a prompt. */
 export function entryChoices(autopilot: Autopilot, environment: AppEnvironment): {value: string; text: string}[] {
   return entriesOf(autopilot, undefined, environment)
     .filter(({kinds}) => !kinds.includes('check'))
@@ -93,7 +94,7 @@ export function entryChoices(autopilot: Autopilot, environment: AppEnvironment):
 }
 
 function entriesOf(autopilot: Autopilot, check: string | undefined, environment: AppEnvironment): Entry[] {
-  const {channels, copies, services, skipped} = autopilot.settings
+  const {channels, copies, services, skipped, snapshotSeries = []} = autopilot.settings
   const folders = new Map(services.map(({compose, name, paths}) => [name, paths.length === 1 ? paths[0] : compose]))
   return [
     ...[...services, ...skipped].flatMap((service): Entry[] => {
@@ -114,6 +115,11 @@ function entriesOf(autopilot: Autopilot, check: string | undefined, environment:
       kinds: ['alert'],
       name: channel.name,
       removal: () => ok(channelRemoval(autopilot, channel, environment)),
+    })),
+    ...snapshotSeries.map(({name}, index) => ({
+      kinds: ['snapshots'],
+      name,
+      removal: () => ok(seriesRemoval(autopilot, name, index)),
     })),
   ]
 }

@@ -160,6 +160,18 @@ export function channelRemoval(autopilot: Autopilot, channel: Channel, environme
   }
 }
 
+/** The snapshots stay. A new series with the same name continues them. */
+export function seriesRemoval({settings}: Autopilot, name: string, index: number): Removal {
+  return {
+    noun: 'snapshot series',
+    name,
+    edit: listItem(settings.file, ['snapshots'], index).edit,
+    notes: [
+      prose`Its snapshots stay. To delete them: ${homelab`proxmox snapshot delete --all --series ${name} --if-exists`}`,
+    ],
+  }
+}
+
 /**
  * Removes a health check. A service that exists only for this check is removed with it. Fails with `not-found` if no
  * check matches, and with `conflict` if several do.

@@ -37,7 +37,7 @@ export interface UpgradingNodes {
   install(node: string, run: string): Promise<Result<Applied, Failure>>
   /** Reboots the node. Does nothing if its boot ID has changed, because then it has already rebooted. */
   restart(node: string, bootId: string): Promise<Result<void, Failure>>
-  return(node: string): Promise<Result<void, Failure>>
+  return(node: string, rules: UpgradeRules): Promise<Result<void, Failure>>
   /** Starts those of the guests that are not running. */
   startGuests(node: string, vmids: readonly number[]): Promise<Result<void, Failure>>
 }
@@ -264,7 +264,7 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
         case 'return': {
           const {running} = progress
           enter({phase: 'return'}, running === undefined ? 'migrate guests back' : 'start the guests')
-          done = await (running === undefined ? nodes.return(node) : nodes.startGuests(node, running))
+          done = await (running === undefined ? nodes.return(node, progress.rules) : nodes.startGuests(node, running))
           break
         }
 

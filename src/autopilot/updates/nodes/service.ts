@@ -24,6 +24,7 @@ import {NodeStorageRepository} from '../../../repositories/storage/node-storages
 import {BackupAuditService} from '../../../services/audit/audit.js'
 import {PowerService} from '../../../services/guest/power.js'
 import {DrainService, type DrainSettings} from '../../../services/migration/drain.js'
+import {heldBySeries} from '../../../services/migration/held-by-series.js'
 import {MaintenanceMode} from '../../../services/migration/maintenance.js'
 import {ReturnService} from '../../../services/migration/return.js'
 import {Service} from '../../../services/service.js'
@@ -99,6 +100,14 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
       const unknown = names.find((name) => !members.some(({node}) => node === name))
       if (unknown !== undefined) return err(nodeNotFound(unknown, members))
       return ok(names.length > 0 ? [...new Set(names)] : members.map(({node}) => node).sort(naturalOrder))
+    })
+  }
+
+  /** Describes the snapshots of series that alone keep running guests on these nodes. */
+  heldBySeries(nodes: readonly string[], localDisks: boolean): ResultAsync<string[], Failure> {
+    return heldBySeries(this.pve, {
+      includes: ({node, status}) => nodes.includes(node) && status !== 'stopped',
+      policy: {...this.settings.drains.policy, localDisks},
     })
   }
 
@@ -222,9 +231,12 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     return restarted.map(() => undefined)
   }
 
-  async return(node: string): Promise<Result<void, Failure>> {
+  async return(
+    node: string,
+    {deletesSeries}: Pick<UpgradeRules, 'deletesSeries'> = {},
+  ): Promise<Result<void, Failure>> {
     const {parallel, waitOptions} = this.settings
-    const returns = new ReturnService(this.pve, this.drainSettings(true))
+    const returns = new ReturnService(this.pve, this.drainSettings(true, deletesSeries))
     const plan = await returns.plan(node, parallel, waitOptions())
     return plan
       .asyncAndThen((planned) => planned.apply(waitOptions()))
@@ -286,18 +298,18 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
       : prose`To use the package repository that needs no subscription: ${finding.fix}`
   }
 
-  private drainPlan(node: string, {shutDownBlocked, withLocalDisks}: UpgradeRules) {
+  private drainPlan(node: string, {deletesSeries, shutDownBlocked, withLocalDisks}: UpgradeRules) {
     const {parallel, waitOptions} = this.settings
-    return new DrainService(this.pve, this.drainSettings(withLocalDisks)).plan(
+    return new DrainService(this.pve, this.drainSettings(withLocalDisks, deletesSeries)).plan(
       node,
       {parallel, blocked: shutDownBlocked ? 'shutdown' : 'fail'},
       waitOptions(),
     )
   }
 
-  private drainSettings(localDisks: boolean): DrainSettings {
+  private drainSettings(localDisks: boolean, deletesSeries = false): DrainSettings {
     const {drains} = this.settings
-    return {...drains, policy: {...drains.policy, localDisks}, rootShell: this.runAsRoot}
+    return {...drains, policy: {...drains.policy, localDisks, deletesSeries}, rootShell: this.runAsRoot}
   }
 
   private installer(node: string): ProgramInstaller {

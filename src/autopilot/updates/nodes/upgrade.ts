@@ -12,6 +12,8 @@ export interface UpgradeRules {
   /** Shut down guests that cannot be moved, and start them again afterwards. */
   readonly shutDownBlocked: boolean
   readonly withLocalDisks: boolean
+  /** Delete the snapshots of series that keep a guest from moving. */
+  readonly deletesSeries?: boolean
   /** Reboot a single node if it needs that. The nodes of a cluster are always rebooted. */
   readonly reboot?: boolean
 }

@@ -1,14 +1,17 @@
 import {Flags} from '@oclif/core'
 import {runChange} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
+import {offerSeriesDeletion} from '../../../cli/guest/series-offer.js'
 import {nodeArgument, nodeOf} from '../../../cli/node/argument.js'
 import {readDrainPlan, writeDrainPlan} from '../../../cli/node/drain-plan-file.js'
 import {moveText, NodeMoveCommand, nodeMoveFlags, section} from '../../../cli/node/move-command.js'
+import {policyOf} from '../../../cli/placement-flags.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
 import type {DrainPlan} from '../../../domain/migration/drain.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {DrainService, type Drained} from '../../../services/migration/drain.js'
+import {heldBySeries} from '../../../services/migration/held-by-series.js'
 
 export default class NodeDrain extends NodeMoveCommand {
   static override summary = 'Migrate all running guests off a node.'
@@ -47,7 +50,13 @@ export default class NodeDrain extends NodeMoveCommand {
     const {blocked, parallel, plan: file} = flags
     const node = await this.unwrap(nodeOf(args, await this.pve()))
     const saved = file === undefined || flags['dry-run'] ? undefined : this.unwrap(readDrainPlan(this.runtime, file))
-    const drains = new DrainService(await this.pve(), await this.drainSettings(flags))
+    const deletesSeries = await offerSeriesDeletion(this, flags, async () =>
+      heldBySeries(await this.pve(), {
+        includes: (guest) => guest.node === node && (flags['with-stopped'] || guest.status !== 'stopped'),
+        policy: policyOf(flags, await this.settings()),
+      }),
+    )
+    const drains = new DrainService(await this.pve(), await this.drainSettings(flags, deletesSeries))
     const plan = await this.unwrap(
       drains.plan(
         node,

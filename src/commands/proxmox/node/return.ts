@@ -24,7 +24,10 @@ export default class NodeReturn extends NodeMoveCommand {
   async run() {
     const {args, flags} = await this.parse(NodeReturn)
     const node = await this.unwrap(nodeOf(args, await this.pve()))
-    const returns = new ReturnService(await this.pve(), await this.drainSettings({...flags, 'with-local-disks': true}))
+    const returns = new ReturnService(
+      await this.pve(),
+      await this.drainSettings({...flags, 'with-local-disks': true}, flags['delete-series']),
+    )
     const plan = await this.unwrap(returns.plan(node, flags.parallel, this.waitOptions(flags)))
     const result = await runChange(this, plan, flags, {
       planned: planText,

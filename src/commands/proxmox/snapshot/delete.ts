@@ -1,6 +1,6 @@
 import {Flags} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {ifExistsFlag, nativeFlag} from '../../../cli/flags.js'
+import {ifExistsFlag, nativeFlag, textFlag} from '../../../cli/flags.js'
 import {guestActionFlags, isSelection, selectGuests} from '../../../cli/guest/action-command.js'
 import {changeSnapshots, guestsAndSnapshot, type SnapshotOutput} from '../../../cli/snapshot/change.js'
 import {announceIfConfirmed, confirmDeletion, deletedText, deletionText} from '../../../cli/snapshot/deletion.js'
@@ -21,6 +21,7 @@ If the storage fails to delete a snapshot, the guest may stay locked. Unlock it 
     '<%= config.bin %> <%= command.id %> web before-upgrade',
     '<%= config.bin %> <%= command.id %> web first second --yes',
     '<%= config.bin %> <%= command.id %> -l tag=lab before-upgrade --dry-run',
+    '<%= config.bin %> <%= command.id %> --all --series hourly --if-exists',
   ]
   static override strict = false
   static override args = guestsAndSnapshot
@@ -28,6 +29,7 @@ If the storage fails to delete a snapshot, the guest may stay locked. Unlock it 
     ...guestActionFlags,
     ...ifExistsFlag,
     ...nativeFlag,
+    series: textFlag('Delete all snapshots of this autopilot series, instead of named ones.', 'NAME'),
     force: Flags.boolean({
       description: 'Remove the snapshot from the guest configuration even if the storage fails to delete its data.',
     }),
@@ -39,9 +41,16 @@ If the storage fails to delete a snapshot, the guest may stay locked. Unlock it 
     const {argv, flags} = await this.parse(SnapshotDelete)
     const words = argv as string[]
     const selection = isSelection(flags)
+    const {series} = flags
     const guestNames = selection ? [] : words.slice(0, 1)
     const snapshots = words.slice(guestNames.length)
-    if (snapshots.length === 0) {
+    if (series !== undefined && snapshots.length > 0) {
+      this.fail('usage', `cannot combine --series with the snapshot name "${snapshots[0]}"`, {
+        hint: 'Name one guest, or select guests with -l or --all',
+      })
+    }
+
+    if (series === undefined && snapshots.length === 0) {
       this.fail('usage', 'missing snapshot name', {hint: 'Write: snapshot delete GUEST SNAPSHOT...'})
     }
 
@@ -56,7 +65,7 @@ If the storage fails to delete a snapshot, the guest may stay locked. Unlock it 
         ? [await this.unwrap(finder.findForDeletion(undefined, guestName))]
         : await selectGuests(this, undefined, guestNames, flags)
     if (selection) await this.unwrap(service.checkSelection(guests, snapshots))
-    if (!flags.wait && snapshots.length > 1) {
+    if (!flags.wait && snapshots.length !== 1) {
       this.fail('usage', '--no-wait works for only one snapshot, because snapshots are deleted one at a time', {
         hint: 'Leave out --no-wait, or name one snapshot',
       })
@@ -68,12 +77,16 @@ If the storage fails to delete a snapshot, the guest may stay locked. Unlock it 
       past: 'cleared',
       targets: guests,
       several: selection,
-      plan: (guest) => service.plan(guest, snapshots, {force: flags.force, whenMissing}),
+      plan: (guest) =>
+        series === undefined
+          ? service.plan(guest, snapshots, {force: flags.force, whenMissing})
+          : service.planSeries(guest, series, flags.force),
       review: async (plans) => {
         announceIfConfirmed(this, plans, flags)
         const foundNothing = plans.every(({plan}) => plan.isOk() && !plan.value.changes)
-        if (foundNothing && selection && !flags['if-exists']) {
-          this.fail('not-found', `none of these guests has a snapshot ${snapshots.join(' or ')}`, {
+        if (foundNothing && (selection || series !== undefined) && !flags['if-exists']) {
+          const wanted = series === undefined ? snapshots.join(' or ') : `of the series ${series}`
+          this.fail('not-found', `none of these guests has a snapshot ${wanted}`, {
             hint: prose`See: ${homelab`proxmox snapshot list`}`,
             details: {reason: 'snapshot-unknown', snapshots},
           })

@@ -21,11 +21,11 @@ type SnapshotPruneOutput = SnapshotOutput<PrunePreview, DeletedSnapshots>
 
 export default class SnapshotPrune extends BaseCommand<SnapshotPruneOutput> {
   static override summary = 'Delete old snapshots according to a retention policy.'
-  static override description = `Snapshot retention rules apply to each guest separately and work like Proxmox VE backup retention. First, --keep-last keeps the N newest snapshots. After --keep-last, each other --keep rule keeps one snapshot per hour, day, week, month or year for N more periods.
+  static override description = `Snapshot retention rules apply to each guest separately, and to each name pattern with {date}, such as nightly-{date} and weekly-{date}. All other names count together. The rules work like Proxmox VE backup retention. First, --keep-last keeps the N newest snapshots. After --keep-last, each other --keep rule keeps one snapshot per hour, day, week, month or year for N more periods.
 
 Use --older-than to delete only snapshots past a certain age, with or without --keep rules.
 
-By default, only automatic snapshots are pruned. Automatic snapshots have homelab:auto in their description; see "snapshot create --help". Use --any to prune manual snapshots too. Incomplete snapshots are never pruned.
+By default, only automatic snapshots are pruned. Automatic snapshots have homelab:auto in their description; see "snapshot create --help". Use --any to prune manual snapshots too. Incomplete snapshots and those of an autopilot series are never pruned.
 
 The command always lists the snapshots before deleting them.`
   static override usage =

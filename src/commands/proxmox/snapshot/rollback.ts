@@ -1,13 +1,16 @@
 import {Flags} from '@oclif/core'
+import {ok} from 'neverthrow'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {nativeFlag} from '../../../cli/flags.js'
 import {confirmByName, guestActionFlags, isSelection, selectGuests} from '../../../cli/guest/action-command.js'
+import {deleteSeriesFlag, offerSeriesDeletion} from '../../../cli/guest/series-offer.js'
 import {asTime} from '../../../cli/output/human.js'
 import {changeSnapshots, guestsAndSnapshot, type SnapshotOutput} from '../../../cli/snapshot/change.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {volumeSteps} from '../../../domain/backup/volume-text.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {seriesText} from '../../../domain/snapshot/series.js'
 import {joinProse, prose, type Prose} from '../../../domain/text/advice.js'
 import {SnapshotRollbackService, type RollbackPreview, type RolledBack} from '../../../services/snapshot/rollback.js'
 
@@ -19,7 +22,7 @@ export default class SnapshotRollback extends BaseCommand<SnapshotRollbackOutput
 
 A running guest is stopped for the rollback and then started again, unless you pass --no-start. Before stopping the guest for a rollback, the command checks for locks, missing storages and storage limitations.
 
-On ZFS and on storages that use volume chains, you can roll back only to the most recent snapshot.`
+On ZFS and on storages that use volume chains, you can roll back only to the most recent snapshot. If the newer ones belong to an autopilot series, the command offers to delete them.`
   static override usage = '<%= command.id %> GUEST... SNAPSHOT [-l key=value...] [--all] [--start | --no-start] [-y]'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web before-upgrade',
@@ -31,6 +34,7 @@ On ZFS and on storages that use volume chains, you can roll back only to the mos
   static override flags = {
     ...guestActionFlags,
     ...nativeFlag,
+    ...deleteSeriesFlag,
     start: Flags.boolean({
       allowNo: true,
       description: 'Start the guest after the rollback. Default: only if it was running.',
@@ -50,12 +54,22 @@ On ZFS and on storages that use volume chains, you can roll back only to the mos
 
     const guests = await selectGuests(this, undefined, guestNames, flags)
     const service = await this.use(SnapshotRollbackService)
+    const deletesSeries = await offerSeriesDeletion(this, flags, async () => {
+      const lines: string[] = []
+      for (const guest of guests) {
+        const plan = await service.plan(guest, snapshot, flags.start, {deletesSeries: true})
+        const newer = plan.unwrapOr(undefined)?.preview.seriesSnapshots
+        if (newer !== undefined) lines.push(`${guestLabel(guest)} cannot roll back past ${seriesText(newer)}`)
+      }
+
+      return ok(lines)
+    })
     return changeSnapshots<RollbackPreview, RolledBack>(this, flags, {
       verb: 'roll back',
       past: 'rolled back',
       targets: guests,
       several: selection || guestNames.length > 1,
-      plan: (guest) => service.plan(guest, snapshot, flags.start),
+      plan: (guest) => service.plan(guest, snapshot, flags.start, {deletesSeries}),
       question: async (plans) => {
         for (const {text} of plans) this.note(prose`  ${text}`)
 
@@ -80,14 +94,19 @@ On ZFS and on storages that use volume chains, you can roll back only to the mos
   }
 }
 
-function plannedText({createdAt, snapshot, start, volumes}: RollbackPreview, guest: Guest): string {
+function plannedText({createdAt, seriesSnapshots, snapshot, start, volumes}: RollbackPreview, guest: Guest): string {
   const date = createdAt === undefined ? '' : ` (${asTime(createdAt)})`
   const after = start ? 'running' : 'stopped'
   const headline = `would roll back ${guestLabel(guest)} on ${guest.node} to ${snapshot}${date}; it would be ${after} afterwards`
-  return [headline, ...volumeSteps(volumes)].join('\n  ')
+  const deletion = seriesSnapshots === undefined ? [] : [`would delete the newer ${seriesText(seriesSnapshots)}`]
+  return [headline, ...deletion, ...volumeSteps(volumes)].join('\n  ')
 }
 
 function rolledBackText(changed: RolledBack): Prose {
-  const {notes = [], snapshot, status, upid} = changed
-  return upid ?? joinProse([`${guestLabel(changed)} was rolled back to ${snapshot} and is ${status}`, ...notes], '\n')
+  const {notes = [], seriesSnapshots, snapshot, status, upid} = changed
+  const deletion = seriesSnapshots === undefined ? [] : [`deleted the newer ${seriesText(seriesSnapshots)}`]
+  return (
+    upid ??
+    joinProse([`${guestLabel(changed)} was rolled back to ${snapshot} and is ${status}`, ...deletion, ...notes], '\n')
+  )
 }

@@ -33,6 +33,7 @@ const CONTEXTS: Readonly<Record<string, readonly object[]>> = {
   '.backup.direct_storage': [{path: '/mnt/backups'}],
   '.backup.restore_testing': [{schedule: '03:00'}],
   '.monitoring.maintenance': [{schedule: '03:00', duration: '1h'}],
+  '.snapshots': [{schedule: '03:00'}],
   '.services': SERVICES.map(({type}) => ({
     name: 'one',
     type,

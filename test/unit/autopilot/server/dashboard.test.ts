@@ -745,6 +745,7 @@ describe('dashboard', () => {
         {name: 'retired', type: 'vm', enabled: false},
         {name: 'nas', type: 'esxi'},
       ],
+      snapshots: [{name: 'hourly', guests: 'all', schedule: 'hourly', keep: 24}],
       drills: [{name: 'fire'}],
     }
     const sections = keysAt(autopilotSchema, []).filter((key) => !['global', 'hypervisor_host'].includes(key))

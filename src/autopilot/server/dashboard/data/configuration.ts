@@ -74,6 +74,7 @@ function configurationOf(settings: AutopilotSettings): object {
     logFile,
     omits: _omits,
     snapshot: _snapshot,
+    snapshotSeries,
     summarySchedule,
     ...rest
   } = exports
@@ -109,6 +110,7 @@ function configurationOf(settings: AutopilotSettings): object {
       ...services.map((service) => serviceOf(service, checks.get(service.name))),
       ...skipped.map(({name, type, vmid}) => ({name, type, vmid, enabled: false})),
     ],
+    snapshots: snapshotSeries,
     drills: drills.map((drill) => drillOf(drill)),
   }
 }

@@ -308,6 +308,10 @@ export class Facts {
         name: updates.mode === 'apply' ? 'update' : 'update check',
         schedules: [updates.schedule],
       },
+      ...(this.autopilot.settings.snapshotSeries ?? []).map(({name, schedule}) => ({
+        name: `snapshots ${name}`,
+        schedules: [schedule],
+      })),
       // A copy destination without its own schedule receives each backup right after the backup is made.
       ...copies
         .filter(({isPaused}) => !isPaused)

@@ -52,7 +52,7 @@ export function containerRequest(
   options: ContainerOptions,
   environment: ContainerInputEnvironment,
 ): Result<ContainerCreateRequest, Failure> {
-  const {download = false, templateStorage} = options
+  const {download = 'auto' as const, templateStorage} = options
   return guestRequest('lxc', options, environment).andThen((request) =>
     Result.combine([
       chooseSource(options, environment.machineClass),
@@ -61,7 +61,11 @@ export function containerRequest(
     ]).map(([source, setup]) => ({
       ...request,
       source,
-      setup: environment.hasExactMounts ? setup : {...setup, mounts: setup.mounts.map(withBackupDefault)},
+      setup: {
+        ...setup,
+        nets: numberedNets(setup.nets),
+        mounts: environment.hasExactMounts ? setup.mounts : setup.mounts.map(withBackupDefault),
+      },
       fetch: {download, ...(templateStorage !== undefined && {templateStorage})},
     })),
   )
@@ -249,11 +253,9 @@ export function readContainerCreate(
 
       const setup = {
         ...request.setup,
-        nets: numberedNets(request.setup.nets),
         options: {...request.setup.options, ...set, ...(env !== undefined && {env: new Secret(env)})},
       }
-      const fetch = {...request.fetch, download: options.download ?? ('auto' as const)}
-      return ok({...request, setup, fetch, fieldName})
+      return ok({...request, setup, fieldName})
     }),
   )
 }

@@ -48,12 +48,14 @@ export function mergeVmOptions(typed: VmOptions, file: VmOptions): VmOptions {
 export function vmRequest(options: VmOptions, environment: VmInputEnvironment): Result<VmCreateRequest, Failure> {
   return guestRequest('qemu', options, environment).andThen((request) =>
     Result.combine([chooseSource(options, environment), parseHardware(options, environment.options)]).map(
-      ([source, hardware]) => ({
-        ...request,
-        ...source,
-        hardware: {...hardware, ...defined({cdroms: environment.cdroms})},
-        cloudInit: {...defined(options.cloudInit ?? {}), ...environment.cloudInit},
-      }),
+      ([source, hardware]) =>
+        withNumberedNets({
+          ...request,
+          minDiskBytes: IMAGE_DISK_BYTES,
+          ...source,
+          hardware: {...hardware, ...defined({cdroms: environment.cdroms})},
+          cloudInit: {...defined(options.cloudInit ?? {}), ...environment.cloudInit},
+        }),
     ),
   )
 }
@@ -204,10 +206,10 @@ export function readVmCreate(
       })
       yield* checkImagePath(typed, described)
 
-      const request = withNumberedNets(yield* withUserData(described, userData, flags.timeout))
+      const request = yield* withUserData(described, userData, flags.timeout)
       yield* checkSet(set, typed, request)
 
-      return ok({...request, minDiskBytes: IMAGE_DISK_BYTES, fieldName})
+      return ok({...request, fieldName})
     }),
   )
 }

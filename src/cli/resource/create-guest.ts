@@ -16,6 +16,7 @@ import type {GuestFileOptions, InputEnvironment} from '../create/description.js'
 import {keysOfFile, withClass} from '../create/read.js'
 import {vmSpec} from '../create/vm-options.js'
 import {vmRequest} from '../create/vm.js'
+import {readDefaultKey} from '../process/ssh-keys.js'
 
 /** Keys that are applied when the guest is complete, because they would prevent or precede its setup. */
 const APPLIED_LATER = new Set(['protection', 'start'])
@@ -51,7 +52,10 @@ export function guestRequestOf(
         })
       }
 
-      return build(options, {context, waitFor: [], ...defined({machineClass, password})})
+      return build(options, {context, waitFor: [], ...defined({machineClass, password})}).asyncMap(async (request) => ({
+        ...request,
+        defaultKey: namesKeys(document) ? ('declined' as const) : await readDefaultKey(environment.home),
+      }))
     })
   }
 
@@ -68,6 +72,11 @@ export function guestRequestOf(
       vmRequest(options, {...input, options: {}, cloudInit: defined({sshKeys})}),
     ),
   )
+}
+
+/** True if a document decides about the SSH keys, even if it asks for none. */
+function namesKeys({cloudInit, sshKeys}: Document): boolean {
+  return sshKeys !== undefined || cloudInit === null || (isDocument(cloudInit) && cloudInit['sshKeys'] !== undefined)
 }
 
 function creationKeys(document: Document, shape: object): Document {

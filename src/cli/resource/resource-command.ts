@@ -14,6 +14,7 @@ import type {PlanFlags} from './flags.js'
 import {appliedText, planText, planView} from './plan-text.js'
 import {readSecret, saveSecret} from './secrets.js'
 import {stagedRecords} from './staged-records.js'
+import {templateBuilder} from './templates.js'
 
 /** Base of the commands that compare or change resources. */
 export abstract class ResourceCommand extends UndoableCommand {
@@ -25,7 +26,7 @@ export abstract class ResourceCommand extends UndoableCommand {
   /** Reads and validates the files, before any request is sent. */
   protected async load(
     paths: readonly string[],
-    flags: PlanFlags,
+    flags: ChangeFlags & PlanFlags,
   ): Promise<{desired: Desired[]; settings: ApplySettings}> {
     const desired = await this.unwrap(loadResources(paths, this.runtime))
     const set = flags.set ?? defaultSetName(paths, this.runtime.cwd)
@@ -41,6 +42,7 @@ export abstract class ResourceCommand extends UndoableCommand {
       refuseRootOptions: !flags['allow-root-options'],
       emptyDisks: flags['empty-disks'],
       sendSecrets: flags.secrets,
+      templates: templateBuilder(this, flags),
     }
     return {desired, settings: {...(await this.applySettings()), ...choices, ...defined({set})}}
   }

@@ -5,6 +5,7 @@ import type {Failure} from '../../domain/failure.js'
 import {removalNotice, type CloudImage} from '../../domain/template/image-catalog.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {closest} from '../../domain/text/suggest.js'
+import type {Pve} from '../../repositories/pve.js'
 import {VmidPicker} from '../../services/create/free-vmid.js'
 import {startAndWaitSteps} from '../../services/create/report.js'
 import type {GuestBatch, VmCreateRequest} from '../../services/create/request.js'
@@ -30,6 +31,7 @@ import {knownImages} from './known-images.js'
 export type TemplateBuildOutput = NativeScript | Preview<TemplatePreview>
 
 interface FailedCreation {
+  readonly pve: Pve
   readonly notFound: Failure
   readonly batches: readonly GuestBatch<VmCreateRequest>[]
   /** The templates that this command has already built. None is built twice. */
@@ -37,42 +39,20 @@ interface FailedCreation {
   readonly environment: AppEnvironment
 }
 
+type BuildFlags = ChangeFlags & {readonly download: boolean}
+
 /**
- * Builds the template that `vm create` did not find, if the catalog has an image with exactly that name. Otherwise
+ * Builds the template that `vm create` or `apply` did not find, if the catalog has an image with exactly that name. Otherwise
  * ends the command with `notFound`.
  * @returns the result of the command if it only shows the build; undefined when the template exists
  */
 export async function buildMissingTemplate(
   command: BaseCommand,
-  {batches, built, environment, notFound}: FailedCreation,
-  flags: ChangeFlags & {readonly download: boolean},
+  failed: FailedCreation,
+  flags: BuildFlags,
 ): Promise<TemplateBuildOutput | undefined> {
-  const name = String(notFound.details?.template)
-  const batch = batches.find(({request: {source}}) => source.kind === 'template' && source.template === name)
-  if (batch === undefined || built.has(name)) return command.fail(notFound)
-
-  const catalog = await command.unwrap(knownImages(environment))
-  const image = catalog.find((known) => known.name === name)
-  if (image === undefined) {
-    const removal = removalNotice(name)
-    const message = removal === undefined ? notFound.message : `${notFound.message}; ${removal}`
-    return command.fail(withSimilarImages({...notFound, message}, name, catalog))
-  }
-
-  built.add(name)
-  const pve = await command.pve()
-  const missing = {image, batch, builder: localBuilder(), agentTimeoutMs: flags.timeout}
-  await command.unwrap(confirmMissing(pve, missing, notFound))
-  if (!flags.download || flags.wait === false) {
-    command.fail({...notFound, hint: prose`Build it first: ${homelab`proxmox template build ${name}`}`})
-  }
-
-  const plan = async () => {
-    await offerContent(command, 'import', flags)
-    pve.service(VmidPicker).reserve(batches.flatMap(requestedVmids))
-    return planMissingTemplate(pve, missing, command.signal)
-  }
-
+  const {pve} = failed
+  const {missing, name, plan} = await prepareBuild(command, failed, flags)
   if (flags['dry-run'] === true || flags['print-native'] === true) {
     command.note(`template "${name}" not found, so it would be built first:`)
     const build = await command.unwrap(plan())
@@ -100,7 +80,7 @@ export async function buildMissingTemplate(
     command.progress.start(`build ${name}`)
     return build
       .apply(command.waitOptions(flags))
-      .mapErr((failed) => (failed.hint === undefined ? withRepeatHint(failed) : failed))
+      .mapErr((cause) => (cause.hint === undefined ? withRepeatHint(cause) : cause))
   })
   // Another command may have won the race for the name. It uses the same image, so that is deleted only afterwards.
   const mayHaveLost = made.isErr() && made.error.kind !== 'rollback-failed' && !command.signal.aborted
@@ -111,6 +91,45 @@ export async function buildMissingTemplate(
   command.progress.stop()
   if (!hasLost) command.note(builtText(command.unwrap(made)))
   return undefined
+}
+
+/** Ends the command if `buildMissingTemplate` would refuse. Changes nothing, and asks nothing. */
+export async function checkMissingTemplate(command: BaseCommand, failed: FailedCreation): Promise<void> {
+  const {plan} = await prepareBuild(command, failed, {'dry-run': true, download: true})
+  await command.unwrap(plan())
+}
+
+async function prepareBuild(
+  command: BaseCommand,
+  {batches, built, environment, notFound, pve}: FailedCreation,
+  flags: BuildFlags,
+) {
+  const name = String(notFound.details?.template)
+  const batch = batches.find(({request: {source}}) => source.kind === 'template' && source.template === name)
+  if (batch === undefined || built.has(name)) return command.fail(notFound)
+
+  const catalog = await command.unwrap(knownImages(environment))
+  const image = catalog.find((known) => known.name === name)
+  if (image === undefined) {
+    const removal = removalNotice(name)
+    const message = removal === undefined ? notFound.message : `${notFound.message}; ${removal}`
+    return command.fail(withSimilarImages({...notFound, message}, name, catalog))
+  }
+
+  built.add(name)
+  const missing = {image, batch, builder: localBuilder(), agentTimeoutMs: flags.timeout}
+  await command.unwrap(confirmMissing(pve, missing, notFound))
+  if (!flags.download || flags.wait === false) {
+    command.fail({...notFound, hint: prose`Build it first: ${homelab`proxmox template build ${name}`}`})
+  }
+
+  const plan = async () => {
+    await offerContent(command, 'import', flags)
+    pve.service(VmidPicker).reserve(batches.flatMap(requestedVmids))
+    return planMissingTemplate(pve, missing, command.signal)
+  }
+
+  return {missing, name, plan}
 }
 
 function buildAndClonesText({clones, ...build}: MissingTemplatePlan, width: number | undefined): string {

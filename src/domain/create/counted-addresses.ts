@@ -34,8 +34,12 @@ export function countUpNic(nic: NetSpec, offset: number): Result<NetSpec, Failur
   return Result.combine(entries).map((counted) => new Map(counted))
 }
 
-/** Returns `dhcp` and invalid addresses unchanged. */
-function countUp(address: string, offset: number, gateways: readonly (string | undefined)[]): Result<string, Failure> {
+/** Returns `dhcp` and invalid addresses unchanged. Fails like `countUpNic`. */
+export function countUp(
+  address: string,
+  offset: number,
+  gateways: readonly (string | undefined)[],
+): Result<string, Failure> {
   const first = address.includes('/') ? parseCidr(address) : undefined
   if (first === undefined || offset === 0) return ok(address)
 

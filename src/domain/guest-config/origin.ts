@@ -4,13 +4,13 @@ import {defined} from '../defined.js'
  * Marks guests that homelab has created: `<!-- homelab: 104 created 2026-12-20T22:50:00.000Z -->`. The web interface does not
  * show comments. A clone inherits the notes, but has another VMID.
  *
- * If `apply` has created the guest, the time is followed by `set=NAME`, which allows that set of files to prune it.
+ * The time may be followed by `from=TEMPLATE`. If `apply` has created the guest, `set=NAME` comes next, which allows that set of files to prune it.
  *
  * Until the last step of the creation is done, the mark ends with `unfinished` and the fields of `Unfinished`. The notes are
  * the only free text that a clone request accepts, so the guest never exists without the mark.
  */
 const MARK =
-  /(?<!\s)\s*<!-- homelab: (\d+) created (\d{4}-\d\d-\d\dT[\d:.]+Z)(?: set=([\w.-]+))?( unfinished(?: [a-z]+=[\w.,-]*)*)? -->/g
+  /(?<!\s)\s*<!-- homelab: (\d+) created (\d{4}-\d\d-\d\dT[\d:.]+Z)(?: from=([\w.-]+))?(?: set=([\w.-]+))?( unfinished(?: [a-z]+=[\w.,-]*)*)? -->/g
 
 /** The facts that a retry needs to finish a guest, and cannot read from its half-changed configuration. */
 export interface Unfinished {
@@ -53,16 +53,20 @@ export interface BuildLease {
 export interface Origin {
   /** In ms since 1970. */
   readonly createdMs: number
+  /** The name of the template that the guest was created from. */
+  readonly from?: string | undefined
   /** The set of files that has created the guest. The name contains only letters, digits and `_.-`. */
   readonly set?: string | undefined
   readonly unfinished?: Unfinished | undefined
 }
 
 /** Adds the mark to the notes of a guest, and removes any other, e.g. that of the guest it was cloned from. */
-export function withOrigin(notes: unknown, vmid: number, {createdMs, set, unfinished}: Origin): string {
+export function withOrigin(notes: unknown, vmid: number, {createdMs, from, set, unfinished}: Origin): string {
+  // The name comes from the server, and must not end the comment.
+  const source = from !== undefined && /^[\w.-]+$/.test(from) ? ` from=${from}` : ''
   const owner = set === undefined ? '' : ` set=${set}`
   const state = unfinished === undefined ? '' : ` ${unfinishedText(unfinished)}`
-  const mark = `<!-- homelab: ${vmid} created ${new Date(createdMs).toISOString()}${owner}${state} -->`
+  const mark = `<!-- homelab: ${vmid} created ${new Date(createdMs).toISOString()}${source}${owner}${state} -->`
   return `${withoutOrigin(notes)}\n\n${mark}`.trimStart()
 }
 
@@ -74,10 +78,10 @@ export function withoutOrigin(notes: unknown): string {
 /** Reads the mark of a guest; undefined if homelab did not create the guest, or if the mark was removed. */
 export function readOrigin(notes: unknown, vmid: number): Origin | undefined {
   const marks = typeof notes === 'string' ? [...notes.matchAll(MARK)] : []
-  const [, , time = '', set, state] = marks.find(([, owner]) => Number(owner) === vmid) ?? []
+  const [, , time = '', from, set, state] = marks.find(([, owner]) => Number(owner) === vmid) ?? []
   const createdMs = Date.parse(time)
   if (Number.isNaN(createdMs)) return undefined
-  return {createdMs, ...(set !== undefined && {set}), ...(state !== undefined && {unfinished: parseUnfinished(state)})}
+  return {createdMs, ...defined({from, set}), ...(state !== undefined && {unfinished: parseUnfinished(state)})}
 }
 
 /** When homelab created the guest, in ms since 1970; undefined if it did not, or if the mark was removed. */

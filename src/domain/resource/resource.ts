@@ -22,6 +22,8 @@ export interface Resource extends ResourceId {
   readonly title?: string
   /** The keys that identify the resource in a file, such as `name`, `vmid` and `node`. */
   readonly identity: Document
+  /** The keys that say how the resource was created, such as `template`. They are exported, but never compared. */
+  readonly source?: Document
   /** Includes the values that are still pending. */
   readonly settings: Settings
   /** State that a file can ask for, but that is neither exported nor recorded, such as the power state. */

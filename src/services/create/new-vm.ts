@@ -124,7 +124,9 @@ function accessDefaults(
     cloudInitDrive(hardware.options) !== undefined
   if (defaultKey === undefined || !usesCloudInit) return NO_DEFAULTS
 
-  const nics = hardware.netless === true ? {} : {net0: ''}
+  // A NIC without a slot takes the first free one.
+  const slots = hardware.nets.length === 0 ? ['net0'] : hardware.nets.map((nic) => nic.get('slot') ?? 'net0')
+  const nics = Object.fromEntries((hardware.netless === true ? [] : slots).map((slot) => [slot, '']))
   return cloudInitDefaults(defaultKey, nics, {...hardware.options, ...cloudInit})
 }
 

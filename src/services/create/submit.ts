@@ -117,7 +117,7 @@ export function createTask(pve: Pve, request: NewGuestRequest, node: string): Cr
   // A restored guest keeps the notes of its backup.
   const withNotes = (vmid: number): GuestOptions =>
     taskType === undefined
-      ? {...parameters, description: stampNotes(pve, request, parameters['description'], vmid)}
+      ? {...parameters, description: stampNotes(pve, request, parameters['description'], vmid, templateOf(parameters))}
       : parameters
   return {
     ...request,
@@ -147,7 +147,13 @@ export function cloneTask(pve: Pve, request: CloneRequest & NewGuestOptions, tar
     node: target,
     describe: (vmid) => `clone of ${guestLabel(source)} to VMID ${vmid}`,
     send: (newid) => {
-      const description = stampNotes(pve, request, options.description ?? sourceNotes, newid)
+      const description = stampNotes(
+        pve,
+        request,
+        options.description ?? sourceNotes,
+        newid,
+        source.template ? source.name : undefined,
+      )
       return guests.clone(source, {newid, ...options, description})
     },
     task: (vmid) => ({
@@ -168,9 +174,20 @@ export function cloneTask(pve: Pve, request: CloneRequest & NewGuestOptions, tar
   }
 }
 
-/** Adds the creation time and the marker of an unfinished guest to its notes. */
-function stampNotes(pve: Pve, {handover, unfinished}: NewGuestOptions, notes: unknown, vmid: number): string {
-  return withOrigin(notes, vmid, {createdMs: pve.serverClock.now(), unfinished, ...handover})
+/** Returns the name of a container's template file without its version, because the catalog drops old versions. */
+function templateOf({ostemplate}: GuestOptions): string | undefined {
+  return /:vztmpl\/([^_/]+)_\d[^_/]*_[^_/]+\.tar\.\w+$/.exec(String(ostemplate))?.[1]
+}
+
+/** Adds the creation time, the template and the marker of an unfinished guest to its notes. */
+function stampNotes(
+  pve: Pve,
+  {handover, unfinished}: NewGuestOptions,
+  notes: unknown,
+  vmid: number,
+  from: string | undefined,
+): string {
+  return withOrigin(notes, vmid, {createdMs: pve.serverClock.now(), from, unfinished, ...handover})
 }
 
 /**

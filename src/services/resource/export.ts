@@ -128,6 +128,7 @@ function exported(reader: ClusterReader, resource: Resource): ResultAsync<Export
     const document: Record<string, Document[string]> = {
       kind: kind.kind,
       ...resource.identity,
+      ...resource.source,
       ...toDocument(kind, resource.settings),
     }
     if (kind.nested !== undefined) {

@@ -7,6 +7,7 @@ import type {Settings, Value} from '../../domain/resource/settings.js'
 import type {Prose} from '../../domain/text/advice.js'
 import type {Secret} from '../../domain/text/secret.js'
 import type {EntryRequest} from '../../repositories/entry.js'
+import type {Pve} from '../../repositories/pve.js'
 import type {ClusterReader} from '../../repositories/resource/reader.js'
 import type {ContainerCreateRequest, VmCreateRequest} from '../create/request.js'
 import type {ApplyOptions} from '../operation/plan.js'
@@ -132,10 +133,26 @@ export interface ApplySettings {
   readSecret?(reference: SecretReference, desired: Desired): PromiseLike<Result<Secret, Failure>>
   /** Builds the request of `vm create` or `lxc create` for a guest with a source, with the user's defaults and classes. */
   guestRequest?(desired: Desired, password?: Secret): ResultAsync<ContainerCreateRequest | VmCreateRequest, Failure>
+  /** Builds a missing VM template from the catalog, as `vm create` does. */
+  readonly templates?: TemplateBuilder
   /** Stores a secret that the server shows only once, and tells the user where it is. */
   keepSecret?(name: string, secret: Secret): Result<void, Failure>
   /** Runs changes that can block access to the nodes, and reverts them unless the user confirms that access still works. */
   readonly guard?: (changes: readonly Change[], run: () => ResultAsync<void, Failure>) => ResultAsync<void, Failure>
+}
+
+/** A VM whose template was not found. */
+export interface MissingSource {
+  readonly pve: Pve
+  readonly request: VmCreateRequest
+  readonly notFound: Failure
+}
+
+/** Both methods fail with `notFound` if the catalog has no such image, and otherwise like `template build`. */
+export interface TemplateBuilder {
+  /** Checks that the template can be built, without changing anything. */
+  check(missing: MissingSource): ResultAsync<unknown, Failure>
+  build(missing: MissingSource): ResultAsync<unknown, Failure>
 }
 
 export interface PlanContext extends ApplySettings {

@@ -90,7 +90,7 @@ describe('the lifecycle of guests in resource files', () => {
       expect(web).to.include({cores: 3, status: 'running', net1: 'virtio=BC:24:11:00:77:01,bridge=vmbr0'})
       expect(web).to.include.keys('ide2', 'net0', 'scsi3').and.not.to.have.property('unused0')
       expect(web?.['scsi0']).to.match(/^local-lvm:.*size=10G/)
-      expect(web?.['description']).to.match(/^<!-- homelab: 104 created \S+ set=cluster-\w+ -->$/)
+      expect(web?.['description']).to.match(/^<!-- homelab: 104 created \S+ from=ubuntu-22.04 set=cluster-\w+ -->$/)
       expect(await writesDuring(homelab.cluster, apply)).to.deep.equal([])
     })
 
@@ -113,7 +113,7 @@ describe('the lifecycle of guests in resource files', () => {
       await apply()
       const all = await guests()
       const devices = (vmid: number) => Object.keys(all[vmid] ?? {}).filter((key) => /^(?!smbios)[a-z]+\d+$/.test(key))
-      expect(devices(300)).to.have.members(['virtio0', 'efidisk0', 'sata1', 'net2'])
+      expect(devices(300)).to.have.members(['virtio0', 'efidisk0', 'sata1', 'net2', 'ipconfig2'])
       expect(all[300]).to.include({boot: 'order=virtio0;net2', ciuser: 'ops'})
       expect(devices(301)).to.have.members(['mp4', 'net2'])
     })
@@ -168,6 +168,46 @@ describe('the lifecycle of guests in resource files', () => {
       expect(all[106]).to.have.property('mp0')
       describeAs({name: 'web', template: 'debian-12'})
       expect(await refusal()).to.contain('kind: vm or kind: lxc')
+    })
+
+    it('counts static addresses up, and refuses to reach the gateway', async () => {
+      const container = {kind: 'lxc', name: 'c', count: 2, template: 'debian-12', storage: 'local-lvm'}
+      const cloudInit = {user: 'ops', ip: '192.0.2.50/24', gateway: '192.0.2.1'}
+      describeAs({...container, vmid: 300, ip: '192.0.2.60/24'}, {...WEB, vmid: 310, count: 2, cloudInit})
+      await apply()
+      const all = await guests()
+      expect(all[301]?.['net0']).to.contain('ip=192.0.2.61/24')
+      expect(all[311]).to.include({ciuser: 'ops', ipconfig0: 'ip=192.0.2.51/24,gw=192.0.2.1'})
+      expect(await writesDuring(homelab.cluster, apply)).to.deep.equal([])
+
+      describeAs({...container, nets: {net0: {bridge: 'vmbr0', ip: '192.0.2.9/24', gateway: '192.0.2.10'}}})
+      expect(await refusal()).to.contain('the address of the gateway')
+    })
+
+    it('downloads the template of a container, and exports the templates without comparing them', async () => {
+      describeAs({kind: 'lxc', name: 'tiny', template: 'alpine-3.20', storage: 'local-lvm'}, WEB)
+      await apply()
+      fs.rmSync(path.join(folder.path, 'a.yaml'))
+      await folder.export('vm', 'web')
+      await folder.export('lxc', 'tiny')
+      expect(folder.read('containers/tiny.yaml')).to.match(/^template: alpine-3\.20-default$/m)
+      const exported = folder.read('vms/web.yaml')
+      expect(exported).to.match(/^template: ubuntu-22\.04$/m)
+
+      folder.write('vms/web.yaml', exported.replace('template: ubuntu-22.04', 'template: other'))
+      expect((await folder.diff()).exitCode).to.equal(0)
+
+      folder.write('vms/web.yaml', exported)
+      await homelab.run('vm delete web --yes')
+      await homelab.run('lxc delete tiny --yes')
+      await apply()
+      expect((await folder.diff()).exitCode).to.equal(0)
+    })
+
+    it('refuses an unknown VM template before it adds a storage', async () => {
+      const storage = {kind: 'storage', name: 'more', type: 'nfs', server: '192.0.2.5', export: '/srv/pve'}
+      describeAs(storage, {...WEB, template: 'debain-13'})
+      expect(await refusal()).to.contain('template "debain-13" not found')
     })
 
     it('checks kind in the files of the create commands', async () => {
@@ -432,7 +472,7 @@ function comparable(all: Record<string, Config>, generated: readonly string[]): 
   const clean = (value: unknown) =>
     String(value)
       .replace(/-disk-\d+/, '-disk')
-      .replace(/\s*<!-- homelab: \d+ created \S+ set=\S+ -->/, '')
+      .replace(/\s*<!-- homelab: \d+ created \S+(?: from=\S+)? set=\S+ -->/, '')
       .replace(/(?<=media=cdrom|^\/dev\/.*),size=\w+/, '')
       .trim()
       .split(',')

@@ -62,6 +62,33 @@ describe('building a template with the guest agent', () => {
     expect(server.files()).to.deep.equal([])
   })
 
+  it('apply builds the template once, after the storage of the same files, and gives the VMs DHCP', async () => {
+    const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-apply-'))
+    const file = path.join(folder, 'home.json')
+    const storage = {
+      kind: 'storage',
+      name: 'nas',
+      type: 'nfs',
+      server: '192.0.2.5',
+      export: '/pve',
+      content: ['images'],
+    }
+    const vms = {kind: 'vm', name: 'web', count: 2, template: 'debian-13', storage: 'nas'}
+    fs.writeFileSync(file, JSON.stringify([storage, vms]))
+    try {
+      const {stdout} = await server.run(`apply -f ${file} --dry-run`)
+      expect(stdout).to.contain('debian-13 is built first')
+      expect(names()).to.deep.equal([])
+
+      const {exitCode, stderr} = await server.run(`apply -f ${file} --yes`)
+      expect(exitCode, stderr).to.equal(0)
+      expect(names()).to.have.members(['debian-13', 'web-1', 'web-2'])
+      expect(server.config('web-2')).to.include({ipconfig0: 'ip=dhcp'})
+    } finally {
+      fs.rmSync(folder, {recursive: true})
+    }
+  })
+
   it('keeps the VLAN of an explicit build, and boots in it for a refresh', async () => {
     expect((await server.run(`template build debian-13 ${NETWORK}`)).exitCode).to.equal(0)
     const starts = recordStarts()

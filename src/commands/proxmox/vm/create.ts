@@ -120,7 +120,13 @@ The settings of a new guest come from these sources, highest priority first: fla
       if (plans.error.kind !== 'not-found') this.fail(plans.error)
 
       const {buildMissingTemplate} = await import('../../../cli/template/on-demand.js')
-      const failedCreation = {batches: newBatches, built, environment: this.environment, notFound: plans.error}
+      const failedCreation = {
+        pve: await this.pve(),
+        batches: newBatches,
+        built,
+        environment: this.environment,
+        notFound: plans.error,
+      }
       const templatePreview = await buildMissingTemplate(this, failedCreation, flags)
       if (templatePreview !== undefined) return {templatePreview}
     }

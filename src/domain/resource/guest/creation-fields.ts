@@ -1,9 +1,11 @@
 import {numberedNames} from '../../create/names.js'
 import type {Dictionary} from '../../dictionary.js'
 import type {GuestType} from '../../guest.js'
+import {withoutLabel} from '../../text/lines.js'
 import {FLAG, isOn, TEXT, TEXTS, textWhere, type Field} from '../fields.js'
 import type {Mistake} from '../format.js'
 import type {Document} from '../resource.js'
+import {countUpAddresses} from './counted.js'
 
 const atCreation = (description: string, {schema} = TEXT): Field => ({
   schema,
@@ -17,7 +19,7 @@ const STATE: Field = {
   toApi: (value) => (value === null ? {} : {state: String(value)}),
 }
 
-/** The keys that describe how a guest is created, and its power state. None of them is exported. */
+/** The keys that describe how a guest is created, and its power state. Only `template` is exported. */
 export function creationFields(type: GuestType): Dictionary<Field> {
   const forVms = {
     iso: atCreation('ISO image to install from, e.g. local:iso/debian.iso.'),
@@ -30,19 +32,20 @@ export function creationFields(type: GuestType): Dictionary<Field> {
   }
   const forContainers = {
     oci: atCreation('OCI image to create the container from, e.g. docker.io/library/nginx:1.27.'),
-    download: atCreation('Download the template if it is not on any storage yet.', FLAG),
+    download: atCreation('Download the template if it is not on any storage yet, which is the default.', FLAG),
     templateStorage: atCreation('Storage to download the template or OCI image to.'),
     sshKeys: atCreation('Public SSH keys to authorize for root: the keys themselves, not file names.', TEXTS),
   }
   return {
-    template: atCreation('Template to create the guest from.'),
+    template: atCreation('Template to create the guest from. A missing one from the catalog is built or downloaded.'),
     linked: atCreation("Create a linked clone, which shares the template's disks.", FLAG),
     class: atCreation('Machine class, a named set of guest settings in your config file.'),
     storage: atCreation('Storage for the disks that name none.'),
     ...(type === 'qemu' ? forVms : forContainers),
     count: {
       schema: textWhere((text) => /^(?:[1-9]\d?|100)$/.test(text), 'write a number from 1 to 100'),
-      description: 'Describe this many guests, named NAME-1, NAME-2 and so on. With vmid, they have consecutive VMIDs.',
+      description:
+        'Describe this many guests, named NAME-1, NAME-2 and so on. A vmid and static IP addresses count up too.',
     },
     start: atCreation('Start the guest when it is complete. To keep it running, use state.', FLAG),
     rmOnFailure: atCreation('Delete the new guest if a step of its setup fails.', FLAG),
@@ -63,6 +66,7 @@ export function expandCount(document: Document): Document[] {
     .unwrapOr([])
     .map((numbered, index) => ({
       ...document,
+      ...countUpAddresses(document, index).unwrapOr({}),
       name: numbered,
       ...(vmid !== undefined && {vmid: String(Number(vmid) + index)}),
     }))
@@ -70,17 +74,21 @@ export function expandCount(document: Document): Document[] {
 
 /** Finds the contradictions among the keys of `creationFields`. */
 export function creationMistakes(document: Document): Mistake[] {
-  const {cloudInit, count, ip, ip6, isTemplate, mac, name, nets, start, state} = document
+  const {count, isTemplate, mac, name, nets, start, state} = document
   const mistakes: Mistake[] = []
   const add = (key: string, message: string, remedy: string) => mistakes.push({path: [key], message, remedy})
   if (count !== undefined && (typeof name !== 'string' || expandCount(document).length === 0)) {
     add('count', 'needs a name that can be numbered', 'write a name of letters, digits and hyphens')
   }
 
-  const {ip: ownIp, ip6: ownIp6} = (cloudInit ?? {}) as Document
-  const addresses = JSON.stringify([ip, ip6, mac, nets, ownIp, ownIp6])
-  if (Number(count) > 1 && /[\da-f:]\/\d|(?:[\da-f]{2}:){5}/i.test(addresses)) {
-    add('count', 'conflicts with a static IP or MAC address', 'use DHCP, or describe each guest')
+  if (Number(count) > 1 && /(?<![\da-f:])(?:[\da-f]{2}:){5}[\da-f]{2}(?![\da-f:])/i.test(JSON.stringify([mac, nets]))) {
+    add('count', 'conflicts with a static MAC address', 'remove the address, or describe each guest')
+  }
+
+  const counted = Array.from({length: Number(count ?? 0)}, (_, index) => countUpAddresses(document, index))
+  const failed = counted.find((result) => result.isErr())?.error
+  if (failed !== undefined) {
+    add('count', `is too high: ${withoutLabel(failed.message, '--count')}`, 'start at another address, or lower it')
   }
 
   if (isOn(isTemplate) && (isOn(start) || state === 'running')) {

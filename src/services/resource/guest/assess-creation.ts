@@ -1,4 +1,5 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {gatewayWarnings} from '../../../domain/guest-config/gateway.js'
 import {needsRoot} from '../../../domain/guest-config/root-options.js'
@@ -7,7 +8,7 @@ import {hasSource} from '../../../domain/resource/guest/creation-fields.js'
 import {isSlot} from '../../../domain/resource/guest/disks.js'
 import type {Change} from '../../../domain/resource/resource.js'
 import {applyPatch, settingsFrom, type Settings} from '../../../domain/resource/settings.js'
-import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
+import {homelab, prose, type Advice, type Prose} from '../../../domain/text/advice.js'
 import {MASK} from '../../../domain/text/mask.js'
 import {isTrueWord} from '../../../domain/text/property-string.js'
 import {Secret} from '../../../domain/text/secret.js'
@@ -54,13 +55,18 @@ export function assessCreation(change: Change, context: PlanContext): ResultAsyn
     }
 
     const preview = yield* previewFromSource(change, context)
-    if (preview === undefined) {
+    warnings.push(...compact([await backupWarning(change, context)]))
+    if (preview === undefined || 'builds' in preview) {
       const inherited = typeOf(change) === 'lxc' ? {unprivileged: change.settings['unprivileged'] ?? '1'} : {}
       const {objections, refusals} = yield* checkSettings(change, undefined, inherited, context)
       return ok({
         refusals,
         warnings: [...warnings, ...objections],
-        notes: ['its source and node are checked later, because it depends on other changes in this plan'],
+        notes: [
+          preview === undefined
+            ? 'its source and node are checked later, because it depends on other changes in this plan'
+            : `the template ${preview.builds} is built first, from its cloud image`,
+        ],
       })
     }
 
@@ -104,15 +110,26 @@ export function rawLinesWarning({id}: Change, node: unknown): string {
   return `options.lxc cannot be set through the API, and will still differ. Add its lines to ${file} on ${place}`
 }
 
-/** The refusal to create a guest that has settings but no source for its disks. */
-async function withoutData(change: Change, {reader, undoOf}: PlanContext): Promise<Failure> {
+async function restoreCommand(change: Change, {reader}: PlanContext): Promise<Advice | undefined> {
   const vmid = vmidIn(change.id)
   const newest =
     vmid === undefined ? undefined : await newestBackup(reader.pve, {type: typeOf(change), vmid}, change.settings)
-  const restore =
-    newest &&
-    prose`Restore its newest backup: ${homelab`proxmox backup restore ${newest.backup.volume} --vmid ${change.id}`}`
-  if (undoOf !== undefined) {
+  return newest && homelab`proxmox backup restore ${newest.backup.volume} --vmid ${change.id}`
+}
+
+/** The export of a lost guest names its template, which brings back none of its data. */
+async function backupWarning(change: Change, context: PlanContext): Promise<Prose | undefined> {
+  const command = await restoreCommand(change, context)
+  return (
+    command && prose`is created without the data in the backups of its VMID. To restore the newest instead: ${command}`
+  )
+}
+
+/** The refusal to create a guest that has settings but no source for its disks. */
+async function withoutData(change: Change, context: PlanContext): Promise<Failure> {
+  const command = await restoreCommand(change, context)
+  const restore = command && prose`Restore its newest backup: ${command}`
+  if (context.undoOf !== undefined) {
     return failure('refused', 'its disks were deleted', {hint: restore ?? 'No backup of it was found'})
   }
 

@@ -10,19 +10,23 @@ import type {Pve} from '../../../repositories/pve.js'
 import {CONTAINERS} from '../../create/container.js'
 import {planGuests, type GuestCreatePlan} from '../../create/create.js'
 import {ExistingGuests, expectedBy, type Expected} from '../../create/existing.js'
+import {findTemplate} from '../../create/find-template.js'
 import {VmidPicker} from '../../create/free-vmid.js'
 import type {GuestKind} from '../../create/kind.js'
 import type {GuestPreview} from '../../create/report.js'
-import type {GuestCreateRequest} from '../../create/request.js'
+import type {GuestCreateRequest, VmCreateRequest} from '../../create/request.js'
 import {VMS} from '../../create/vm.js'
 import {Inventory} from '../../lookup/inventory.js'
-import type {PlanContext, WriteContext} from '../kind.js'
+import type {MissingSource, PlanContext, WriteContext} from '../kind.js'
 import {readState} from './read.js'
 import {withContainerDevices, withVmDevices} from './request.js'
 
 /** The request for a guest, bound to the service for its type. */
 interface PreparedRequest {
+  readonly pve: Pve
   readonly request: GuestCreateRequest
+  /** Set if the guest is a VM. */
+  readonly vm?: VmCreateRequest
   readonly expected: Expected
   plan(): ResultAsync<GuestCreatePlan, Failure>
 }
@@ -32,22 +36,60 @@ const MISSING = new Set<Failure['kind']>(['no-capacity', 'not-found', 'refused']
 
 /**
  * Checks the creation of a guest from a template, an image or another source. Returns undefined if the checks need a
- * resource that the same run creates first.
+ * resource that the same run creates first, and the name of a template that has to be built.
  * Fails like the checks of `vm create` and `lxc create`, e.g. with `usage`, `not-found`, `already-exists` or
  * `no-capacity`.
  */
 export function previewFromSource(
   change: Change,
   context: PlanContext,
-): ResultAsync<GuestPreview | undefined, Failure> {
+): ResultAsync<GuestPreview | {readonly builds: string} | undefined, Failure> {
   // Secrets are not read for a plan, but a password gives a VM a cloud-init drive.
   const password = change.desired.secrets.length === 0 ? undefined : new Secret('not read yet')
-  return prepareRequest(change, password, context).andThen(({plan, request}) =>
-    plan()
-      .map(({preview}) => preview)
-      .orElse((cause) => (waitsForOthers(cause, [request, change.settings], context) ? ok(undefined) : err(cause))),
+  return safeTry(async function* () {
+    const prepared = yield* prepareRequest(change, password, context)
+    const planned = await prepared.plan()
+    if (planned.isOk()) return ok(planned.value.preview)
+
+    const needs = [prepared.request, change.settings]
+    const missing = yield* missingSource(prepared)
+    if (missing === undefined) return waitsForOthers(planned.error, needs, context) ? ok(undefined) : err(planned.error)
+
+    // No storage or bridge of this run brings a VM template.
+    const guests = context.changes.filter((other) => other !== change && other.kind === 'vm')
+    if (waitsForOthers(missing.notFound, needs, {...context, changes: guests})) return ok(undefined)
+    if (context.templates === undefined) return err(missing.notFound)
+
+    const checked = await context.templates.check(missing)
+    if (checked.isErr() && !buildWaitsForOthers(checked.error, needs, context)) return err(checked.error)
+    return ok({builds: String(missing.notFound.details?.template)})
+  })
+}
+
+/** Searches for the template by itself, because the plan may have failed earlier, on a storage that comes later. */
+function missingSource({pve, vm}: PreparedRequest): ResultAsync<MissingSource | undefined, Failure> {
+  if (vm?.source.kind !== 'template') return okAsync(undefined)
+
+  const {template} = vm.source
+  return pve
+    .repository(Inventory)
+    .current({type: 'qemu'})
+    .map(({guests}) => {
+      const found = findTemplate(guests, 'qemu', template)
+      return found.isErr() && found.error.kind === 'not-found' ? {pve, request: vm, notFound: found.error} : undefined
+    })
+}
+
+/** Like `waitsForOthers`, for the failure to plan the build of a template. */
+function buildWaitsForOthers(cause: Failure, needs: unknown, context: PlanContext): boolean {
+  if (cause.details?.template !== undefined) return false
+  if (cause.details?.reason !== 'storage-content') return waitsForOthers(cause, needs, context)
+  return context.changes.some(
+    ({kind, settings}) => kind === 'storage' && /\bimport\b/.test(String(settings['content'])),
   )
 }
+
+const isVm = (request: GuestCreateRequest): request is VmCreateRequest => 'hardware' in request
 
 /**
  * Creates a guest as `vm create` or `lxc create` does, but leaves it stopped and marked as unfinished. Returns its
@@ -55,10 +97,19 @@ export function previewFromSource(
  * Fails like `previewFromSource`, or with the failure of a creation step, such as `task-failed`.
  */
 export function createFromSource(change: Change, context: WriteContext): ResultAsync<number, Failure> {
-  return prepareRequest(change, passwordOf(change, context), context)
-    .andThen((prepared) => prepared.plan())
-    .andThen((plan) => plan.apply(context.wait))
-    .map(({vmid}) => vmid)
+  const prepare = () => prepareRequest(change, passwordOf(change, context), context)
+  return safeTry(async function* () {
+    const prepared = yield* prepare()
+    let planned = await prepared.plan()
+    const missing = planned.isErr() ? yield* missingSource(prepared) : undefined
+    if (missing !== undefined && context.templates !== undefined) {
+      yield* context.templates.build(missing)
+      planned = await (yield* prepare()).plan()
+    }
+
+    const {vmid} = yield* (yield* planned).apply(context.wait)
+    return ok(vmid)
+  })
 }
 
 /**
@@ -131,7 +182,9 @@ function prepareRequest(
       becomesTemplate: isOn(desired.document['isTemplate']),
     }
     return {
+      pve,
       request,
+      ...(isVm(request) && {vm: request}),
       expected: expectedBy(kind, request),
       plan: () =>
         planGuests(pve, kind, [{request}]).andThen(([plan]) =>

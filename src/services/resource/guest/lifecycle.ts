@@ -69,13 +69,13 @@ function withLifeState(resource: Resource, reader: ClusterReader): ResultAsync<R
   return originOf(resource.id, reader).map(({guest, origin}) => ({
     ...resource,
     transient: {state: guest.status === 'stopped' ? 'stopped' : 'running'},
-    ...defined({set: origin?.set}),
+    ...defined({set: origin?.set, source: origin?.from === undefined ? undefined : {template: origin.from}}),
   }))
 }
 
 /**
- * Returns the marker of an unfinished guest if the document can finish it. An export cannot finish a clone, because it
- * lacks the source.
+ * Returns the marker of an unfinished guest if the document can finish it. A document without a source cannot
+ * finish a clone.
  */
 function markOf(id: string, desired: Desired, context: PlanContext): ResultAsync<Unfinished | undefined, Failure> {
   if (desired.isAbsent || context.undoOf !== undefined) return okAsync(undefined)

@@ -22,6 +22,7 @@ export function combined(parts: readonly (Assessment | false)[]): Assessment {
   const all = parts.filter((part) => part !== false)
   return {
     refusals: all.flatMap(({refusals = []}) => refusals),
+    notes: all.flatMap(({notes = []}) => notes),
     warnings: all.flatMap(({warnings = []}) => warnings),
     irreversible: all.flatMap(({irreversible = []}) => irreversible),
     destructive: all.some(({destructive}) => destructive === true),

@@ -6,6 +6,7 @@ import {isAboutTornCopy} from '../core/settings/stored-messages.js'
 import {targetsOf} from '../core/settings/target.js'
 import type {Backup, StoredFinding} from '../core/state/catalog-records.js'
 import {isNewer} from './catalog/selection.js'
+import {isExternalBackup} from './external.js'
 import {failedTests} from './failed-tests.js'
 import {knownBackups} from './lookup.js'
 
@@ -43,9 +44,13 @@ export function flawFinder(
 
 /** Gives the state `problem` to the backups of a service that have a flaw, unless they are damaged anyway. */
 export function withFlaws(autopilot: Autopilot, service: ServiceSettings, backups: readonly Backup[]): JudgedBackup[] {
-  const flawOf = flawFinder(autopilot, service, backups)
+  const flawOf = flawFinder(
+    autopilot,
+    service,
+    backups.filter((backup) => !isExternalBackup(backup)),
+  )
   return backups.map((backup) => {
-    const reason = backup.state === 'damaged' ? undefined : flawOf(backup)
+    const reason = backup.state === 'damaged' || isExternalBackup(backup) ? undefined : flawOf(backup)
     return reason === undefined ? backup : {...backup, state: 'problem', reason}
   })
 }

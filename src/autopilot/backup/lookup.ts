@@ -82,10 +82,11 @@ export function listBackups(
   target: BackupTarget,
   options: ScanOptions = {},
 ): ResultAsync<Backup[], Failure> {
-  return scanTarget(autopilot, target, options).map(({foreign}) =>
-    [...knownBackups(autopilot, target), ...foreign.map((backup) => withDestinationName(target, backup))].sort(
-      (a, b) => b.time - a.time,
-    ),
+  return scanTarget(autopilot, target, options).map(({external, foreign}) =>
+    [
+      ...knownBackups(autopilot, target),
+      ...[...foreign, ...external].map((backup) => withDestinationName(target, backup)),
+    ].sort((a, b) => b.time - a.time),
   )
 }
 
@@ -173,6 +174,7 @@ export function searchBackups(
 
       const listed = await listBackups(autopilot, target, {
         isNamed,
+        withExternal: choice.withExternal === true && choice.id !== undefined,
         withOthers: target === primary && choice.id !== undefined,
       })
       if (listed.isOk()) found.push(...listed.value)

@@ -35,6 +35,7 @@ import {expiredReplicas, heldReplicas} from './catalog/retention.js'
 import {foreignBackup} from './catalog/selection.js'
 import {assess} from './catalog/verdict.js'
 import {isFromClone, reportClone} from './clones.js'
+import {externalBackups} from './external.js'
 import {applyFindings, reviewTarget} from './findings.js'
 import {protectedRuns} from './protections.js'
 import {requestedDeletions} from './requested-deletions.js'
@@ -57,6 +58,8 @@ interface ScanResult {
   readonly destination: Destination
   /** The backups at the destination that belong to another machine, config file or guest. */
   readonly foreign: readonly Backup[]
+  /** Empty without `withExternal`. */
+  readonly external: readonly Backup[]
 }
 
 /**
@@ -91,6 +94,8 @@ export interface ScanOptions extends StorageAccess {
    * name. This may be slow.
    */
   readonly withOthers?: boolean
+  /** True to also list the snapshots that the owner made with restic itself. */
+  readonly withExternal?: boolean | undefined
   readonly batch?: ScanBatch | undefined
 }
 
@@ -102,7 +107,7 @@ export interface ScanOptions extends StorageAccess {
 export function scanTarget(
   autopilot: Autopilot,
   target: BackupTarget,
-  {batch, isNamed, withOthers = false}: ScanOptions = {},
+  {batch, isNamed, withExternal, withOthers = false}: ScanOptions = {},
 ): ResultAsync<ScanResult, Failure> {
   const {catalog, drivers, signal, state} = autopilot
   // Take the list of known backups before listing the destination. Otherwise, a backup that another process stores in
@@ -117,7 +122,7 @@ export function scanTarget(
       known,
       recorded: before,
       withOthers,
-      ...defined({batch: batched && batch, isNamed}),
+      ...defined({batch: batched && batch, isNamed, withExternal}),
     })
     if (listed.isErr() && batched !== undefined) owner = await ownerOf(destination, batch)
 
@@ -126,7 +131,7 @@ export function scanTarget(
     const foreign = state.transaction(() =>
       recordListing(autopilot, target, withLaterChanges(listing, before, catalog.replicas(target)), known),
     )
-    return ok({destination, foreign})
+    return ok({destination, foreign, external: externalBackups(autopilot, target.service, listing.external ?? [])})
   }).orTee((failed) => {
     if (signal.aborted) return
 

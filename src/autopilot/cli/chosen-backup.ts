@@ -7,7 +7,7 @@ import type {FlagValues} from '../../cli/list-command.js'
 import {isDamageInLog} from '../../domain/backup/damage.js'
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, type Failure} from '../../domain/failure.js'
-import {joinProse, prose, type Advice, type Prose} from '../../domain/text/advice.js'
+import {homelab, joinProse, prose, type Advice, type Prose} from '../../domain/text/advice.js'
 import {counted} from '../../domain/text/lines.js'
 import {formatTime} from '../../domain/time/format.js'
 import {momentAt} from '../../domain/time/moment.js'
@@ -15,6 +15,7 @@ import type {GuestRestorePlan} from '../../services/backup/restore.js'
 import {makePlan} from '../../services/operation/plan.js'
 import {isDataLoss} from '../backup/catalog/findings.js'
 import {backupWarnings, isNewer, isTrusted, shortBackupId} from '../backup/catalog/selection.js'
+import {isExternalBackup} from '../backup/external.js'
 import {chooseBackup, copiesOf, heldBackups, knownBackups, targetOf} from '../backup/lookup.js'
 import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -86,9 +87,9 @@ export interface RestoreCommand extends BackupCommand {
 }
 
 /** Returns the backup selected by the flags, and warns if it is unverified or otherwise doubtful. */
-export async function chosenBackup(context: BackupCommand): Promise<Backup> {
+export async function chosenBackup(context: BackupCommand, {withExternal = false} = {}): Promise<Backup> {
   const {autopilot, command, flags, service} = context
-  const request = requestOf(context)
+  const request = {...requestOf(context), withExternal}
   const backup = await command.unwrap(chooseBackup(autopilot, service, request))
   if (flags.backup === undefined) await warnAboutSkipped(context, backup, request.before)
   return withWarnings(context, backup)
@@ -134,9 +135,17 @@ export async function backupToRestore(
   context: RestoreCommand,
 ): Promise<{backup: Backup; wasAsked: boolean; folder: string | undefined}> {
   const {autopilot, command, service} = context
-  const request = {...requestOf(context), paths: pathsOf(context), isMissingOnly: isMissingOnly(context)}
+  const request = {
+    ...requestOf(context),
+    paths: pathsOf(context),
+    isMissingOnly: isMissingOnly(context),
+    withExternal: true,
+  }
   const {gaps, verdict} = await command.unwrap(chooseForRestore(autopilot, service, request))
-  if (!('offers' in verdict)) refuseBlindOverwrite(context, verdict, gaps)
+  if (!('offers' in verdict)) {
+    refuseExternalInPlace(context, verdict.backup)
+    refuseBlindOverwrite(context, verdict, gaps)
+  }
 
   for (const gap of gaps) await command.warning(gap)
 
@@ -148,6 +157,18 @@ export async function backupToRestore(
 
   if (problem !== undefined) command.endWith(EXIT_CODES.partial)
   return {backup: await withWarnings(context, backup), wasAsked: 'offers' in verdict, folder}
+}
+
+/** Nothing is known about what the owner's own snapshot left out, so it must not replace or add to live files. */
+function refuseExternalInPlace({autopilot, command, flags, service}: RestoreCommand, backup: Backup): void {
+  if (!isExternalBackup(backup) || flags.to !== undefined) return
+
+  const id = shortBackupId(backup.id)
+  const part = flags.path === undefined ? [] : ['--path', flags.path]
+  const folder = unusedFolder(autopilot, service, command.runtime.cwd)
+  command.fail('usage', `snapshot ${id} was not made by the autopilot, so it can only be restored to another folder`, {
+    hint: prose`Use --to: ${homelab`autopilot restore ${service.name} --backup ${id} ${part} --to ${folder}`}`,
+  })
 }
 
 /** Ends the command if nobody has chosen the backup that would overwrite a service, and it may be the wrong one. */

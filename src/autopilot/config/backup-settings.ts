@@ -6,6 +6,7 @@ import {parseSize} from '../../domain/text/size.js'
 import {parseConfigDuration} from '../../domain/time/duration.js'
 import {parseReadBack} from '../backup/catalog/read-back.js'
 import {secretOf, variablesOf, type ConfigContext} from '../core/config-context.js'
+import {REPOSITORY_URL, withoutLogin} from '../core/settings/location.js'
 import type {BackupSettings, DestinationSettings} from '../core/settings/settings.js'
 import {isEncrypted, storesFiles} from '../core/settings/target.js'
 import type {RawBackup} from './schema.js'
@@ -147,4 +148,12 @@ export function ineffectiveBackupKeys(raw: RawBackup = {}): (readonly [path: str
   }
 
   return ineffective
+}
+
+/** Warns if `backup.root` is a URL that was resolved like a relative path, such as `/home/me/sftp:nas:/backups`. */
+export function urlAsFolderWarnings({repository, root = ''}: BackupSettings): string[] {
+  if (repository !== undefined || !root.split('/').some((name) => REPOSITORY_URL.test(name))) return []
+  return [
+    `backup.root looks like a restic URL, but the backups are on this machine, in ${withoutLogin(root)}. For a server, set backup.repository and backup.repository_password_file instead`,
+  ]
 }

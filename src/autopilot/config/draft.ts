@@ -20,11 +20,13 @@ export interface DraftChoices {
   readonly hosted?: readonly FoundService[]
   /** Folder on this machine for file backups. */
   readonly root?: string | undefined
+  /** The restic repository for file backups, in place of `root`. */
+  readonly repository?: string | undefined
   /** The disk of the autopilot's container that holds `root`, as for `deploy --mount`. */
   readonly mount?: string | undefined
   /** The storage format for file backups. Default: `restic`. */
   readonly backend?: 'files' | 'restic'
-  /** The setting that encrypts the file backups, such as `repository_password_file`. */
+  /** The settings that open the encrypted file backups, such as `repository_password_file`. */
   readonly password?: Fields | undefined
   /** Guests that are not backed up. */
   readonly except?: readonly string[]
@@ -65,7 +67,7 @@ export function escapeControls(text: string): string {
 export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoices): string {
   const {backend = 'restic', channels = [], context, copies = [], except = [], hosted = [], root, updates} = choices
   const {coverage, isPinned, services = [], storage} = draft ?? {}
-  const {mount} = choices
+  const {mount, repository} = choices
   const rootPlace = mount === undefined ? 'on this machine' : "in the autopilot's container"
   const password = Object.entries(choices.password ?? {})
   const set = (key: string, value: unknown, example: string, what = ''): string =>
@@ -80,8 +82,10 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
     isPinned
       ? `  ${set('storage', storage, 'nas', 'Proxmox storage for VMs and containers')}`
       : `  ${set('fallback_storage', storage, 'nas', 'Proxmox storage for guests that no backup job covers')}`,
-    `  ${set('root', root, '/mnt/backups', `folder ${rootPlace} for file backups`)}`,
-    `  backend: ${backend}  # ${BACKEND_REMARKS[password.length === 0 ? backend : 'encrypted']}`,
+    repository === undefined
+      ? `  ${set('root', root, '/mnt/backups', `folder ${rootPlace} for file backups`)}`
+      : `  repository: ${inline(repository)}  # for file backups`,
+    `  backend: ${backend}  # ${BACKEND_REMARKS[choices.password === undefined ? backend : 'encrypted']}`,
     ...password.map(([key, value]) => `  ${key}: ${inline(value)}`),
     '  retention: {keep_last: 3, keep_daily: 14, keep_weekly: 8, keep_monthly: 6}',
     '  restore_testing: {enabled: true}  # tests every service once a month',

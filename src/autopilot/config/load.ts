@@ -502,7 +502,7 @@ const REMEDIES = dictionary<string>({
   plugin: 'use the name of a program in plugins.d, without its folder',
   path: 'use an absolute path, e.g. /mnt/backups',
   read_back: 'use a percentage or a size per month, e.g. 25% or 50GB, or 0 for none',
-  root: 'use an absolute path, e.g. /mnt/backups',
+  root: 'use an absolute path, e.g. /mnt/backups, or the key "repository" for a restic URL',
   schedule: 'use e.g. "03:30", "sun 03:30", "daily", or a cron line',
   steps: 'use plain text for a manual step, or e.g. {restore: nextcloud} for a restore',
   sqlite: 'use a file name, e.g. db.sqlite3',

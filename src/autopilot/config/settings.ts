@@ -36,7 +36,13 @@ import {esxiHostOf, esxiVmOf} from '../platforms/esxi/config.js'
 import {withoutPreset} from '../platforms/files/presets.js'
 import type {RawDatabase} from '../platforms/files/settings.js'
 import {kindOf} from '../platforms/service-kinds.js'
-import {backupOf, copyDestinationsOf, ineffectiveBackupKeys, retentionOf} from './backup-settings.js'
+import {
+  backupOf,
+  copyDestinationsOf,
+  ineffectiveBackupKeys,
+  retentionOf,
+  urlAsFolderWarnings,
+} from './backup-settings.js'
 import {guestServices, guestOverrides, exceptMatcher, serviceFor} from './guest-services.js'
 import {expandHypervisor, type LongForm} from './hypervisor.js'
 import {platformOf} from './platforms.js'
@@ -153,6 +159,7 @@ export function autopilotSettings(
       ...services.flatMap((service) => ignoredServiceKeyWarnings(service)),
       ...enabled.flatMap((service) => untestableCheckWarnings(service)),
       ...missingFolderWarnings(backup, enabled),
+      ...urlAsFolderWarnings(backup),
       ...(rule !== undefined && knowsAllServices ? unusedUpdateExcept(rule, services, known) : []),
     ],
   }

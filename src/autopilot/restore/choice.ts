@@ -8,6 +8,7 @@ import type {Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {isNewer, shortBackupId, type BackupChoice} from '../backup/catalog/selection.js'
+import {isExternalBackup} from '../backup/external.js'
 import {gapWarning, heldBackups, listBackups, searchBackups} from '../backup/lookup.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
@@ -72,8 +73,14 @@ export function chooseForRestore(
   const {before = Infinity, from, id, isMissingOnly} = request
   const find = pathFinder(autopilot, service, request)
   return safeTry(async function* () {
-    const {found, newest, unsearched} = yield* searchBackups(autopilot, service, {...request, isNamed: true})
+    const {found: listed, newest, unsearched} = yield* searchBackups(autopilot, service, {...request, isNamed: true})
     const gaps = unsearched.map(gapWarning)
+    // Findings and tests say nothing about a snapshot that the autopilot did not make.
+    if (isExternalBackup(newest)) {
+      return ok({verdict: {backup: newest, doubts: [], warnings: []}, found: [], gaps: [], isInDoubt: () => false})
+    }
+
+    const found = listed.filter((backup) => !isExternalBackup(backup))
     const evidence = evidenceFor(autopilot, service, found, newest)
     const scope = {isMissingOnly, paths: find && request.paths}
     const isInDoubt = (other: string): boolean =>

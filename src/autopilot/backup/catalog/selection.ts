@@ -12,6 +12,8 @@ export interface BackupChoice {
   readonly id?: string
   /** Considers only backups up to this time, in ms since 1970. */
   readonly before?: number
+  /** True if `id` may name a snapshot that the owner made with restic itself. */
+  readonly withExternal?: boolean
 }
 
 /** Returns the ID as users see it. An ID that is a SHA-256 is cut to eight characters, as restic and Git do. */
@@ -110,7 +112,12 @@ export function backupWarnings(backup: Backup, now: number, askedPlace?: string)
   const id = shortBackupId(backup.id)
   const doubts: string[] = []
   if (place !== undefined && place !== askedPlace) doubts.push(`using the copy in ${place}`)
-  if (from !== undefined) doubts.push(`backup ${id} originally came from ${from}`)
+  if (backup.externalPaths !== undefined) {
+    doubts.push(`snapshot ${id} was not made by the autopilot, so it may be incomplete`)
+  } else if (from !== undefined) {
+    doubts.push(`backup ${id} originally came from ${from}`)
+  }
+
   if (isUnauthenticated && backup.checksum !== undefined) doubts.push(`${id} ${UNSIGNED}`)
   if (state === 'damaged') doubts.push(`${id} ${mayBeIntact ? 'may be' : 'is'} damaged`)
   if (isInFuture(time, now)) {

@@ -121,6 +121,8 @@ export interface ListOptions extends StorageAccess {
    * - `never`: never list them
    */
   readonly withOthers?: boolean | 'never'
+  /** True to fill in `Listing.external`. */
+  readonly withExternal?: boolean
   /**
    * Groups several calls that list backups. Calls that pass the same object may share one request to the destination.
    * If absent, each call sends its own request.
@@ -193,6 +195,15 @@ export interface Listing {
   /** Set if nothing makes scheduled backups: the guest has no job, and the config file names no storage. */
   readonly isUnscheduled?: true
   readonly replicas: readonly Listed[]
+  /** The snapshots in the repository that no autopilot made, whatever their paths. */
+  readonly external?: readonly ExternalSnapshot[]
+}
+
+/** A snapshot that the owner made with restic itself. Its paths and its host name are untrusted text. */
+export interface ExternalSnapshot extends Pick<Receipt, 'computer' | 'id' | 'time'> {
+  readonly paths: readonly string[]
+  /** Recorded since restic 0.17. */
+  readonly sizeBytes?: number
 }
 
 /** An enabled Proxmox backup job that saves a guest to a storage. */

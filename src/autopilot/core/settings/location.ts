@@ -132,6 +132,9 @@ export function repositoryAddress({backend, repository, root}: BackupSettings): 
   return repository ?? (root === undefined ? undefined : path.posix.join(root, 'restic'))
 }
 
+/** Matches the prefixes of restic's backends. */
+export const REPOSITORY_URL = /^(?:azure|b2|gs|local|rclone|rest|s3|sftp|swift):/
+
 /** Removes the user name and password from the address of a repository. */
 export function withoutLogin(repository: string): string {
   return repository.replace(/\/\/[^/]*@/, '//')

@@ -318,6 +318,8 @@ export interface Backup extends Receipt {
   readonly from?: string
   /** The name of the destination that stores this backup. Set only if the backup is a copy. */
   readonly place?: string
+  /** Set for a snapshot that the owner made with restic itself: the paths that it names. It is not in the catalog. */
+  readonly externalPaths?: readonly string[]
   /** Set if the backup's repository is damaged, but the backup itself might be intact. */
   readonly mayBeIntact?: true
   /** Set if there is no proof of who made the backup, so it could be forged. Such a backup is never `ok`. */

@@ -24,7 +24,9 @@ import {watchRepacking} from './repacking.js'
 import {
   COMPLETE,
   contentsOf,
+  externalSnapshot,
   FILES,
+  isExternal,
   hasTags,
   snapshotIdentity,
   INDEXED,
@@ -68,7 +70,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
       .map(() => withoutLogin(address))
   }
 
-  function list({batch, known}: ListOptions): ResultAsync<Listing, Failure> {
+  function list({batch, known, withExternal}: ListOptions): ResultAsync<Listing, Failure> {
     return safeTry(async function* () {
       const site = yield* locateRepository(autopilot, destination, address, false)
       const opened = yield* findRepository(autopilot, site)
@@ -94,7 +96,8 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
           ...defined({damage: isTampered(snapshot, key, recorded) ? tampered(snapshot.id) : damageOf(snapshot.id)}),
         }
       })
-      return ok({...where, replicas})
+      const external = withExternal ? all.filter(isExternal).map(externalSnapshot) : undefined
+      return ok({...where, replicas, ...defined({external})})
     })
   }
 
@@ -111,8 +114,10 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
 
       const {repository} = opened
       const snapshots = yield* listing === 'fresh' ? repository.snapshots() : repository.recentSnapshots([id])
-      const record = snapshots.find((snapshot) => snapshot.id === id && isSnapshotOf(snapshot, service))
-      if (record === undefined) return ok({damage: deletedSnapshotDamage(id)})
+      const record = snapshots.find((snapshot) => snapshot.id === id)
+      // The tags of the owner must not be read as ours, which say how a snapshot is stored.
+      if (record !== undefined && isExternal(record)) return ok({opened, record: {...record, tags: []}})
+      if (record === undefined || !isSnapshotOf(record, service)) return ok({damage: deletedSnapshotDamage(id)})
       return ok(isTampered(record, signingKeyOf(autopilot), receipt) ? {damage: tampered(id)} : {opened, record})
     })
   }
@@ -187,7 +192,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
       const ids = receipts.map(({id}) => id)
       const snapshots = yield* opened.repository.recentSnapshots(ids)
       const existing = ids.filter((id) =>
-        snapshots.some((snapshot) => snapshot.id === id && hasTags(snapshot, COMPLETE)),
+        snapshots.some((snapshot) => snapshot.id === id && hasTags(snapshot, COMPLETE) && !isExternal(snapshot)),
       )
       const {incoming, integrity, repository} = opened
       const prune = () => integrity.afterPrune(repository.prune(existing))

@@ -1,8 +1,10 @@
 import path from 'node:path'
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
-import type {Failure} from '../../../domain/failure.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {isResticFolder} from '../../core/backup-folder.js'
 import {KnownIds} from '../../core/known-ids.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
 import {adoptFolder, firstDiskId, openMarkedFolder} from '../marker.js'
@@ -86,6 +88,17 @@ export function ensureRepository(autopilot: Autopilot, site: RepositoryLocation)
     safeTry(async function* () {
       const existing = yield* connect(autopilot, site)
       if (existing !== undefined) return ok(existing)
+
+      const root = site.local?.folder.root
+      if (root !== undefined && isResticFolder(root)) {
+        return fail(
+          'config-invalid',
+          `cannot create a repository inside ${root}, which is a restic repository itself`,
+          {
+            hint: prose`To use it, write "repository" in place of "root", and add repository_password_file: ${homelab`autopilot edit`}`,
+          },
+        )
+      }
 
       const repository = yield* newRepository(autopilot, site)
       yield* repository.restic.run(['init'])

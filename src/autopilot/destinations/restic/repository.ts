@@ -23,7 +23,7 @@ import {Restic} from './restic.js'
 import {snapshotIdentity, idSchema, snapshotSchema, type SnapshotRecord} from './snapshots.js'
 
 /** Time limit for the first request to a repository. It is short, because a user may be waiting. */
-const FIRST_REQUEST_TIMEOUT_MS = 30_000
+export const FIRST_REQUEST_TIMEOUT_MS = 30_000
 const WRITING_COMMANDS: ReadonlySet<string | undefined> = new Set(['backup', 'copy', 'forget', 'init', 'prune', 'tag'])
 const READING_COMMANDS: ReadonlySet<string | undefined> = new Set(['dump', 'find', 'ls', 'restore', 'stats'])
 const MIN_REPACK_BYTES = 2 ** 20

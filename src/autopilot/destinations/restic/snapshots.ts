@@ -2,6 +2,7 @@ import {randomUUID} from 'node:crypto'
 import {deflateRawSync, inflateRawSync} from 'node:zlib'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
+import type {ExternalSnapshot} from '../../core/drivers/destination.js'
 import type {Label, Receipt, ReceiptFields, Summary} from '../../core/state/catalog-records.js'
 import type {SigningKey, SignatureState} from '../signing.js'
 import {parseSummary, toStoredSummary} from '../summary.js'
@@ -84,6 +85,22 @@ export function hasTags({tags = []}: SnapshotRecord, ...wanted: readonly string[
 
 export function isSnapshotOf(snapshot: SnapshotRecord, service: string): boolean {
   return hasTags(snapshot, COMPLETE, `service=${service}`)
+}
+
+/** True if no autopilot made the snapshot. The tag `homelab` alone proves nothing, because owners choose it too. */
+export function isExternal(snapshot: SnapshotRecord): boolean {
+  const isTagged = hasTags(snapshot, COMPLETE) || hasTags(snapshot, UNFINISHED)
+  return !isTagged || tagValue(snapshot, 'service') === undefined
+}
+
+/** Describes a snapshot that no autopilot made. */
+export function externalSnapshot({hostname, id, paths, summary, time}: SnapshotRecord): ExternalSnapshot {
+  return {
+    id,
+    time: Date.parse(time),
+    paths,
+    ...defined({computer: hostname, sizeBytes: summary?.total_bytes_processed}),
+  }
 }
 
 export function isCheckpointOf(snapshot: SnapshotRecord, service: string, {computer}: Label): boolean {

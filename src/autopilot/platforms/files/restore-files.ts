@@ -11,6 +11,7 @@ import {shellWord} from '../../../domain/text/shell-words.js'
 import {formatSize} from '../../../domain/text/size.js'
 import {shortBackupId, UNSIGNED} from '../../backup/catalog/selection.js'
 import {commonTree} from '../../backup/changes/paths.js'
+import {isExternalBackup} from '../../backup/external.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {withCleanup, type Payload} from '../../core/drivers/payload.js'
@@ -393,10 +394,12 @@ function restoreToFolder(
 }
 
 /** Returns the folder of a backup that holds the files of the service, or '' if there is no single one. */
-function storedFolder({isRemoved, paths}: ServiceSettings, {components = []}: RestoreRequest['backup']): string {
+function storedFolder({isRemoved, paths}: ServiceSettings, backup: RestoreRequest['backup']): string {
+  // restic stores the files of `restic backup photos` without their parent folders.
+  if (isExternalBackup(backup)) return ''
   if (!isRemoved) return paths.length === 1 ? paths[0]! : ''
 
-  const stored = components.flatMap((component) => component.paths ?? component.name)
+  const stored = (backup.components ?? []).flatMap((component) => component.paths ?? component.name)
   const folder = commonTree(stored.filter((name) => path.isAbsolute(name) && !isWithin(name, METADATA_FOLDER)))
   return folder === '/' ? '' : folder
 }

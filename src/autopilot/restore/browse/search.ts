@@ -10,6 +10,7 @@ import {isTrusted, shortBackupId} from '../../backup/catalog/selection.js'
 import {pathsOf} from '../../backup/changes/components.js'
 import {differs, isBackupMetadata} from '../../backup/changes/diff.js'
 import {isWithinAny, baseNameOf} from '../../backup/changes/paths.js'
+import {isExternalBackup, servicePaths} from '../../backup/external.js'
 import {formerAddressHint, knownBackups, listBackups} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {FileQuery} from '../../core/drivers/destination.js'
@@ -48,6 +49,8 @@ interface SearchOptions {
   readonly onProgress?: (number: number, total: number) => void
   /** Default: the signal of the autopilot. */
   readonly signal?: AbortSignal
+  /** True to also search the snapshots that the owner made with restic itself. */
+  readonly withExternal?: boolean
 }
 
 type FoundVersion = Omit<Match, 'isDeleted'> & {isDeleted: boolean}
@@ -107,7 +110,7 @@ export async function searchFiles(
   autopilot: Autopilot,
   service: ServiceSettings,
   pattern: string,
-  {onProgress, signal = autopilot.signal}: SearchOptions = {},
+  {onProgress, signal = autopilot.signal, withExternal = false}: SearchOptions = {},
 ): Promise<Result<SearchResult, Failure>> {
   const isWanted = nameTest(pattern)
   const versions = new Map<string, FoundVersion[]>()
@@ -117,12 +120,16 @@ export async function searchFiles(
     return isBackupMetadata(file.path) || isKnownVersion(versions, file) ? undefined : file
   }
 
-  const {gaps, runs} = await replicasByRun(autopilot, service)
+  const {gaps, runs} = await replicasByRun(autopilot, service, withExternal)
+  const own = servicePaths(autopilot, service)
   let searched = 0
   for (const [index, replicas] of runs.entries()) {
     onProgress?.(index + 1, runs.length)
     collectGarbage()
-    const read = await readAny(autopilot, service, replicas, {matches: isWanted, select})
+    // A snapshot of /srv also has the files of other services.
+    const {externalPaths = []} = replicas[0]!
+    const matches = (path: string) => isWanted(path) && (!isWithinAny(path, externalPaths) || isWithinAny(path, own))
+    const read = await readAny(autopilot, service, replicas, {matches, select})
     if (signal.aborted) return fail('interrupted', 'the search was interrupted')
     if (read.isErr()) {
       const {id, time} = replicas[0]!
@@ -140,6 +147,11 @@ export async function searchFiles(
     ({message}) => `files that were deleted since the newest backup are not marked: ${message}`,
   )
   const matches = [...versions.keys()].sort().flatMap((path) => versions.get(path)!)
+  // After `restic backup photos`, the path in the snapshot is not the one on the host.
+  for (const match of matches) {
+    if (isExternalBackup(match.backup) && !isWithinAny(match.path, own)) match.isDeleted = false
+  }
+
   const moved = targetsOf(autopilot.settings, service).map((target) => formerAddressHint(autopilot, target))
   return ok({matches: deletedFirst(matches), searched, gaps, warnings: compact([unmarked, ...moved])})
 }
@@ -149,15 +161,16 @@ export function deletedFirst<T extends Pick<Match, 'isDeleted'>>(matches: T[]): 
   return matches.sort((a, b) => Number(b.isDeleted) - Number(a.isDeleted))
 }
 
-/** Lists all backups, newest first. Each has its replicas in the order in which to try them. */
+/** Lists all backups, newest first, and then the owner's snapshots. Each has its replicas in the order to try them. */
 async function replicasByRun(
   autopilot: Autopilot,
   service: ServiceSettings,
+  withExternal: boolean,
 ): Promise<{runs: Backup[][]; gaps: string[]}> {
   const found: Backup[] = []
   const gaps: string[] = []
   for (const target of targetsOf(autopilot.settings, service)) {
-    const listed = await listBackups(autopilot, target)
+    const listed = await listBackups(autopilot, target, {withExternal})
     if (listed.isOk()) {
       found.push(...listed.value)
       continue
@@ -171,7 +184,10 @@ async function replicasByRun(
 
   const trustedFirst = found.toSorted((a, b) => Number(isTrusted(b)) - Number(isTrusted(a)))
   const runs = [...groupBy(trustedFirst, ({run}) => run).values()]
-  return {runs: runs.sort(([a], [b]) => b!.time - a!.time), gaps}
+  return {
+    runs: runs.sort(([a], [b]) => Number(isExternalBackup(a!)) - Number(isExternalBackup(b!)) || b!.time - a!.time),
+    gaps,
+  }
 }
 
 /** Lists the files of the first readable replica. A damaged one is skipped, because its files may not come back. */

@@ -13,7 +13,7 @@ import {DISK_FOLDER} from '../../core/backup-folder.js'
 import {DESTINATION_MARKER} from '../../core/drivers/metadata.js'
 import {programEnvironment, storageVariables} from '../../core/programs/environment.js'
 import {Programs} from '../../core/programs/program.js'
-import {repositoryAddress, withoutLogin} from '../../core/settings/location.js'
+import {REPOSITORY_URL, repositoryAddress, withoutLogin} from '../../core/settings/location.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {destinationsOf, type BackupTarget} from '../../core/settings/target.js'
 import {passwordFile, variablesFromShell} from '../../destinations/restic/login.js'
@@ -73,7 +73,7 @@ export async function accessFrom(
 ): Promise<Result<KitContent, Failure>> {
   const {cwd, env} = environment
   const typed = path.resolve(cwd, from)
-  const isRemote = /^[a-z][a-z\d]+:/.test(from)
+  const isRemote = REPOSITORY_URL.test(from)
   if (!isRemote && !fs.existsSync(typed)) {
     const names = existing.map((settings) => destinationsOf(settings).map(({name}) => name)).unwrapOr([])
     const sources = ['a folder', 'a restic repository such as s3:https://host/bucket', ...names]

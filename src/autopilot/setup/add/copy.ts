@@ -12,12 +12,12 @@ import {existingText} from '../../config/load.js'
 import {writeSecret} from '../../config/save.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {DISK_FOLDER, isResticFolder, isSameAddress} from '../../core/backup-folder.js'
-import {localPath} from '../../core/programs/paths.js'
 import {validName} from '../../core/settings/known-guest.js'
-import {hasPasswordInUrl, repositoryAddress} from '../../core/settings/location.js'
+import {repositoryAddress} from '../../core/settings/location.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {destinationsOf, isEncrypted} from '../../core/settings/target.js'
 import {hasArchives} from '../../platforms/files/backup-folders.js'
+import type {DestinationAddress} from './destination.js'
 
 /**
  * How old the newest backup on a removable disk may be before it counts as overdue. It assumes that the disk is
@@ -25,37 +25,11 @@ import {hasArchives} from '../../platforms/files/backup-folders.js'
  */
 export const REMOVABLE_MAX_AGE = '10d'
 
-/** The address of a destination for backup copies. `key` is the config key that the address is written under. */
-export interface CopyAddress {
-  readonly key: 'repository' | 'root' | 'storage'
-  readonly address: string
-}
-
-/**
- * Decides whether a destination entered by the user is a restic URL, a folder or a Proxmox VE storage. Fails with
- * `usage` if a URL contains a password.
- */
-export function parseDestination(typed: string, environment: AppEnvironment): Result<CopyAddress, Failure> {
-  if (hasPasswordInUrl(typed)) {
-    return fail(
-      'usage',
-      'the URL of the destination contains a password, which other users could see in the process list',
-      {
-        hint: prose`Put RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD in a file, and use: ${homelab`autopilot add copy URL --environment-file FILE`}`,
-      },
-    )
-  }
-
-  if (/^[a-z\d]+:/.test(typed)) return ok({key: 'repository', address: typed})
-  if (/^[A-Za-z][\w.-]*$/.test(typed)) return ok({key: 'storage', address: typed})
-  return ok({key: 'root', address: localPath(typed, environment)})
-}
-
 /**
  * Returns the default name for a new destination: the name of its folder or storage, or the repository type, such as
  * `sftp`.
  */
-export function destinationName({address, key}: CopyAddress): string {
+export function destinationName({address, key}: DestinationAddress): string {
   if (key === 'repository') return validName(address.split(':')[0]!, 'copy')
 
   const folder = path.basename(address) === DISK_FOLDER ? path.dirname(address) : address
@@ -67,13 +41,16 @@ export function destinationName({address, key}: CopyAddress): string {
  * `usage` if the flags ask for the impossible, and with `conflict` if that default would hide readable copies.
  */
 export function shouldEncrypt(
-  {address, key}: CopyAddress,
+  {address, key, repository}: DestinationAddress,
   flags: {readonly encrypt?: boolean | undefined; readonly 'password-file'?: string | undefined},
   {backup}: AutopilotSettings,
 ): Result<boolean, Failure> {
-  const hasPassword = key === 'repository' || flags['password-file'] !== undefined
+  const hasPassword = repository !== undefined || flags['password-file'] !== undefined
   if (hasPassword && flags.encrypt === false) {
-    return fail('usage', '--no-encrypt works only for a folder, and not with --password-file')
+    return fail(
+      'usage',
+      '--no-encrypt works only for a folder without a restic repository, and not with --password-file',
+    )
   }
 
   const isAsked = hasPassword || flags.encrypt === true
@@ -99,6 +76,8 @@ function newRepositoryPassword(): Secret {
  */
 export class PendingPassword {
   readonly value: Secret
+  /** True if an earlier attempt has saved the password. */
+  readonly isSaved: boolean
   private readonly file: string
 
   constructor(
@@ -108,6 +87,7 @@ export class PendingPassword {
     const id = createHash('sha256').update(address).digest('hex').slice(0, 16)
     this.file = path.join(secretsFolder(environment), `autopilot-pending-${id}`)
     const earlier = existingText(this.file)?.trim()
+    this.isSaved = Boolean(earlier)
     this.value = earlier ? new Secret(earlier) : newRepositoryPassword()
   }
 
@@ -132,7 +112,7 @@ export function rateText(kib: number): string {
 }
 
 /** Fails with `already-exists` if the config file has a destination at this address. */
-export function checkNewAddress(settings: AutopilotSettings, {address}: CopyAddress): Result<void, Failure> {
+export function checkNewAddress(settings: AutopilotSettings, {address}: DestinationAddress): Result<void, Failure> {
   const same = destinationsOf(settings).find(({backup}) =>
     [backup.root, repositoryAddress(backup), backup.storage ?? backup.fallbackStorage].some((other) =>
       isSameAddress(address, other),

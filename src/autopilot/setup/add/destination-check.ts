@@ -8,10 +8,9 @@ import {shellWord} from '../../../domain/text/shell-words.js'
 import {formatSize} from '../../../domain/text/size.js'
 import {freeSpace, receiptsAt, recordedNeed, spaceWarning} from '../../backup/forecast.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {isFolderResponsive, isResticFolder} from '../../core/backup-folder.js'
+import {isFolderResponsive} from '../../core/backup-folder.js'
 import {patternTest} from '../../core/programs/exclude-patterns.js'
 import {isWithin, outermost} from '../../core/programs/paths.js'
-import {resticReports} from '../../core/programs/restic-messages.js'
 import {repositoryAddress} from '../../core/settings/location.js'
 import type {
   AutopilotSettings,
@@ -44,7 +43,6 @@ interface DestinationUse {
  * - `usage` if a folder is inside the files to back up, or contains them
  * - `not-found` if the storage, the disk or restic is missing
  * - `permission` if the folder is read-only
- * - `conflict` if unencrypted copies would go into a restic repository
  * - `no-capacity` if not even the first backups fit
  * - the failures of `openMarkedFolder`, `checkGuestCopies` and restic
  */
@@ -71,7 +69,6 @@ export function checkDestination(
       const folders = isPrimary ? await responsiveFolders(destinationsOf(settings)) : [folder]
       for (const source of sources) for (const other of folders) yield* checkSeparate(source, other)
       if (!isPrimary) yield* checkConnected(folder)
-      if (!isPrimary && backup.repository === undefined) yield* checkNoRepository(folder)
 
       yield* checkFolderWritable(folder)
       warnings.push(...(yield* await checkSpace(autopilot, targets, folder, medium !== undefined)))
@@ -259,14 +256,6 @@ async function sameDiskWarnings(
   ]
 }
 
-/** Plain copies would land between the repository's files, and its encrypted copies would no longer be listed. */
-function checkNoRepository(folder: string): Result<void, Failure> {
-  if (!isResticFolder(folder)) return ok()
-  return fail('conflict', `${folder} is an encrypted restic repository`, {
-    hint: prose`To use it again: ${homelab`autopilot add copy ${folder} --password-file FILE`}`,
-  })
-}
-
 /** Checks that restic is installed, and that the password opens the repository if there is one already. */
 function checkRepository(autopilot: Autopilot, destination: DestinationSettings): ResultAsync<void, Failure> {
   const {backup, isPrimary} = destination
@@ -279,12 +268,5 @@ function checkRepository(autopilot: Autopilot, destination: DestinationSettings)
     const opened = yield* findRepository(autopilot, yield* locateRepository(autopilot, destination, address, false))
     if (opened !== undefined) yield* opened.repository.identify()
     return ok()
-  }).mapErr((failed) => {
-    if (!resticReports(failed, 'wrong-password')) return failed
-
-    const fix = isPrimary ? prose`To use its backups: ${homelab`autopilot recover`}` : EXISTING_COPY
-    return {...failed, hint: prose`The destination already has a restic repository. ${fix}`}
   })
 }
-
-const EXISTING_COPY = prose`To pass its password: ${homelab`autopilot add copy DESTINATION --password-file FILE`}`

@@ -6,8 +6,10 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import type {Failure} from '../../../domain/failure.js'
 import {sentences} from '../../../domain/text/advice.js'
 import {localPath} from '../../core/programs/paths.js'
+import {resticReports} from '../../core/programs/restic-messages.js'
 import {webAddress} from '../../core/settings/fields.js'
-import {destinationName, parseDestination} from './copy.js'
+import {destinationName} from './copy.js'
+import {parseDestination} from './destination.js'
 import {diskChoices} from './disks.js'
 
 /** The address of the public ntfy notification server. */
@@ -63,7 +65,7 @@ function destinationQuestions(
 /** Returns the prompts for `--root`. */
 export function rootQuestions(refusal: Refusal): Question[] {
   const list = {ask: 'Where do you want to store the backups of files?', choices: () => diskChoices([])}
-  const other = {text: 'Another folder', ask: 'Folder for the backups, e.g. ~/backups:'}
+  const other = {text: 'Another folder, or a server', ask: 'Folder for the backups, e.g. ~/backups, or a restic URL:'}
   return destinationQuestions('--root', list, other, refusal)
 }
 
@@ -78,9 +80,10 @@ export function copyDestinationQuestions(
   return destinationQuestions(key, list, other, refusal)
 }
 
-/** Formats a failure as the reason for asking a question again. */
+/** Formats a failure as the reason for asking a question again. A repository's password is asked for later. */
 export function refusalOf(result: Result<unknown, Failure>): string | undefined {
-  return result.isErr() ? String(sentences(result.error.message, result.error.hint)) : undefined
+  if (result.isOk() || resticReports(result.error, 'wrong-password')) return undefined
+  return String(sentences(result.error.message, result.error.hint))
 }
 
 export function encryptQuestion(noun: 'backups' | 'copies'): Question {
@@ -128,10 +131,11 @@ export function copyQuestions(
 ): Question[] {
   const parsed = (answers: Answers) => parseDestination(answers['destination']?.[0] ?? '', environment)
   const isFolder = (answers: Answers): boolean => parsed(answers).unwrapOr(undefined)?.key === 'root'
+  const hasRepository = (answers: Answers): boolean => parsed(answers).unwrapOr(undefined)?.repository !== undefined
   const questions: Question[] = [
     ...copyDestinationQuestions('destination', async () => destinations, refusal),
     {...removableQuestion, when: isFolder},
-    {...encryptQuestion('copies'), when: isFolder},
+    {...encryptQuestion('copies'), when: (answers) => isFolder(answers) && !hasRepository(answers)},
     {
       ...typedAnswer,
       key: '--name',

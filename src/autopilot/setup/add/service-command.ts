@@ -7,6 +7,7 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
+import type {Secret} from '../../../domain/text/secret.js'
 import {expiredAt} from '../../backup/prune.js'
 import {checkNotAdopting} from '../../backup/removed.js'
 import {unsupportedExclude} from '../../backup/unsupported-excludes.js'
@@ -26,9 +27,12 @@ import {chooseLogin} from '../../platforms/files/host-login.js'
 import type {Fields} from '../../platforms/service-kind.js'
 import {chooseBackend} from '../init/backend.js'
 import {AddCommand, addFlags, checkName, type Addition} from './command.js'
+import {PendingPassword} from './copy.js'
 import {checkDestination} from './destination-check.js'
+import {parseRoot, rootSetting, type DestinationAddress} from './destination.js'
 import {checkReadable} from './folders.js'
-import {rootQuestions, typedAnswer, unanswered} from './questions.js'
+import {refusalOf, rootQuestions, typedAnswer, unanswered} from './questions.js'
+import {repositoryPassword, rootLoginFlags} from './repository-password.js'
 import {findSnapshotFolders, offerSnapshotExclusion} from './snapshots.js'
 
 export const serviceFlags = {
@@ -38,7 +42,11 @@ export const serviceFlags = {
     'HOST',
   ),
   exclude: textsFlag('Exclude files by a name pattern such as *.tmp, or an absolute path. Can be repeated.', 'PATTERN'),
-  root: textFlag('Folder on this machine in which to store file backups. Required for the first folder.', 'DIR'),
+  root: textFlag(
+    'Folder or restic repository in which to store file backups. Required for the first folder.',
+    'DESTINATION',
+  ),
+  ...rootLoginFlags,
   ...addFlags,
 }
 
@@ -47,6 +55,8 @@ export interface ServiceFlags {
   readonly host?: string | undefined
   readonly exclude?: readonly string[] | undefined
   readonly root?: string | undefined
+  readonly 'password-file'?: string | undefined
+  readonly 'environment-file'?: string | undefined
 }
 
 /** The properties of a new service that depend on whether it is a folder or a Compose project. */
@@ -62,6 +72,11 @@ export interface NewService {
 
 /** Base class for the `autopilot add` commands that add a service with file backups. */
 export abstract class AddServiceCommand extends AddCommand {
+  /** The password that the user has given for the repository in `--root`. */
+  private password: Secret | undefined
+  /** True if the config file already says where to store file backups. */
+  private hasRoot = false
+
   /** Returns the prompt for the new service's path. Used only if the command line gives no path. */
   protected abstract pathQuestion(host: string | undefined): Question
 
@@ -82,8 +97,10 @@ export abstract class AddServiceCommand extends AddCommand {
     const isAsked = given.host !== undefined && typed.args['path'] === undefined
     const flags = isAsked ? {...given, host: await chooseLogin(given.host, this.programs, () => {})} : given
     const hasRoot = flags.root !== undefined || (this.hasConfig() && storesFiles((await this.fileSettings()).backup))
-    const refusal = (folder: string, root: string | undefined): Promise<string | undefined> => {
-      if (this.initialText !== undefined || !this.hasConfig()) this.startConfig(root, 'files')
+    const refusal = async (folder: string, root: string | undefined): Promise<string | undefined> => {
+      const parsed = this.rootOf(root)
+      if (parsed.isErr()) return refusalOf(parsed)
+      if (this.initialText !== undefined || !this.hasConfig()) this.startConfig(parsed.value, 'files')
 
       // The name is asked separately, and a taken one must not count against the folders.
       const trial = {...flags, root, name: 'new-service'}
@@ -112,30 +129,54 @@ export abstract class AddServiceCommand extends AddCommand {
     return found.isOk() && existingText(found.value) !== undefined
   }
 
-  private startConfig(root: string | undefined, backend: 'files' | 'restic'): void {
-    this.initialText = draftText(undefined, {root: root && localPath(root, this.environment), backend})
+  private startConfig(root: DestinationAddress | undefined, backend: 'files' | 'restic'): void {
+    // `rootInsertions` adds a repository together with its password.
+    const choices = this.isEncrypted(root) ? {password: {}} : {root: root?.address, backend}
+    this.initialText = draftText(undefined, choices)
+  }
+
+  private isEncrypted(root: DestinationAddress | undefined): boolean {
+    return (root?.repository ?? this.password) !== undefined
   }
 
   /**
    * Prepares a new config file if there is none. Ends the command with the complete command line if nothing says where
    * the backups go.
    */
-  protected async prepareConfig({root, 'dry-run': dryRun}: ServiceFlags & {'dry-run': boolean}): Promise<void> {
+  protected async prepareConfig(flags: ServiceFlags & {'dry-run': boolean}): Promise<void> {
     const {environment, programs, prompt} = this
     if (this.container === undefined) this.unwrap(await this.checkThisMachine())
 
     const hasConfig = this.hasConfig()
-    if (root === undefined && !(hasConfig && storesFiles((await this.fileSettings()).backup))) {
+    this.hasRoot = hasConfig && storesFiles((await this.fileSettings()).backup)
+    const root = this.unwrap(this.rootOf(flags.root))
+    if (root === undefined && !this.hasRoot) {
       const line = homelab`${this.commandWords} ${this.argv} --root ~/backups`
       this.fail('usage', 'no folder for the backups is set yet', {
         hint: prose`Name one, preferably on another disk: ${line}`,
       })
     }
 
+    if (this.hasRoot && (flags['password-file'] ?? flags['environment-file']) !== undefined) {
+      this.fail('usage', '--password-file and --environment-file are only for the first --root', {
+        hint: 'Omit them: the config file already says where to store file backups',
+      })
+    }
+
+    if (root === undefined || this.hasRoot) return
+
+    const request = {destination: root, flag: '--password-file', file: flags['password-file'], flags} as const
+    this.password = await repositoryPassword(this, programs, request)
     if (hasConfig) return
 
-    const choice = {root: localPath(root!, environment), storesFiles: true, uid: environment.uid}
-    this.startConfig(root, await chooseBackend(this, {...choice, isAsked: prompt.possible && !dryRun}, programs))
+    const choice = {
+      root: root.key === 'root' ? root.address : undefined,
+      backend: this.isEncrypted(root) ? ('restic' as const) : undefined,
+      storesFiles: true,
+      isAsked: prompt.possible && !flags['dry-run'],
+      uid: environment.uid,
+    }
+    this.startConfig(root, await chooseBackend(this, choice, programs))
   }
 
   /** Returns the absolute path of the folder on its host. */
@@ -155,10 +196,12 @@ export abstract class AddServiceCommand extends AddCommand {
     return path.posix.resolve(typed)
   }
 
-  /** Returns the absolute path of the backup folder. One in the autopilot's container gets no drive letter on Windows. */
-  private rootOf(typed: string): string {
+  /** Parses `--root`. A folder in the autopilot's container is not on this machine, and gets no drive letter. */
+  private rootOf(typed: string | undefined): Result<DestinationAddress | undefined, Failure> {
+    if (typed === undefined) return ok(undefined)
+
     const isInContainer = this.container !== undefined && typed.startsWith('/')
-    return isInContainer ? path.posix.resolve(typed) : localPath(typed, this.environment)
+    return isInContainer ? ok({key: 'root', address: path.posix.resolve(typed)}) : parseRoot(typed, this.environment)
   }
 
   /** Ends the command if an exclude pattern is not supported, and shows how to write it. */
@@ -193,12 +236,17 @@ export abstract class AddServiceCommand extends AddCommand {
     const {folder, name, noun, settings, type} = service
     const host = hostFlag(flags)
     const address = addressOf(host === undefined ? undefined : hostOf(host))
-    const root = flags.root === undefined ? undefined : this.rootOf(flags.root)
+    const root = this.unwrap(this.rootOf(flags.root))
+    const needsPassword = root?.repository !== undefined && !this.hasRoot
+    const password =
+      this.password ?? (needsPassword ? new PendingPassword(root.address, this.environment).value : undefined)
+    const variables = flags['environment-file'] && localPath(flags['environment-file'], this.environment)
     const entry = {name, type, ...defined({host}), ...settings, ...defined({exclude: flags.exclude})}
     return {
       noun,
       name,
-      insertions(current) {
+      secrets: defined({repository_password: password}),
+      insertions(current, secretKeys) {
         const same = current.services.find((other) => addressOf(other.host) === address && service.isSame(other))
         if (same !== undefined) {
           return fail('already-exists', `${folder} already belongs to the service ${same.name}`, {
@@ -207,7 +255,7 @@ export abstract class AddServiceCommand extends AddCommand {
         }
 
         return checkName('service', name, [...current.services, ...current.skipped])
-          .andThen(() => rootInsertions(current, root))
+          .andThen(() => rootInsertions(current, root, {...secretKeys, ...defined({environment_file: variables})}))
           .map((insertions) => [...insertions, {keys: ['services'], value: [entry]}])
       },
       test: (autopilot, _, warnings) => this.testService(service, autopilot, warnings),
@@ -276,16 +324,31 @@ function hostFlag({host}: {readonly host?: unknown}): string | undefined {
 }
 
 /**
- * Sets the backup folder (`backup.root`) when the first file-based service is added. Fails with `conflict` on an
- * attempt to change it later, because the existing backups would no longer be found.
+ * Sets the destination of file backups when the first file-based service is added. Fails with `conflict` on an attempt
+ * to change it later, because the existing backups would no longer be found.
+ * @param login the settings that open a repository
  */
-function rootInsertions({backup}: AutopilotSettings, root: string | undefined): Result<Insertion[], Failure> {
+function rootInsertions(
+  {backup, copies}: AutopilotSettings,
+  root: DestinationAddress | undefined,
+  login: Fields,
+): Result<Insertion[], Failure> {
+  if (root === undefined) return ok([])
   if (storesFiles(backup)) {
-    if (root === undefined || root === backup.root) return ok([])
+    if ([backup.root, backup.repository].includes(root.address)) return ok([])
     return fail('conflict', 'cannot use --root: the config file already says where to store file backups', {
       hint: prose`Omit --root. To store backups in a second destination: ${homelab`autopilot add copy`}`,
     })
   }
 
-  return ok(root === undefined ? [] : [{keys: ['backup', 'root'], value: root}])
+  const changesBackend = Object.keys(login).length > 0 && backup.backend !== 'restic'
+  // Copies inherit the backend, and restic would not list their archives.
+  if (changesBackend && copies.some((copy) => copy.backup.root !== undefined)) {
+    return fail('conflict', 'cannot use a restic repository for --root: the config file has "backend: files"', {
+      hint: prose`Move that setting to each entry of backup.copies, and set backup.backend to restic: ${homelab`autopilot edit`}`,
+    })
+  }
+
+  const settings = {...rootSetting(root), ...(changesBackend && {backend: 'restic'}), ...login}
+  return ok(Object.entries(settings).map(([key, value]) => ({keys: ['backup', key], value})))
 }

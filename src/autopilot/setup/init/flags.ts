@@ -1,5 +1,7 @@
 import {Flags, type Interfaces} from '@oclif/core'
 import {textFlag, textsFlag} from '../../../cli/flags.js'
+import {namesFolder} from '../add/destination.js'
+import {rootLoginFlags} from '../add/repository-password.js'
 
 /** The flags for logging in to the ESXi hosts that are given with `--host`. */
 const esxiFlags = {
@@ -31,7 +33,11 @@ export const answerFlags = {
     exclusive: ['storage'],
   }),
   folder: textsFlag('Back up this folder on this machine. Needs --root. Can be repeated.', 'DIR'),
-  root: textFlag('Folder on this machine in which to store file backups.', 'DIR'),
+  root: textFlag(
+    'Folder or restic repository in which to store file backups, e.g. sftp:me@example.org:/restic.',
+    'DESTINATION',
+  ),
+  ...rootLoginFlags,
   mount: Flags.string({
     description:
       'Store file backups on a disk of the container that `autopilot deploy` creates, e.g. nas:500GiB. Deleting the container deletes these backups.',
@@ -69,6 +75,7 @@ export const answerFlags = {
     'Copy all backups to a second destination: a folder, a Proxmox VE storage or a restic repository, e.g. sftp:me@example.org:/homelab.',
     'DESTINATION',
   ),
+  'copy-password-file': textFlag('Read the password of the repository in --copy-to from this file.', 'FILE'),
   removable: Flags.boolean({
     description: 'Treat the --copy-to destination as a removable disk that is not always connected.',
   }),
@@ -109,6 +116,6 @@ type SetupFlags = AnswerFlags & {host?: string[] | undefined}
 /** True if this machine would back up or store files. Otherwise `deploy` could take the config file to the cluster. */
 export function handlesFilesHere(flags: SetupFlags, isDeployed: () => boolean): boolean {
   const {folder, host: hosts = [], root} = flags
-  if (folder !== undefined || root !== undefined || /^[./~]/.test(flags['copy-to'] ?? '')) return true
+  if (folder !== undefined || root !== undefined || namesFolder(flags['copy-to'])) return true
   return hosts.includes('localhost') || (hosts.length > 0 && flags.mount === undefined && !isDeployed())
 }

@@ -4,25 +4,26 @@ import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {namedLocalZone} from '../../../domain/time/zone.js'
 import {freeSpace} from '../../backup/forecast.js'
 import {currentContext} from '../../cli/cluster-context.js'
-import {draftText, type DraftChoices} from '../../config/draft.js'
+import {draftText} from '../../config/draft.js'
 import {existingText} from '../../config/load.js'
-import {localPath} from '../../core/programs/paths.js'
 import {checkLinux} from '../../core/programs/system.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
-import {destinationsOf} from '../../core/settings/target.js'
+import {destinationsOf, localFolder} from '../../core/settings/target.js'
 import {AutopilotInventory} from '../../platforms/proxmox/discovery.js'
 import {prepareDestination} from '../add/destination-check.js'
+import {namesFolder} from '../add/destination.js'
 import {confirmExistingCopies} from '../add/existing-copies.js'
 import {describeUpdateRule} from '../update-rule.js'
 import {mailPassword, testChannels} from './alerts.js'
 import {chooseBackend} from './backend.js'
-import {copyEntriesOf, createTopic, mailChannels, rootPassword} from './choices.js'
+import {createTopic, mailChannels} from './choices.js'
 import {warnOfSimulator} from './cluster.js'
 import {checkDiskSize, CONTAINER_ROOT, diskBytes} from './container-disk.js'
 import type {InitContext} from './context.js'
+import {destinationChoices, givenPasswords} from './destinations.js'
 import {checkDestinations, draftSettings} from './draft.js'
 import {blameMounts, excludeMounts, excludeSnapshots, reportLargeMounts} from './exclusions.js'
-import type {AnswerFlags, InitFlags} from './flags.js'
+import type {InitFlags} from './flags.js'
 import {draftGuests} from './guests.js'
 import {totalBytes, type MeasuredService} from './large-mounts.js'
 import {reportRisks} from './risks.js'
@@ -41,9 +42,8 @@ export async function writeNewFile(
   const {except = [], folder: folders = [], updates} = flags
   const diskSize = flags.mount === undefined ? undefined : command.unwrap(diskBytes(flags.mount))
   const mount = flags.mount && `${flags.mount},mp=${CONTAINER_ROOT}`
-  const localRoot = flags.root === undefined ? undefined : localPath(flags.root, environment)
-  const root = mount === undefined ? localRoot : CONTAINER_ROOT
-  if (folders.length > 0 && root === undefined) {
+  const hasRoot = (flags.root ?? mount) !== undefined
+  if (folders.length > 0 && !hasRoot) {
     command.fail('usage', '--folder needs a folder to store the backups in', {hint: 'Add e.g. --root /mnt/backups'})
   }
 
@@ -52,20 +52,26 @@ export async function writeNewFile(
   const context = await currentContext(environment, command.globals.context)
   // Files and hosts can be backed up without Proxmox VE.
   const hasCluster =
-    context !== undefined || mount !== undefined || (!init.isAsked && flags.host === undefined && root === undefined)
+    context !== undefined || mount !== undefined || (!init.isAsked && flags.host === undefined && !hasRoot)
   const draft = hasCluster ? await draftGuests(command, await command.use(AutopilotInventory), flags) : undefined
 
-  const unsaved = passwordChoices(init, root, flags, {isSaved: false})
   if (flags.encrypt && flags.backend === 'files') command.fail('usage', '--encrypt needs --backend restic')
 
-  const storesFiles = root !== undefined || hosted.length > 0 || /^[./~]/.test(flags['copy-to'] ?? '')
+  const passwords = {...(await givenPasswords(init, flags)), replaced: existingText(file), environment}
+  const unsaved = command.unwrap(destinationChoices(flags, {...passwords, isSaved: false}))
+  const {repository, root} = unsaved
+  if ((repository ?? passwords.root) !== undefined && flags.backend === 'files') {
+    command.fail('usage', '--backend files cannot store backups in a restic repository', {hint: 'Leave --backend out'})
+  }
+
+  const storesFiles = hasRoot || hosted.length > 0 || namesFolder(flags['copy-to'])
   const wanted = flags.backend ?? (unsaved.password && 'restic')
   const choice = {...flags, backend: wanted, root, storesFiles, isAsked: init.isAsked, uid: environment.uid}
   // With --mount or on another system, the config file is for the autopilot's container, which has restic.
   const isForContainer = mount !== undefined || checkLinux(command.runtime.platform).isErr()
   const backend = isForContainer ? (wanted ?? 'restic') : await chooseBackend(command, choice, init.programs())
 
-  const choices = {context: context?.name, hosted, root, mount, backend, except, updates, timeZone: namedLocalZone()}
+  const choices = {context: context?.name, hosted, mount, backend, except, updates, timeZone: namedLocalZone()}
   const planned = await command.unwrap(draftSettings(init, draft, {...choices, ...unsaved}))
   const warnings = flags['skip-test'] ? [] : await requireDestinations(init, planned, hosted, diskSize)
   warnings.push(...(await confirmCopies(init, planned, flags)))
@@ -90,7 +96,8 @@ export async function writeNewFile(
     reportLargeMounts(init, hosted)
   }
 
-  const text = draftText(draft, {...choices, ...passwordChoices(init, root, flags, {isSaved: true}), channels})
+  const saved = command.unwrap(destinationChoices(flags, {...passwords, isSaved: true}))
+  const text = draftText(draft, {...choices, ...saved, channels})
   const settings = await command.unwrap(init.load({file, text}))
   await createFile(init, text)
   if (!flags['skip-test']) await prepareCopies(init, settings)
@@ -112,7 +119,7 @@ async function requireDestinations(
   const checked = fits.isErr() ? err(fits.error) : await checkDestinations(init, settings)
   if (checked.isOk()) return checked.value
 
-  const folders = compact(destinationsOf(settings).map(({backup}) => backup.root))
+  const folders = compact(destinationsOf(settings).map(({backup}) => localFolder(backup)))
   const free = diskSize === undefined ? await Promise.all(folders.map((folder) => freeSpace(folder))) : [diskSize]
   const failed = blameMounts(init, checked.error, hosted, Math.min(...compact(free)))
   const {hint = 'Fix the cause and try again, or add --skip-test'} = failed
@@ -134,18 +141,6 @@ async function confirmCopies(init: InitContext, settings: AutopilotSettings, fla
     yes: flags.yes === true,
   })
   return compact([unlisted])
-}
-
-/** Returns the choices that may need a repository password. New passwords are stored only with `isSaved`. */
-function passwordChoices(
-  {command, file}: InitContext,
-  root: string | undefined,
-  flags: AnswerFlags,
-  {isSaved}: {isSaved: boolean},
-): Pick<DraftChoices, 'copies' | 'password'> {
-  const passwords = {replaced: existingText(file), isSaved, environment: command.environment}
-  const password = rootPassword(root, flags, passwords)
-  return {password, copies: command.unwrap(copyEntriesOf(flags, passwords, flags.encrypt || password !== undefined))}
 }
 
 /** Marks the disks of the copy destinations, and creates their repositories. A failure only causes a warning. */

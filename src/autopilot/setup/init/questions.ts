@@ -9,6 +9,7 @@ import {exceptMatcher} from '../../config/guest-services.js'
 import {nameList} from '../../core/settings/notification.js'
 import {storageLabel} from '../../destinations/estimate/capacity.js'
 import {draftOf, needsOwnBackup} from '../../platforms/proxmox/discovery.js'
+import {namesFolder} from '../add/destination.js'
 import {diskChoices, storageChoices} from '../add/disks.js'
 import {
   copyDestinationQuestions,
@@ -25,12 +26,14 @@ import {spaceFor, type SetupFacts} from './space.js'
  * @param cluster undefined for a setup without Proxmox VE
  * @param fileQuestions the questions about applications and folders
  * @param refusal returns why the destinations among the answers cannot be used
+ * @param isRepository true for a `--root` that is encrypted anyway
  */
 export function initQuestions(
   cluster: SetupFacts | undefined,
   typed: Typed,
   fileQuestions: readonly Question[],
   refusal: (answers: Answers) => Promise<string | undefined>,
+  isRepository: (root: string | undefined) => boolean,
 ): Question[] {
   const except = (typed.flags['except'] ?? []) as string[]
   const isReadOnly = cluster?.coverage?.isReadOnly === true
@@ -51,13 +54,14 @@ export function initQuestions(
       ...encryptQuestion('backups'),
       when: (answers: Answers) =>
         answers['--backend']?.[0] !== 'files' &&
+        !isRepository(answers['--root']?.[0]) &&
         ((answers['--root'] ?? answers['--mount']) !== undefined || copiesToFolder(answers)),
     },
   ]
   return unanswered(questions, typed)
 }
 
-const copiesToFolder = (answers: Answers): boolean => /^[./~]/.test(answers['--copy-to']?.[0] ?? '')
+const copiesToFolder = (answers: Answers): boolean => namesFolder(answers['--copy-to']?.[0])
 
 async function copyChoices(cluster: SetupFacts | undefined, answers: Answers): Promise<Choice[]> {
   const storages = storageChoices(cluster?.storages ?? [], storageIn(answers) ?? cluster?.best)

@@ -4,7 +4,7 @@ import {declarationsOf, inline} from '../../config/draft.js'
 import {withServices} from '../../config/edit.js'
 import {isDefaultFile} from '../../config/load.js'
 import {refreshText} from '../../config/refresh.js'
-import {isInCluster} from '../../core/settings/target.js'
+import {isInCluster, localFolder} from '../../core/settings/target.js'
 import {AutopilotInventory} from '../../platforms/proxmox/discovery.js'
 import {offerSwitch} from './cluster.js'
 import type {InitContext} from './context.js'
@@ -42,7 +42,7 @@ export async function refreshFile(
     ? await command.unwrap((await command.unwrap(autopilot.cluster())).service(AutopilotInventory).changes(settings))
     : {added: [], gone: []}
 
-  const localRoot = init.isDeployed() || settings.deploy?.mount !== undefined ? undefined : settings.backup.root
+  const localRoot = init.isDeployed() || settings.deploy?.mount !== undefined ? undefined : localFolder(settings.backup)
   const freeBytes = localRoot === undefined ? undefined : await freeSpace(localRoot)
   const chosen = await offerExclusions(init, newOnHosts(settings, hosted), flags, freeBytes)
   const found = await excludeSnapshots(init, chosen, flags)

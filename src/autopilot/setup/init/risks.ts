@@ -2,7 +2,7 @@ import {homelab, prose} from '../../../domain/text/advice.js'
 import {reportSpace, reportUncovered} from '../../cli/output/findings.js'
 import {nameList} from '../../core/settings/notification.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
-import {isInCluster, storesFiles} from '../../core/settings/target.js'
+import {isInCluster, localFolder, storesFiles} from '../../core/settings/target.js'
 import {shortageText} from '../../destinations/estimate/capacity.js'
 import {StorageEstimates} from '../../destinations/estimate/storage.js'
 import type {AutopilotDraft} from '../../platforms/proxmox/discovery.js'
@@ -75,7 +75,7 @@ async function warnIfNoSpace(init: InitContext, storage: string | undefined, exc
 export async function reportFileSpace(init: InitContext, settings: AutopilotSettings): Promise<void> {
   const {command} = init
   await reportUncovered(command, await uncoveredData(settings.services, init.programs()))
-  if (settings.backup.root === undefined || settings.deploy?.mount !== undefined) return
+  if (localFolder(settings.backup) === undefined || settings.deploy?.mount !== undefined) return
 
   const services = settings.services.filter((service) => service.backup && !isInCluster(service))
   if (services.length === 0) return

@@ -9,7 +9,7 @@ import {backupVerdict, copyVerdict, serviceStatus} from '../../backup/catalog/st
 import {dashboardLogin, type DashboardLogin} from '../../cli/login-link.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {KIT_PAGE} from '../../core/secret-paths.js'
-import {copyTargets} from '../../core/settings/target.js'
+import {copyTargets, storesFiles} from '../../core/settings/target.js'
 import {LOGIN_LINK_MINUTES} from '../../server/dashboard/access/login-codes.js'
 import {chooseProgram} from '../deploy/program.js'
 import {hasSystemd, hasUnit} from '../install/install.js'
@@ -76,7 +76,7 @@ export async function askStartPlan(
   ]
   // A container could not see a backup folder on this machine.
   const {backup, monitoring} = autopilot.settings
-  if (monitoring.cluster && backup.root === undefined && (await hasProgram(command))) {
+  if (monitoring.cluster && !storesFiles(backup) && (await hasProgram(command))) {
     daemons.push({value: 'deploy', text: 'On the cluster', details: 'in a small container of its own'})
   }
 

@@ -27,7 +27,8 @@ export interface Written {
  */
 export function writtenOf(settings: AutopilotSettings, draft: AutopilotDraft | undefined, hosted: number): Written {
   const {backup, file} = settings
-  const root = containerDisk(settings) ?? backup.root
+  const root =
+    containerDisk(settings) ?? (backup.repository === undefined ? backup.root : withoutLogin(backup.repository))
   const {services: guests = [], storage} = draft ?? {}
   const used = [storage, ...guests.map((guest) => guest.job?.storage ?? guest.storage)]
   const storages = [...new Set(used.filter((name) => name !== undefined))]

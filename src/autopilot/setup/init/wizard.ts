@@ -1,5 +1,6 @@
 import type {Typed} from '../../../cli/ask-missing.js'
 import type {Answers, Question} from '../../../cli/terminal/questions.js'
+import {defined} from '../../../domain/defined.js'
 import {byVmid} from '../../../domain/guest.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
@@ -9,10 +10,11 @@ import {existingText} from '../../config/load.js'
 import {localPath} from '../../core/programs/paths.js'
 import {StorageEstimates} from '../../destinations/estimate/storage.js'
 import {AutopilotInventory, draftOf, needsOwnBackup} from '../../platforms/proxmox/discovery.js'
+import {namesFolder, parseRoot} from '../add/destination.js'
 import {refusalOf} from '../add/questions.js'
-import {copyEntriesOf} from './choices.js'
 import {guestDiskStorages, type DiskFacts} from './container-disk.js'
 import type {InitContext} from './context.js'
+import {destinationChoices} from './destinations.js'
 import {checkDestinations, draftSettings} from './draft.js'
 import {fileQuestions} from './file-questions.js'
 import type {InitFlags} from './flags.js'
@@ -49,8 +51,13 @@ export async function prepareWizard(init: InitContext, typed: Typed): Promise<Wi
   let found = command.unwrap(await findOnHosts(init, flags))
   const servicesOn: Wizard['servicesOn'] = (hosts) => (hosts === undefined ? [] : found)
   const chosen = (answers: Answers) => withoutMounts(servicesOn(answers['--host']), answers['--exclude-mount'] ?? [])
-  const freeIn = async (root: string | undefined) =>
-    root === undefined ? undefined : freeSpace(localPath(root, command.environment))
+  const rootOf = (root: string | undefined) =>
+    root === undefined ? undefined : parseRoot(root, command.environment).unwrapOr(undefined)
+  const freeIn = async (typedRoot: string | undefined) => {
+    const root = rootOf(typedRoot)
+    return root?.key === 'root' ? freeSpace(root.address) : undefined
+  }
+
   let freeInRoot = await freeIn(flags.root)
 
   const canDeploy = clusterFacts !== undefined && clusterFacts.coverage?.isReadOnly !== true
@@ -71,8 +78,12 @@ export async function prepareWizard(init: InitContext, typed: Typed): Promise<Wi
     },
     refusal: (answers) => refusal(init, clusterFacts, answers, chosen(answers)),
   })
-  const questions = initQuestions(clusterFacts, typed, files, (answers) =>
-    refusal(init, clusterFacts, answers, chosen(answers)),
+  const questions = initQuestions(
+    clusterFacts,
+    typed,
+    files,
+    (answers) => refusal(init, clusterFacts, answers, chosen(answers)),
+    (root) => rootOf(root)?.repository !== undefined,
   )
   return {questions, clusterFacts, servicesOn}
 }
@@ -120,24 +131,28 @@ async function refusal(
 ): Promise<string | undefined> {
   const {command, file} = init
   const {environment} = command
-  const [typedRoot] = answers['--root'] ?? []
-  const root = typedRoot && localPath(typedRoot, environment)
+  const flags = defined({
+    root: answers['--root']?.[0],
+    'copy-to': answers['--copy-to']?.[0],
+    'environment-file': answers['--environment-file']?.[0],
+  })
   const passwords = {replaced: existingText(file), isSaved: false, environment}
-  const copies = copyEntriesOf({'copy-to': answers['--copy-to']?.[0]}, passwords)
+  const destinations = destinationChoices(flags, passwords)
 
   const machine = await init.checkThisMachine()
-  const copiesToFolder = /^[./~]/.test(answers['--copy-to']?.[0] ?? '')
+  const copiesToFolder = namesFolder(answers['--copy-to']?.[0])
   if (copiesToFolder && answers['--mount'] !== undefined) {
     return 'The container cannot see folders on this machine. Enter a server'
   }
 
   if (copiesToFolder && machine.isErr()) return refusalOf(machine)
-  if (copies.isErr() || answers['--skip-test'] !== undefined) return refusalOf(copies)
+  if (destinations.isErr() || answers['--skip-test'] !== undefined) return refusalOf(destinations)
 
   const folders = (answers['--folder'] ?? []).map((folder) => folderService(localPath(folder, environment)))
   const draft = clusterFacts && draftOf(clusterFacts, (answers['--storage'] ?? answers['--fallback-storage'])?.[0], [])
   // The backend is chosen later. It changes only the warnings, which are shown after the last question.
-  const choices = {hosted: [...onHosts, ...folders], root, backend: 'files', copies: copies.value} as const
+  const backend = destinations.value.password === undefined ? 'files' : 'restic'
+  const choices = {...destinations.value, hosted: [...onHosts, ...folders], backend} as const
   const settings = await draftSettings(init, draft, choices)
   return refusalOf(settings.isOk() ? await checkDestinations(init, settings.value) : settings)
 }

@@ -8,24 +8,23 @@ import {AddCommand, addFlags, checkName, type Addition} from '../../../autopilot
 import {
   checkNewAddress,
   destinationName,
-  parseDestination,
   PendingPassword,
   rateText,
   REMOVABLE_MAX_AGE,
   retentionSetting,
   shouldEncrypt,
   stepAfterCopy,
-  type CopyAddress,
 } from '../../../autopilot/setup/add/copy.js'
 import {checkDestination, prepareDestination} from '../../../autopilot/setup/add/destination-check.js'
+import {parseDestination, type DestinationAddress} from '../../../autopilot/setup/add/destination.js'
 import {copyChoices} from '../../../autopilot/setup/add/disks.js'
 import {confirmExistingCopies} from '../../../autopilot/setup/add/existing-copies.js'
 import {copyQuestions, refusalOf} from '../../../autopilot/setup/add/questions.js'
+import {environmentFileFlag, repositoryPassword} from '../../../autopilot/setup/add/repository-password.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {bandwidthFlag, confirmFlags, ageTextFlag, textFlag, textsFlag} from '../../../cli/flags.js'
 import {keepFlags, retentionOf} from '../../../cli/storage/keep-flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
-import {secretFrom} from '../../../cli/terminal/secret.js'
 import {formatRetention} from '../../../domain/backup/retention.js'
 import {defined} from '../../../domain/defined.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
@@ -41,7 +40,7 @@ export default class AutopilotAddCopy extends AddCommand {
   static override description = [
     'Checks that the destination is writable, large enough and outside the files to back up. Then prepares it, and adds it to the config file. The autopilot then copies each new backup there. The command warns if a folder is on the same disk as the backups.',
     'Copying VMs and containers to a folder or restic repository needs SSH access to the nodes, which the command also tests. To leave the guests out, select other services with --service.',
-    'Copies in a remote repository are always encrypted, and so are copies of encrypted backups unless you pass --no-encrypt. Without --password-file, the command generates the password. Print the recovery kit afterwards, because you cannot restore encrypted copies without the password.',
+    'Copies in a remote repository are always encrypted, and so are copies of encrypted backups unless you pass --no-encrypt. The command asks for the password of an existing repository, and generates one for a new repository, unless you pass --password-file. Print the recovery kit afterwards, because you cannot restore encrypted copies without the password.',
     `The --keep flags replace the default retention policy, ${formatRetention(DEFAULT_RETENTION)}. If the policy would delete copies that are already at the destination, the command asks first.`,
     `Verification ${DOWNLOAD_COST}.`,
   ].join('\n\n')
@@ -65,15 +64,12 @@ export default class AutopilotAddCopy extends AddCommand {
         'Encrypt the copies in a folder with a password that is not on its disk. Default: if the backups are encrypted.',
     }),
     'password-file': textFlag('Read the repository password from this file (- for stdin). Implies --encrypt.', 'FILE'),
-    'environment-file': textFlag('File with credentials for restic, one NAME=value per line.', 'FILE'),
+    'environment-file': environmentFileFlag,
     rate: bandwidthFlag({description: 'Bandwidth limit (bwlimit) per second, e.g. 5MiB. Default: no limit.'}),
     ...keepFlags,
     ...addFlags,
     ...confirmFlags,
   }
-
-  /** The password from `--password-file`, which can be read only once if it comes from stdin. */
-  private password: Secret | undefined
 
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
     if (typed.args['destination'] !== undefined) return []
@@ -88,7 +84,8 @@ export default class AutopilotAddCopy extends AddCommand {
       if (encrypts.isErr()) return refusalOf(encrypts)
 
       // The name is asked later, and a taken one must not count against the destination.
-      const {addition} = await this.additionOf(copy.value, {...(typed.flags as CopyFlags), name: 'new-destination'})
+      const trial = {...(typed.flags as CopyFlags), name: 'new-destination'}
+      const {addition} = await this.additionOf(copy.value, trial, undefined)
       return this.refusal(addition, typed.flags)
     }
 
@@ -99,7 +96,9 @@ export default class AutopilotAddCopy extends AddCommand {
   async run() {
     const {args, flags} = await this.parse(AutopilotAddCopy)
     const copy = this.unwrap(parseDestination(args.destination, this.environment))
-    const {addition, generated, services} = await this.additionOf(copy, flags)
+    const request = {destination: copy, flag: '--password-file', file: flags['password-file'], flags} as const
+    const password = await repositoryPassword(this, this.programs, request)
+    const {addition, generated, services} = await this.additionOf(copy, flags, password)
     // A generated password opens no existing copies.
     const unlisted = generated === undefined ? await this.confirmRetention(addition, flags) : undefined
     const result = await this.add(addition, flags)
@@ -131,19 +130,15 @@ export default class AutopilotAddCopy extends AddCommand {
     })
   }
 
-  private async additionOf(copy: CopyAddress, flags: CopyFlags) {
-    const {'environment-file': variables, 'password-file': passwordFile} = flags
-    const {address, key} = copy
+  private async additionOf(copy: DestinationAddress, flags: CopyFlags, given: Secret | undefined) {
+    const {'environment-file': variables} = flags
+    const {address, key, repository = address} = copy
     const name = flags.name ?? destinationName(copy)
     const {settings} = await this.open()
     const encrypts = this.unwrap(shouldEncrypt(copy, flags, settings))
     if (key === 'root') this.refuseIfDeployed(address, 'Use a restic URL such as sftp:USER@HOST:/PATH, or a storage')
     if (key === 'root') this.unwrap(await this.checkThisMachine())
-    if (passwordFile !== undefined) {
-      this.password ??= await this.unwrap(secretFrom('--password-file', passwordFile, this.runtime))
-    }
 
-    const given = this.password
     const generated = encrypts && given === undefined ? new PendingPassword(address, this.environment) : undefined
     const backedUp = settings.services.filter(({backup}) => backup)
     const services = flags.service === undefined ? backedUp : await this.named(backedUp, flags.service)
@@ -162,7 +157,7 @@ export default class AutopilotAddCopy extends AddCommand {
       name,
       secrets: defined({repository_password: given ?? generated?.value}),
       insertions(current, secretKeys) {
-        const entry = {name, [encrypts ? 'repository' : key]: address, ...secretKeys, ...options}
+        const entry = {name, ...(encrypts ? {repository} : {[key]: address}), ...secretKeys, ...options}
         return checkNewAddress(current, copy)
           .andThen(() => checkName('destination', name, destinationsOf(current)))
           .map(() => [{keys: ['backup', 'copies'], value: [entry]}])

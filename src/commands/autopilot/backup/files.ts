@@ -42,7 +42,7 @@ export default class AutopilotBackupFiles extends AutopilotCommand {
     }
 
     const context = {command: this, autopilot, service: service!, flags}
-    const backup = await chosenBackup(context)
+    const backup = await chosenBackup(context, {withExternal: true})
     const wanted = flags.path
     const files = await this.unwrap(
       withCopies(context, backup, (replica) =>

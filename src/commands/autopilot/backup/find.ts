@@ -1,5 +1,6 @@
 import {Args} from '@oclif/core'
 import {backupWarnings, shortBackupId} from '../../../autopilot/backup/catalog/selection.js'
+import {isExternalBackup} from '../../../autopilot/backup/external.js'
 import {removedServices} from '../../../autopilot/backup/removed.js'
 import {warnAboutLosses} from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
@@ -30,7 +31,7 @@ const asDay = (time: unknown): string => formatDate(String(time))
 export default class AutopilotBackupFind extends AutopilotCommand {
   static override summary = 'Search all backups for a file, by its name.'
   static override description = [
-    'Lists each version of the matching files, with the newest backup that has it. Deleted files come first. Copies are searched too, but not the disks of VMs and containers.',
+    'Lists each version of the matching files, with the newest backup that has it. Deleted files come first. Copies and your own restic snapshots are searched too, but not the disks of VMs and containers.',
     'A plain word matches any part of a name, in any case. A pattern with *, ? or […] matches a whole name; put it in quotes. With a slash, the whole path is searched.',
     'If a backup cannot be read, the command names it, and exits with code 9.',
   ].join('\n\n')
@@ -64,7 +65,7 @@ export default class AutopilotBackupFind extends AutopilotCommand {
       this.progress.start(`search the backups of ${service.name}`)
       const onProgress = (number: number, total: number): void =>
         this.progress.update(`search the backups of ${service.name}`, (number - 1) / total, `${number} of ${total}`)
-      const found = await this.unwrap(searchFiles(autopilot, service, pattern, {onProgress}))
+      const found = await this.unwrap(searchFiles(autopilot, service, pattern, {onProgress, withExternal: true}))
       for (const text of [...found.gaps, ...found.warnings]) await this.warning(`${service.name}: ${text}`)
       if (found.gaps.length > 0) this.endWith(EXIT_CODES.partial)
 
@@ -82,6 +83,7 @@ export default class AutopilotBackupFind extends AutopilotCommand {
         {key: 'service', whole: true, default: rows.some(({service}) => service !== owner?.name)},
         {key: 'backup', whole: true, format: (id) => shortBackupId(String(id))},
         {key: 'place', header: 'COPY IN', whole: true, default: rows.some(({place}) => place !== undefined)},
+        {key: 'from', default: rows.some(({isExternal}) => isExternal)},
         {key: 'backupCreatedAt', header: 'BACKED UP', format: asTime, terminal: {default: false}},
         {key: 'modifiedAt', header: 'MODIFIED', format: asTime, whole: true, terminal: {format: asDay}},
         {key: 'sizeBytes', header: 'SIZE', format: asBytes, align: 'right', whole: true},
@@ -129,10 +131,11 @@ export default class AutopilotBackupFind extends AutopilotCommand {
     const {backup, isDeleted, path} = match
     for (const doubt of backupWarnings(backup, autopilot.timing.now(), backup.place)) await this.warning(doubt)
 
-    if (!isDeleted) await warnAboutLosses({command: this, autopilot, service}, backup)
+    const isExternal = isExternalBackup(backup)
+    if (!isDeleted && !isExternal) await warnAboutLosses({command: this, autopilot, service}, backup)
 
     const {cwd} = this.runtime
-    const isPutBack = isDeleted && canPutBack(autopilot, service, match)
+    const isPutBack = isDeleted && !isExternal && canPutBack(autopilot, service, match)
     const to = isPutBack ? undefined : unusedFolder(autopilot, service, cwd)
     const command = restoreLine(service.name, backup.id, {from: backup.place, path, to}, cwd)
     return prose`${isPutBack ? 'To put the first one back' : 'To restore the first one to a new folder'}: ${command}`
@@ -149,6 +152,6 @@ function rowOf({backup, isDeleted, modifiedAt, path, sizeBytes, type}: Match) {
     isDeleted,
     backup: backup.id,
     backupCreatedAt: new Date(backup.time).toISOString(),
-    ...defined({place: backup.place}),
+    ...defined({place: backup.place, from: backup.from, isExternal: isExternalBackup(backup) || undefined}),
   }
 }

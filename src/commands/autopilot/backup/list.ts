@@ -21,7 +21,7 @@ import {fanOut} from '../../../services/operation/fan-out.js'
 export default class AutopilotBackupList extends AutopilotCommand {
   static override summary = 'List backups, newest first.'
   static override description =
-    'The state is "problem" if a backup has failed a test, or has a database or store that changed while it was read. The HELD BY column names the findings that exempt a backup from retention. The value "comparison" means that files have started to disappear, so this earlier backup is kept for comparison. "protected" means that you have protected it.'
+    'The state is "problem" if a backup has failed a test, or has a database or store that changed while it was read. The HELD BY column names the findings that exempt a backup from retention. The value "comparison" means that files have started to disappear, so this earlier backup is kept for comparison. "protected" means that you have protected it. Snapshots that you made with restic itself are marked "not ours", and are never copied or deleted.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> photos']
   static override hiddenAliases = ['autopilot:backup:ls']
   static override args = serviceArgs
@@ -46,7 +46,8 @@ export default class AutopilotBackupList extends AutopilotCommand {
     const unsearched = new Set<string>()
     // Scan the primary destination first, because the copy destinations are compared with it.
     for (const targets of [primaries, copies]) {
-      const list = (target: BackupTarget) => listBackups(autopilot, target, {batch, withOthers: targets === primaries})
+      const list = (target: BackupTarget) =>
+        listBackups(autopilot, target, {batch, withExternal: true, withOthers: targets === primaries})
       for (const [index, listed] of (await fanOut(targets, ({name}) => name, list, {parallel: 4})).entries()) {
         if (!listed.ok) {
           await this.warning(
@@ -75,14 +76,15 @@ export default class AutopilotBackupList extends AutopilotCommand {
       backups.some((copy) => copy.id === id && copy.place !== undefined && copy.from === undefined)
     const rows = backups
       .filter((backup) => !isListedAsCopy(backup))
-      .map(({from, heldBy, id, notes, place, reason, run, service, sizeBytes, state, time}) => ({
+      .map(({externalPaths, from, heldBy, id, notes, place, reason, run, service, sizeBytes, state, time}) => ({
         service,
         createdAt: new Date(time).toISOString(),
-        sizeBytes,
+        // Before version 0.17, restic records no size.
+        ...defined({sizeBytes: externalPaths !== undefined && sizeBytes === 0 ? undefined : sizeBytes}),
         state,
         id,
         run,
-        ...defined({reason, from, place, heldBy, notes}),
+        ...defined({reason, from, place, heldBy, notes, isExternal: externalPaths && true}),
       }))
     for (const hint of compact(primaries.map((target) => formerAddressHint(autopilot, target)))) this.note(hint)
 

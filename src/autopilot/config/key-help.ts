@@ -27,7 +27,9 @@ export function describeKeys(path: Path = []): KeyHelp[] {
  */
 export function keyMatchesRemedy(unknown: string, path: Path): string | undefined {
   const section = sectionOf(path[0] === 'global' ? path.slice(1) : path)
-  const [best, ...others] = searchKeys(describeKeys(), {unknown, section})
+  // Outside a series of snapshots, a key such as `keep` is meant for backups.
+  const keys = describeKeys().filter((key) => key.section !== 'snapshots[]' || key.section === section)
+  const [best, ...others] = searchKeys(keys, {unknown, section})
   if (best === undefined) return undefined
 
   const nameOf = (key: KeyHelp) => (key.section === section ? key.name : keyPath(key))

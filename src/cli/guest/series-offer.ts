@@ -5,7 +5,7 @@ import type {BaseCommand} from '../base-command.js'
 
 export const deleteSeriesFlag = {
   'delete-series': Flags.boolean({
-    description: 'Delete the snapshots of a series (rolling snapshots) where they are in the way.',
+    description: 'Delete what an autopilot series has taken of a guest, if it is in the way.',
   }),
 }
 

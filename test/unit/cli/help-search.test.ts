@@ -74,7 +74,8 @@ describe('searching the help for an unknown word', () => {
   for (const [typed, key] of Object.entries({
     retention: 'backup.retention',
     'set retention': 'backup.retention',
-    keep: 'backup.retention.keep_last',
+    keep: 'snapshots[].keep',
+    'keep-last': 'backup.retention.keep_last',
     policy: 'backup.retention',
     bandwidth: 'backup.copies[].rate',
     limit: 'backup.copies[].rate',

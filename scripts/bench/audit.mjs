@@ -12,8 +12,9 @@ const RECORD_PEAK = `process.on('exit', () => require('fs').writeFileSync('peak-
 
 export const AUDIT_TARGETS = {'requests per guest': 3, 'peak memory in MiB': 150}
 
-function largeCluster() {
-  const guests = Array.from({length: GUESTS}, (_, index) => {
+/** Returns the parts of a fixture for VMs that one job backs up. */
+export function backedUpCluster({backupsPerGuest, guests: count, mailto}) {
+  const guests = Array.from({length: count}, (_, index) => {
     const vmid = 1000 + index
     const config = {
       agent: '1',
@@ -30,7 +31,7 @@ function largeCluster() {
     all: 1,
     storage: 'nas',
     compress: 'zstd',
-    mailto: 'admin@homelab.test',
+    ...(mailto && {mailto}),
     'notes-template': '{{guestname}}',
   }
   return {
@@ -40,13 +41,14 @@ function largeCluster() {
       {storage: 'disks', type: 'lvmthin', content: ['images'], totalBytes: 1e13},
       {...share, storage: 'nas', content: ['backup'], totalBytes: 1e14},
     ],
-    backupJobs: [{id: 'nightly', schedule: '02:00', pastRuns: BACKUPS_PER_GUEST, options}],
+    backupJobs: [{id: 'nightly', schedule: '02:00', pastRuns: backupsPerGuest, options}],
   }
 }
 
 /** Returns the name and value of each measure. Throws unless the audit finds every guest healthy. */
 export async function benchAudit({environment, homelab, root, scratch}) {
-  const {counts, env, simulator} = await startCountedCluster({environment, root}, largeCluster())
+  const cluster = backedUpCluster({backupsPerGuest: BACKUPS_PER_GUEST, guests: GUESTS, mailto: 'admin@homelab.test'})
+  const {counts, env, simulator} = await startCountedCluster({environment, root}, cluster)
   try {
     fs.writeFileSync(path.join(scratch, 'record-peak.cjs'), RECORD_PEAK)
     const args = ['--require', './record-peak.cjs', homelab, 'proxmox', 'backup', 'audit', '--json']

@@ -10,6 +10,7 @@
  *     npm run bench -- tasks             the mean wait after a task has ended, for tasks of 5 to 40 seconds
  *     npm run bench -- changes           the time and memory to compare two backups of a million files
  *     npm run bench -- updates           `update --check` with 5 and 50 projects, and with 20,000 tags (needs root)
+ *     npm run bench -- scale             the growth of CPU time with ten times the guests, services and archives (Linux)
  *     npm run bench -- transfer          `backup download` and `backup upload` of 1 GiB, compared with scp and sha256sum
  *     npm run bench -- pause             the pause of a container with a 200 MB and a 2 GB mount (only if named; needs root)
  *     npm run bench -- backups           the cost of backups and of the daemon, as a Markdown table (Linux, 45 minutes)
@@ -19,7 +20,7 @@
  *     npm run bench -- --check           exit 1 if a measurement is over its target
  *     npm run bench -- --runs 31         client: more runs for steadier medians (default: 15)
  *     npm run bench -- --against COMMIT  client: only `vm list`, alternating with the version at that commit
- *     npm run bench -- --scale 0.05      backups and transfer: smaller data for a quick trial; the targets assume scale 1
+ *     npm run bench -- --scale 0.05      backups, scale and transfer: smaller data for a quick trial; the targets assume scale 1
  *
  * RESTIC=PATH chooses another restic, and APP=PATH another bin/run.js for `backups`. BIN=PATH gives `many-files` and
  * `guests` a standalone binary, which they otherwise build.
@@ -42,6 +43,7 @@ import {benchDiff, MAX_REQUESTS_PER_GUEST} from './diff.mjs'
 import {secondsOfTimes} from './lab.mjs'
 import {benchPause} from './pause.mjs'
 import {benchPlacement} from './placement.mjs'
+import {benchScale, MAX_GROWTH} from './scale.mjs'
 import {certificate, recordingProxy, serve} from './servers.mjs'
 import {benchSimulator} from './simulator.mjs'
 import {benchTasks, TASK_TARGETS} from './tasks.mjs'
@@ -382,6 +384,14 @@ async function taskWaits() {
   console.log(`\nThe wait after a task has ended, for tasks of 5 to 40 seconds\n\n${table(rows)}`)
 }
 
+async function growth(scale) {
+  const measured = await benchScale(root, scale)
+  missed += measured.filter((row) => row.at(-1) > MAX_GROWTH).length
+  const rows = measured.map(([name, ...numbers]) => [name, ...numbers.map((number) => number.toFixed(2))])
+  const header = ['', 'usual', 'ten times', 'ratio']
+  console.log(`\nCPU seconds (target: a ratio of at most ${MAX_GROWTH})\n\n${table([header, ...rows])}`)
+}
+
 function updateChecks() {
   if (process.getuid?.() !== 0) {
     console.log('\nupdate --check is left out: a Docker daemon needs root')
@@ -466,6 +476,7 @@ async function main() {
     'tasks',
     'changes',
     'updates',
+    'scale',
     'transfer',
     'backups',
   ]
@@ -489,6 +500,7 @@ async function main() {
   }
 
   if (chosen.includes('updates')) updateChecks()
+  if (chosen.includes('scale')) await growth(scale)
   if (chosen.includes('transfer')) missed += await benchTransfer(scale)
   if (chosen.includes('pause')) {
     const pauses = benchPause()

@@ -42,6 +42,15 @@ for (const owner of ['job', 'autopilot'] as const) {
       expect(JSON.stringify(await statusOf('wiki'))).not.to.contain('disk-excluded')
     })
 
+    it('a repeated status asks only about the guest that has a finding', async () => {
+      await lab.post(`/nodes/pve1/qemu/${VMIDS.wiki}/config`, {scsi2: 'local-lvm:4,backup=0'})
+      await lab.night()
+      await statusOf('wiki')
+      const {stderr} = await lab.run('autopilot', 'status', '--debug')
+      const asked = stderr.match(/\/(?:qemu|lxc)\/\d+\/config|extractconfig/g) ?? []
+      expect([...new Set(asked)]).to.deep.equal([`/qemu/${VMIDS.wiki}/config`])
+    })
+
     for (const topic of ['proxmox', 'autopilot']) {
       it(`the first backup ends the note that "${topic} backup test" found none`, async () => {
         await createBlog()

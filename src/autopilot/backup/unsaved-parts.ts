@@ -42,7 +42,7 @@ export function newestComponents(
   {catalog, settings}: Pick<Autopilot, 'catalog' | 'settings'>,
   service: ServiceSettings,
 ): readonly Component[] | undefined {
-  for (const replica of catalog.eachReplica(primaryTarget(settings, service))) {
+  for (const replica of catalog.replicas(primaryTarget(settings, service))) {
     const {components} = replica.receipt
     if (components !== undefined && assess(replica).condition !== 'missing') return components
   }

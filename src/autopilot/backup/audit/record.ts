@@ -117,7 +117,7 @@ function withService(autopilot: Autopilot, subject: GuestFacts, recorded: readon
     return {...subject, service: defined({isScheduled: false, droppedDisks, maxAgeMs})}
   }
 
-  const [newest] = catalog.eachReplica(primaryTarget(settings, service))
+  const [newest] = catalog.replicas(primaryTarget(settings, service))
   const storage =
     parseBackupVolume(newest?.receipt.id ?? '')?.storage ??
     service.storage ??

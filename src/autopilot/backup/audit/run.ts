@@ -210,7 +210,7 @@ function digestOfCauses(autopilot: Autopilot, facts: DependentFacts): string {
   // The backup of a folder can answer a mount that vzdump leaves out.
   const others = openFaults(autopilot).some(({isOmission}) => isOmission) ? settings.services : []
   const newest = others.map((service) => {
-    const [replica] = isInCluster(service) ? [] : catalog.eachReplica(primaryTarget(settings, service))
+    const [replica] = isInCluster(service) ? [] : catalog.replicas(primaryTarget(settings, service))
     return replica?.receipt.id
   })
   return digest([canonicalText(facts), newest])
@@ -224,7 +224,7 @@ function guestTargets({settings}: Autopilot): BackupTarget[] {
 function evidenceOf(autopilot: Autopilot, {guests, nodes, storages}: ClusterResources): string {
   const {catalog, testRecord} = autopilot
   const scans = guestTargets(autopilot).map((target) => {
-    const [newest] = catalog.eachReplica(target)
+    const [newest] = catalog.replicas(target)
     const findings = catalog.openFindings(target.service.name).map(({id}) => id)
     const isListed = catalog.scan(target)?.failure === undefined
     return [isListed, newest?.receipt.id, newest && assess(newest).condition, findings]

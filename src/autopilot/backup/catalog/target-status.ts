@@ -33,7 +33,7 @@ export function targetStatus({catalog, settings}: CatalogView, target: BackupTar
   const offlineMs = plannedOfflineMs(settings, target, now)
   let latest: Verdict | undefined
   let newest: Receipt | undefined
-  for (const replica of catalog.eachReplica(target)) {
+  for (const replica of catalog.replicas(target)) {
     const current = verdict(replica, now, offlineMs)
     if (current.condition !== 'missing') latest ??= current
     if (!isUsable(current)) continue

@@ -70,7 +70,15 @@ export function problemOf({components = [], findings = []}: Receipt): string | u
  * Derives the condition of a backup from its check results, regardless of their age. A damaged backup counts as intact
  * again only after a read that matches its recorded size and checksum, or after a restore test if it was stored wrong.
  */
-export function assess({observations, receipt}: Replica): Assessment {
+export function assess(replica: Replica): Assessment {
+  const assessment = ASSESSED.get(replica) ?? assessAnew(replica)
+  ASSESSED.set(replica, assessment)
+  return assessment
+}
+
+const ASSESSED = new WeakMap<Replica, Assessment>()
+
+function assessAnew({observations, receipt}: Replica): Assessment {
   let data: Assessment = {
     condition: 'unverified',
     reason: `backup ${receipt.id} has not been verified yet`,

@@ -1,5 +1,6 @@
 import {createHash} from 'node:crypto'
 import {compact} from '../../../domain/compact.js'
+import {memoize} from '../../../domain/memoize.js'
 import {isInFuture} from '../../../domain/time/clock.js'
 import type {Listing, OwningJob} from '../drivers/destination.js'
 import type {BackupTarget} from '../settings/target.js'
@@ -48,6 +49,13 @@ export interface Owner {
   readonly isUnscheduled?: true | undefined
 }
 
+interface ScanRow {
+  /** The digest of the destination's settings. */
+  readonly settings: string
+  readonly text: string
+  readonly scan: Scan | undefined
+}
+
 export const CATALOG_TABLES = ['replicas', 'scans', 'findings', 'histories']
 
 /** A full verification of a backup makes its earlier check results obsolete. Only this many of them are kept. */
@@ -64,7 +72,7 @@ export class Catalog {
    */
   private readonly repeatedScans = new Map<
     string,
-    {readonly target: BackupTarget; readonly recorded: string; readonly text: string}
+    {readonly target: BackupTarget; readonly recorded: string; readonly text: string; readonly scan: Scan | undefined}
   >()
   private scanBatches = 0
 
@@ -79,12 +87,12 @@ export class Catalog {
    */
   scan(target: BackupTarget): Scan | undefined {
     const row = this.scanRow(target)
-    if (row?.['settings'] !== settingsDigest(target)) return undefined
+    if (row?.settings !== settingsDigest(target)) return undefined
 
     const repeated = this.repeatedScans.get(target.name)
     // Use the backup listing in memory only if its database row is unchanged. A changed row means that another process
     // has stored a newer listing.
-    return parseJson<Scan>(repeated !== undefined && repeated.recorded === row['scan'] ? repeated.text : row['scan'])
+    return repeated?.recorded === row.text ? repeated.scan : row.scan
   }
 
   /**
@@ -139,7 +147,12 @@ export class Catalog {
     const text = JSON.stringify({...scan, ...(isUnsigned && {isUnsigned})})
     const isRepeated = before !== undefined && text === JSON.stringify({...before, at, seenAt: scan.seenAt})
     if (isRepeated && this.scanBatches > 0) {
-      this.repeatedScans.set(target.name, {target, recorded: String(this.scanRow(target)?.['scan']), text})
+      this.repeatedScans.set(target.name, {
+        target,
+        recorded: String(this.scanRow(target)?.text),
+        text,
+        scan: parseJson<Scan>(text),
+      })
       return
     }
 
@@ -153,32 +166,18 @@ export class Catalog {
    * counts. Backups with a date in the future come last, because their real age is unknown.
    */
   replicas(target: BackupTarget): Replica[] {
-    return [...this.eachReplica(target)]
-  }
-
-  /**
-   * Yields a service's recorded backups at a destination, newest first. They are read lazily, because a status needs
-   * only the newest few.
-   */
-  *eachReplica(target: BackupTarget): Generator<Replica> {
     const scan = this.scan(target)
-    if (scan === undefined && this.scanRow(target) !== undefined) return
+    if (scan === undefined && this.scanRow(target) !== undefined) return []
 
     // The address and disk ID are empty if a backup was recorded before its destination could be listed.
     const sql = `select replica from replicas where service = ? and destination = ?
       and address in ('', coalesce(?, address)) and medium in ('', coalesce(?, medium))
       order by time desc, id`
     const values = [...this.key(target), scan?.address ?? null, scan?.medium ?? null]
-    const replicas = this.database.cached(['replicas'], parseReplica, sql, ...values)
+    const replicas = withScan(this.database.cached(['replicas'], parseReplica, sql, ...values), scan)
     const now = this.now()
-    const scanned = observationsOf(scan)
-    for (const isAhead of [false, true]) {
-      for (const replica of replicas) {
-        if (isInFuture(replica.receipt.time, now) === isAhead) {
-          yield {...replica, observations: [...replica.observations, ...scanned]}
-        }
-      }
-    }
+    const firstPast = replicas.findIndex(({receipt}) => !isInFuture(receipt.time, now))
+    return firstPast <= 0 ? [...replicas] : [...replicas.slice(firstPast), ...replicas.slice(0, firstPast)]
   }
 
   /**
@@ -259,8 +258,12 @@ export class Catalog {
 
   /** Returns the findings (problems and notices reported to the user), including acknowledged ones, oldest first. */
   findings(service?: string): StoredFinding[] {
-    const sql = 'select finding from findings where service = coalesce(?, service)'
-    return compact(this.database.all(sql, service ?? null).map((row) => parseJson<FindingRecord>(row['finding'])))
+    const sql = `select finding from findings ${service === undefined ? '' : 'where service = ?'} order by rowid`
+    return compact(
+      this.database
+        .all(sql, ...(service === undefined ? [] : [service]))
+        .map((row) => parseJson<FindingRecord>(row['finding'])),
+    )
       .map((record) => fromRecord(withAdvice(record)))
       .sort((a, b) => a.openedAt - b.openedAt)
   }
@@ -307,9 +310,9 @@ export class Catalog {
     return [...this.openFindings(service).flatMap(({holds = []}) => holds), ...baselines]
   }
 
-  private scanRow(target: BackupTarget) {
+  private scanRow(target: BackupTarget): ScanRow | undefined {
     const sql = 'select settings, scan from scans where service = ? and destination = ?'
-    return this.database.get(sql, ...this.key(target))
+    return this.database.cached(['scans'], parseScanRow, sql, ...this.key(target))[0]
   }
 
   /**
@@ -326,8 +329,29 @@ export class Catalog {
  */
 function settingsDigest({destination, service}: BackupTarget): string {
   const {backend, path, repository, root, server, storage} = destination.backup
-  const settings = JSON.stringify([backend, path, repository, root, server, storage, service.storage])
-  return createHash('sha256').update(settings).digest('base64url')
+  return digestOf(JSON.stringify([backend, path, repository, root, server, storage, service.storage]))
+}
+
+const digestOf = memoize((text: string) => createHash('sha256').update(text).digest('base64url'), 100)
+
+function parseScanRow(row: Row): ScanRow {
+  return {settings: String(row['settings']), text: String(row['scan']), scan: parseJson<Scan>(row['scan'])}
+}
+
+/** A status asks for the same list many times. The same objects also let `assess` reuse its verdicts. */
+const SCANNED = new WeakMap<
+  readonly Replica[],
+  {readonly scan: Scan | undefined; readonly replicas: readonly Replica[]}
+>()
+
+function withScan(stored: readonly Replica[], scan: Scan | undefined): readonly Replica[] {
+  const known = SCANNED.get(stored)
+  if (known !== undefined && known.scan === scan) return known.replicas
+
+  const scanned = observationsOf(scan)
+  const replicas = stored.map((replica) => ({...replica, observations: [...replica.observations, ...scanned]}))
+  SCANNED.set(stored, {scan, replicas})
+  return replicas
 }
 
 function observationsOf(scan: Scan | undefined): Observation[] {

@@ -28,6 +28,8 @@ export class Database {
   private readonly statements = new Map<string, Statement>()
   private readonly cache = new QueryCache()
   private isInTransaction = false
+  /** No other process can commit during a transaction, so its `data_version` is read only once. */
+  private versionInTransaction: number | undefined
 
   private constructor(
     private readonly file: string,
@@ -106,7 +108,9 @@ export class Database {
     sql: string,
     ...values: readonly (number | string | null)[]
   ): readonly T[] {
-    const version = Number(this.get('pragma data_version')?.['data_version'])
+    const version = this.versionInTransaction ?? Number(this.get('pragma data_version')?.['data_version'])
+    if (this.isInTransaction) this.versionInTransaction = version
+
     const read = (): T[] => this.all(sql, ...values).flatMap((row) => parse(row) ?? [])
     return this.cache.get(version, tables, sql + JSON.stringify(values), read)
   }
@@ -142,6 +146,7 @@ export class Database {
         throw error
       } finally {
         this.isInTransaction = false
+        this.versionInTransaction = undefined
       }
     })
   }

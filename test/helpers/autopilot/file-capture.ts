@@ -38,7 +38,7 @@ export function fileService(paths: readonly string[], more: Partial<ServiceSetti
 export function capturerOf(service: ServiceSettings, options: CaptureOptions = {}): Capturer {
   const {keyFile, others = [], programs = new Programs(process.env), root} = options
   const settings = {...DEFAULTS, backup: {...DEFAULTS.backup, backend: 'files', root}, services: [service, ...others]}
-  const state = {runs: () => [], activeRuns: () => new Set()}
+  const state = {runs: () => [], activeRuns: () => new Set(), readValue: () => undefined}
   return kindOf(service).source(service, new StubAutopilot({keyFile, programs, settings, state}))
 }
 

@@ -81,7 +81,7 @@ describe('file restorer', () => {
     }
     const env = remote ? {...process.env, PATH: pathWithLocalSsh(path.join(home, 'bin'))} : process.env
     const catalog = {history: () => undefined, openFindings: () => [], replicas: () => []}
-    const autopilot = new StubAutopilot({catalog, programs: new Programs(env)})
+    const autopilot = new StubAutopilot({catalog, programs: new Programs(env), state: {readValue: () => undefined}})
     const restorer = fileRestorer(service, {paths: async () => ok([photos]), ...files}, autopilot)
     const request = {
       backup: BACKUP,

@@ -6,6 +6,7 @@ import * as files from './files.mjs'
 import {guestCopies} from './guests.mjs'
 import {resticPath} from './lab.mjs'
 import {manyFiles} from './many-files.mjs'
+import {changedNight, firstNight, folderPage} from './nights.mjs'
 
 const below = (limit, unit) => ({text: `below ${limit}${unit}`, unit, isMet: (value) => value < limit})
 const atMost = (limit, unit = '') => ({text: `at most ${limit}${unit}`, unit, isMet: (value) => value <= limit})
@@ -35,6 +36,18 @@ const SCENARIOS = {
   'restic-cpu': {
     run: files.resticCpu,
     rows: [['ratio', 'CPU of an unchanged night with 100,000 files, relative to `restic backup`', atMost(2)]],
+  },
+  'changed-night': {
+    run: changedNight,
+    rows: [['ratio', 'CPU of a changed night with 30,000 files, relative to restic with the same checks', atMost(2)]],
+  },
+  'first-night': {
+    run: firstNight,
+    rows: [['ratio', 'CPU of a first night of 200 tiny services, relative to `tar`, `zstd` and `cp`', atMost(15)]],
+  },
+  'folder-page': {
+    run: folderPage,
+    rows: [['ratio', "CPU of a folder's page in a backup of 100,000 files, relative to one of 100", atMost(2.5)]],
   },
   ssh: {
     run: files.nightOverSsh,

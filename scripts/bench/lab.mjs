@@ -94,6 +94,11 @@ export class Lab {
     return path.join(this.folder, name)
   }
 
+  /** Stops counting the bytes over SSH, which adds the time and memory of a Node.js process to each command. */
+  useQuietSsh() {
+    fs.writeFileSync(this.path('bin/ssh'), '#!/bin/sh\nfor command; do :; done\nexec sh -c "$command"\n')
+  }
+
   onClose(cleanUp) {
     this.#cleanups.push(cleanUp)
   }

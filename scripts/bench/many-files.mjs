@@ -9,8 +9,6 @@ import {Lab, standaloneBinary, sum} from './lab.mjs'
 
 const SAMPLE_MS = 100
 const JPEG_START = Buffer.from([0xff, 0xd8, 0xff])
-/** Runs the remote command on this machine. The lab's own ssh would add the memory of a Node.js process. */
-const SSH = '#!/bin/sh\nfor command; do :; done\nexec sh -c "$command"\n'
 
 const run = promisify(execFile)
 
@@ -20,7 +18,7 @@ export function manyFiles(scaled) {
     const binary = await standaloneBinary()
     const thumbnails = lab.path(`source/thumbs/${randomUUID()}`)
     await makeLibrary(thumbnails, scaled(300_000))
-    fs.writeFileSync(lab.path('bin/ssh'), SSH)
+    lab.useQuietSsh()
     lab.configure({
       backup: {schedule: '03:30', root: lab.path('backups'), backend: 'restic'},
       services: [{name: 'photos', type: 'generic', backup_paths: [lab.path('source')], host: 'root@nas'}],

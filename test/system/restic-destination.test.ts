@@ -71,6 +71,37 @@ describe('restic repositories', () => {
     expectOk(await (await lab.open(repository)).get(receipt, (damage) => damages.push(damage)))
   const damages = async (repository: string) => (await lab.list(repository)).map(({damage}) => damage)
 
+  it('looks up the snapshots of uploads that end together with one restic process', async () => {
+    const repository = lab.create('main')
+    const destination = await lab.open(repository)
+    const texts = ['a', 'bb', 'ccc']
+    const uploads = []
+    for (const run of texts)
+      uploads.push(expectOk(await destination.begin({run, time: Date.now()}, {isResumed: false})))
+
+    const payloads = texts.map((text) => {
+      lab.write('variant', `variant ${text}.`)
+      return streamOf(lab.tar())
+    })
+    lab.commands()
+    for (const written of await Promise.all(uploads.map((upload, index) => upload.write(payloads[index]!))))
+      expectOk(written)
+
+    expect(lab.commands().map((command) => command.split(' ')[0])).to.deep.equal([
+      'backup',
+      'backup',
+      'backup',
+      'snapshots',
+    ])
+    for (const [index, upload] of uploads.entries()) {
+      const {receipt} = expectOk(await upload.commit({}))
+      await upload.close()
+      expect(expectOk(await contentsOf(await get(repository, receipt))).includes(`variant ${texts[index]}.`)).to.equal(
+        true,
+      )
+    }
+  })
+
   async function extract(repository: string, receipt: Receipt, found: Damage[] = []) {
     const folder = fs.mkdtempSync(lab.at('out-'))
     const result = await (await get(repository, receipt, found)).snapshot!.files!.extract(folder)

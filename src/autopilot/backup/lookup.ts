@@ -317,7 +317,7 @@ async function closestFirst({drivers, settings}: Autopilot, service: ServiceSett
   const measured = await Promise.all(
     copyTargets(settings, [service]).map(async (target) => {
       const opened = await drivers.destination(target)
-      return {target, distance: opened.isOk() ? opened.value.distance : Number.MAX_SAFE_INTEGER}
+      return {target, distance: opened.isOk() ? opened.value.distance() : Number.MAX_SAFE_INTEGER}
     }),
   )
   return measured.sort((a, b) => a.distance - b.distance).map(({target}) => target)

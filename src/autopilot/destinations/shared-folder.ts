@@ -72,13 +72,7 @@ export class SharedFolder {
    * @returns undefined if the folder does not exist
    */
   static open(root: string, ...subfolders: readonly string[]): SharedFolder | undefined {
-    try {
-      return SharedFolder.#walk(root, subfolders, false)
-    } catch (error) {
-      if (codeOf(error) === 'ENOENT') return undefined
-
-      throw error
-    }
+    return unlessMissing(() => SharedFolder.#walk(root, subfolders, false))
   }
 
   /**
@@ -94,6 +88,11 @@ export class SharedFolder {
     for (const name of subfolders) folder = folder.closeAfter((parent) => parent.#subfolder(name, create))
 
     return folder
+  }
+
+  /** Like `open`, for a folder in this one. */
+  openSubfolder(name: string): SharedFolder | undefined {
+    return unlessMissing(() => this.#subfolder(name, false))
   }
 
   close(): void {
@@ -317,6 +316,16 @@ export async function* chunksOf(file: FileHandle, name: string, options: ReadOpt
     }
 
     yield chunk
+  }
+}
+
+function unlessMissing(open: () => SharedFolder): SharedFolder | undefined {
+  try {
+    return open()
+  } catch (error) {
+    if (codeOf(error) === 'ENOENT') return undefined
+
+    throw error
   }
 }
 

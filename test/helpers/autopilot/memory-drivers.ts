@@ -119,7 +119,7 @@ export class MemoryStorage {
 
     return {
       accepts: ['stream'],
-      distance: 0,
+      distance: () => 0,
       ...this.traits,
       describe: () => okAsync(`${this.name}/${service}`),
       list: () =>

@@ -7,7 +7,7 @@ import type {FileEntry, Receipt} from '../../../src/autopilot/core/state/catalog
 export function destinationWith(receipt: Receipt, payload: Payload, files: readonly FileEntry[]): Partial<Destination> {
   return {
     accepts: ['stream'],
-    distance: 0,
+    distance: () => 0,
     list: () => okAsync({address: 'stub', replicas: [{receipt, isAuthentic: true, isVerified: true}]}),
     get: () => okAsync(payload),
     files: () => okAsync(files),

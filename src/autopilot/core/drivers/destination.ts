@@ -18,7 +18,7 @@ export interface Destination {
    * How far away the destination is: 0 for a local disk, 1 for the local network, 2 for the internet. Restores prefer
    * the closest destination.
    */
-  readonly distance: number
+  readonly distance: () => number
   /**
    * Set if all services share one repository. Their expired backups are then deleted in a single `delete` call, because
    * deleting many takes no longer than deleting one.
@@ -349,7 +349,9 @@ export function fileCollector(query: FileQuery = {}): {
 
 function pathTestOf({matches, paths}: FileQuery): PathTest | undefined {
   if (paths === undefined) return matches
-  return (path) => paths.some((folder) => isWithin(path, folder)) && matches?.(path) !== false
+
+  const test = (path: string): boolean => paths.some((folder) => isWithin(path, folder)) && matches?.(path) !== false
+  return Object.assign(test, {folders: paths})
 }
 
 /** The warnings that a destination has worded itself, each with its advice if there is any. */

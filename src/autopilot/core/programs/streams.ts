@@ -46,13 +46,16 @@ export async function measure(chunks: Chunks, sink: (chunks: Chunks) => Promise<
 /**
  * Splits a stream into records at a separator, and decodes them as latin1. Throws if a record is too long, or if the
  * last one is incomplete.
- * @param isWanted drops records here, where that is much cheaper than in the caller's asynchronous loop
  */
-export async function* splitRecords(
-  chunks: Chunks,
-  separator: string,
-  isWanted?: (record: string) => boolean,
-): AsyncGenerator<string, undefined> {
+export async function* splitRecords(chunks: Chunks, separator: string): AsyncGenerator<string, undefined> {
+  for await (const records of recordBatches(chunks, separator)) yield* records
+}
+
+/**
+ * Like `splitRecords`, but yields the records of each chunk together. In a list of files, an asynchronous step for each
+ * record costs more than parsing it.
+ */
+export async function* recordBatches(chunks: Chunks, separator: string): AsyncGenerator<string[], undefined> {
   let rest = ''
   for await (const chunk of chunks) {
     const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
@@ -61,7 +64,7 @@ export async function* splitRecords(
     rest = records.pop()!
     if (rest.length > 2 ** 27) throw new Error('a record in the data stream is too long')
 
-    yield* isWanted === undefined ? records : records.filter(isWanted)
+    yield records
   }
 
   if (rest !== '') throw new Error('the last record in the data stream is incomplete')

@@ -32,9 +32,7 @@ function destinationFor(target: BackupTarget, autopilot: Autopilot): Destination
   const openForReading = (): ResultAsync<ServiceFolder, Failure> => open().mapErr(unreadable)
   return {
     accepts: ['archive', 'stream'],
-    get distance() {
-      return shareOf(root) === undefined ? 0 : 1
-    },
+    distance: () => (shareOf(root) === undefined ? 0 : 1),
     folder: root,
     describe: () => open().map((at) => folderAddressOf(at)),
     list: ({recorded = []}) => open().andThen((at) => list(at, recorded)),

@@ -82,8 +82,10 @@ export async function readFileList(
 ): Promise<FileEntry[]> {
   const {add, files, isWanted} = fileCollector(query)
   const stored = Readable.from(readSealed(folder, name, seal), {objectMode: false})
-  await pipeline(stored, createGunzip(), async (chunks: AsyncIterable<Uint8Array>) => {
-    for await (const line of fileLines(chunks, isWanted)) add(fromStoredFile(JSON.parse(toText(line)) as StoredFile))
+  await pipeline(stored, createGunzip({chunkSize: 2 ** 18}), async (chunks: AsyncIterable<Uint8Array>) => {
+    for await (const lines of fileLines(chunks, isWanted)) {
+      for (const line of lines) add(fromStoredFile(JSON.parse(toText(line)) as StoredFile))
+    }
   })
   return files
 }

@@ -32,7 +32,7 @@ function destinationOf(opened: Omit<StorageContext, 'reads'>): Destination {
   const context = (batch?: object): StorageContext => ({...opened, reads: ClusterReads.of(opened.pve, batch)})
   return {
     accepts: ['native'],
-    distance: 1,
+    distance: () => 1,
     describe: (batch) => describe(context(batch)).mapErr((failed) => explainRemovedStorage(context(batch), failed)),
     list: (options) =>
       listBackups({...context(options.batch), isNamed: options.isNamed}, options).mapErr((failed) =>

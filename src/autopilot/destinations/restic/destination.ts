@@ -230,7 +230,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
 
   return {
     accepts: ['tree', 'fileSet', 'snapshot', 'stream'],
-    distance: distanceOf(address),
+    distance: () => distanceOf(address),
     isPooled: true,
     ...(path.isAbsolute(address) ? {folder: address} : {deletionProbe: {run: probe}}),
     describe,

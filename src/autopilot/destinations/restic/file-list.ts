@@ -27,7 +27,8 @@ const nodeSchema = z.object({
 /** One file or directory in the output of `restic ls`. */
 export type Node = z.infer<typeof nodeSchema>
 
-export type Entries = AsyncIterable<FileEntry> | Iterable<FileEntry>
+/** A list of files, in batches. */
+export type Entries = AsyncIterable<Iterable<FileEntry>> | Iterable<Iterable<FileEntry>>
 
 const changeSchema = z.object({path: z.string(), modifier: z.string()})
 
@@ -167,7 +168,8 @@ export function modifiedFiles(
 export function collectFiles(entries: Entries, query?: FileQuery): ResultAsync<readonly FileEntry[], Failure> {
   return tryFiles('read the file list of the backup', async () => {
     const {add, files} = fileCollector(query)
-    for await (const entry of entries) add(entry)
+    for await (const batch of entries) for (const entry of batch) add(entry)
+
     return files
   })
 }
@@ -193,7 +195,9 @@ export class FileListCache {
     try {
       const gunzip = createGunzip({chunkSize: 2 ** 18}).end(await fs.promises.readFile(file))
       const {add, files, isWanted} = fileCollector(query)
-      for await (const line of fileLines(gunzip, isWanted)) add(JSON.parse(toText(line)) as FileEntry)
+      for await (const lines of fileLines(gunzip, isWanted)) {
+        for (const line of lines) add(JSON.parse(toText(line)) as FileEntry)
+      }
 
       await markUsed(file)
       return files
@@ -211,11 +215,13 @@ export class FileListCache {
 
     async function* lines(): AsyncGenerator<string> {
       let batch: string[] = []
-      for await (const entry of entries) {
-        if (batch.push(`${JSON.stringify(entry)}\n`) < BATCH_SIZE) continue
+      for await (const some of entries) {
+        for (const entry of some) {
+          if (batch.push(`${JSON.stringify(entry)}\n`) < BATCH_SIZE) continue
 
-        yield batch.join('')
-        batch = []
+          yield batch.join('')
+          batch = []
+        }
       }
 
       yield batch.join('')

@@ -99,12 +99,13 @@ export class RepositoryFolder {
 
   scan(): Result<ScannedFile[], Failure> {
     return this.attempt('read', () => {
-      const prefixes = this.within(['data'], (data) => data.names().filter((name) => /^[\da-f]{2}$/.test(name))) ?? []
-      return [
-        ...prefixes.flatMap((prefix) => this.filesIn('data', prefix)),
-        ...this.filesIn('index'),
-        ...this.filesIn('snapshots'),
-      ]
+      const packs = this.within(['data'], (data) => {
+        const prefixes = data.names().filter((name) => /^[\da-f]{2}$/.test(name))
+        return prefixes.flatMap(
+          (prefix) => data.openSubfolder(prefix)?.closeAfter((folder) => scanFolder(folder, 'data', prefix)) ?? [],
+        )
+      })
+      return [...(packs ?? []), ...this.filesIn('index'), ...this.filesIn('snapshots')]
     })
   }
 
@@ -134,15 +135,8 @@ export class RepositoryFolder {
     for (const file of files) await this.withFile(file, (folder) => folder.dropCache(file.id)).catch(() => {})
   }
 
-  private filesIn(kind: StoredFile['kind'], prefix?: string): ScannedFile[] {
-    const files = this.within(prefix === undefined ? [kind] : [kind, prefix], (folder) => {
-      const ids = folder.names().filter((id) => /^[\da-f]{64}$/.test(id) && id.startsWith(prefix ?? ''))
-      return ids.map((id) => {
-        const stats = folder.stat(id)
-        return stats && {id, kind, changedAt: stats.ctimeMs, sizeBytes: stats.size}
-      })
-    })
-    return compact(files ?? [])
+  private filesIn(kind: 'index' | 'snapshots'): ScannedFile[] {
+    return this.within([kind], (folder) => scanFolder(folder, kind)) ?? []
   }
 
   private async isDamaged(file: StoredFile): Promise<boolean> {
@@ -171,6 +165,15 @@ export class RepositoryFolder {
   private failure(action: string, error: unknown): Failure {
     return failure('task-failed', `cannot ${action} ${this.path}: ${(error as Error).message}`)
   }
+}
+
+function scanFolder(folder: SharedFolder, kind: StoredFile['kind'], prefix = ''): ScannedFile[] {
+  const ids = folder.names().filter((id) => /^[\da-f]{64}$/.test(id) && id.startsWith(prefix))
+  const files = ids.map((id) => {
+    const stats = folder.stat(id)
+    return stats && {id, kind, changedAt: stats.ctimeMs, sizeBytes: stats.size}
+  })
+  return compact(files)
 }
 
 function foldersOf({id, kind}: StoredFile): string[] {

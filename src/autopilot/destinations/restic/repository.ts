@@ -1,3 +1,4 @@
+import {setImmediate} from 'node:timers/promises'
 import {err, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {freeBytes} from '../../../config/process/disk-space.js'
@@ -19,7 +20,7 @@ import {adoptCommand, type MarkedFolder} from '../marker.js'
 import type {RepositoryFolder} from './folder.js'
 import {S3_CONNECTION_LIMIT, passwordFile, type ResticLogin} from './login.js'
 import {Queue} from './queue.js'
-import {Restic} from './restic.js'
+import {Restic, type RunOptions} from './restic.js'
 import {snapshotIdentity, idSchema, snapshotSchema, type SnapshotRecord} from './snapshots.js'
 
 /** Time limit for the first request to a repository. It is short, because a user may be waiting. */
@@ -32,6 +33,11 @@ const configSchema = z.object({id: idSchema})
 
 /** Maps the ID of each restic snapshot to the ctime of its file in the repository. */
 type SnapshotFiles = ReadonlyMap<string, number>
+
+interface Lookup {
+  readonly ids: string[]
+  readonly found: ResultAsync<SnapshotRecord[], Failure>
+}
 
 /** The location of a restic repository. */
 export interface RepositoryLocation {
@@ -57,6 +63,8 @@ export class Repository {
   private files = new Map<string, number>()
   private readonly batches = new WeakSet<object>()
   private readonly listings = new Queue()
+  /** The lookup of new snapshots that is waiting for its turn. */
+  private lookup: Lookup | undefined
 
   constructor(
     private readonly site: RepositoryLocation,
@@ -141,6 +149,19 @@ export class Repository {
         .andTee((snapshots) => (this.#snapshots = snapshots))
         .andThrough(() => this.checkMarker()),
     )
+  }
+
+  /**
+   * Reads a snapshot that was just stored. Returns undefined unless exactly one has this ID or prefix. Uploads that end
+   * while the lookup waits for its turn share it, because each start of restic derives the key again.
+   */
+  findNew(id: string): ResultAsync<SnapshotRecord | undefined, Failure> {
+    const {found, ids} = (this.lookup ??= this.startLookup())
+    ids.push(id)
+    return found.map((records) => {
+      const matching = records.filter((record) => record.id.startsWith(id))
+      return matching.length === 1 ? matching[0] : undefined
+    })
   }
 
   /** Adds a snapshot that this process has just stored to the cached snapshot list. */
@@ -252,6 +273,22 @@ export class Repository {
     })
   }
 
+  private startLookup(): Lookup {
+    const ids: string[] = []
+    const close = (): void => {
+      if (this.lookup?.ids === ids) this.lookup = undefined
+    }
+
+    const lateArgs = async (): Promise<string[]> => {
+      // Let the upload that has just ended join too.
+      await setImmediate()
+      close()
+      return [...new Set(ids)]
+    }
+
+    return {ids, found: readSnapshots(this.restic, {lateArgs}).orTee(close)}
+  }
+
   private snapshotFiles(): Result<SnapshotFiles | undefined, Failure> {
     return this.folder?.snapshotFiles() ?? ok(undefined)
   }
@@ -310,9 +347,9 @@ export class Repository {
   }
 }
 
-/** Lists all snapshots without a lock. Fails with `unexpected` if restic prints no list, and like `Restic.run`. */
-function readSnapshots(restic: Restic): ResultAsync<SnapshotRecord[], Failure> {
-  return restic.run(['snapshots', '--json', '--no-lock']).andThen((text) => {
+/** Lists snapshots without a lock. Fails with `unexpected` if restic prints no list, and like `Restic.run`. */
+function readSnapshots(restic: Restic, options?: RunOptions): ResultAsync<SnapshotRecord[], Failure> {
+  return restic.run(['snapshots', '--json', '--no-lock'], options).andThen((text) => {
     const values = parseJson(text.trimEnd().split('\n').at(-1) ?? '', z.nullable(z.array(z.unknown())))
     if (values === undefined) return fail('unexpected', 'restic snapshots returned no result')
     if (values?.length && !values.some((value) => snapshotSchema.shape.id.safeParse(Object(value).id).success)) {

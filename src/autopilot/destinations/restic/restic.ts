@@ -69,6 +69,8 @@ export interface RunOptions {
    * the repository was locked.
    */
   readonly feed?: (stdin: Writable) => Promise<boolean>
+  /** Returns more arguments. Called when it is the command's turn, so it can serve those who came while it waited. */
+  readonly lateArgs?: () => Promise<readonly string[]>
 }
 
 export interface ResticExit {
@@ -145,7 +147,12 @@ export class Restic {
       return guarded.asyncMap((guard) => collect(programs, program, options, guard))
     }
 
-    const execute = (program: Program): ResultAsync<ResticExit, Failure> => this.queue.add(() => start(program))
+    const completed = async (program: Program): Promise<Program> => ({
+      ...program,
+      args: [...program.args, ...((await options.lateArgs?.()) ?? [])],
+    })
+    const execute = (program: Program): ResultAsync<ResticExit, Failure> =>
+      this.queue.add(() => ResultAsync.fromSafePromise(completed(program)).andThen(start))
     return new ResultAsync(this.retryWhileLocked(args, options, execute))
   }
 

@@ -145,7 +145,7 @@ export function writeTree(
       sizeBytes: summary?.total_bytes_processed ?? 0,
       addedBytes: summary?.data_added,
       warnings: [],
-      listEntries: () => entries,
+      listEntries: () => [entries],
       isSameAsParent: hasSamePaths && !hasModifiedFiles,
       hasModifiedFiles,
     })
@@ -190,12 +190,12 @@ export function writeStream(writing: WriteContext, stream: Stream): ResultAsync<
 
     const {entries} = transfer
     return ok({
-      record: yield* loadSnapshot(writing, outcome, () => {}),
+      record: yield* loadSnapshot(writing, outcome),
       contents: {format: stream.format, ...defined({isOpaque: stream.isOpaque})},
       sizeBytes: entries?.bytes ?? outcome.summary?.total_bytes_processed ?? 0,
       addedBytes: outcome.summary?.data_added,
       warnings,
-      ...(entries !== undefined && {listEntries: () => entries}),
+      ...(entries !== undefined && {listEntries: () => [entries]}),
     })
   })
 }
@@ -305,11 +305,9 @@ function listSnapshot(
       if (node.type === 'dir') for (const below of unchanged.get(node.path) ?? []) entries.push(below)
     }
 
-    const record = yield* loadSnapshot(
-      writing,
-      outcome,
-      onNode,
-      known === undefined ? [] : ['/', ...changedDirectories],
+    const paths = known === undefined ? [] : ['/', ...changedDirectories]
+    const record = yield* loadSnapshot(writing, outcome, (id) =>
+      listNodes(writing.repository.restic, id, onNode, {paths, isShallow: true}),
     )
     const isReliable = known === undefined || entries.files === summary?.total_files_processed
     return isReliable ? ok({record, entries, parentLength: known?.length}) : listSnapshot(writing, outcome, roots)
@@ -320,20 +318,17 @@ function listSnapshot(
  * Looks up the full ID and metadata of a new snapshot, because restic 0.14 prints only an 8-digit ID prefix. Call this
  * right after the backup: given time, an attacker could add a snapshot with the same prefix.
  * Fails with `unexpected` if restic reported no snapshot, and with `task-failed` if the snapshot is gone.
+ * @param find replaces the lookup, for a caller that lists the snapshot's files anyway
  */
 export function loadSnapshot(
   {repository, uncommitted}: WriteContext,
   {summary}: BackupOutcome,
-  onNode: (node: Node) => void,
-  directories: readonly string[] = [],
+  find = (id: string) => repository.findNew(id),
 ): ResultAsync<SnapshotRecord, Failure> {
   return safeTry(async function* () {
     if (summary === undefined) return fail('unexpected', 'restic backup returned no result')
 
-    const record = yield* listNodes(repository.restic, summary.snapshot_id, onNode, {
-      paths: directories,
-      isShallow: true,
-    })
+    const record = yield* find(summary.snapshot_id)
     if (record === undefined) return fail('task-failed', `the new snapshot ${summary.snapshot_id} has disappeared`)
 
     uncommitted.delete(summary.snapshot_id)

@@ -85,7 +85,7 @@ const listed = [1, 100].map((hoursAgo) => ({receipt: receiptOf(hoursAgo), isAuth
 /** The pages ask the source only which actions it supports. */
 class GuestDrivers {
   source = () => ({capabilities: {}})
-  destination = () => okAsync({distance: 0, list: () => okAsync({address: 'nas', replicas: listed})})
+  destination = () => okAsync({distance: () => 0, list: () => okAsync({address: 'nas', replicas: listed})})
 }
 
 describe('findings in the dashboard', () => {

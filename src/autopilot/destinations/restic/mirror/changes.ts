@@ -93,15 +93,17 @@ export function unpack(file: PackedFile): ListedFile {
  */
 export async function joinIndex(
   listing: PackedList,
-  index: AsyncIterable<IndexEntry>,
+  index: AsyncIterable<readonly IndexEntry[]>,
   visit: (file: PackedFile, stored?: IndexEntry) => void,
 ): Promise<void> {
   const files = listing.from()
   let file = files.next().value
-  for await (const stored of index) {
-    const key = sortKey(stored.path)
-    for (; file !== undefined && keyOf(file)! <= key; file = files.next().value) {
-      visit(file, keyOf(file) === key ? stored : undefined)
+  for await (const batch of index) {
+    for (const stored of batch) {
+      const key = sortKey(stored.path)
+      for (; file !== undefined && keyOf(file)! <= key; file = files.next().value) {
+        visit(file, keyOf(file) === key ? stored : undefined)
+      }
     }
   }
 

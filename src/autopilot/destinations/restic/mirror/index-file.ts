@@ -82,13 +82,20 @@ export function sortKey(path: string): string {
  * @param isWanted allows leaving out other entries: see `fileLines`
  */
 export async function* readIndex(chunks: Chunks, isWanted?: PathTest): AsyncGenerator<IndexEntry, undefined> {
-  for await (const line of fileLines(chunks, isWanted)) {
-    const entry = JSON.parse(line) as IndexEntry
-    const hasTexts = [entry.path, entry.type, entry.mtime, entry.sha256 ?? ''].every((text) => typeof text === 'string')
-    if (!hasTexts || !Number.isSafeInteger(entry.size)) throw new Error('the file index has an invalid entry')
+  for await (const entries of indexBatches(chunks, isWanted)) yield* entries
+}
 
-    yield entry
-  }
+/** Like `readIndex`, in batches, which is much faster for a whole index. */
+export async function* indexBatches(chunks: Chunks, isWanted?: PathTest): AsyncGenerator<IndexEntry[], undefined> {
+  for await (const lines of fileLines(chunks, isWanted)) yield lines.map((line) => parseEntry(line))
+}
+
+function parseEntry(line: ByteString): IndexEntry {
+  const entry = JSON.parse(line) as IndexEntry
+  const hasTexts = [entry.path, entry.type, entry.mtime, entry.sha256 ?? ''].every((text) => typeof text === 'string')
+  if (!hasTexts || !Number.isSafeInteger(entry.size)) throw new Error('the file index has an invalid entry')
+
+  return entry
 }
 
 /**
@@ -113,14 +120,15 @@ export function hardLinker(): (entry: IndexEntry) => IndexEntry {
 }
 
 /**
- * Converts the metadata index of a restic snapshot to a file list, in the same format as the listing of a tar archive.
+ * Converts the metadata index of a restic snapshot to batches of a file list, in the same format as the listing of a tar archive.
  */
-export async function* listIndex(chunks: Chunks, isWanted?: PathTest): AsyncGenerator<FileEntry> {
+export async function* listIndex(chunks: Chunks, isWanted?: PathTest): AsyncGenerator<FileEntry[]> {
   const linked = hardLinker()
-  for await (const entry of readIndex(chunks, isWanted)) {
-    const {link, mtime, path, sha256, size, type} = linked(entry)
-    const modifiedAt = Math.floor(Number(mtime))
-    if (sha256 !== undefined) yield {path: toText(path), type, modifiedAt, sizeBytes: size, sha256}
-    else yield {path: toText(path), type, modifiedAt, ...(link !== undefined && {link: toText(link)})}
-  }
+  for await (const entries of indexBatches(chunks, isWanted)) yield entries.map((entry) => toFileEntry(linked(entry)))
+}
+
+function toFileEntry({link, mtime, path, sha256, size, type}: IndexEntry): FileEntry {
+  const modifiedAt = Math.floor(Number(mtime))
+  if (sha256 !== undefined) return {path: toText(path), type, modifiedAt, sizeBytes: size, sha256}
+  return {path: toText(path), type, modifiedAt, ...(link !== undefined && {link: toText(link)})}
 }

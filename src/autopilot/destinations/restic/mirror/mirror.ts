@@ -14,7 +14,7 @@ import type {ByteString} from '../../../core/programs/tar-format.js'
 import {WORK_FOLDER_HINT} from '../../../core/work-folder.js'
 import {reportsPadding} from '../../../platforms/files/tar-messages.js'
 import {joinIndex, PackedList, unpack, type PackedFile} from './changes.js'
-import {INDEX_FILE, readIndex, toIndexEntry, type IndexEntry} from './index-file.js'
+import {INDEX_FILE, indexBatches, toIndexEntry, type IndexEntry} from './index-file.js'
 import {mirrorTime, MirrorTree, REVISIONS} from './tree.js'
 
 const NEWLINE = 0x0a
@@ -171,7 +171,7 @@ export class Mirror {
       if (!hasParent) await this.replaceIndex([])
 
       const changed = new PackedList()
-      await joinIndex(listing, readIndex(this.readIndex()), (file, stored) => {
+      await joinIndex(listing, indexBatches(this.readIndex()), (file, stored) => {
         const {fingerprint} = unpack(file)
         if (fingerprint === undefined || fingerprint !== stored?.fingerprint) changed.push(file)
       })
@@ -230,7 +230,7 @@ export class Mirror {
         for (const line of filled) tree.replaceWithPlaceholder(JSON.parse(line) as IndexEntry)
       }
 
-      await joinIndex(listing, readIndex(this.readIndex()), (file, stored) => {
+      await joinIndex(listing, indexBatches(this.readIndex()), (file, stored) => {
         const {fingerprint: listed, inode, path: name} = unpack(file)
         const fingerprint = mayBePadded ? undefined : listed
         const received = fetched.get(name)

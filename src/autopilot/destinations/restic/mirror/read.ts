@@ -80,7 +80,7 @@ export function indexedStream(reader: SnapshotReader, root = '/'): Stream {
 export function indexedFiles(reader: SnapshotReader, query?: FileQuery): ResultAsync<readonly FileEntry[], Failure> {
   const {add, files, isWanted} = fileCollector(query)
   const sink: Sink = async (index) => {
-    for await (const file of listIndex(index, isWanted)) add(file)
+    for await (const batch of listIndex(index, isWanted)) for (const file of batch) add(file)
   }
 
   return reader.dump(INDEX_FILE, sink).map(() => files)

@@ -251,7 +251,7 @@ function snapshotMirror(
     if (outcome.code === INCOMPLETE && parent !== undefined) return err(CONTENT_MISMATCH)
     if (outcome.failure !== undefined) return err(outcome.failure)
 
-    const record = yield* loadSnapshot(writing, outcome, () => {}, ['/'])
+    const record = yield* loadSnapshot(writing, outcome)
 
     const {files_changed: changed, files_new: added, total_files_processed: total} = outcome.summary!
     // Only changed files are downloaded from the host. Unchanged files get empty placeholders, which restic must skip.
@@ -262,10 +262,11 @@ function snapshotMirror(
 }
 
 function draftOf(mirror: Mirror, {record, remedies, warnings}: Stored): ResultAsync<Draft, Failure> {
-  const listEntries = (): AsyncIterable<FileEntry> => listIndex(mirror.readIndex())
+  const listEntries = (): AsyncIterable<FileEntry[]> => listIndex(mirror.readIndex())
   return tryFiles(`read the file index in ${mirror.folder}`, async () => {
     let sizeBytes = 0
-    for await (const entry of listEntries()) sizeBytes += entry.sizeBytes ?? 0
+    for await (const entries of listEntries()) for (const entry of entries) sizeBytes += entry.sizeBytes ?? 0
+
     return {record, contents: {format: INDEXED}, sizeBytes, warnings, remedies, listEntries}
   })
 }

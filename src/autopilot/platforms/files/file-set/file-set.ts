@@ -9,7 +9,7 @@ import {isWithin} from '../../../core/programs/paths.js'
 import type {Program, Programs} from '../../../core/programs/program.js'
 import {metered} from '../../../core/programs/progress.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
-import {drain, splitRecords, type Chunks} from '../../../core/programs/streams.js'
+import {drain, recordBatches, type Chunks} from '../../../core/programs/streams.js'
 import {readEntries} from '../../../core/programs/tar-entries.js'
 import {toBytes, type ByteString} from '../../../core/programs/tar-format.js'
 import {
@@ -86,18 +86,20 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
     const tops = [...missing]
     let isForeign = false
 
-    async function parse(records: AsyncIterable<string>): Promise<void> {
+    async function parse(batches: AsyncIterable<readonly string[]>): Promise<void> {
       let now: number | undefined
-      for await (const record of records) {
-        const file = now === undefined ? undefined : parseRecord(record, now)
-        now ??= Number(record)
-        if (file === undefined) continue
+      for await (const records of batches) {
+        for (const record of records) {
+          const file = now === undefined ? undefined : parseRecord(record, now)
+          now ??= Number(record)
+          if (file === undefined) continue
 
-        const path = storedPath(file.path)
-        missing.delete(path)
-        if (!tops.some((top) => isWithin(path, top))) isForeign = true
+          const path = storedPath(file.path)
+          missing.delete(path)
+          if (!tops.some((top) => isWithin(path, top))) isForeign = true
 
-        onFile(path === file.path ? file : {...file, path, fingerprint: undefined})
+          onFile(path === file.path ? file : {...file, path, fingerprint: undefined})
+        }
       }
 
       // Check that the file list is complete. It must have every generated file, such as a database dump. It needs only
@@ -107,7 +109,7 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
       }
     }
 
-    const sink: Sink = (bytes) => pipeline(bytes, createGunzip(), (text) => parse(splitRecords(text, '\0')))
+    const sink: Sink = (bytes) => pipeline(bytes, createGunzip(), (text) => parse(recordBatches(text, '\0')))
     return runTarScript({command: 'sh', args, host}, programs, sink, {onUnreadable}).andThen(({warnings}) =>
       isForeign ? fail('refused', 'the host listed a file outside of the paths to back up') : ok(warnings),
     )

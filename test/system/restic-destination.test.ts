@@ -76,16 +76,18 @@ describe('restic repositories', () => {
     const destination = await lab.open(repository)
     const texts = ['a', 'bb', 'ccc']
     const uploads = []
-    for (const run of texts)
+    for (const run of texts) {
       uploads.push(expectOk(await destination.begin({run, time: Date.now()}, {isResumed: false})))
+    }
 
     const payloads = texts.map((text) => {
       lab.write('variant', `variant ${text}.`)
       return streamOf(lab.tar())
     })
     lab.commands()
-    for (const written of await Promise.all(uploads.map((upload, index) => upload.write(payloads[index]!))))
+    for (const written of await Promise.all(uploads.map((upload, index) => upload.write(payloads[index]!)))) {
       expectOk(written)
+    }
 
     expect(lab.commands().map((command) => command.split(' ')[0])).to.deep.equal([
       'backup',

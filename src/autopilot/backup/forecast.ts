@@ -186,11 +186,11 @@ async function forecastDestination(
 }
 
 /** Returns the free bytes on the disk of a folder that may not exist yet; undefined if the disk does not respond. */
-export async function freeSpace(folder: string): Promise<number | undefined> {
-  if (!(await isFolderResponsive(folder))) return undefined
+export async function freeSpace(folder: string, isResponsive = isFolderResponsive): Promise<number | undefined> {
+  if (!(await isResponsive(folder))) return undefined
 
   const parent = path.dirname(folder)
-  return fs.existsSync(folder) || parent === folder ? freeBytes(folder) : freeSpace(parent)
+  return fs.existsSync(folder) || parent === folder ? freeBytes(folder) : freeSpace(parent, isResponsive)
 }
 
 /**

@@ -9,6 +9,7 @@ import {formatSize} from '../../domain/text/size.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Destination, Listed, Upload, UploadOptions} from '../core/drivers/destination.js'
 import {withCleanup} from '../core/drivers/payload.js'
+import {ResponsiveFolders} from '../core/responsive-folders.js'
 import type {RunOptions} from '../core/runs/service-runs.js'
 import {Transfers} from '../core/runs/transfers.js'
 import {targetsOf, type BackupTarget} from '../core/settings/target.js'
@@ -61,7 +62,8 @@ export function storeReplica<T extends {readonly stored: Listed}>(
             .andThen((upload) => withCleanup(send(upload), () => upload.close())),
         )
 
-    const free = async () => (destination.folder === undefined ? undefined : freeSpace(destination.folder))
+    const {check} = autopilot.part(ResponsiveFolders)
+    const free = async () => (destination.folder === undefined ? undefined : freeSpace(destination.folder, check))
     const freeBefore = (await free()) ?? Infinity
     let sent = await attempt()
     if (sent.isErr() && sent.error.kind === 'no-capacity') {

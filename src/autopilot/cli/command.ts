@@ -42,6 +42,7 @@ import {
   signingKeyFile,
   type AutopilotOptions,
 } from '../config/load.js'
+import type {ParsedConfigs} from '../config/own-secrets.js'
 import {stateProblem} from '../core/alert.js'
 import {Autopilot, type FolderUse, type Installation} from '../core/autopilot.js'
 import {programEnvironment, storageVariables} from '../core/programs/environment.js'
@@ -139,6 +140,7 @@ class Forwarded extends Error {
  */
 export abstract class AutopilotCommand extends BaseCommand {
   static override baseFlags = {...globalFlags, ...autopilotFlags, context}
+  private readonly parsedConfigs: ParsedConfigs = new Map()
 
   /**
    * Set this to let a command continue with an in-memory database if the state database fails. The text is shown as a
@@ -533,7 +535,8 @@ export abstract class AutopilotCommand extends BaseCommand {
       // Keep the backup signing key outside the state folder. If that folder is lost, the key is needed to rebuild it
       // from the signed backups.
       keyFile: signingKeyFile(this.environment, settings.file),
-      ownSecrets: async () => (await import('../config/own-secrets.js')).ownSecrets(settings, this.environment),
+      ownSecrets: async () =>
+        (await import('../config/own-secrets.js')).ownSecrets(settings, this.environment, this.parsedConfigs),
       destinationsFile: destinationsFile(this.environment, settings.file),
       bundle: async (current, destination) => {
         const {collectBundle} = await import('../restore/bundle/collect.js')

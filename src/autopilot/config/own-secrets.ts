@@ -1,5 +1,6 @@
 /** Finds the files with homelab's own secrets, which file backups leave out. */
 
+import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {Result} from 'neverthrow'
@@ -18,8 +19,22 @@ const SECRET_FILE_KEYS = new Set(
   ['environment', 'password', 'repository_password', ...CHANNEL_SECRETS].map((name) => `${name}_file`),
 )
 
+interface ConfigSecrets {
+  readonly checksum: string
+  /** The secret files that the config file names. */
+  readonly files: readonly string[]
+  readonly hasPlainSecret: boolean
+}
+
+/** What was last found in each config file. Every service's backup asks, and each service makes parsing slower. */
+export type ParsedConfigs = Map<string, ConfigSecrets>
+
 /** Returns the absolute paths of the files and folders with this installation's secrets. Some may not exist yet. */
-export async function ownSecrets(settings: AutopilotSettings, environment: AppEnvironment): Promise<string[]> {
+export async function ownSecrets(
+  settings: AutopilotSettings,
+  environment: AppEnvironment,
+  parsed: ParsedConfigs,
+): Promise<string[]> {
   const state = stateFolder(environment)
   const autopilotState = settings.stateDir ?? path.join(state, 'autopilot')
   const folders = {file: settings.file, home: environment.home}
@@ -32,8 +47,8 @@ export async function ownSecrets(settings: AutopilotSettings, environment: AppEn
     ...entriesOf(path.join(state, 'deployed')).filter((file) => file.endsWith('.tgz')),
     ...AUTOPILOT_STATE_SECRETS.map((name) => path.join(autopilotState, name)),
     ...(configuration === undefined ? [] : loginFiles(configuration, environment)),
-    ...namedFiles(valuesIn(settings.file)).map((file) => absolute(file, folders)),
-    ...configFiles.filter((file) => holdsPlainSecret(valuesIn(file))),
+    ...secretsIn(settings.file, parsed).files.map((file) => absolute(file, folders)),
+    ...configFiles.filter((file) => secretsIn(file, parsed).hasPlainSecret),
   ]
 }
 
@@ -66,6 +81,14 @@ function entriesOf(folder: string): string[] {
   return names.map((name) => path.join(folder, name))
 }
 
-function valuesIn(file: string): readonly unknown[] {
-  return yamlValues(Result.fromThrowable(existingText)(file).unwrapOr(undefined) ?? '')
+function secretsIn(file: string, parsed: ParsedConfigs): ConfigSecrets {
+  const text = Result.fromThrowable(existingText)(file).unwrapOr(undefined) ?? ''
+  const checksum = createHash('sha256').update(text).digest('hex')
+  const known = parsed.get(file)
+  if (known?.checksum === checksum) return known
+
+  const values = yamlValues(text)
+  const found = {checksum, files: namedFiles(values), hasPlainSecret: holdsPlainSecret(values)}
+  parsed.set(file, found)
+  return found
 }

@@ -10,6 +10,7 @@ import type {Autopilot} from './autopilot.js'
 import {isFolderResponsive, isOnGuestVolume, isPrivate, mountTable, shareOf, unmounted} from './backup-folder.js'
 import {DESTINATION_MARKER} from './drivers/metadata.js'
 import {isWithin} from './programs/paths.js'
+import {ResponsiveFolders} from './responsive-folders.js'
 import {repositoryAddress} from './settings/location.js'
 import type {AutopilotSettings} from './settings/settings.js'
 import {isEncrypted} from './settings/target.js'
@@ -115,10 +116,11 @@ export async function workFolderProblem(autopilot: Autopilot): Promise<string | 
 }
 
 /** Returns our subfolders of `backup.work_folder` and `backup.root`, which need not exist. Omits those that may hang. */
-export async function workSubfolders({backup}: Pick<AutopilotSettings, 'backup'>): Promise<string[]> {
+export async function workSubfolders(autopilot: Autopilot): Promise<string[]> {
+  const {backup} = autopilot.settings
   const folders: string[] = []
   for (const parent of compact([backup.workFolder, backup.root])) {
-    if (shareOf(parent) === undefined && (await isFolderResponsive(parent))) {
+    if (shareOf(parent) === undefined && (await autopilot.part(ResponsiveFolders).check(parent))) {
       folders.push(path.join(parent, WORK_SUBFOLDER))
     }
   }
@@ -127,8 +129,8 @@ export async function workSubfolders({backup}: Pick<AutopilotSettings, 'backup'>
 }
 
 /** Returns those of `workSubfolders` that exist, and are safe to clean because nobody else can swap them for a link. */
-export async function usedWorkFolders(settings: Pick<AutopilotSettings, 'backup'>): Promise<string[]> {
-  const folders = await workSubfolders(settings)
+export async function usedWorkFolders(autopilot: Autopilot): Promise<string[]> {
+  const folders = await workSubfolders(autopilot)
   return folders.filter((folder) => isOwnFolder(folder) && isPrivate(path.dirname(folder)))
 }
 

@@ -1,3 +1,4 @@
+import type {Autopilot} from '../../core/autopilot.js'
 import {failureOfProgram, type Program, type Programs} from '../../core/programs/program.js'
 import type {Chunks} from '../../core/programs/streams.js'
 import type {BackupSettings, Compression} from '../../core/settings/settings.js'
@@ -22,18 +23,31 @@ export function compressorOf({
     : {command: compression, args: COMPRESSORS[compression].pack(compressionLevel)}
 }
 
-/**
- * Chooses the compression for a new archive. Falls back to another compressor if the preferred one is not installed: a
- * base Debian system has gzip, but not zstd.
- */
-export async function availableCompression(
-  {compression, fallbackCompression}: Pick<BackupSettings, 'compression' | 'fallbackCompression'>,
-  programs: Programs,
-): Promise<Compression> {
-  if (compression === 'none' || fallbackCompression === undefined) return compression
+/** Looks for each compressor only once in a run. */
+export class Compressors {
+  readonly #isMissing = new Map<Compression, Promise<boolean>>()
 
-  const probed = await programs.run({command: compression, args: ['--version']})
-  return probed.isErr() && probed.error.kind === 'not-supported' ? fallbackCompression : compression
+  constructor(private readonly autopilot: Autopilot) {}
+
+  /**
+   * Chooses the compression for a new archive. Falls back to another compressor if the preferred one is not installed: a
+   * base Debian system has gzip, but not zstd.
+   */
+  async choose({
+    compression,
+    fallbackCompression,
+  }: Pick<BackupSettings, 'compression' | 'fallbackCompression'>): Promise<Compression> {
+    if (compression === 'none' || fallbackCompression === undefined) return compression
+
+    const isMissing = this.#isMissing.get(compression) ?? this.#probe(compression)
+    this.#isMissing.set(compression, isMissing)
+    return (await isMissing) ? fallbackCompression : compression
+  }
+
+  async #probe(command: string): Promise<boolean> {
+    const probed = await this.autopilot.programs.run({command, args: ['--version']})
+    return probed.isErr() && probed.error.kind === 'not-supported'
+  }
 }
 
 /** Returns the file extension of a compression, such as `.zst`. */

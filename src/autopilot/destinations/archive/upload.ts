@@ -17,7 +17,7 @@ import {toStoredSummary} from '../summary.js'
 import {createFileList, readFileList, type FileListWriter} from './file-list.js'
 import {folderAddressOf, tryInFolder, StreamFailure, type ServiceFolder} from './folder.js'
 import {CHECKSUMS, fingerprintOf, idFor, listedFrom, manifestText, SEAL, type Manifest} from './manifest.js'
-import {availableCompression, decompressed, suffixOf, testedByDecompressor} from './packing.js'
+import {Compressors, decompressed, suffixOf, testedByDecompressor} from './packing.js'
 import {isDamage} from './read.js'
 import {modifiedFileError, readSealed, type Checksums} from './sealed-file.js'
 import {copyArchive, writeStream, type Draft} from './write.js'
@@ -65,7 +65,7 @@ export function beginUpload(at: ServiceFolder, label: Label, options: UploadOpti
       return fail('refused', `cannot create ${folderAddressOf(at)}: this command is read-only`)
     }
 
-    const compression = await availableCompression(at.target.destination.backup, at.autopilot.programs)
+    const compression = await at.autopilot.part(Compressors).choose(at.target.destination.backup)
     const id = yield* tryInFolder(at, 'write to', () => idFor(label))
     const folder = yield* tryInFolder(at, 'write to', () => SharedFolder.create(at.root, storedName(at.target.service)))
     yield* tryInFolder(at, 'write to', () => removeAbandoned(at, folder, label.run, id)).orTee(() => folder.close())

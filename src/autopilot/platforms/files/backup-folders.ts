@@ -3,12 +3,13 @@ import path from 'node:path'
 import {ok, type Result, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {isFolderResponsive} from '../../core/backup-folder.js'
+import type {Autopilot} from '../../core/autopilot.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
+import {ResponsiveFolders} from '../../core/responsive-folders.js'
 import {repositoryAddress} from '../../core/settings/location.js'
-import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../../core/settings/settings.js'
+import type {BackupSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {backupFolderEntries} from './marked-folders.js'
 
 /**
@@ -22,10 +23,11 @@ const MANIFEST = /^\d{4}-\d\d-\d\dT.*\.json$/
  * Returns the destination folders on this machine, except for mounts of an unreachable server, where every access would
  * hang.
  */
-export async function backupFolders({backup, copies}: Pick<AutopilotSettings, 'backup' | 'copies'>): Promise<string[]> {
+export async function backupFolders(autopilot: Autopilot): Promise<string[]> {
+  const {backup, copies} = autopilot.settings
   const addresses = compact([backup, ...copies.map((copy) => copy.backup)].map((settings) => addressOf(settings)))
   const folders = addresses.filter((address) => path.isAbsolute(address))
-  const answers = await Promise.all(folders.map((folder) => isFolderResponsive(folder)))
+  const answers = await Promise.all(folders.map((folder) => autopilot.part(ResponsiveFolders).check(folder)))
   return folders.filter((_, index) => answers[index])
 }
 

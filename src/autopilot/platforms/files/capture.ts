@@ -1,4 +1,4 @@
-import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {err, ok, ResultAsync, safeTry} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -71,7 +71,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
         remedies = new Map(),
         ...cleanup
       } = yield* withDatabases(sources, {previous, run, stops, onPaused}, (overlay) =>
-        offer(context, selection, overlay, use, unreadable).andThrough(() => roots.checkUnchanged()),
+        offer(context, {selection, roots, overlay}, use, unreadable),
       )
       const warnings = [...((await files.warnings?.(service, programs)) ?? []), ...outside.warnings]
       const ignored = await ignoredExclusions(service, selection.paths, programs).unwrapOr([])
@@ -112,8 +112,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
    */
   function offer<T>(
     {onPaused, run}: CaptureContext,
-    selection: FileSelection,
-    overlay: Overlay,
+    {overlay, roots, selection}: {readonly selection: FileSelection; readonly roots: Roots; readonly overlay: Overlay},
     use: Use<T>,
     unreadable: Map<string, string>,
   ): ResultAsync<ConsistentRead<T>, Failure> {
@@ -121,7 +120,9 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       unreadable.set(file, reason),
     )
     const readOnce = () => use(payload).map((value) => ({value, warnings: []}))
-    if (payload.tree === undefined && payload.fileSet === undefined) return readOnce()
+    if (payload.tree === undefined && payload.fileSet === undefined) {
+      return readOnce().andThrough(() => roots.checkUnchanged())
+    }
 
     const {containers} = files
     const busy = {
@@ -141,9 +142,10 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       yield* checkReadable(service.name, unreadable, {paths: selection.paths, stagingFolder: overlay.folder}, advise)
       // Check that the backed-up paths still exist after the backup. A file-by-file backup does not fail if a path
       // disappears midway: it only warns, and restic 0.14 does not even do that.
+      if (used.isOk()) return roots.checkUnchanged(selection.paths).map(() => used.value)
+
       const checked = await checkPaths(service, selection.paths, programs)
-      if (used.isOk() || (checked.isErr() && checked.error.kind === 'not-found')) yield* checked
-      return used
+      return err(checked.isErr() && checked.error.kind === 'not-found' ? checked.error : used.error)
     })
   }
 

@@ -3,12 +3,16 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import {prose} from '../../../domain/text/advice.js'
 import {missingDisks, mountedDisks, type MountTables} from '../../core/backup-folder.js'
 import {HOST_PROCESS} from '../../core/programs/mountinfo.js'
-import {overlaps, query} from '../../core/programs/paths.js'
+import {overlaps} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
+import {queryPaths, type PathQuery} from '../../core/programs/queries.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 import {runOnHost} from '../../core/programs/sudo.js'
 
-const TABLES = `for file in ${HOST_PROCESS}/mounts /etc/fstab; do cat "$file" 2>/dev/null; printf '\\0'; done`
+export const MOUNT_TABLES: PathQuery<MountTables> = {
+  script: `for file in ${HOST_PROCESS}/mounts /etc/fstab; do cat "$file" 2>/dev/null; printf '\\0'; done`,
+  parse: ([mounts = '', fstab = '']) => ({mounts, fstab}),
+}
 
 interface Disks {
   /** The mount points of all disks and network shares of the host. */
@@ -19,7 +23,7 @@ interface Disks {
 
 /** Reads the mount tables of a host. Fails with `unreachable` if the host is offline. */
 export function mountTablesOf(host: RemoteHost | undefined, programs: Programs): ResultAsync<MountTables, Failure> {
-  return query(TABLES, [], host, programs).map(([mounts = '', fstab = '']) => ({mounts, fstab}))
+  return queryPaths([MOUNT_TABLES], [], host, programs).map(([tables]) => tables)
 }
 
 /** Tells which disks of a host are mounted. Fails like `mountTablesOf`. */
@@ -28,11 +32,13 @@ export function disksOf(
   paths: readonly string[],
   programs: Programs,
 ): ResultAsync<Disks, Failure> {
+  return mountTablesOf(host, programs).map((tables) => disksIn(tables, paths))
+}
+
+/** Like `disksOf`, for mount tables that were already read. */
+export function disksIn({fstab, mounts}: MountTables, paths: readonly string[]): Disks {
   const isRelated = (disk: string): boolean => paths.some((path) => overlaps(disk, path))
-  return mountTablesOf(host, programs).map(({fstab, mounts}) => ({
-    mounted: mountedDisks(mounts),
-    missing: missingDisks(fstab, mounts).filter((disk) => isRelated(disk)),
-  }))
+  return {mounted: mountedDisks(mounts), missing: missingDisks(fstab, mounts).filter((disk) => isRelated(disk))}
 }
 
 /**

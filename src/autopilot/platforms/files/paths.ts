@@ -1,7 +1,8 @@
-import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {query, tagged} from '../../core/programs/paths.js'
+import {tagged} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
+import {queryPaths, type PathQuery} from '../../core/programs/queries.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {redirectionFailure, resolvePaths, type OnRedirected} from './redirection.js'
@@ -11,6 +12,17 @@ if [ ! -e "$file" ]; then printf 'missing %s\\0' "$file"
 elif [ -L "$file" ]; then printf 'target %s\\0' "$(readlink -f -- "$file")"; fi
 done`
 
+interface Presence {
+  readonly missing: readonly string[]
+  /** The targets of the paths that are symbolic links. */
+  readonly targets: readonly string[]
+}
+
+export const PRESENCE: PathQuery<Presence> = {
+  script: LOCATE,
+  parse: (records) => ({missing: tagged(records, 'missing'), targets: tagged(records, 'target')}),
+}
+
 /**
  * Checks paths on a host. Returns the missing paths and the targets of any symbolic links. Passes on the failures of
  * `Programs.run`.
@@ -19,11 +31,8 @@ export function locatePaths(
   paths: readonly string[],
   host: RemoteHost | undefined,
   programs: Programs,
-): ResultAsync<{readonly missing: readonly string[]; readonly targets: readonly string[]}, Failure> {
-  return query(LOCATE, ['sh', ...paths], host, programs).map((records) => ({
-    missing: tagged(records, 'missing'),
-    targets: tagged(records, 'target'),
-  }))
+): ResultAsync<Presence, Failure> {
+  return queryPaths([PRESENCE], paths, host, programs).map(([presence]) => presence)
 }
 
 /**
@@ -37,10 +46,16 @@ export function checkPaths(
 ): ResultAsync<readonly string[], Failure> {
   return safeTry(async function* () {
     const {missing, targets} = yield* locatePaths(paths, host, programs)
-    if (missing.length === 0) return ok([...new Set([...paths, ...targets])])
-    return fail('not-found', `cannot back up ${name}: ${missing.join(', ')} not found`, {
-      hint: 'Check whether its disk is mounted, or remove it from backup_paths',
-    })
+    yield* checkNoneMissing(name, missing)
+    return ok([...new Set([...paths, ...targets])])
+  })
+}
+
+/** Fails with `not-found` if any of a service's paths are missing. */
+export function checkNoneMissing(service: string, missing: readonly string[]): Result<void, Failure> {
+  if (missing.length === 0) return ok()
+  return fail('not-found', `cannot back up ${service}: ${missing.join(', ')} not found`, {
+    hint: 'Check whether its disk is mounted, or remove it from backup_paths',
   })
 }
 
@@ -54,7 +69,9 @@ export function listedPaths(
   onRedirected?: OnRedirected,
 ): ResultAsync<readonly string[], Failure> {
   return safeTry(async function* () {
-    const {realPaths, redirected} = yield* resolvePaths(service.paths, service, programs)
+    const {arePlain, realPaths, redirected} = yield* resolvePaths(service.paths, service, programs)
+    if (arePlain) return ok([...new Set(service.paths)])
+
     for (const found of redirected) onRedirected?.(found)
 
     const safe = service.paths.filter((path) => !redirected.some((found) => found.path === path))

@@ -45,6 +45,13 @@ export interface RecordedRedirection extends Redirection {
 
 export type OnRedirected = (found: Redirection) => void
 
+interface Resolution {
+  readonly realPaths: string[]
+  readonly redirected: Redirection[]
+  /** True if all paths exist, and none leads through a link. */
+  readonly arePlain: boolean
+}
+
 type ContainerStates = 'running' | 'also stopped'
 
 interface TracedMount extends Trace {
@@ -78,12 +85,16 @@ export function resolvePaths(
   service: LinkSettings,
   programs: Programs,
   removed: readonly MountingContainer[] = [],
-): ResultAsync<{readonly realPaths: string[]; readonly redirected: Redirection[]}, Failure> {
+): ResultAsync<Resolution, Failure> {
   return safeTry(async function* () {
     const traces = yield* tracePaths(paths, {host: service.host, programs})
     const hasLinks = traces.some(({links}) => links.length > 0)
     const mounts = hasLinks ? yield* traceMounts(service, programs, removed) : []
-    return ok({realPaths: traces.map(({realPath}) => realPath), redirected: redirectionsIn(traces, mounts, service)})
+    return ok({
+      realPaths: traces.map(({realPath}) => realPath),
+      redirected: redirectionsIn(traces, mounts, service),
+      arePlain: traces.every(({isPlain}) => isPlain),
+    })
   })
 }
 

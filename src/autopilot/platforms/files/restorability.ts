@@ -18,6 +18,18 @@ import stagingBase from './staging-base.sh'
 
 const BASE_OF = shellScript([stagingBase])
 
+/** Asks each host only once in a run whether its login is root. */
+class Logins {
+  readonly #answers = new Map<string, ResultAsync<boolean, Failure>>()
+
+  isRoot(shell: Shell): ResultAsync<boolean, Failure> {
+    const login = JSON.stringify(shell.host ?? null)
+    const answer = this.#answers.get(login) ?? isRootOn(shell).orTee(() => this.#answers.delete(login))
+    this.#answers.set(login, answer)
+    return answer
+  }
+}
+
 /**
  * Returns what would keep a restore from writing to the project folder and the writable mounts of an application, or
  * from restoring their owners. For plain folders, only the owners are tried. Skips what is not backed up or not mounted. Fails like `selectFiles` and `runCommand`.
@@ -35,7 +47,9 @@ export function findRestoreObstacles(
     const isApplication = files.needsOwners === true
     const isPlain = !isApplication && files.write === undefined && files.hasDiskImages !== true
     if (!isApplication && !(isPlain && scope === 'owners')) return ok([])
-    if (scope === 'owners' && (yield* isRootOn(new Shell(programs.outsideView(), host, undefined)))) return ok([])
+
+    const shell = new Shell(programs.outsideView(), host, undefined)
+    if (scope === 'owners' && (yield* autopilot.part(Logins).isRoot(shell))) return ok([])
 
     const selection = yield* selectFiles(service, files, autopilot)
     const {writable = []} = isApplication && files.sharing ? yield* files.sharing(service, [], programs) : {}

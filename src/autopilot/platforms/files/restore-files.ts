@@ -91,14 +91,7 @@ export function fileRestorer(service: ServiceSettings, files: ServiceFiles, auto
       ...(!isIndivisible && {partInPlace: true}),
       ...(files.prepareRestore !== undefined && {startsService: true}),
     },
-    planRestore: (request) =>
-      checkRequest(context, request)
-        .andThen(() => checkTarget(context, request))
-        .andThen(() =>
-          request.missing === undefined
-            ? withPreview(planOf(context, request), context, request)
-            : planMissing(context, request),
-        ),
+    planRestore: (request) => plan(withOneLookup(context), request),
     ...(files.putBack === undefined && {lastRestore: () => lastRestore(context)}),
     restore: (request) =>
       restore(context, request).mapErr((failed) =>
@@ -128,6 +121,25 @@ export function isEmptyOrNew(folder: string): boolean {
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'ENOENT'
   }
+}
+
+function plan(context: Context, request: RestoreRequest): ResultAsync<RestorePlan, Failure> {
+  return checkRequest(context, request)
+    .andThen(() => checkTarget(context, request))
+    .andThen(() =>
+      request.missing === undefined
+        ? withPreview(planOf(context, request), context, request)
+        : planMissing(context, request),
+    )
+}
+
+/** Lets the steps of one plan share one lookup of the service's folders. The restore itself looks again at each step. */
+function withOneLookup(context: Context): Context {
+  if (context.files.restorable === undefined) return context
+
+  let folders: Promise<Result<readonly string[], Failure>> | undefined
+  const restorable = () => (folders ??= Promise.resolve(restorableOf(context)))
+  return {...context, files: {...context.files, restorable}}
 }
 
 function planOf({files, service}: Context, request: RestoreRequest): RestorePlan {

@@ -4,19 +4,19 @@ import {fail, type Failure} from '../../../domain/failure.js'
 import {shellScript} from '../../../domain/shell/script.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {absolutePatternTest} from '../../core/programs/exclude-patterns.js'
-import {isWithin, query} from '../../core/programs/paths.js'
+import {isWithin} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
+import {queryPaths, type PathQuery} from '../../core/programs/queries.js'
 import {runOnHost} from '../../core/programs/sudo.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isVolumePath} from '../../core/settings/volumes.js'
 import describeRoots from './describe-roots.sh'
 import {HAS_DATA} from './has-data.js'
-import {disksOf} from './mounts.js'
+import {disksIn, MOUNT_TABLES} from './mounts.js'
+import {checkNoneMissing, PRESENCE} from './paths.js'
 import type {FileSelection} from './selection.js'
-import {locateMounts} from './usual-disk.js'
-
-const DESCRIBE = shellScript([HAS_DATA, describeRoots])
+import {LOCATIONS} from './usual-disk.js'
 
 interface Description {
   readonly realPath: string
@@ -27,6 +27,11 @@ interface Description {
   readonly origin: string
 }
 
+const DESCRIPTIONS: PathQuery<ReadonlyMap<string, Description>> = {
+  script: shellScript([HAS_DATA, describeRoots]),
+  parse: parseDescriptions,
+}
+
 export interface Roots {
   readonly components: readonly Component[]
   /** The backed-up paths, with symbolic links resolved. */
@@ -34,8 +39,9 @@ export interface Roots {
   /**
    * Call this after the files were read. Fails with `not-found` if a directory among the components is no longer the
    * same. The files of an unmounted disk look deleted to tar and restic, and its mount point still exists.
+   * @param required the paths that must still exist
    */
-  readonly checkUnchanged: () => ResultAsync<void, Failure>
+  readonly checkUnchanged: (required?: readonly string[]) => ResultAsync<void, Failure>
 }
 
 /**
@@ -57,7 +63,13 @@ export function rootComponents(
       paths.some((root) => isWithin(file, root)) &&
       !isExcluded(file) &&
       !excludedPaths.some((excluded) => isWithin(file, excluded))
-    const roots = yield* describe(paths, service, programs)
+    const {host} = service
+    const [roots, tables, rootLocations] = yield* queryPaths(
+      [DESCRIPTIONS, MOUNT_TABLES, LOCATIONS],
+      paths,
+      host,
+      programs,
+    )
     const realPathOf = (name: string): string => roots.get(name)?.realPath ?? name
     const realPaths = paths.map((root) => realPathOf(root))
     // Mount tables have real paths, but the backup names files after the configured path, which may lead through a link.
@@ -68,14 +80,17 @@ export function rootComponents(
       return [disk, ...below, ...above.map((root) => path.posix.join(root, disk.slice(realPathOf(root).length)))]
     }
 
-    const disks = yield* disksOf(service.host, [...paths, ...realPaths], programs)
+    const disks = disksIn(tables, [...paths, ...realPaths])
     const mountPoints = [...disks.mounted, ...disks.missing]
       .flatMap((disk) => namesOf(disk))
       .filter((name) => isInner(name))
     // A disk that is not in /etc/fstab leaves only an empty directory behind when it is unmounted.
     const former = previous.map(({name}) => name).filter((name) => isInner(name) && wasUsed(name, previous))
     const inner = [...new Set([...mountPoints, ...former])]
-    const described = new Map([...roots, ...(yield* describe(inner, service, programs))])
+    const [innerRoots = [], innerLocations = []] =
+      inner.length === 0 ? [] : yield* queryPaths([DESCRIPTIONS, LOCATIONS], inner, host, programs)
+    const described = new Map([...roots, ...innerRoots])
+    const locations = new Map([...rootLocations, ...innerLocations])
 
     function componentOf(name: string): Component {
       const {identity, isEmptyVolume} = described.get(name) ?? {}
@@ -97,31 +112,39 @@ export function rootComponents(
         ...((isLinkTarget || isUnused) && {mayBeEmpty: true}),
         ...(disk !== undefined && {
           problem: `no disk is mounted ${onMountPoint}, although /etc/fstab has one`,
-          remedy: runOnHost(service.host)`mount ${disk}`,
+          remedy: runOnHost(host)`mount ${disk}`,
         }),
       }
     }
 
-    const locations = yield* locateMounts([...described.keys()], service.host, programs)
     const directories = inner.filter(
       (name) => mountPoints.includes(name) || described.get(name)?.identity !== undefined,
     )
     return ok({
       components: [...paths, ...directories].map((name) => componentOf(name)),
       realPaths,
-      checkUnchanged: () => checkUnchanged(described, service, programs),
+      checkUnchanged: (required: readonly string[] = []) => checkUnchanged(described, required, service, programs),
     })
   })
 }
 
 function checkUnchanged(
   before: ReadonlyMap<string, Description>,
+  required: readonly string[],
   service: ServiceSettings,
   programs: Programs,
 ): ResultAsync<void, Failure> {
   const directories = [...before].filter(([, {identity}]) => identity !== undefined)
-  const names = directories.map(([name]) => name)
-  return describe(names, service, programs).andThen((after) => {
+  const names = [...new Set([...required, ...directories.map(([name]) => name)])]
+  if (names.length === 0) return okAsync()
+
+  return safeTry(async function* () {
+    const [{missing}, after] = yield* queryPaths([PRESENCE, DESCRIPTIONS], names, service.host, programs)
+    yield* checkNoneMissing(
+      service.name,
+      missing.filter((name) => required.includes(name)),
+    )
+
     // Both must differ: FAT and SMB may renumber inodes, and an idle automount may return with a new device number.
     const replaced = directories.find(
       ([name, {identity, origin}]) => after.get(name)?.identity !== identity && after.get(name)?.origin !== origin,
@@ -152,25 +175,22 @@ export function identitiesOf(
   service: ServiceSettings,
   programs: Programs,
 ): ResultAsync<(string | undefined)[], Failure> {
-  return describe(paths, service, programs).map((described) => paths.map((name) => described.get(name)?.identity))
+  if (paths.length === 0) return okAsync([])
+
+  return queryPaths([DESCRIPTIONS], paths, service.host, programs).map(([described]) =>
+    paths.map((name) => described.get(name)?.identity),
+  )
 }
 
-function describe(
-  paths: readonly string[],
-  {host}: ServiceSettings,
-  programs: Programs,
-): ResultAsync<ReadonlyMap<string, Description>, Failure> {
-  if (paths.length === 0) return okAsync(new Map())
-  return query(DESCRIBE, ['sh', ...paths], host, programs).map((records) => {
-    const entries = paths.map((name, index): [string, Description] => {
-      const [realPath = '', identity = '', data = '', origin = ''] = records.slice(4 * index, 4 * index + 4)
-      const description = {
-        realPath: realPath === '' ? name : realPath,
-        isEmptyVolume: isVolumePath(name) && data === '',
-        origin,
-      }
-      return [name, identity === '' ? description : {...description, identity}]
-    })
-    return new Map(entries)
+function parseDescriptions(records: readonly string[], paths: readonly string[]): Map<string, Description> {
+  const entries = paths.map((name, index): [string, Description] => {
+    const [realPath = '', identity = '', data = '', origin = ''] = records.slice(4 * index, 4 * index + 4)
+    const description = {
+      realPath: realPath === '' ? name : realPath,
+      isEmptyVolume: isVolumePath(name) && data === '',
+      origin,
+    }
+    return [name, identity === '' ? description : {...description, identity}]
   })
+  return new Map(entries)
 }

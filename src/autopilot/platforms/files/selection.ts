@@ -59,7 +59,7 @@ export function selectFiles(
   autopilot: Autopilot,
 ): ResultAsync<FileSelection, Failure> {
   return safeTry(async function* () {
-    const {programs, settings} = autopilot
+    const {programs} = autopilot
     const {host} = service
     const exclude = [...service.exclude, DISPLACED_FOLDER]
     const isLocal = host === undefined
@@ -74,7 +74,7 @@ export function selectFiles(
       })
     }
 
-    const folders = isLocal ? await backupFolders(settings) : []
+    const folders = isLocal ? await backupFolders(autopilot) : []
     const excluded = yield* excludedFolders(service, paths, folders)
     // Exclude the autopilot's own copies of files. Do this on SSH hosts too, in case the SSH host is this machine.
     const cached = (await workFolders(autopilot))

@@ -40,8 +40,12 @@ export function mirrorFolder(cacheFolder: string | undefined): string | undefine
 }
 
 /** Returns the folders with the autopilot's copies of files, which backups and restores must leave alone. */
-export async function workFolders({installation, settings}: Autopilot): Promise<string[]> {
-  return compact([mirrorFolder(installation.cacheFolder), DEPLOYED_MIRRORS, ...(await workSubfolders(settings))])
+export async function workFolders(autopilot: Autopilot): Promise<string[]> {
+  return compact([
+    mirrorFolder(autopilot.installation.cacheFolder),
+    DEPLOYED_MIRRORS,
+    ...(await workSubfolders(autopilot)),
+  ])
 }
 
 /**
@@ -107,7 +111,7 @@ export async function discardFolder(folder: string, programs: Programs): Promise
 
 /** Deletes leftover temporary folders of killed backups on this machine. Never fails. */
 export async function removeLeftovers(autopilot: Autopilot): Promise<void> {
-  for (const parent of [TEMPORARY, ...(await usedWorkFolders(autopilot.settings))]) {
+  for (const parent of [TEMPORARY, ...(await usedWorkFolders(autopilot))]) {
     await removeLeftoversIn(parent, autopilot)
   }
 }

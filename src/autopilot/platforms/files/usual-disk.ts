@@ -10,8 +10,9 @@ import {knownBackups} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {RestoreRequest} from '../../core/drivers/restorer.js'
 import {HOST_PROCESS, mountOf, parseMounts} from '../../core/programs/mountinfo.js'
-import {isWithin, overlaps, query} from '../../core/programs/paths.js'
+import {isWithin, overlaps} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
+import {queryPaths, type PathQuery} from '../../core/programs/queries.js'
 import type {RemoteHost} from '../../core/programs/remote-host.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -28,20 +29,26 @@ interface Location {
   readonly mountPoint: string | undefined
 }
 
-/** Finds the filesystem of each path, which need not exist. Passes on the failures of `Programs.run`. */
-export function locateMounts(
-  paths: readonly string[],
-  host: RemoteHost | undefined,
-  programs: Programs,
-): ResultAsync<ReadonlyMap<string, Location>, Failure> {
-  return query(LOCATE, ['sh', ...paths], host, programs).map((records) => {
+/** The filesystem of each path, which need not exist. */
+export const LOCATIONS: PathQuery<ReadonlyMap<string, Location>> = {
+  script: LOCATE,
+  parse(records, paths) {
     const mounts = parseMounts(records.at(-1) ?? '').filter(({point}) => point !== '/')
     const entries = paths.map((path, index): [string, Location] => {
       const realPath = records[index] || path
       return [path, {realPath, mountPoint: mountOf(realPath, mounts)?.point}]
     })
     return new Map(entries)
-  })
+  },
+}
+
+/** Asks a host for `LOCATIONS`. Passes on the failures of `Programs.run`. */
+export function locateMounts(
+  paths: readonly string[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): ResultAsync<ReadonlyMap<string, Location>, Failure> {
+  return queryPaths([LOCATIONS], paths, host, programs).map(([locations]) => locations)
 }
 
 /**

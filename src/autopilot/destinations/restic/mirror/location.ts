@@ -134,7 +134,7 @@ function mirrorName({settings}: Autopilot, service: string): string {
 
 /** Returns the private folders that hold a mirror of this name. The first has the one in use. */
 async function foldersWithMirror(autopilot: Autopilot, cache: string, name: string): Promise<string[]> {
-  const known = await usedWorkFolders(autopilot.settings)
+  const known = await usedWorkFolders(autopilot)
   const hasDeployedMirrors = isOwnFolder(DEPLOYED_MIRRORS) && (await autopilot.installation.isDeployed(autopilot))
   if (hasDeployedMirrors) known.push(DEPLOYED_MIRRORS)
 

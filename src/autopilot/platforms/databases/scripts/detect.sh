@@ -35,6 +35,8 @@ if ! has_tools 2>/dev/null; then
 fi
 
 found=$(list_candidates "$@")
+[ -n "$found" ] || exit 0
+
 select_paths marker | while IFS= read -r line; do
   classify "$(printf %s "$line" | tr '\001' '\n')"
 done

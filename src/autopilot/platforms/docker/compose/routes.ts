@@ -37,6 +37,8 @@ export interface Trace {
   readonly steps: readonly string[]
   /** The steps that are links. `location` is the real path that `path` would have if that link were a folder. */
   readonly links: readonly {readonly link: string; readonly location: string}[]
+  /** True if the path exists, and has no `links`. */
+  readonly isPlain: boolean
 }
 
 const TRACE = shellScript([traceScript])
@@ -61,7 +63,8 @@ export function tracePaths(paths: readonly string[], {host, programs}: Docker): 
         link,
         location: posix.resolve(`${link}/${rests[index]}`),
       }))
-      return {path, links, steps: tagged(own, 'step'), realPath: tagged(own, 'end')[0] ?? path}
+      const isPlain = own.includes('plain')
+      return {path, links, isPlain, steps: tagged(own, 'step'), realPath: tagged(own, 'end')[0] ?? path}
     }),
   )
 }

@@ -2,7 +2,7 @@
 #
 # Arguments: absolute paths, which need not exist
 # Output: for each path, these records, each ending with NUL: "step PATH" for every name that it passes, "link PATH"
-#   and "rest REMAINING_NAMES" for those that are links, and "end REAL_PATH"
+#   and "rest REMAINING_NAMES" for those that are links, "plain" if it exists and passes no link, and "end REAL_PATH"
 # Runs: on the host of a service, as its login, which is often root
 
 for path; do
@@ -35,5 +35,8 @@ for path; do
       here=$next
     fi
   done
+  if [ "$links" = 0 ] && [ -e "$path" ]; then
+    printf 'plain\0'
+  fi
   printf 'end %s\0' "${here:-/}"
 done

@@ -46,8 +46,7 @@ export async function ownPaths(
   {roots, tree}: FilePlacement,
   autopilot: Autopilot,
 ): Promise<ByteString[]> {
-  const {installation, settings} = autopilot
-  const {keyFile, stateFolder} = installation
+  const {keyFile, stateFolder} = autopilot.installation
   const names = roots.map(({name}) => toText(name))
   // Resolve symbolic links only for a service on this machine. A remote host's links cannot be read from here, so its
   // paths are compared as they are written.
@@ -55,7 +54,7 @@ export async function ownPaths(
   const locate = (file: string | undefined): ByteString[] =>
     file === undefined ? [] : namesOf(path.resolve(file), searched).flatMap((name) => pathsBelow(toBytes(name), roots))
 
-  const folders = service.host === undefined ? await backupFolders(settings) : []
+  const folders = service.host === undefined ? await backupFolders(autopilot) : []
   const backups = folders.flatMap((folder) => excludedFolders(service, names, [folder]).unwrapOr([]))
   // Backups of earlier versions contain the secrets, and restore them.
   const secrets = service.host === undefined ? await secretPaths(autopilot) : []

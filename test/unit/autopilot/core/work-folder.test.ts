@@ -142,7 +142,11 @@ describe('the work folder', () => {
     const folders = ['other', 'other/.homelab-work'].map((parent) => at(`${parent}/homelab-${run}-photos`))
     for (const folder of folders) fs.mkdirSync(folder, {recursive: true})
 
-    const state = {runs: (_: number, id: string) => (id === run ? [{}] : []), activeRuns: () => new Set()}
+    const state = {
+      runs: (_: number, id: string) => (id === run ? [{}] : []),
+      activeRuns: () => new Set(),
+      readValue: () => undefined,
+    }
     const autopilot = autopilotWith({workFolder: at('other')}, {state, programs: new Programs(process.env)})
     await removeLeftovers(autopilot)
     expect(folders.map((folder) => fs.existsSync(folder))).to.deep.equal([true, false])

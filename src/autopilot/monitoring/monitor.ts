@@ -89,11 +89,13 @@ export class Monitor {
   /** The same test for `OwnNetwork`, which must not use up the new results of the internet connection. */
   private readonly wayOut: Cache<CheckOutcome>
   private readonly cluster: Cache<Result<ClusterHealthFacts, Failure>>
+  private readonly machine: Cache<Observation[]>
 
   constructor(private readonly autopilot: Autopilot) {
     this.uplink = new Cache(() => this.offline(), autopilot.timing)
     this.wayOut = new Cache(() => this.offline(), autopilot.timing)
     this.cluster = new Cache(() => autopilot.part(ClusterWatch).read(), autopilot.timing)
+    this.machine = new Cache(() => observeThisMachine(autopilot), autopilot.timing)
   }
 
   /**
@@ -322,14 +324,15 @@ export class Monitor {
     const problem = isSuspicious ? (await this.uplink.get(0)).value : offline
     const at = isSuspicious ? timing.now() : (uplinkFound?.at ?? timing.now())
     const uplink: Observation = {...UPLINK, event: DOWN, dependsOn: [], at, ...defined({problem})}
+    const machine = await this.machine.get(maxAgeMs)
     return [
       ...observed,
       ...(await this.docker(observed, only, waitMs)),
-      // Report the internet and cluster checks only if their results are new. Reporting a cached failure again would
+      // Report the shared checks only if their results are new. Reporting a cached failure again would
       // count it twice.
       ...(uplinkFound?.isNew === true || isSuspicious ? [uplink] : []),
       ...(clusterFound?.isNew === true ? await this.clusterResults(clusterFound.value, clusterFound.at) : []),
-      ...(await observeThisMachine(this.autopilot)),
+      ...(machine.isNew ? machine.value : []),
       ...this.own('file', settings.file, 'file_not_used', this.autopilot.fileProblem?.toString()),
       // Send an alert if the heartbeat URL cannot be reached. If the URL is mistyped, the external monitor never
       // receives a first heartbeat, and so would never raise an alarm itself.

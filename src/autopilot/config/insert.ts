@@ -237,7 +237,11 @@ function appendInline(text: string, node: YAMLMap | YAMLSeq, item: string): stri
 }
 
 function appendLines(text: string, node: YAMLMap | YAMLSeq, lines: readonly string[]): string {
-  return insertLines(text, contentEnd(node), columnOf(text, rangeOf(node)[0]), lines)
+  const column = columnOf(text, rangeOf(node)[0])
+  const end = contentEnd(node)
+  // Comments that are indented further belong to the last entry, such as examples to which the user may come back.
+  const [owned = ''] = new RegExp(String.raw`^[^\n]*(?:\n {${column + 1},}#[^\r\n]*\r?)+`).exec(text.slice(end)) ?? []
+  return insertLines(text, text[end - 1] === '\n' ? end : end + owned.trimEnd().length, column, lines)
 }
 
 function fillEmptyKey(text: string, {key, value}: Pair, lines: readonly string[]): string {

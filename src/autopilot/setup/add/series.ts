@@ -1,6 +1,6 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, hasReason, type Failure} from '../../../domain/failure.js'
-import {guestLabel, guestNameOrId, type Guest} from '../../../domain/guest.js'
+import {findGuestsByName, guestLabel, guestNameOrId, type Guest} from '../../../domain/guest.js'
 import {PlaceIndex, snapshotMigrationBlocker} from '../../../domain/placement/reach.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {counted, shortList} from '../../../domain/text/lines.js'
@@ -33,7 +33,9 @@ export function trySeries(
     for (const guest of guests) {
       const plan = await planSeriesSnapshot(pve, guest, series, autopilot.timing.now())
       if (plan.isErr() && hasReason(plan.error, ['storage-feature'])) {
-        warnings.push(`${plan.error.message}. The series skips it`)
+        const isNamed = series.guests.some((text) => findGuestsByName([guest], text).length > 0)
+        const effect = isNamed ? 'The series will warn until you fix that, or leave it out' : 'The series skips it'
+        warnings.push(`${plan.error.message}. ${effect}`)
         continue
       }
 

@@ -14,6 +14,12 @@ const CASES: readonly (readonly [layout: string, before: string, insertion: Inse
     'backup:\n    root:   /b  # disk\n    copies:\n      - {name: usb}\n    # more\n\nguests: all\n',
   ],
   [
+    'a file that ends with commented examples',
+    'services:\n  - {name: a}\n  #- {name: b}\n  #- {name: c}\n# end\n',
+    COPY,
+    'services:\n  - {name: a}\n  #- {name: b}\n  #- {name: c}\nbackup:\n  copies:\n    - {name: usb}\n# end\n',
+  ],
+  [
     'a list that is not indented',
     'backup:\n  copies:\n  - name: a\n    root: /a\n  root: /b\n',
     COPY,

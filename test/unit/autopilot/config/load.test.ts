@@ -234,7 +234,7 @@ services:
   - {name: a, type: vm, backup_paths: [/etc]}
   - {name: b, type: generic}`
     expect(await problems(text)).to.deep.equal([
-      '1:10 backup.root: is not valid (use an absolute path, e.g. /mnt/backups)',
+      '1:10 backup.root: is not valid (use an absolute path, e.g. /mnt/backups, or the key "repository" for a restic URL)',
       '1:26 backup.schedule: is not valid (use e.g. "03:30", "sun 03:30", "daily", or a cron line)',
       '1:57 backup.retention.keep_dayly: is not a known key (did you mean keep_daily?)',
       '3:5 notifications[0].url: is missing (add url, or url_command)',

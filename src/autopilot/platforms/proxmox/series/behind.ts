@@ -55,7 +55,8 @@ export function recordRound({ledger, state, timing}: Autopilot, series: string, 
 function reportOf(subject: Subject, behind: readonly Miss[]): Report {
   const reasons = [...groupBy(behind, ({failure}) => failure.message)].map(([message, misses]) => {
     const guests = misses.map(({guest}) => guest).filter((guest) => guest !== '')
-    return guests.length === 0 ? message : `${shortList(guests, MAX_NAMES)}: ${message}`
+    const namesItself = guests.every((guest) => message.startsWith(`${guest} (`))
+    return namesItself ? message : `${shortList(guests, MAX_NAMES)}: ${message}`
   })
   const failures = behind.map(({failure}) => failure)
   const causes = compact(failures.map((failure) => outageOf(failure)))

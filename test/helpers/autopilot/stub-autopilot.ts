@@ -17,6 +17,13 @@ import {followLedger, type News} from './problems.js'
 /** A class of anything; only its instances matter. */
 type Type<T> = abstract new (...args: never[]) => T
 
+/** A partial state has no stored values, unless the test gives it some. */
+function stateFrom(given: unknown): unknown {
+  const state = (given ?? {}) as {readValue?: unknown}
+  state.readValue ??= () => undefined
+  return state
+}
+
 /** An installation for tests: without a cluster, and with parts that `with` replaces. */
 export class StubAutopilot extends Autopilot {
   readonly #replaced = new Map<unknown, object>()
@@ -39,7 +46,6 @@ export class StubAutopilot extends Autopilot {
       timing,
       signal: new AbortController().signal,
       folderUse: 'read',
-      state: database && new AutopilotState(database, now, process.pid),
       catalog: database && new Catalog(database, now),
       health: database ? new HealthRecords(database) : {last: () => new Map()},
       connect: async () => fail('unreachable', 'no cluster'),
@@ -48,6 +54,7 @@ export class StubAutopilot extends Autopilot {
       nodeRoute: directRoute,
       waitOptions: () => ({deadline: Number.POSITIVE_INFINITY}),
       ...installation,
+      state: stateFrom(installation.state ?? (database && new AutopilotState(database, now, process.pid))),
     } as Installation)
   }
 

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {okAsync} from 'neverthrow'
+import {ok, okAsync} from 'neverthrow'
 import type {Guest} from '../../../../src/domain/guest.js'
 import {explainedReasons} from '../../../../src/domain/task/cause.js'
 import {parseOutcome, type TaskSummary} from '../../../../src/domain/task/task.js'
@@ -36,7 +36,12 @@ async function why({type = 'qmstart', id = '100', exit, log, guests = [WEB]}: Ca
   }
   const lines = log ?? (exit === undefined ? [] : [`TASK ERROR: ${exit}`])
   const service = new StubPve()
-    .with(TaskService, {show: () => okAsync(task), log: () => okAsync([...lines])})
+    .with(TaskService, {
+      show: () => okAsync(task),
+      async *logPages() {
+        for (const line of lines) yield ok([line])
+      },
+    })
     .with(Inventory, {resources: () => okAsync({nodes: [], storages: [], guests: [...guests]})})
     .service(TaskWhyService)
   return expectOk(await service.explain(UPID))

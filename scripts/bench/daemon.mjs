@@ -20,11 +20,11 @@ function cpuSeconds(pid) {
  */
 export async function withDaemon(lab, measure) {
   const args = [APP, 'autopilot', 'serve', '--listen', '127.0.0.1:0']
-  const daemon = spawn(process.execPath, args, {cwd: lab.folder, env: lab.env, stdio: ['ignore', 'ignore', 'pipe']})
+  const daemon = spawn(process.execPath, args, {cwd: lab.folder, env: lab.env, stdio: ['ignore', 'pipe', 'ignore']})
   const ended = once(daemon, 'exit')
   try {
     const {origin} = await addressOf(daemon)
-    daemon.stderr.resume()
+    daemon.stdout.resume()
     let startSeconds = 0
     for (let before = -Infinity; startSeconds - before > IDLE.maxSeconds; startSeconds = cpuSeconds(daemon.pid)) {
       before = startSeconds
@@ -51,7 +51,7 @@ export async function withDaemon(lab, measure) {
 }
 
 async function addressOf(daemon) {
-  for await (const line of createInterface({input: daemon.stderr})) {
+  for await (const line of createInterface({input: daemon.stdout})) {
     const [, address] = /^dashboard: (http\S+)/.exec(line) ?? []
     if (address !== undefined) return new URL(address)
   }

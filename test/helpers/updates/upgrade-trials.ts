@@ -127,6 +127,7 @@ class UpgradeLab {
     }
 
     return {
+      startGuests: () => Promise.reject(new Error('only a single node starts guests')),
       inspect: async (name): Promise<NodeView> =>
         mortal.read(() => {
           const node = on(name)

@@ -120,9 +120,13 @@ describe('the storage prompt of autopilot init', () => {
     except?: string[],
   ): Promise<string | undefined> {
     const typed = {args: {}, argv: [], flags: {except}}
-    const question = initQuestions(facts, typed, [], async () => undefined).find(
-      ({key}) => key === '--fallback-storage',
-    )
+    const question = initQuestions(
+      facts,
+      typed,
+      [],
+      async () => undefined,
+      () => false,
+    ).find(({key}) => key === '--fallback-storage')
     return (await question?.choices?.({}))?.[0]?.text
   }
 

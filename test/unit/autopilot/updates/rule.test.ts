@@ -63,7 +63,13 @@ describe('the rule for updates', () => {
   })
 
   it('the wizard asks about updates without a cluster, if it has a Docker host', () => {
-    const questions = initQuestions(undefined, {args: {}, argv: [], flags: {}}, [], async () => undefined)
+    const questions = initQuestions(
+      undefined,
+      {args: {}, argv: [], flags: {}},
+      [],
+      async () => undefined,
+      () => false,
+    )
     const asked = questions.filter(({key}) => key === '--updates')
     expect(asked.map(({when}) => [when?.({'--host': ['localhost']}), when?.({})])).to.deep.equal([[true, false]])
   })

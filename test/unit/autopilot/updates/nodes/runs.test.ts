@@ -19,6 +19,7 @@ const libc: AvailableUpdate = {name: 'libc6', available: '2.0'}
 /** A node that does as it is told, unless the test says otherwise. */
 class OneNode implements UpgradingNodes {
   readonly did: string[] = []
+  readonly startGuests = () => Promise.reject(new Error('only a single node starts guests'))
   updates: readonly AvailableUpdate[] = [libc]
   needsRestart = true
   boots = 1

@@ -16,3 +16,13 @@ export function memoize<K, V>(compute: (key: K) => V, limit = Number.POSITIVE_IN
     return result
   }
 }
+
+/** Like `memoize`, for an object that never changes. A result is dropped together with its argument. */
+export function memoizeWeakly<K extends object, V extends object>(compute: (key: K) => V): (key: K) => V {
+  const results = new WeakMap<K, V>()
+  return (key) => {
+    const result = results.get(key) ?? compute(key)
+    results.set(key, result)
+    return result
+  }
+}

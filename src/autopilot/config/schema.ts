@@ -243,6 +243,10 @@ const copy = z.strictObject({
     titled('rate', z.string().check(z.refine((value) => parseSize(value).unwrapOr(0) > 0))),
     'Bandwidth limit per second for copying backups, such as `5MiB`. It throttles the upload speed, like `--bwlimit` in rsync. Default: no limit.',
   ),
+  retention: optional(
+    retention,
+    'Retention policy for the copies at this destination. Default: the `retention` of each service, or else the default of `backup.retention`.',
+  ),
   prune: optional(
     z.boolean(),
     'Delete backup copies that the retention rules no longer keep. With `immutable: true`, nothing is deleted.',

@@ -167,6 +167,7 @@ function syntaxProblems(document: Document): SyntaxProblem[] {
       if (ancestors.some((ancestor) => ancestor === target)) {
         return report('has an alias inside its own anchor', 'remove the alias')
       }
+
       if (role === 'key' && !isScalar(target)) {
         return report('has a list or a map as a key', 'use a name, or quote the text')
       }

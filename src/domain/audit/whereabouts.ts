@@ -4,7 +4,7 @@ import {compact} from '../compact.js'
 import type {DiskLine} from '../device/disks.js'
 import type {Guest} from '../guest.js'
 import {parseNics} from '../guest/address.js'
-import {memoize} from '../memoize.js'
+import {memoize, memoizeWeakly} from '../memoize.js'
 import type {StorageDefinition} from '../storage/definition.js'
 import {dataDisks, dataFolders} from './disks.js'
 import {storageNamed, type AuditFacts, type GuestFacts} from './facts.js'
@@ -234,13 +234,11 @@ export function sshAddressOf(node: string, facts: AuditFacts): string {
 
 /** The guests that have this name or address. A stopped guest serves nothing. */
 export function guestsAt(server: string, facts: AuditFacts): readonly GuestFacts[] {
-  const find = GUESTS_AT.get(facts) ?? memoize((name: string) => findGuestsAt(name, facts))
-  GUESTS_AT.set(facts, find)
-  return find(server)
+  return finderFor(facts)(server)
 }
 
 /** The rules ask about the same few servers for each guest. */
-const GUESTS_AT = new WeakMap<AuditFacts, (server: string) => readonly GuestFacts[]>()
+const finderFor = memoizeWeakly((facts: AuditFacts) => memoize((server: string) => findGuestsAt(server, facts)))
 
 function findGuestsAt(server: string, facts: AuditFacts): GuestFacts[] {
   const macs = macsOf(server, facts)

@@ -70,6 +70,7 @@ export class TaskWhyService extends Service {
     const digest = new LogDigest()
     for await (const page of this.tasks.logPages(upid)) {
       if (page.isErr()) return err(page.error)
+
       digest.add(page.value)
     }
 

@@ -52,6 +52,7 @@ describe('limits', () => {
     }
 
     if (process.platform === 'win32') return
+
     expect((await runCommand(['autopilot', 'recover', '--kit', '/dev/zero'])).stderr).to.contain(TOO_LARGE)
   })
 

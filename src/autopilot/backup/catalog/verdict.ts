@@ -1,3 +1,4 @@
+import {memoizeWeakly} from '../../../domain/memoize.js'
 import {formatSizeMismatch} from '../../../domain/text/size.js'
 import type {Damage, Measurement, Observation, Receipt, Replica, Condition} from '../../core/state/catalog-records.js'
 
@@ -71,12 +72,10 @@ export function problemOf({components = [], findings = []}: Receipt): string | u
  * again only after a read that matches its recorded size and checksum, or after a restore test if it was stored wrong.
  */
 export function assess(replica: Replica): Assessment {
-  const assessment = ASSESSED.get(replica) ?? assessAnew(replica)
-  ASSESSED.set(replica, assessment)
-  return assessment
+  return assessOnce(replica)
 }
 
-const ASSESSED = new WeakMap<Replica, Assessment>()
+const assessOnce = memoizeWeakly(assessAnew)
 
 function assessAnew({observations, receipt}: Replica): Assessment {
   let data: Assessment = {

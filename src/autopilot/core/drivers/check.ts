@@ -1,5 +1,4 @@
 import type * as z from 'zod/mini'
-import type {Violation} from '../../../config/format/cross-checks.js'
 import type {Plugin} from '../programs/plugin.js'
 import type {Programs} from '../programs/program.js'
 import type {RemoteHost} from '../programs/remote-host.js'
@@ -51,6 +50,13 @@ export interface HealthCheckContext {
   lastReport(service: string): Report
 }
 
+/** A mistake in the entry of a health check. `path` starts at that entry. */
+export interface CheckViolation {
+  readonly path: readonly string[]
+  readonly message: string
+  readonly remedy: string
+}
+
 /** The schemas of a health check's settings in the config file. */
 type CheckSettings = Readonly<Record<string, z.ZodMiniType>>
 
@@ -75,7 +81,7 @@ export interface CheckKind {
    */
   read?(settings: object, service: CheckedService): object
   /** Finds the mistakes in a check's entry in the config file that its schema cannot express. */
-  violations?(entry: Readonly<Record<string, unknown>>): Violation[]
+  violations?(entry: Readonly<Record<string, unknown>>): CheckViolation[]
   /** True if the health check starts external programs. Only a limited number of such checks run at the same time. */
   readonly usesPrograms?: boolean
   /**

@@ -1,6 +1,6 @@
 import {createHash} from 'node:crypto'
 import {compact} from '../../../domain/compact.js'
-import {memoize} from '../../../domain/memoize.js'
+import {memoize, memoizeWeakly} from '../../../domain/memoize.js'
 import {isInFuture} from '../../../domain/time/clock.js'
 import type {Listing, OwningJob} from '../drivers/destination.js'
 import type {BackupTarget} from '../settings/target.js'
@@ -174,7 +174,7 @@ export class Catalog {
       and address in ('', coalesce(?, address)) and medium in ('', coalesce(?, medium))
       order by time desc, id`
     const values = [...this.key(target), scan?.address ?? null, scan?.medium ?? null]
-    const replicas = withScan(this.database.cached(['replicas'], parseReplica, sql, ...values), scan)
+    const replicas = withScan(this.database.cached(['replicas'], parseReplica, sql, ...values))(scan)
     const now = this.now()
     const firstPast = replicas.findIndex(({receipt}) => !isInFuture(receipt.time, now))
     return firstPast <= 0 ? [...replicas] : [...replicas.slice(firstPast), ...replicas.slice(0, firstPast)]
@@ -339,20 +339,12 @@ function parseScanRow(row: Row): ScanRow {
 }
 
 /** A status asks for the same list many times. The same objects also let `assess` reuse its verdicts. */
-const SCANNED = new WeakMap<
-  readonly Replica[],
-  {readonly scan: Scan | undefined; readonly replicas: readonly Replica[]}
->()
-
-function withScan(stored: readonly Replica[], scan: Scan | undefined): readonly Replica[] {
-  const known = SCANNED.get(stored)
-  if (known !== undefined && known.scan === scan) return known.replicas
-
-  const scanned = observationsOf(scan)
-  const replicas = stored.map((replica) => ({...replica, observations: [...replica.observations, ...scanned]}))
-  SCANNED.set(stored, {scan, replicas})
-  return replicas
-}
+const withScan = memoizeWeakly((stored: readonly Replica[]) =>
+  memoize((scan: Scan | undefined): readonly Replica[] => {
+    const scanned = observationsOf(scan)
+    return stored.map((replica) => ({...replica, observations: [...replica.observations, ...scanned]}))
+  }, 1),
+)
 
 function observationsOf(scan: Scan | undefined): Observation[] {
   const observations: Observation[] = []

@@ -2,9 +2,9 @@
 
 import {ok, ResultAsync, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
-import type {Violation} from '../../../config/format/cross-checks.js'
 import {optional} from '../../../domain/described.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import type {CheckViolation} from '../../core/drivers/check.js'
 import {secretKeys, text} from '../../core/settings/fields.js'
 import type {ReadSecret} from '../../core/settings/settings.js'
 
@@ -35,8 +35,8 @@ export function holdsSecretHeader(headers: unknown): boolean {
   return entriesOf(headers).some(([name, value]) => isSecretHeader(name) && isPlain(value))
 }
 
-export function headerViolations(headers: unknown): Violation[] {
-  return entriesOf(headers).flatMap(([name, value]): Violation[] => {
+export function headerViolations(headers: unknown): CheckViolation[] {
+  return entriesOf(headers).flatMap(([name, value]): CheckViolation[] => {
     const path = ['headers', name]
     if (!NAME.test(name)) return [{path, message: 'is no header name', remedy: 'use letters, digits and hyphens'}]
     if (RESERVED.test(name)) return [{path, message: 'the check sets this header itself', remedy: 'remove it'}]

@@ -2,7 +2,6 @@ import type {IncomingMessage} from 'node:http'
 import type {TLSSocket} from 'node:tls'
 import {ok, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
-import type {Violation} from '../../../config/format/cross-checks.js'
 import {readCaFile, unverifiedTls, verifiedTls} from '../../../config/network/authorities.js'
 import {readResponse, request} from '../../../config/network/http-request.js'
 import {described, optional} from '../../../domain/described.js'
@@ -15,7 +14,7 @@ import {isRedirect, MAX_REDIRECTS, RedirectChain} from '../../../domain/text/red
 import {shellLine} from '../../../domain/text/shell-words.js'
 import {formatSize} from '../../../domain/text/size.js'
 import {jsonOf} from '../../../domain/unknown-value.js'
-import type {CheckKind, HealthCheckContext, CheckWith, InsideCheck} from '../../core/drivers/check.js'
+import type {CheckKind, CheckViolation, HealthCheckContext, CheckWith, InsideCheck} from '../../core/drivers/check.js'
 import {cannotCheck, checkFailed, outcomeFor, type CheckOutcome} from '../../core/settings/check-outcome.js'
 import {caFile, text, webAddress} from '../../core/settings/fields.js'
 import checkHttp from './check-http.sh'
@@ -85,7 +84,7 @@ export const http: CheckKind = {
   inside,
 }
 
-function violations(entry: Readonly<Record<string, unknown>>): Violation[] {
+function violations(entry: Readonly<Record<string, unknown>>): CheckViolation[] {
   const unusable = entry['method'] === 'HEAD' ? ['body', 'contains', 'json'].filter((key) => key in entry) : []
   return [
     ...headerViolations(entry['headers']),
@@ -193,6 +192,7 @@ async function responseProblem(
   }
 
   if (contains !== undefined && !text.includes(contains)) return `returned a response without "${contains}"`
+
   const problem = json && jsonProblem(text, json)
   return problem && mask(problem).slice(0, 200)
 }

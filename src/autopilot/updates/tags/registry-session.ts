@@ -122,6 +122,7 @@ export class RegistrySession {
       if (isCut) {
         return fail('refused', `the registry's answer is larger than ${LIMITS.registryPageBytes / 2 ** 20} MiB`)
       }
+
       return ok({url, status, headers, json: parseJson(bytes).unwrapOr(undefined)})
     }
 

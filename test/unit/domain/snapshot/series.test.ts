@@ -1,7 +1,7 @@
 import {expect} from 'chai'
-import {decidePruning} from '../../../src/domain/snapshot/pruning.js'
-import {expiredInSeries, seriesOf} from '../../../src/domain/snapshot/series.js'
-import type {Snapshot} from '../../../src/domain/snapshot/snapshot.js'
+import {decidePruning} from '../../../../src/domain/snapshot/pruning.js'
+import {expiredInSeries, seriesOf} from '../../../../src/domain/snapshot/series.js'
+import type {Snapshot} from '../../../../src/domain/snapshot/snapshot.js'
 
 /** Returns snapshots that were taken a day apart, in this order. */
 function daily(...snapshots: (Partial<Snapshot> & {name: string})[]): Snapshot[] {

@@ -121,7 +121,7 @@ export function versionProblem(deployed: string, version: string): string | unde
 
 function programHint(version: string): string {
   return (
-    `Download homelab-linux-amd64 (without .xz) from the release page of version ${version}, and pass it with --program FILE. ` +
-    'In a clone, build it instead: node scripts/release/standalone.mjs linux-amd64'
+    `In a clone of version ${version}, run "npm ci" and "node ${BUILD_SCRIPT} ${PLATFORM}". Then pass its file release/homelab-${PLATFORM} with --program FILE. ` +
+    'A published release has the same file (take the one without .xz)'
   )
 }

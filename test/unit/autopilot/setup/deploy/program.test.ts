@@ -34,9 +34,9 @@ describe('chooseProgram', () => {
   })
 
   for (const named of [undefined, 'homelab-linux-amd64.xz', 'homelab-linux-arm64', 'misspelled']) {
-    it(`says which file of which release to download instead of ${named ?? 'none'}`, async () => {
+    it(`says how to get the binary of this version instead of ${named ?? 'none'}`, async () => {
       const {hint} = expectErr(await chooseProgram(named && path.join(downloads, named), NPM_PACKAGE, undefined))
-      expect(String(hint)).to.contain('homelab-linux-amd64 (without .xz) from the release page of version 1.2.3')
+      expect(String(hint)).to.match(/version 1\.2\.3.*standalone\.mjs linux-amd64.*--program FILE/)
     })
   }
 

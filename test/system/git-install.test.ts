@@ -1,0 +1,92 @@
+import {execFile} from 'node:child_process'
+import {once} from 'node:events'
+import fs from 'node:fs'
+import http from 'node:http'
+import type {AddressInfo} from 'node:net'
+import os from 'node:os'
+import path from 'node:path'
+import {fileURLToPath} from 'node:url'
+import {promisify} from 'node:util'
+import {expect} from 'chai'
+
+const root = fileURLToPath(new URL('../..', import.meta.url))
+const read = (file: string): string => fs.readFileSync(path.join(root, file), 'utf8')
+
+interface Locked {
+  readonly name?: string
+  readonly version: string
+  readonly integrity: string
+}
+
+/**
+ * A registry with the versions of the lock file. It serves no tarballs: npm finds them by their checksums in its cache,
+ * which `npm ci` has filled.
+ */
+function lockedRegistry(): http.Server {
+  const {packages} = JSON.parse(read('package-lock.json')) as {packages: Record<string, Locked>}
+  return http.createServer(({headers, url = ''}, response) => {
+    const name = decodeURIComponent(url.slice(1))
+    const versions = Object.entries(packages)
+      .filter(([folder, locked]) => (locked.name ?? folder.split('node_modules/').at(-1)) === name)
+      .map(([, {integrity, ...manifest}]) => {
+        const tarball = `http://${headers.host}/${name}/-/${manifest.version}.tgz`
+        return [manifest.version, {...manifest, name, dist: {integrity, tarball}}] as const
+      })
+    response.writeHead(versions.length > 0 ? 200 : 404, {
+      'cache-control': 'no-store',
+      'content-type': 'application/json',
+    })
+    response.end(JSON.stringify({name, 'dist-tags': {}, versions: Object.fromEntries(versions)}))
+  })
+}
+
+describe('the installation from a Git address', function () {
+  this.timeout(1_200_000)
+  const registry = lockedRegistry()
+  let home: string
+  let env: NodeJS.ProcessEnv
+
+  const shell = async (line: string) => (await promisify(execFile)('sh', ['-c', line], {cwd: home, env})).stdout
+
+  before(async () => {
+    await once(registry.listen(0, '127.0.0.1'), 'listening')
+    home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-git-'))
+    env = {
+      HOME: home,
+      PATH: `${home}/.local/bin:${process.env.PATH}`,
+      SOURCE: root,
+      npm_config_audit: 'false',
+      npm_config_cache: process.env.npm_config_cache ?? path.join(os.homedir(), '.npm'),
+      npm_config_registry: `http://127.0.0.1:${(registry.address() as AddressInfo).port}`,
+      npm_config_update_notifier: 'false',
+    }
+    // The repository has the files as they are now, also those that are not committed yet.
+    await shell(`
+      git init --quiet --bare repository && export GIT_DIR="$HOME/repository" GIT_WORK_TREE="$SOURCE" &&
+      git add --all && git -c user.name=Test -c user.email=test@example.org commit --quiet --message Sources`)
+
+    const [line = ''] = /^npm install --global .*git\+.*$/m.exec(read('docs/getting-started/install.md')) ?? []
+    await shell(line.replace(/git\+\S+/, `git+file://${home}/repository`))
+    fs.rmSync(path.join(home, 'repository'), {recursive: true})
+    await shell('homelab simulator start --speed instant')
+  })
+
+  after(async () => {
+    registry.close()
+    await shell('if command -v homelab; then homelab simulator stop --purge; fi')
+    fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
+  })
+
+  it('the documented line installs a homelab that creates a VM', async () => {
+    expect(fs.realpathSync((await shell('command -v homelab')).trim())).to.contain(`${home}/.local/lib/`)
+    const created = JSON.parse(await shell('homelab proxmox vm create web ubuntu-22.04 --json'))
+    expect(created).to.include({name: 'web'})
+    expect(await shell('homelab proxmox vm list')).to.contain('web')
+  })
+
+  it('deploy names the step that builds the binary for the container', async () => {
+    await shell('homelab autopilot init --yes')
+    const output = await shell('! homelab autopilot deploy --yes 2>&1')
+    expect(output).to.match(/missing --program.*standalone\.mjs linux-amd64/s)
+  })
+})

@@ -1,3 +1,4 @@
+import {execSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
@@ -36,6 +37,26 @@ describe('a recovery kit for several destinations, with real restic', function (
     expect(stdout + stderr).to.contain('the config comes from attic, because usb could not be opened')
     expect(stdout + stderr).not.to.contain('password of')
     expect(fs.readFileSync(at('photos/cat.jpg'), 'utf8')).to.equal('cat')
+  })
+
+  it('the kit has a restic or tar command that restores from each destination without homelab', async () => {
+    const copies = [
+      {name: 'usb', root: at('usb disk'), backend: 'files'},
+      {name: 'nas', root: at('nas'), backend: 'restic'},
+    ]
+    await backUpAndLose([...copies, encrypted('attic')], [])
+    const kit = fs.readFileSync(at('kit.yaml'), 'utf8')
+    const archive = fs.readdirSync(at('usb disk/photos')).find((name) => name.includes('.tar'))!
+    for (const name of ['usb', 'nas', 'attic']) {
+      const [, command = ''] = new RegExp(`^# From ${name}, to .*?: (.*)$`, 'm').exec(kit) ?? []
+      const cwd = fs.mkdtempSync(at('by-hand-'))
+      const env = {PATH: process.env.PATH, HOME: cwd, ...(name === 'attic' && {RESTIC_PASSWORD: 'password of attic'})}
+      execSync(command.replace('SERVICE', 'photos').replace('ARCHIVE', archive), {cwd, env})
+
+      // A repository holds the copy of an archive as one file.
+      if (name !== 'usb') execSync('tar -xf photos.tar', {cwd: path.join(cwd, 'restored')})
+      expect(fs.readFileSync(path.join(cwd, 'restored', at('photos/cat.jpg')), 'utf8'), name).to.equal('cat')
+    }
   })
 
   it('recover opens a copy with its printed password if the bundle has no secrets', async () => {

@@ -23,6 +23,7 @@ import {containerInKit, containerSteps, kitDiskText, readStorages, withoutContai
 import {kitDestination, otherDestinations, safeguardsSecrets} from './destinations.js'
 import {kitRisks, kitYaml, type KitContent} from './file.js'
 import {hostsInKit} from './hosts.js'
+import {manualRestores, type ManualRestore} from './manual.js'
 import {
   printedKits,
   rememberKit,
@@ -55,6 +56,8 @@ export interface Kit {
   readonly files: readonly {readonly name: string; readonly text: string}[]
   /** The commands to run after a disaster, in order, each with its purpose. */
   readonly steps: readonly KitStep[]
+  /** How to restore from each destination if homelab is not at hand. */
+  readonly manual: readonly ManualRestore[]
   /** Set if backups are on a disk of the autopilot's container: where they are, and what to do without the container. */
   readonly container?: {readonly disk: string; readonly fallback: Prose}
   /** Fingerprints of the encryption keys that are printed in the recovery kit, by storage. */
@@ -117,6 +120,7 @@ export function recoveryKit(
         destination === undefined ? [] : [{name: destination.name, address, services: destination.services ?? stored}],
       files: [{name: 'kit.yaml', text: kitYaml({...content, ...defined({generated_password: generated})})}],
       steps,
+      manual: manualRestores(settings),
       ...(container && {
         container: {
           disk: kitDiskText(container),
@@ -325,7 +329,7 @@ async function differs(autopilot: Autopilot, environment: AppEnvironment, printe
 }
 
 /** Returns the instructions and warnings that are printed with the recovery kit. */
-export function kitNotes({at, container, hostNotes = [], missing, risks, steps}: Kit): string[] {
+export function kitNotes({at, container, hostNotes = [], manual, missing, risks, steps}: Kit): string[] {
   const introduction =
     container === undefined
       ? [
@@ -344,6 +348,12 @@ export function kitNotes({at, container, hostNotes = [], missing, risks, steps}:
     ...(container === undefined
       ? []
       : [String(container.fallback), 'For --kit, save this kit as kit.yaml. Lines with # can be omitted.']),
+    ...(manual.length > 0
+      ? [
+          'Without homelab, run these commands as root. Replace SERVICE by the name of a service, and first export any variables of the destination.',
+        ]
+      : []),
+    ...manual.map(({command, destination, why}) => `From ${destination}, to ${why}: ${command}`),
     ...hostNotes,
     ...missing.map((item) => `This kit lacks ${item}.`),
   ]

@@ -1,14 +1,10 @@
-import fs from 'node:fs'
-import path from 'node:path'
 import {Args, Flags, type Interfaces} from '@oclif/core'
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
 import type {ZodMiniType} from 'zod/mini'
-import {TestFiles} from '../../cli/backup-test/history.js'
 import {BaseCommand} from '../../cli/base-command.js'
-import {hintsFor} from '../../cli/connect.js'
 import {countFlag, textFlag, waitFlags} from '../../cli/flags.js'
 import {globalFlags} from '../../cli/global-flags.js'
-import {Hints} from '../../cli/output/hints.js'
+import type {Hints} from '../../cli/output/hints.js'
 import {
   exitCodeOfResults,
   failedText,
@@ -17,12 +13,9 @@ import {
   targetErrors,
   type Results,
 } from '../../cli/output/results.js'
-import {createTiming} from '../../cli/process/environment.js'
 import {changedSinceApproval, outdatedText} from '../../config/approved-copy.js'
 import type {ContextSettings} from '../../config/configuration.js'
 import {deploymentOf, type DeploymentRecord} from '../../config/deployments.js'
-import {stateFolder} from '../../config/locations.js'
-import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, failureExitCode, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, commandTopic} from '../../domain/guest.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
@@ -31,48 +24,28 @@ import {didYouMean} from '../../domain/text/suggest.js'
 import type {Pve} from '../../repositories/pve.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import {reviewProblems} from '../backup/review-problems.js'
-import {databaseName, DEFAULT_DATABASE, hasSeveralDatabases} from '../config/database-file.js'
-import {checkNotEmptied, recordContents} from '../config/emptied.js'
-import {
-  destinationsFile,
-  findAutopilotFile,
-  isDefaultFile,
-  isRecoveryFile,
-  loadAutopilot,
-  signingKeyFile,
-  type AutopilotOptions,
-} from '../config/load.js'
+import {recordContents} from '../config/emptied.js'
+import {findAutopilotFile, isRecoveryFile, loadAutopilot, type AutopilotOptions} from '../config/load.js'
 import type {ParsedConfigs} from '../config/own-secrets.js'
 import {stateProblem} from '../core/alert.js'
-import {Autopilot, type FolderUse, type Installation} from '../core/autopilot.js'
-import {programEnvironment, storageVariables} from '../core/programs/environment.js'
-import {addressesOf} from '../core/programs/lookup.js'
+import type {Autopilot, FolderUse} from '../core/autopilot.js'
+import {programEnvironment} from '../core/programs/environment.js'
 import {Programs, type ProcessGroupListener} from '../core/programs/program.js'
-import {SshConnections} from '../core/programs/ssh-connections.js'
 import {checkLinux, checkThisMachine, type LinuxWork} from '../core/programs/system.js'
-import {Views} from '../core/programs/views.js'
 import type {RunResult} from '../core/runs/service-runs.js'
 import {newServiceName} from '../core/settings/known-guest.js'
 import type {AutopilotSettings, ServiceSettings} from '../core/settings/settings.js'
 import {withConfigFile, withLocalFlag} from '../core/settings/suggested-commands.js'
-import {CLUSTER_EXPORT, copyTargets, isInCluster, withExport, type BackupTarget} from '../core/settings/target.js'
-import {Catalog} from '../core/state/catalog.js'
-import {Database} from '../core/state/database.js'
-import {HealthRecords} from '../core/state/health-records.js'
+import {CLUSTER_EXPORT, copyTargets, withExport, type BackupTarget} from '../core/settings/target.js'
 import {checkNotPaused} from '../core/state/pause.js'
-import {loadSqlite} from '../core/state/sqlite.js'
-import {AutopilotState} from '../core/state/state.js'
-import {trackTrial} from '../core/state/trial.js'
 import {Outbox} from '../notifications/outbox.js'
 import {AllGuests} from '../platforms/proxmox/all-guests.js'
-import {isDeployedLogin} from '../platforms/proxmox/deployed.js'
 import {unlistedGuests} from '../platforms/proxmox/unlisted.js'
-import {loadDaemonRestart, loadForwarding, WIRING} from '../wiring.js'
-import {clusterContext, contextWithoutSecrets, simulatorOf} from './cluster-context.js'
-import {nodeRouteOf} from './node-route.js'
-import {transferLines, transferStep} from './output/transfers.js'
+import {loadForwarding} from '../wiring.js'
+import {buildAutopilot, contextHints, sharedConnections} from './build-autopilot.js'
+import {clusterContext} from './cluster-context.js'
 import {defaultScheduleZone, isLocal, type TypedCommand} from './remote/command-line.js'
-import {isSimulated, simulatedHosts} from './simulation.js'
+import {StateDatabases, stateFolderOf} from './state-databases.js'
 
 const autopilotFlags = {
   file: textFlag('Path to the autopilot config file. Default: homelab-autopilot.yaml in the config folder.', 'FILE'),
@@ -165,16 +138,18 @@ export abstract class AutopilotCommand extends BaseCommand {
   /** Set if the command must run on Linux: on this machine, or in the container that it is forwarded to. */
   protected readonly needsLinux: LinuxWork | undefined = undefined
   protected readonly onProcessGroup: ProcessGroupListener | undefined = undefined
-  readonly #databases = new Map<string, Database>()
-  /** The warning shown when the state database fell back to memory. */
-  #outage: Prose | undefined
-  /** True from replacing a damaged or older state database until the autopilot is first opened with the new one. */
-  #isRebuilding = false
+  #databases: StateDatabases | undefined
   #machine: Promise<Result<void, Failure>> | undefined
   #alone: Promise<AutopilotSettings> | undefined
   #loaded: Promise<AutopilotSettings> | undefined
   #connected: Result<Pve, Failure> | undefined
   #typed: TypedCommand | undefined
+
+  /** Created on first use, because a subclass sets its fields after those of this class. */
+  get #state(): StateDatabases {
+    this.#databases ??= new StateDatabases(this, {file: () => this.file, memoryFallbackNote: this.memoryFallbackNote})
+    return this.#databases
+  }
 
   protected get file(): string | undefined {
     return (this.globals as {readonly file?: string}).file
@@ -251,16 +226,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   /** Runs programs before there is a config file. */
   protected get programs(): Programs {
     const variables = programEnvironment(this.runtime.env)
-    return new Programs(variables, {signal: this.signal, connections: this.#connections(variables)})
-  }
-
-  /** Returns SSH connections that end with this command. OpenSSH for Windows cannot share connections. */
-  #connections(variables: ReturnType<typeof programEnvironment>): SshConnections | undefined {
-    if (this.runtime.platform === 'win32') return undefined
-
-    const connections = new SshConnections(variables)
-    this.onClose(() => connections.close())
-    return connections
+    return new Programs(variables, {signal: this.signal, connections: sharedConnections(this, variables)})
   }
 
   /** Checks that this machine can make backups of files. Call it before saving a setting that relies on that. */
@@ -278,12 +244,6 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected override async catch(error: Error): Promise<void> {
     if (error instanceof Forwarded) return this.runtime.setExitCode(error.exitCode)
     return super.catch(error)
-  }
-
-  async #contextHints({context}: AutopilotSettings): Promise<Hints> {
-    const {context: typed = context} = this.globals
-    if (typed === context) return hintsFor(this.runtime.platform, this.environment, typed)
-    return new Hints(this.runtime.platform, typed, {overridesAutopilot: true})
   }
 
   /** Adds the user's `--local` and `--file` flags to suggested commands. */
@@ -308,7 +268,7 @@ export abstract class AutopilotCommand extends BaseCommand {
    */
   protected fileSettings(): Promise<AutopilotSettings> {
     this.#alone ??= this.unwrap(this.load()).then(async (settings) => {
-      this.hints = this.#withOwnFlags(await this.#contextHints(settings))
+      this.hints = this.#withOwnFlags(await contextHints(this, settings))
       if (settings.approved?.isCurrent === false) await this.warning(outdatedText(settings.file))
 
       this.unwrap(await this.checkNotEmptied(settings))
@@ -318,24 +278,8 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 
   /** Fails with `config-invalid` if the config file has lost its contents or its services since it was last used. */
-  protected async checkNotEmptied(settings: AutopilotSettings): Promise<Result<void, Failure>> {
-    const {environment} = this
-    const {file, omits} = settings
-    // `add` loads the settings of a file that it is about to create.
-    if (omits === undefined || !fs.existsSync(file)) return ok()
-
-    // The state may be elsewhere: in a deployed container, or in the `state_dir` that the file has lost.
-    const hasDestinations = isDefaultFile(environment, file) && fs.existsSync(destinationsFile(environment, file))
-    const wasUsed = hasDestinations || deploymentOf(environment, file).unwrapOr(undefined) !== undefined
-    const stateFile = path.join(await this.stateFolder(settings), databaseName(environment, file))
-    if (!fs.existsSync(stateFile)) return checkNotEmptied(settings, undefined, wasUsed)
-
-    const database = (await this.#database(stateFile, settings)).unwrapOr(undefined)
-    if (database === undefined || database.isTemporary) return checkNotEmptied(settings, undefined, true)
-
-    const state = new AutopilotState(database, () => this.runtime.now(), process.pid)
-    const hasHistory = state.runs(1).length > 0 || new HealthRecords(database).last().size > 0
-    return checkNotEmptied(settings, state, wasUsed || hasHistory)
+  protected checkNotEmptied(settings: AutopilotSettings): Promise<Result<void, Failure>> {
+    return this.#state.checkNotEmptied(settings)
   }
 
   protected load(more: Partial<AutopilotOptions> = {}): ResultAsync<AutopilotSettings, Failure> {
@@ -372,9 +316,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     return this.unwrap(this.load({guests: known, onUnapproved() {}}))
   }
 
-  protected async stateFolder(settings?: AutopilotSettings): Promise<string> {
-    const {stateDir} = settings ?? (await this.fileSettings())
-    return stateDir ?? path.join(stateFolder(this.environment), 'autopilot')
+  protected async stateFolder(): Promise<string> {
+    return stateFolderOf(await this.fileSettings(), this.environment)
   }
 
   protected async clusterContext(settings?: AutopilotSettings): Promise<Result<ContextSettings, Failure>> {
@@ -392,217 +335,18 @@ export abstract class AutopilotCommand extends BaseCommand {
     return autopilot
   }
 
-  /**
-   * Opens the database of a config file. A recovery gets two. Its runs and locks go to the database of the real config
-   * file, so that a half-restored service is not backed up. Its catalog is separate, because it may describe other
-   * destinations.
-   */
-  async #databasesOf(
-    settings: AutopilotSettings,
-  ): Promise<Result<{database: Database; catalogDatabase: Database}, Failure>> {
-    const {environment} = this
-    const folder = await this.stateFolder(settings)
-    const open = (...names: string[]) => this.#database(path.join(folder, ...names), settings)
-    const ownName = databaseName(environment, settings.file)
-    if (!isRecoveryFile(environment, settings.file)) {
-      return (await open(ownName)).map((database) => ({database, catalogDatabase: database}))
-    }
-
-    const real = findAutopilotFile(environment, {file: this.file, onUnapproved() {}}).unwrapOr(settings.file)
-    const database = await open(isRecoveryFile(environment, real) ? DEFAULT_DATABASE : databaseName(environment, real))
-    if (database.isErr()) return err(database.error)
-
-    const catalog = await open('recovery-catalogs', ownName)
-    return catalog.map((catalogDatabase) => ({database: database.value, catalogDatabase}))
-  }
-
   /** False if `open` would end the command because of the state database, for example while an older daemon uses it. */
   protected async canOpenState(): Promise<boolean> {
-    return (await this.#databasesOf(await this.fileSettings())).isOk()
+    return (await this.#state.of(await this.fileSettings())).isOk()
   }
 
-  async #database(file: string, settings: AutopilotSettings): Promise<Result<Database, Failure>> {
-    const known = this.#databases.get(file)
-    if (known !== undefined) return ok(known)
-
-    let announced: Promise<void> | undefined
-    const onFallback = (problem: Failure): void => void (announced = this.#announceOutage(problem, settings))
-    const opened = Database.open(file, await loadSqlite(), this.memoryFallbackNote ? onFallback : undefined)
-    if (opened.isErr()) return err(await this.#withRestartHint(opened.error, settings))
-
-    const database = opened.value
-    this.onClose(() => database.close())
-    await announced
-    if (database.damaged !== undefined) {
-      await this.warning(
-        `the state database was damaged and has been moved to ${database.damaged}; a new database was created`,
-      )
-    }
-
-    if (database.outdated !== undefined) {
-      this.note(
-        `this version starts a new state database and rebuilds it from your backups; the old one is kept as ${database.outdated}`,
-      )
-    }
-
-    if (database.migrated !== undefined) {
-      this.note(`migrated the state database to this version; a copy of the old one is kept as ${database.migrated}`)
-    }
-
-    this.#isRebuilding ||= database.damaged !== undefined || database.outdated !== undefined
-    this.#databases.set(file, database)
-    return ok(database)
-  }
-
-  async #announceOutage(problem: Failure, settings: AutopilotSettings): Promise<void> {
-    const advice =
-      problem.kind === 'locked'
-        ? (await this.#withRestartHint(problem, settings)).hint
-        : 'Check the free space and permissions, or rename the database file to start a new state database'
-    this.#outage = prose`${problem.message}; ${this.memoryFallbackNote ?? ''}. ${advice ?? ''}`
-    await this.warning(this.#outage)
-  }
-
-  /** If an older daemon keeps the state database from being migrated, adds the command that restarts that daemon. */
-  async #withRestartHint(problem: Failure, settings: AutopilotSettings): Promise<Failure> {
-    if (problem.details?.reason !== 'older-daemon') return problem
-
-    const {restartAdvice} = await loadDaemonRestart()
-    const login = (await contextWithoutSecrets(this.environment, settings, this.globals.context)).unwrapOr(
-      undefined,
-    )?.login
-    const daemon = {
-      file: settings.file,
-      isDeployed: login?.kind === 'token' && isDeployedLogin(login.id),
-      processId: problem.details.processId as number | undefined,
-    }
-    return {...problem, hint: restartAdvice(daemon, this.environment)}
-  }
-
-  protected async openWith(settings: AutopilotSettings, folderUse: FolderUse): Promise<Autopilot> {
-    const {catalogDatabase, database} = this.unwrap(await this.#databasesOf(settings))
-    const timing = createTiming(this.runtime)
-    let isSimulator = await this.#usesSimulator(settings)
-    // Keep the latest cluster connection, to check later whether the cluster is simulated. A simulator behind a
-    // forwarded port is only recognized after connecting.
-    let latest: Pve | undefined
-    const simulation = () => (isSimulator || latest?.simulatesHosts === true ? hosts : undefined)
-    const hosts = simulatedHosts(() => autopilot.cluster())
-    const simulator = await simulatorOf(this.environment, settings, this.globals.context)
-
-    const onWarning = (text: Prose): void => void this.warning(text)
-    const variables = programEnvironment(this.runtime.env, settings.environment)
-    const programs = new Programs(variables, {
-      connections: this.#connections(variables),
-      signal: this.signal,
-      timeoutMs: settings.programMs,
-      simulation,
-      memory: {folder: await this.stateFolder(settings), results: new Map()},
-      onWarning,
+  protected openWith(settings: AutopilotSettings, folderUse: FolderUse): Promise<Autopilot> {
+    return buildAutopilot(this, settings, folderUse, {
+      databases: this.#state,
+      parsedConfigs: this.parsedConfigs,
       onProcessGroup: this.onProcessGroup,
+      connect: (current) => this.#connect(current),
     })
-    const {lastWork} = this.interruption
-    this.interruption.lastWork = async () => void (await Promise.all([lastWork(), programs.finished()]))
-    const catalog = new Catalog(catalogDatabase, () => timing.now())
-    const flags = this.globals as {readonly 'poll-interval'?: number}
-    const customFile = isDefaultFile(this.environment, settings.file) ? undefined : settings.file
-    const hints = (await this.#contextHints(settings)).with((words) => withConfigFile(words, customFile))
-    const ssh = async () => (await this.clusterContext(settings)).unwrapOr({ssh: undefined}).ssh
-    const login = async (): Promise<string> => {
-      const found = (await this.clusterContext(settings)).unwrapOr(undefined)?.login
-      return found?.kind === 'token' ? found.id : (found?.username ?? '')
-    }
-
-    const autopilot: Autopilot = new Autopilot({
-      ...WIRING,
-      ...(await this.#backupTests(settings)),
-      settings,
-      folderUse,
-      programs,
-      timing,
-      signal: this.signal,
-      adaptAdvice: (text) => hints.adapt(text),
-      cacheFolder: path.join(this.config.cacheDir, 'autopilot'),
-      stateFolder: await this.stateFolder(settings),
-      sharesStateFolder: hasSeveralDatabases(this.environment, await this.stateFolder(settings)),
-      progressFolder: path.join(await this.stateFolder(settings), 'progress'),
-      onProgress: (transfers) => {
-        const {columns = 80, isTTY} = this.runtime.stderr
-        if (isTTY) this.progress.details(transferLines(transfers, columns))
-        else for (const transfer of transfers) this.progress.update(transferStep(transfer))
-      },
-      storageVariables: storageVariables(this.runtime.env),
-      // Keep the backup signing key outside the state folder. If that folder is lost, the key is needed to rebuild it
-      // from the signed backups.
-      keyFile: signingKeyFile(this.environment, settings.file),
-      ownSecrets: async () =>
-        (await import('../config/own-secrets.js')).ownSecrets(settings, this.environment, this.parsedConfigs),
-      destinationsFile: destinationsFile(this.environment, settings.file),
-      bundle: async (current, destination) => {
-        const {collectBundle} = await import('../restore/bundle/collect.js')
-        const cluster = (await this.clusterContext(current.settings)).unwrapOr(undefined)
-        return collectBundle(current, destination, this.environment, cluster)
-      },
-      state: new AutopilotState(database, () => timing.now(), process.pid),
-      health: new HealthRecords(database),
-      catalog,
-      connect: async () =>
-        (await this.#connect(settings)).andTee((pve) => {
-          isSimulator ||= latest?.simulatesHosts === true
-          latest = pve
-        }),
-      login,
-      ssh,
-      nodeRoute: nodeRouteOf(this.runtime, {login, ssh}),
-      ...(this.runtime.usesDns && {addressesOf}),
-      auditIgnore: async () => (await this.clusterContext(settings)).unwrapOr(undefined)?.auditIgnore,
-      onWarning,
-      waitOptions: (timeout) => this.waitOptions({...flags, timeout}),
-    })
-    this.onClose(() => autopilot.part(Views).closeAll())
-    if (simulator.isOk()) {
-      const onHosts = settings.services.filter((service) => !isInCluster(service)).map(({name}) => name)
-      trackTrial(catalogDatabase, onHosts, simulator.value, timing.now(), (simulated, since) => {
-        for (const service of simulated) autopilot.ledger.forgetService(service)
-
-        autopilot.part(Outbox).discard(simulated, since)
-      })
-    }
-
-    if (this.#isRebuilding) await expectCopyDisks(autopilot)
-
-    this.#isRebuilding = false
-    return autopilot
-  }
-
-  /** Returns what the autopilot shares with `backup test`, or nothing if it has no cluster. */
-  async #backupTests(settings: AutopilotSettings): Promise<Pick<Installation, 'renderTestReport' | 'testRecord'>> {
-    const found = await contextWithoutSecrets(this.environment, settings, this.globals.context)
-    if (found.isErr()) return {}
-
-    const {endpoints, name} = found.value
-    return {
-      testRecord: new TestFiles(this.environment, endpoints),
-      renderTestReport: async (tests, audit) => {
-        const {reportHtml} = await import('../../cli/backup-test/report.js')
-        return reportHtml(tests, {...audit, cluster: name, now: this.runtime.now()})
-      },
-    }
-  }
-
-  /**
-   * True if this config file runs against the cluster simulator. A config file without a Proxmox cluster is simulated
-   * only if `--context` selects the simulator.
-   */
-  async #usesSimulator({context, file, login, monitoring, services}: AutopilotSettings): Promise<boolean> {
-    const typed = this.globals.context
-    if (!monitoring.cluster && typed === undefined && !services.some((service) => isInCluster(service))) return false
-
-    // Leave out the password, because reading it may run a command. It is not needed to tell a simulated cluster from a
-    // real one.
-    const cluster = {file, ...defined({context, login: login && {endpoints: login.endpoints}})}
-    const found = await clusterContext(this.environment, cluster, typed)
-    return isSimulated(found.unwrapOr(undefined), this.environment, file)
   }
 
   /** Returns the named services, or all services with backups enabled if no names are given. */
@@ -708,9 +452,10 @@ export abstract class AutopilotCommand extends BaseCommand {
   /** Sends queued alerts. A delivery failure causes only a warning, and does not change the command's exit code. */
   protected async deliver(autopilot: Autopilot): Promise<void> {
     const outbox = autopilot.part(Outbox)
-    if (this.#outage !== undefined) autopilot.ledger.report([], [stateProblem(String(this.#outage))])
+    const {outage} = this.#state
+    if (outage !== undefined) autopilot.ledger.report([], [stateProblem(String(outage))])
 
-    const queueNote = this.#outage === undefined ? '; the alerts stay queued for 72 hours' : ''
+    const queueNote = outage === undefined ? '; the alerts stay queued for 72 hours' : ''
     for (const {channel, reason} of await outbox.deliver()) {
       await this.warning(`cannot send alerts to ${channel}: ${reason}${queueNote}`)
     }
@@ -834,16 +579,6 @@ export abstract class AutopilotCommand extends BaseCommand {
 
     const connected = await this.tryConnection(context.value)
     return connected.isErr() ? err(connected.error) : ok(this.createPve(connected.value))
-  }
-}
-
-/** Blocks copies to unmarked folders. The primary destination is left out, so that new backups are still made. */
-async function expectCopyDisks(autopilot: Autopilot): Promise<void> {
-  const {expectMarker} = await import('../destinations/marker.js')
-  const {RepositoryFolder} = await import('../destinations/restic/folder.js')
-  for (const {backup} of autopilot.settings.copies) {
-    const root = RepositoryFolder.of(backup)?.root
-    if (root !== undefined) expectMarker(root, autopilot)
   }
 }
 

@@ -8,6 +8,7 @@ import {loadConfiguration} from '../config/load-configuration.js'
 import {fileNameOf, stateFolder, type AppEnvironment} from '../config/locations.js'
 import {trustedAuthorities} from '../config/network/authorities.js'
 import {readText} from '../config/read-text.js'
+import {replaceFile} from '../config/replace-file.js'
 import {ENVIRONMENT_CONTEXT, resolveContext} from '../config/resolve-context.js'
 import {resolveSecret} from '../config/resolve-secret.js'
 import {fail, failAsync, type Failure} from '../domain/failure.js'
@@ -124,7 +125,7 @@ export function connect(context: ContextSettings, caller: Caller): ResultAsync<C
 function openEndpointCache(context: ContextSettings, environment: AppEnvironment): EndpointCache {
   return endpointCacheFile(path.join(stateFolder(environment), 'endpoints', `${cacheKey(context)}.json`), {
     isTrusted: (file) => guardFile(file, environment.uid).length === 0,
-    unique: () => environment.unique(),
+    replace: (file, text) => replaceFile(file, text, environment.unique()),
   })
 }
 

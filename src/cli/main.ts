@@ -1,5 +1,6 @@
 import net from 'node:net'
 import {Errors, flush, handle, run, settings, type Interfaces} from '@oclif/core'
+import {withLxcTopic} from '../domain/guest/topic-alias.js'
 import {splitLeadingContexts} from './leading-context.js'
 import {hasRemoteArguments} from './remote-command.js'
 
@@ -39,7 +40,7 @@ export async function main(load: Interfaces.LoadOptions, argv: string[]): Promis
 /** Returns the command line as oclif needs it: with the full name of the command, and a leading `-c NAME` after it. */
 export function fullWords(argv: readonly string[]): string[] {
   const {contexts, rest} = splitLeadingContexts(withContextFirst(argv))
-  const words = expandShortForms(rest)
+  const words = expandShortForms(withLxcTopic(rest))
   // After the first flag, the context could become the value of a flag, or follow `--`.
   const firstFlag = words.findIndex((word) => word.startsWith('-'))
   const end = firstFlag === -1 ? words.length : firstFlag

@@ -249,7 +249,7 @@ function unknownFlagHint(flags: readonly string[], line: UsageContext, help: Pro
     return prose`the ${argument} needs no flag: ${usage}; ${help}`
   }
 
-  const known = line.command.filter((word) => word !== 'proxmox').map((word) => (word === 'ct' ? 'lxc' : word))
+  const known = line.command.filter((word) => word !== 'proxmox')
   const matches = first.startsWith('--') ? line.searchHelp?.({known, unknown: first}) : undefined
   return joinProse([matches, native, help], matches === undefined ? '; ' : '\n')
 }

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import os from 'node:os'
 
-type Access = Pick<fs.Stats, 'gid' | 'mode' | 'uid'>
+type Access = Pick<fs.Stats, 'mode'> & Partial<Pick<fs.Stats, 'gid' | 'uid'>>
 
 const RETRY_MS = 50
 /** Five seconds in all, which is less than the age at which a file lock counts as abandoned. */
@@ -13,7 +13,7 @@ const RETRIES = 100
  * @param access another owner and mode; ignored if this user may not set that owner
  * @throws errors of the file system
  */
-export function replaceFile(file: string, text: string, unique: string, access?: Access): void {
+export function replaceFile(file: string, text: Uint8Array | string, unique: string, access?: Access): void {
   const existing = fs.statSync(file, {throwIfNoEntry: false})
   if (existing !== undefined && !existing.isFile() && !existing.isDirectory()) {
     fs.writeFileSync(file, text)
@@ -57,7 +57,7 @@ export function renameWhenClosed(from: string, to: string): void {
 
 function setAccess(descriptor: number, {gid, mode, uid}: Access): void {
   try {
-    fs.fchownSync(descriptor, uid, gid)
+    if (uid !== undefined && gid !== undefined) fs.fchownSync(descriptor, uid, gid)
     fs.fchmodSync(descriptor, mode)
   } catch {
     // The file stays private, because the mode was meant for another owner or group.

@@ -5,14 +5,14 @@ import {isRecord} from '../domain/unknown-value.js'
 import type {LearnedEndpoints, EndpointCache, LearnedNode} from './endpoint-memory.js'
 
 interface EndpointCacheOptions {
-  /** Returns a unique string for the name of the temporary file. */
-  unique(): string
+  /** Replaces a private file atomically. Throws the errors of the file system. */
+  replace(file: string, text: string): void
   /** Returns false for a file that another user could have written: the file decides where credentials are sent. */
   isTrusted(file: string): boolean
 }
 
 /** Caches the learned endpoints in a private JSON file. Read and write errors are ignored. */
-export function endpointCacheFile(file: string, {isTrusted, unique}: EndpointCacheOptions): EndpointCache {
+export function endpointCacheFile(file: string, {isTrusted, replace}: EndpointCacheOptions): EndpointCache {
   return {
     load() {
       try {
@@ -22,23 +22,13 @@ export function endpointCacheFile(file: string, {isTrusted, unique}: EndpointCac
       }
     },
     save(knowledge) {
-      const temporary = `${file}.${unique()}.tmp`
       try {
         fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
-        fs.writeFileSync(temporary, `${JSON.stringify(knowledge)}\n`, {mode: 0o600, flag: 'wx'})
-        fs.renameSync(temporary, file)
+        replace(file, `${JSON.stringify(knowledge)}\n`)
       } catch {
-        remove(temporary)
+        // The next command learns the endpoints again.
       }
     },
-  }
-}
-
-function remove(file: string): void {
-  try {
-    fs.rmSync(file, {force: true})
-  } catch {
-    // If the folder could not be created, there is no temporary file to delete.
   }
 }
 

@@ -1,6 +1,7 @@
 import type {ClientRequest, IncomingMessage} from 'node:http'
 import https from 'node:https'
 import type {TLSSocket} from 'node:tls'
+import pLimit, {type LimitFunction} from 'p-limit'
 import {startTimeout} from '../domain/time/time-limit.js'
 import type {Dial} from './dialer.js'
 import type {RequestProblem} from './request-error.js'
@@ -57,8 +58,7 @@ export class HttpEndpoint {
   readonly #endpoint: string
   readonly #limits: HttpLimits
   readonly #dialing = new Set<AbortController>()
-  readonly #waiting: (() => void)[] = []
-  #active = 0
+  readonly #inTurn: LimitFunction
   #closed = false
   #fingerprint: string | undefined
   /** True once the endpoint has presented the certificate of a simulator. */
@@ -67,6 +67,7 @@ export class HttpEndpoint {
   constructor(endpoint: string, dial: Dial, limits: HttpLimits) {
     this.#endpoint = endpoint
     this.#limits = limits
+    this.#inTurn = pLimit(limits.maxConnections)
     this.#agent = new https.Agent({keepAlive: true, maxFreeSockets: limits.maxConnections, timeout: IDLE_MS})
     // Hand the socket to the HTTP agent only after the certificate is verified, so that no request is written earlier.
     const createConnection = (
@@ -96,18 +97,15 @@ export class HttpEndpoint {
    * server cannot notice.
    * @throws ExchangeError
    */
-  async exchange(request: HttpRequest, signals: readonly (AbortSignal | undefined)[]): Promise<HttpReply> {
-    await this.#enter()
-    try {
-      return await this.#exchange(request, signals).catch((error: unknown) => {
+  exchange(request: HttpRequest, signals: readonly (AbortSignal | undefined)[]): Promise<HttpReply> {
+    return this.#inTurn(() =>
+      this.#exchange(request, signals).catch((error: unknown) => {
         const closed =
           error instanceof ExchangeError && error.problem.kind === 'not-connected' && error.problem.reason === 'closed'
         if (!closed || this.#closed) throw error
         return this.#exchange(request, signals)
-      })
-    } finally {
-      this.#leave()
-    }
+      }),
+    )
   }
 
   /** Fingerprint of the last certificate that was accepted. */
@@ -125,22 +123,6 @@ export class HttpEndpoint {
   /** Closes idle connections after one of them has failed. */
   #dropIdle(): void {
     for (const sockets of Object.values(this.#agent.freeSockets)) for (const socket of sockets ?? []) socket.destroy()
-  }
-
-  async #enter(): Promise<void> {
-    if (this.#active < this.#limits.maxConnections) {
-      this.#active++
-      return
-    }
-
-    await new Promise<void>((resolve) => this.#waiting.push(resolve))
-  }
-
-  #leave(): void {
-    // Hand the connection slot directly to the next queued request, so that a new request cannot jump the queue.
-    const next = this.#waiting.shift()
-    if (next) next()
-    else this.#active--
   }
 
   #exchange(request: HttpRequest, signals: readonly (AbortSignal | undefined)[]): Promise<HttpReply> {

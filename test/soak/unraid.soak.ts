@@ -75,7 +75,7 @@ describeAsRoot('the applications of an Unraid server', function () {
     lab.configure({notes: {}})
     await lab.homelab('backup run notes')
     expect(lab.alerts[0]?.text).to.contain('no service backs up container vpn on')
-    expect((await lab.homelab('restore-test notes')).stdout).to.contain('restored in')
+    expect((await lab.homelab('backup test notes')).stdout).to.contain('restored in')
     await lab.homelab('validate --online')
     await lab.homelab('estimate')
   })

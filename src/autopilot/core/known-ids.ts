@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {Result} from 'neverthrow'
 import * as z from 'zod/mini'
+import {replaceFile} from '../../config/replace-file.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Autopilot} from './autopilot.js'
 import {StoredValue} from './state/stored-value.js'
@@ -57,11 +58,5 @@ function read(file: string | undefined): Contents {
 /** Replaces a private file atomically, and flushes it to disk. Throws the errors of the file system. */
 export function writeJsonFile(file: string, contents: object): void {
   fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
-  const temporary = `${file}.${randomUUID()}.tmp`
-  try {
-    fs.writeFileSync(temporary, `${JSON.stringify(contents, undefined, 2)}\n`, {flag: 'wx', flush: true, mode: 0o600})
-    fs.renameSync(temporary, file)
-  } finally {
-    fs.rmSync(temporary, {force: true})
-  }
+  replaceFile(file, `${JSON.stringify(contents, undefined, 2)}\n`, randomUUID())
 }

@@ -5,6 +5,8 @@
 
 import fs from 'node:fs'
 import path from 'node:path'
+import {replaceFile} from '../../config/replace-file.js'
+import {withLxcTopic} from '../../domain/guest/topic-alias.js'
 import {splitLeadingContexts} from '../leading-context.js'
 import {completionValues, type Answer, type CompletionCandidate, type Names} from './values.js'
 
@@ -39,7 +41,7 @@ export interface Vocabulary {
 export function answer(words: readonly string[], vocabulary: Vocabulary, names: Names): Answer {
   const {commands, flags} = vocabulary
   const current = words.at(-1) ?? ''
-  const typed = splitLeadingContexts(words.slice(0, -1)).rest
+  const typed = withLxcTopic(splitLeadingContexts(words.slice(0, -1)).rest)
   const ids = Object.keys(commands)
   const [first = ''] = typed
   if (typed.length === 1 && (first === '-c' || first === '--context')) {
@@ -224,8 +226,7 @@ function renew(file: string, words: readonly string[], timeout: number): void {
   if (status !== 0) return
 
   fs.mkdirSync(path.dirname(file), {mode: 0o700, recursive: true})
-  fs.writeFileSync(`${file}.${process.pid}`, stdout, {mode: 0o600})
-  fs.renameSync(`${file}.${process.pid}`, file)
+  replaceFile(file, stdout, String(process.pid))
 }
 
 /** Identifies a command together with the settings that influence its output. */

@@ -1,6 +1,6 @@
 /** Names that other tools use for our topics. Plurals are recognized automatically. A key with a topic only applies to that topic. */
 export const TOPIC_WORDS: ReadonlyMap<string, string> = new Map([
-  ...['container', 'ct', 'pct'].map((word) => [word, 'lxc'] as const),
+  ...['container', 'pct'].map((word) => [word, 'lxc'] as const),
   ...['guest', 'instance', 'machine', 'qm', 'server'].map((word) => [word, 'vm'] as const),
   ...['host', 'hypervisor'].map((word) => [word, 'node'] as const),
   ...['drive', 'disk', 'volume'].map((word) => [word, 'vm disk'] as const),

@@ -12,8 +12,6 @@ import {guestText, paintGuest} from './show-text.js'
 export abstract class GuestShowCommand extends BaseCommand {
   static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
   static override flags = {
-    // Accepted because `list` has it.
-    ips: Flags.boolean({description: 'Addresses are always shown.', hidden: true}),
     web: Flags.boolean({description: 'Open the guest in the Proxmox VE web UI, and print the address.'}),
   }
 

@@ -1,4 +1,5 @@
 import {compact} from '../compact.js'
+import {withLxcTopic} from '../guest/topic-alias.js'
 
 /** A command line without the leading `homelab`. */
 export interface ParsedCommandLine {
@@ -28,7 +29,7 @@ export function parseCommandLine(
   typed: readonly string[],
   commands: readonly KnownCommand[],
 ): ParsedCommandLine | undefined {
-  const line = typed[0] === 'homelab' ? typed.slice(1) : typed
+  const line = withLxcTopic(typed[0] === 'homelab' ? typed.slice(1) : typed)
   for (const words of [line, ['proxmox', ...line]]) {
     for (let length = words.length; length > 0; length--) {
       const id = words.slice(0, length).join(':')

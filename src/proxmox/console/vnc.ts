@@ -78,24 +78,24 @@ export async function captureScreen(
 }
 
 async function logIn(reader: ByteReader, channel: VncChannel, password: Secret): Promise<void> {
-  const version = await reader.read(VERSION.length)
+  const version = await reader.readExactly(VERSION.length)
   if (version.toString('latin1') !== VERSION) throw new Error('the server does not use VNC protocol 3.8')
 
   await channel.send(version)
 
-  const methodCount = (await reader.read(1)).readUInt8()
-  const methods = await reader.read(methodCount)
+  const methodCount = (await reader.readExactly(1)).readUInt8()
+  const methods = await reader.readExactly(methodCount)
   if (!methods.includes(VNC_AUTHENTICATION)) throw new Error('the server offers no VNC password login')
 
   await channel.send(Buffer.from([VNC_AUTHENTICATION]))
-  await channel.send(vncResponse(password.reveal(), await reader.read(16)))
-  const status = (await reader.read(4)).readUInt32BE()
+  await channel.send(vncResponse(password.reveal(), await reader.readExactly(16)))
+  const status = (await reader.readExactly(4)).readUInt32BE()
   if (status !== 0) throw new Error('the server rejected the VNC password')
 }
 
 async function readScreen(reader: ByteReader, channel: VncChannel): Promise<Bitmap> {
   await channel.send(Buffer.from([SHARED]))
-  const serverInit = await reader.read(20)
+  const serverInit = await reader.readExactly(20)
   let frame = new Frame(serverInit.readUInt16BE(0), serverInit.readUInt16BE(2))
   await skipText(reader)
   await channel.send(Buffer.concat([SET_PIXEL_FORMAT, SET_ENCODINGS]))
@@ -104,14 +104,14 @@ async function readScreen(reader: ByteReader, channel: VncChannel): Promise<Bitm
   while (!frame.isComplete) {
     await channel.send(updateRequest(frame))
     for (let remaining = await nextUpdate(reader); remaining > 0; remaining--) {
-      const {encoding, height, width, x, y} = parseRectangle(await reader.read(12))
+      const {encoding, height, width, x, y} = parseRectangle(await reader.readExactly(12))
       if (encoding === ENCODING.desktopSize) {
         if (++resizes > MAX_RESIZES) throw new Error('the screen keeps changing its size')
 
         frame = new Frame(width, height)
       } else if (encoding === ENCODING.raw) {
         checkSize(width, height)
-        for (let row = 0; row < height; row++) frame.paintRow(x, y + row, await reader.read(width * 4))
+        for (let row = 0; row < height; row++) frame.paintRow(x, y + row, await reader.readExactly(width * 4))
       } else {
         throw new Error(`the server used the unsupported VNC encoding ${encoding}`)
       }
@@ -124,21 +124,21 @@ async function readScreen(reader: ByteReader, channel: VncChannel): Promise<Bitm
 /** Skips messages until a framebuffer update starts, and returns its number of rectangles. */
 async function nextUpdate(reader: ByteReader): Promise<number> {
   for (;;) {
-    const type = (await reader.read(1)).readUInt8()
-    if (type === MESSAGE.update) return (await reader.read(3)).readUInt16BE(1)
+    const type = (await reader.readExactly(1)).readUInt8()
+    if (type === MESSAGE.update) return (await reader.readExactly(3)).readUInt16BE(1)
     if (type === MESSAGE.bell) continue
     if (type !== MESSAGE.clipboard) throw new Error(`the server sent the unknown VNC message ${type}`)
 
-    await reader.read(3)
+    await reader.readExactly(3)
     await skipText(reader)
   }
 }
 
 async function skipText(reader: ByteReader): Promise<void> {
-  const length = (await reader.read(4)).readUInt32BE()
+  const length = (await reader.readExactly(4)).readUInt32BE()
   if (length > MAX_TEXT_BYTES) throw new Error(`the server announced a text of ${length} bytes`)
 
-  await reader.read(length)
+  await reader.readExactly(length)
 }
 
 function parseRectangle(header: Buffer) {

@@ -1,4 +1,5 @@
 import type {ResultAsync} from 'neverthrow'
+import pLimit from 'p-limit'
 import {compact} from '../../domain/compact.js'
 import type {Failure} from '../../domain/failure.js'
 import {byName} from '../../domain/resource/format.js'
@@ -38,15 +39,8 @@ export class Readers extends Service {
 const PARALLEL_READS = 8
 
 /** Like `Promise.all` over `items.map`, with a limit on the number of calls at the same time. */
-export async function inParallel<I, T>(items: readonly I[], read: (item: I) => PromiseLike<T>): Promise<T[]> {
-  const results: T[] = []
-  const waiting = items.entries()
-  const work = async (): Promise<void> => {
-    for (const [index, item] of waiting) results[index] = await read(item)
-  }
-
-  await Promise.all(Array.from({length: PARALLEL_READS}, work))
-  return results
+export function inParallel<I, T>(items: readonly I[], read: (item: I) => PromiseLike<T>): Promise<T[]> {
+  return pLimit(PARALLEL_READS).map(items, (item) => read(item))
 }
 
 /** Reads all resources of some kinds, sorted by kind and ID. */

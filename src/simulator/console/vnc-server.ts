@@ -28,36 +28,36 @@ export async function serveVnc(stream: Duplex, password: string, lines: readonly
 
 async function authenticate(stream: Duplex, reader: ByteReader, password: string): Promise<boolean> {
   stream.write(VERSION)
-  await reader.read(VERSION.length)
+  await reader.readExactly(VERSION.length)
   stream.write(Buffer.from([1, VNC_AUTHENTICATION]))
-  await reader.read(1)
+  await reader.readExactly(1)
   const challenge = randomBytes(16)
   stream.write(challenge)
-  const isAccepted = vncResponse(password, challenge).equals(await reader.read(16))
+  const isAccepted = vncResponse(password, challenge).equals(await reader.readExactly(16))
   stream.write(isAccepted ? words(0, 0) : Buffer.concat([words(0, 1), text('Authentication failed')]))
   return isAccepted
 }
 
 async function serveScreen(stream: Duplex, reader: ByteReader, lines: readonly string[]): Promise<void> {
-  await reader.read(1)
+  await reader.readExactly(1)
   stream.write(Buffer.concat([words(WIDTH, HEIGHT), PIXEL_FORMAT, text('QEMU (simulated)')]))
   const rawRectangle = words(0, 0, WIDTH, HEIGHT, 0, 0)
   const update = Buffer.concat([words(0, 1), rawRectangle, drawText(lines)])
   for (;;) {
-    const type = (await reader.read(1)).readUInt8()
+    const type = (await reader.readExactly(1)).readUInt8()
     if (type === MESSAGE.setPixelFormat) {
-      const format = (await reader.read(19)).subarray(3)
+      const format = (await reader.readExactly(19)).subarray(3)
       if (!format.equals(PIXEL_FORMAT)) return
     } else if (type === MESSAGE.setEncodings) {
-      const count = (await reader.read(3)).readUInt16BE(1)
-      await reader.read(count * 4)
+      const count = (await reader.readExactly(3)).readUInt16BE(1)
+      await reader.readExactly(count * 4)
     } else if (type === MESSAGE.updateRequest) {
-      const [incremental] = await reader.read(9)
+      const [incremental] = await reader.readExactly(9)
       if (!incremental) stream.write(update)
     } else if (type === MESSAGE.key) {
-      await reader.read(7)
+      await reader.readExactly(7)
     } else if (type === MESSAGE.pointer) {
-      await reader.read(5)
+      await reader.readExactly(5)
     } else {
       return
     }

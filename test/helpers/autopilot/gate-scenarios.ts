@@ -115,7 +115,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     title: 'backups with restore tests',
     config: () => ({backup: {storage: 'nas'}, services: [dns, db]}),
-    commands: ['backup run', 'restore-test dns', 'restore-test db'],
+    commands: ['backup run', 'backup test dns', 'backup test db'],
     allowed: [testVm(), testVm(...ADAPTATIONS)],
     refused: [...AS_ROOT, IN_CONTAINER, nodeCommand('readArchive', OWN_VM, 'from', 1), nodeCommand('readSystemFiles')],
   },

@@ -385,7 +385,7 @@ describe('autopilot', () => {
       backup: id,
       target: copy,
     })
-    expect((await homelab.json('autopilot restore-test --dry-run')).results).to.deep.equal([
+    expect((await homelab.json('autopilot backup test --dry-run')).results).to.deep.equal([
       {target: 'photos', ok: true, dryRun: true, service: 'photos', backup: id},
     ])
     expect(fs.readFileSync(path.join(source, 'a'), 'utf8')).to.equal('new')
@@ -593,7 +593,7 @@ describe('autopilot', () => {
     const key = SigningKey.read(`${home}/secrets/backup-key`, false)
     fs.writeFileSync(manifest, manifestText({...written, sizeBytes: 9e15}, key))
     fs.rmSync(`${home}/state`, {recursive: true, maxRetries: 10})
-    const result = await homelab.json('autopilot restore-test photos')
+    const result = await homelab.json('autopilot backup test photos')
     expect(result.results[0], JSON.stringify(result)).to.include({ok: true}).and.to.have.property('writtenBytes')
   })
 

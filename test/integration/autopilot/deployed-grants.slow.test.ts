@@ -94,7 +94,7 @@ const CONFIGURATIONS: Readonly<Record<string, Configuration>> = {
       services: [{...DB, update: {strategy: 'apt', watch: '0s'}}],
     },
     version: '9.2',
-    commands: ['backup run db dns', 'restore-test db', 'backup restore dns --in-place --yes', 'update db', 'stop dns'],
+    commands: ['backup run db dns', 'backup test db', 'backup restore dns --in-place --yes', 'update db', 'stop dns'],
     refused: [],
   },
 }

@@ -104,7 +104,7 @@ describe('a deployed autopilot', () => {
     await deploy('', {env: {DEPLOYED_VERSION: own}})
 
     const {stderr} = await deploy('', {env: {DEPLOYED_VERSION: 'homelab/0.9.0 linux-x64'}, exitCode: 9})
-    expect(stderr).to.contain('the container runs homelab/0.9.0').and.contain('Download homelab-linux-amd64')
+    expect(stderr).to.contain('the container runs homelab/0.9.0').and.contain('release/homelab-linux-amd64')
   })
 
   it('the next deploy needs no --program', async () => {

@@ -1,8 +1,8 @@
 import path from 'node:path'
 import {expect} from 'chai'
-import {DaemonRecords} from '../../../src/autopilot/core/state/daemons.js'
 import {Database} from '../../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
+import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
 import {expectOk} from '../../helpers/result.js'
@@ -106,10 +106,10 @@ describe('an installed daemon', () => {
     })
   })
 
-  it('counts as older if it has not recorded its version', async () => {
+  it('is restarted if it is older than the program', async () => {
     await whileServing(async () => {})
     const database = expectOk(Database.open(path.join(home.path, 'state/autopilot/autopilot.db'), await loadSqlite()))
-    new DaemonRecords(database, process.ppid).register()
+    new AutopilotState(database, Date.now, process.ppid).daemons.register({version: '0.1.0'})
     database.close()
     expect((await run('status')).stderr).to.match(/older than this program.*homelab autopilot serve/s)
 

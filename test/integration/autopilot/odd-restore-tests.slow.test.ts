@@ -27,7 +27,7 @@ describe('restore tests of guests with devices, bind mounts and raw LXC options'
     const backups: Outcome[] = (await homelab.json('autopilot backup run', {exitCode: 'any'})).results
     const before: {name: string; state: string}[] = await homelab.json('autopilot status', {exitCode: 'any'})
     const saved = backups.flatMap(({error, target}) => (error ? [] : target))
-    const tests: Outcome[] = (await homelab.json(`autopilot restore-test ${shellLine(saved)}`, {exitCode: 'any'}))
+    const tests: Outcome[] = (await homelab.json(`autopilot backup test ${shellLine(saved)}`, {exitCode: 'any'}))
       .results
     expect(tests).to.have.length.of.at.least(15)
     const failures = tests.flatMap(({error, target}) => (error ? `${target}: ${error.message}` : []))

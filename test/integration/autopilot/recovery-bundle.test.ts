@@ -105,7 +105,7 @@ describe('the recovery bundle and the kit', () => {
     await homelab.run('autopilot backup run')
     fs.rmSync(at('photos'), {recursive: true})
     fs.renameSync(at('main'), at('unplugged'))
-    for (const line of ['backup files photos', 'restore photos --to out', 'restore-test photos']) {
+    for (const line of ['backup files photos', 'restore photos --to out', 'backup test photos']) {
       const {stderr, stdout} = await homelab.run(`autopilot ${line}`)
       expect(stdout + stderr, line).to.match(/a newer backup may exist: .*main/)
     }

@@ -36,7 +36,7 @@ describe('a guest with backups on several storages', () => {
     await faults.add({kind: 'backup-damage', vmid: 103, storage: 'pbs', damage: 'truncated'})
     await faults.add({kind: 'backup-verify', storage: 'pbs'})
     await expectRestoreFrom('local', 'it is damaged')
-    expect((await homelab.run('autopilot restore-test scratch --json', {exitCode: 10})).stdout).to.contain('pbs:backup')
+    expect((await homelab.run('autopilot backup test scratch --json', {exitCode: 10})).stdout).to.contain('pbs:backup')
   })
 
   it('restores a deleted guest while its primary storage is offline', async () => {

@@ -12,8 +12,6 @@ const WITHOUT_FIELDS = [
   // These print no result of their own.
   'autopilot:worker',
   'help',
-  'proxmox:ct:resume',
-  'proxmox:ct:suspend',
   'proxmox:lxc:resume',
   'proxmox:lxc:suspend',
   'proxmox:storage:add',

@@ -64,12 +64,12 @@ for (const pveVersion of RELEASES) {
     })
 
     it('addresses are also shown for a single guest', async () => {
-      const {json} = await cluster.run(['proxmox', 'vm', 'show', 'db', '--ips', '--json'])
+      const {json} = await cluster.run(['proxmox', 'vm', 'show', 'db', '--json'])
       expect(json()).to.deep.include({name: 'db', ipAddresses: ['10.0.0.101']})
-      const stopped = await cluster.run(['proxmox', 'vm', 'show', 'scratch', '--ips', '--json'])
+      const stopped = await cluster.run(['proxmox', 'vm', 'show', 'scratch', '--json'])
       expect(stopped.json()).not.to.have.property('ipAddresses')
       expect(stopped.stderr).to.equal('')
-      const text = await cluster.run(['proxmox', 'lxc', 'show', 'dns', '--ips'])
+      const text = await cluster.run(['proxmox', 'lxc', 'show', 'dns'])
       expect(text.stdout).to.match(/^Addresses +192\.0\.2\.2$/m)
     })
   })

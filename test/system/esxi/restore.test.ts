@@ -132,7 +132,7 @@ describe('restores of ESXi VMs', () => {
   it('a restore test does not start a VM whose devices the host does not report', async () => {
     await backedUp()
     lab.proxy.sdk.conditions = {hidesDevices: true}
-    expect((await lab.start('restore-test web')).stdout).to.contain('does not report the devices')
+    expect((await lab.start('backup test web')).stdout).to.contain('does not report the devices')
     expect(lab.proxy.requests.map(({method}) => method)).not.to.include('PowerOnVM_Task')
     expectUntouched()
   })
@@ -140,7 +140,7 @@ describe('restores of ESXi VMs', () => {
   it('a restore test boots a VM without NICs and host devices, and the next test deletes a leftover', async () => {
     await backedUp({'serial0.present': 'TRUE'})
     lab.proxy.cutOffAt(({method}) => method === 'CopyVirtualDisk_Task')
-    await lab.start('restore-test web')
+    await lab.start('backup test web')
     expect(lab.host.folders).to.have.length(2)
 
     const started: string[] = []
@@ -148,7 +148,7 @@ describe('restores of ESXi VMs', () => {
       if (method === 'PowerOnVM_Task') started.push(...Object.keys([...lab.host.vms.values()].at(-1)!.settings))
     }
 
-    const [result] = (await lab.run('restore-test web')).json().results
+    const [result] = (await lab.run('backup test web')).json().results
     expect(result.checks).to.deep.equal(['VMware Tools are running'])
     expect(started).to.include('scsi0:0.filename')
     expect(started.filter((key) => /^(?:ethernet|serial)/.test(key))).to.deep.equal([])
@@ -158,7 +158,7 @@ describe('restores of ESXi VMs', () => {
   it('a restore test does not pass only because a VM without VMware Tools stays powered on', async () => {
     await backedUp({}, (vm) => vm.write('wiped', 0))
     const now = (): number => Date.now() + lab.pauses.length * 200_000
-    expect((await lab.run('restore-test web', 9, {now})).stdout).to.match(/unconfirmed.*no sign that it has booted/)
+    expect((await lab.run('backup test web', 9, {now})).stdout).to.match(/unconfirmed.*no sign that it has booted/)
     expect(lab.host.folders).to.deep.equal(['web'])
   })
 
@@ -167,7 +167,7 @@ describe('restores of ESXi VMs', () => {
       lab.proxy.intercept = ({method}) => void (method === 'CreateSnapshot_Task' && vm.write('wiped', 0))
     })
     const now = (): number => Date.now() + lab.pauses.length * 200_000
-    expect((await lab.run('restore-test web', 10, {now})).stdout).to.contain('VMware Tools have not started')
+    expect((await lab.run('backup test web', 10, {now})).stdout).to.contain('VMware Tools have not started')
     expect(lab.host.folders).to.deep.equal(['web'])
   })
 })

@@ -183,7 +183,7 @@ describe('alerts', () => {
   })
 
   it('links use the address of the daemon, or dashboard.url without its login and query', async () => {
-    lab.state.daemons.register()
+    lab.state.daemons.register({version: '0.1.0'})
     lab.state.daemons.setDashboard({urls: ['https://10.0.0.5:8417']})
     raise(lab.autopilot, copyFailed('usb'))
     expect((await lab.messages()).map(({url}) => url)).to.deep.equal(['https://10.0.0.5:8417/services/db'])
@@ -193,7 +193,7 @@ describe('alerts', () => {
   })
 
   it('alerts have no link to a dashboard on a loopback address', async () => {
-    lab.state.daemons.register()
+    lab.state.daemons.register({version: '0.1.0'})
     for (const [index, host] of ['127.0.0.1', 'localhost', '[::1]'].entries()) {
       lab.state.daemons.setDashboard({urls: [`http://${host}:8417`]})
       raise(lab.autopilot, copyFailed(`usb${index}`))

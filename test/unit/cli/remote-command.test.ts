@@ -16,7 +16,7 @@ function refusalOf(line: string) {
 describe('flags in a remote command', () => {
   for (const [line, flag] of Object.entries({
     'vm ssh web grep -v error log': '-v',
-    'ct ssh -q web df -h': '-h',
+    'lxc ssh -q web df -h': '-h',
     'lxc ssh web -uroot reboot --dry-run': '--dry-run',
     'vm ssh web git checkout -- file': '--',
     'vm ssh web grep -v -- error': '-v',

@@ -3,6 +3,7 @@ import net from 'node:net'
 import {tmpdir} from 'node:os'
 import {join} from 'node:path'
 import {expect} from 'chai'
+import {replaceFile} from '../../../src/config/replace-file.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {openConnection, type Connection} from '../../../src/proxmox/connection.js'
 import {endpointCacheFile} from '../../../src/proxmox/endpoint-memory-file.js'
@@ -465,7 +466,8 @@ describe('endpointCacheFile', () => {
     failed: {'https://pve3.lan:8006': 1_700_000_000_000},
   })
   const pin = Array.from({length: 32}, () => 'AB').join(':')
-  const memoryFile = () => endpointCacheFile(file, {isTrusted: () => true, unique: () => 'a'})
+  const memoryFile = () =>
+    endpointCacheFile(file, {isTrusted: () => true, replace: (name, text) => replaceFile(name, text, 'a')})
 
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), 'homelab-memory-'))

@@ -1,3 +1,4 @@
+import {ByteReader} from '../../../domain/shell/byte-reader.js'
 import type {Chunks} from './streams.js'
 import {
   BLOCK,
@@ -52,60 +53,6 @@ export function extentsOf({extents, size}: TarEntry): readonly Extent[] {
 /** Returns the zero bytes that pad data of this length to a full tar block. */
 export function padding(length: number): Buffer {
   return ARCHIVE_END.subarray(0, padded(length) - length)
-}
-
-/** Reads exact numbers of bytes from a stream. */
-export class ByteReader {
-  readonly #source: AsyncIterator<Uint8Array>
-  #chunk: Uint8Array = new Uint8Array(0)
-
-  constructor(chunks: Chunks) {
-    this.#source = chunks[Symbol.asyncIterator]()
-  }
-
-  /** Throws if the stream ends early. */
-  async *take(length: number): Chunks {
-    for (let left = length; left > 0;) {
-      if (this.#chunk.length === 0 && (await this.isAtEnd())) throw new Error('a file in the archive is truncated')
-
-      const part = this.#next(left)
-      left -= part.length
-      yield part
-    }
-  }
-
-  /** Returns the next bytes in memory of their own, which keeps no chunk of the stream alive. At its end, they are fewer. */
-  async read(length: number): Promise<Buffer> {
-    const bytes = Buffer.allocUnsafeSlow(length)
-    let filled = 0
-    while (filled < length) {
-      if (this.#chunk.length === 0 && (await this.isAtEnd())) return bytes.subarray(0, filled)
-
-      const part = this.#next(length - filled)
-      bytes.set(part, filled)
-      filled += part.length
-    }
-
-    return bytes
-  }
-
-  /** Waits for more data, and returns true if the stream ends instead. */
-  async isAtEnd(): Promise<boolean> {
-    while (this.#chunk.length === 0) {
-      const next = await this.#source.next()
-      if (next.done === true) return true
-
-      this.#chunk = next.value
-    }
-
-    return false
-  }
-
-  #next(maxBytes: number): Uint8Array {
-    const part = this.#chunk.subarray(0, maxBytes)
-    this.#chunk = this.#chunk.subarray(part.length)
-    return part
-  }
 }
 
 /**

@@ -23,13 +23,11 @@ interface DaemonOrigin {
   readonly unitDigest?: string | undefined
 }
 
-/** It names its process, because a daemon of version 0.12.0 or older leaves this value as it is. */
-const ORIGIN = new StoredValue<DaemonOrigin & {readonly holder: string}>('daemon-origin')
+const ORIGIN = new StoredValue<DaemonOrigin>('daemon-origin')
 
 export interface RunningDaemon {
   readonly processId: number
-  /** Undefined for a daemon of version 0.12.0 or older. */
-  readonly origin: DaemonOrigin | undefined
+  readonly origin: DaemonOrigin
   /** The address of the daemon's dashboard. Undefined until the daemon has opened its port. */
   readonly dashboard: DashboardAddress | undefined
 }
@@ -44,7 +42,7 @@ export class DaemonRecords {
   constructor(
     private readonly database: Database,
     private readonly processId: number,
-    private readonly values?: ValueStore,
+    private readonly values: ValueStore,
   ) {}
 
   /**
@@ -68,15 +66,14 @@ export class DaemonRecords {
   }
 
   /** Records this process as the daemon. Fails with `conflict` if another daemon already uses the state database. */
-  register(origin?: DaemonOrigin): Result<void, Failure> {
+  register(origin: DaemonOrigin): Result<void, Failure> {
     return this.database.transaction(() => {
       const [other] = this.running()
       if (other !== undefined) return alreadyRunning(other)
 
       this.database.run('delete from daemons')
-      const holder = processIdentity(this.processId)
-      this.database.put('daemons', {holder})
-      if (origin && this.values) ORIGIN.set(this.values, '', {...origin, holder})
+      this.database.put('daemons', {holder: processIdentity(this.processId)})
+      ORIGIN.set(this.values, '', origin)
       return ok(undefined)
     })
   }
@@ -105,9 +102,9 @@ export class DaemonRecords {
 
   private running(): RunningDaemon[] {
     const rows = this.database.all('select * from daemons').filter((row) => isAlive(String(row['holder'])))
-    const origin = this.values && ORIGIN.get(this.values, '')
     return rows.map((row) => ({
-      origin: origin?.holder === row['holder'] ? origin : undefined,
+      // `register` writes both in one transaction.
+      origin: ORIGIN.get(this.values, '')!,
       processId: Number.parseInt(String(row['holder']), 10),
       dashboard: parseJson<DashboardAddress>(row['dashboard']),
     }))

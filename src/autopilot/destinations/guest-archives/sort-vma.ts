@@ -1,8 +1,8 @@
 import {DamagedArchiveError} from '../../../domain/backup/damage.js'
+import {ByteReader} from '../../../domain/shell/byte-reader.js'
 import {MIB} from '../../../domain/units.js'
 import {pacedCollection} from '../../core/programs/garbage.js'
 import type {Chunks} from '../../core/programs/streams.js'
-import {ByteReader} from '../../core/programs/tar-entries.js'
 import {ClusterQueue} from './cluster-queue.js'
 import {encodeExtent, encodeHeader, readExtent, readHeader} from './vma-format.js'
 

@@ -5,7 +5,7 @@
 
 import {createHash} from 'node:crypto'
 import {DamagedArchiveError} from '../../../domain/backup/damage.js'
-import type {ByteReader} from '../../core/programs/tar-entries.js'
+import type {ByteReader} from '../../../domain/shell/byte-reader.js'
 
 /** An extent has a slot for this many clusters. */
 export const EXTENT_SLOTS = 59

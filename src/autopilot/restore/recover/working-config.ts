@@ -4,6 +4,7 @@ import {Result} from 'neverthrow'
 import {isMap, isSeq, parseDocument, type Document, type YAMLMap} from 'yaml'
 import {AUTOPILOT_FILE} from '../../../config/autopilot-files.js'
 import type {AppEnvironment} from '../../../config/locations.js'
+import {replaceFile} from '../../../config/replace-file.js'
 import {defined} from '../../../domain/defined.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {isResticFolder} from '../../core/backup-folder.js'
@@ -123,9 +124,7 @@ export function writeFiles(
     }
 
     fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
-    const temporary = `${file}.${environment.unique()}.tmp`
-    fs.writeFileSync(temporary, content, {flush: true, mode: binary === 'program' ? 0o700 : 0o600})
-    fs.renameSync(temporary, file)
+    replaceFile(file, content, environment.unique(), binary === 'program' ? {mode: 0o700} : undefined)
     return []
   }
 

@@ -30,10 +30,9 @@ export function outdatedDaemon(
   const origin = daemon?.origin
   const reasons: ('unit' | 'version')[] = []
   const problems: string[] = []
-  if (daemon !== undefined && isOlderVersion(origin?.version, environment.version)) {
-    const version = origin === undefined ? '' : ` (${origin.version})`
+  if (origin !== undefined && isOlderVersion(origin.version, environment.version)) {
     reasons.push('version')
-    problems.push(`the running daemon${version} is older than this program (${environment.version})`)
+    problems.push(`the running daemon (${origin.version}) is older than this program (${environment.version})`)
   }
 
   const hasChanged = unit !== undefined && origin?.unitDigest !== undefined && origin.unitDigest !== unit.digest
@@ -84,7 +83,6 @@ function installCommand({env, uid}: AppEnvironment): Prose {
   return usesSudo ? runOn('this-computer')`sudo homelab autopilot install --start` : homelab`autopilot install --start`
 }
 
-/** Daemons up to 0.12.0 did not record their version. */
-function isOlderVersion(version: string | undefined, other: string): boolean {
-  return version === undefined || version.localeCompare(other, 'en', {numeric: true}) < 0
+function isOlderVersion(version: string, other: string): boolean {
+  return version.localeCompare(other, 'en', {numeric: true}) < 0
 }

@@ -5,7 +5,6 @@ export default class LxcClone extends GuestCloneCommand {
   static override description =
     'To clone a running container, take a snapshot and pass it with --snapshot. Cloning locks the source container, so a second clone waits until the first has finished.'
 
-  static override hiddenAliases = ['proxmox:ct:clone']
   static override examples = [
     '<%= config.bin %> <%= command.id %> playground playground-2',
     '<%= config.bin %> <%= command.id %> dns dns-test --snapshot before-upgrade',

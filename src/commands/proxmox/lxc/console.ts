@@ -6,7 +6,6 @@ export default class LxcConsole extends GuestConsoleCommand {
     "The console shows the container's login prompt. Press Ctrl-] to disconnect; programs in the container keep running. Every other key goes to the container, including Ctrl-C.",
     'Before Proxmox VE 9, consoles require a password login and do not accept API tokens. The exit code is 0 when the console session ends normally, and 3 if the connection is lost.',
   ].join('\n\n')
-  static override hiddenAliases = ['proxmox:ct:console']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',
     '<%= config.bin %> <%= command.id %> dns --escape ctrl-a',

@@ -21,7 +21,6 @@ By default, the container is unprivileged and has 512 MiB of memory and an 8 GiB
 To clone a container that was converted to a template, pass its name or VMID as TEMPLATE. A clone keeps the template's settings unless you override them, and --mount adds to its mount points. The first --net changes net0, the second changes or adds net1, and so on.
 
 The settings of a new guest come from these sources, highest priority first: flags, the guest file (-f), the machine class (--class), then the per-node and finally the general defaults in your config file.`
-  static override hiddenAliases = ['proxmox:ct:create']
   static override args = {
     name: Args.string({
       description: 'Name of the new container, unless --file sets it.',

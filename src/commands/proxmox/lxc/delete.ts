@@ -2,7 +2,7 @@ import {GuestDeleteCommand} from '../../../cli/guest/delete-command.js'
 
 export default class LxcDelete extends GuestDeleteCommand {
   static override summary = 'Permanently delete containers and their disks.'
-  static override hiddenAliases = ['proxmox:lxc:rm', 'proxmox:ct:delete', 'proxmox:ct:rm']
+  static override hiddenAliases = ['proxmox:lxc:rm']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns --yes',
     {

@@ -28,7 +28,6 @@ homelab exits with the exit code of the command that ran in the container. If yo
 
 ${SEVERAL_GUESTS_HELP}`
 
-  static override hiddenAliases = ['proxmox:ct:exec']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns -- systemctl status unbound',
     '<%= config.bin %> <%= command.id %> dns -- bash',

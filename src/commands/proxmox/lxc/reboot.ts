@@ -2,7 +2,6 @@ import {GuestPowerCommand, restartFlags} from '../../../cli/guest/power-command.
 
 export default class LxcReboot extends GuestPowerCommand {
   static override summary = 'Reboot containers and apply their pending changes.'
-  static override hiddenAliases = ['proxmox:ct:reboot']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',
     '<%= config.bin %> <%= command.id %> -l tag=dev --yes',

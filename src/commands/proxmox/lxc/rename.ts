@@ -4,6 +4,5 @@ export default class LxcRename extends GuestRenameCommand {
   static override summary = 'Rename a container.'
   static override description =
     "A container's name is also its hostname. A running container uses the new hostname after its next restart."
-  static override hiddenAliases = ['proxmox:ct:rename']
   static override examples = ['<%= config.bin %> <%= command.id %> dns dns-old']
 }

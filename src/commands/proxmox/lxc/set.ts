@@ -3,7 +3,6 @@ import {unsetVariableFlag, variableFlags} from '../../../cli/guest-config/variab
 
 export default class LxcSet extends GuestSetCommand {
   static override summary = 'Change the memory, CPU cores and other settings of containers.'
-  static override hiddenAliases = ['proxmox:ct:set']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns --memory 1GiB',
     '<%= config.bin %> <%= command.id %> dns --no-on-boot',

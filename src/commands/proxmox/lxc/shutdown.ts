@@ -2,7 +2,6 @@ import {GuestPowerCommand, shutdownFlags} from '../../../cli/guest/power-command
 
 export default class LxcShutdown extends GuestPowerCommand {
   static override summary = 'Shut down containers gracefully.'
-  static override hiddenAliases = ['proxmox:ct:shutdown']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',
     '<%= config.bin %> <%= command.id %> dns proxy --grace 2m --force',

@@ -7,7 +7,6 @@ export default class LxcSsh extends GuestSshCommand {
 The first host key of a container that this machine created is accepted. If the container has no SSH server, use "lxc console" or "lxc exec".
 
 The exit code is the remote command's exit code, or 255 if ssh fails.`
-  static override hiddenAliases = ['proxmox:ct:ssh']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',
     '<%= config.bin %> <%= command.id %> dns -- uptime',

@@ -11,7 +11,6 @@ import type {StartedGuest} from '../../../services/guest/wait.js'
 
 export default class LxcStart extends GuestPowerCommand {
   static override summary = 'Start containers.'
-  static override hiddenAliases = ['proxmox:ct:start']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',
     '<%= config.bin %> <%= command.id %> dns proxy',

@@ -5,7 +5,6 @@ export default class LxcStats extends GuestStatsCommand {
   static override description = `CPU and memory usage are current values. Disk and network rates are one-minute averages, and are not shown for stopped guests.
 
 Use --history or --since to see resource usage over time. A gap in the usage history means that no data was recorded.`
-  static override hiddenAliases = ['proxmox:ct:stats']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',
     '<%= config.bin %> <%= command.id %> dns --since day',

@@ -2,7 +2,6 @@ import {GuestPowerCommand, powerFlags} from '../../../cli/guest/power-command.js
 
 export default class LxcStop extends GuestPowerCommand {
   static override summary = 'Stop containers immediately, without a graceful shutdown.'
-  static override hiddenAliases = ['proxmox:ct:stop']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',
     '<%= config.bin %> <%= command.id %> -l tag=dev,status=running --yes',

@@ -3,7 +3,6 @@ import {homelab, prose} from '../../../domain/text/advice.js'
 
 export default class LxcSuspend extends UnavailableCommand {
   static override summary = 'Explain why containers cannot be suspended or resumed.'
-  static override hiddenAliases = ['proxmox:ct:suspend']
   static override examples = ['<%= config.bin %> <%= command.id %> dns']
 
   protected readonly why =

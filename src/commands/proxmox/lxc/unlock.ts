@@ -5,7 +5,6 @@ export default class LxcUnlock extends GuestUnlockCommand {
   static override description = `Proxmox VE locks a container during tasks such as backups and migrations. This command shows why a container is locked and whether the task that locked it is still running.
 
 The Proxmox VE API cannot unlock containers. If a finished task left a container locked, homelab prints the unlock command for you to run on the node.`
-  static override hiddenAliases = ['proxmox:ct:unlock']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',
     {

@@ -14,7 +14,6 @@ export default class LxcWait extends GuestWaitCommand {
 If the container is stopped, the command keeps waiting but does not start it.
 
 The exit code is 124 on timeout, and 10 if the container is deleted during the wait.`
-  static override hiddenAliases = ['proxmox:ct:wait']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns --for tcp:53',
     '<%= config.bin %> <%= command.id %> dns proxy --for ip4 --timeout 1m',

@@ -20,7 +20,7 @@ export async function interruptedRestoreTest(lab: UpdateLab, seed: number): Prom
       .filter(({vmid}) => vmid !== 99_000)
       .map(({run, ...guest}) => ({...guest, run: run && {...run, agent: undefined}}))
   const before = JSON.stringify(others())
-  const child = spawn(RUNTIME, [PROGRAM, 'autopilot', 'restore-test'], {
+  const child = spawn(RUNTIME, [PROGRAM, 'autopilot', 'backup', 'test'], {
     env: {...process.env, ...cluster.env, ...guests.env, HOMELAB_CONFIG_DIR: folder.path},
     stdio: 'ignore',
   })

@@ -2,6 +2,7 @@ import {createHash, randomUUID} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import * as z from 'zod/mini'
+import {replaceFile} from '../../../../config/replace-file.js'
 import type {Programs} from '../../../core/programs/program.js'
 import {addressOf, type RemoteHost} from '../../../core/programs/remote-host.js'
 import {parseDockerJson} from '../containers.js'
@@ -71,15 +72,9 @@ export function saveProjectMemory(location: ComposeLocation, seen: ProjectMemory
   const text = JSON.stringify({...before, ...seen})
   if (file === undefined || text === JSON.stringify(before)) return
 
-  const temporary = `${file}.${randomUUID()}`
   try {
     fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
-    try {
-      fs.writeFileSync(temporary, text, {mode: 0o600})
-      fs.renameSync(temporary, file)
-    } finally {
-      fs.rmSync(temporary, {force: true})
-    }
+    replaceFile(file, text, randomUUID())
   } catch {
     // Ignore write errors, because the next health check saves the project's state again.
   }

@@ -1,12 +1,6 @@
+import {ByteReader} from '../../../../domain/shell/byte-reader.js'
 import type {Chunks} from '../../../core/programs/streams.js'
-import {
-  ByteReader,
-  encodeHeader,
-  extentsOf,
-  padding,
-  type Take,
-  type TarEntry,
-} from '../../../core/programs/tar-entries.js'
+import {encodeHeader, extentsOf, padding, type Take, type TarEntry} from '../../../core/programs/tar-entries.js'
 
 // The tar format lists a sparse file's holes before its data, but a disk that is streamed from ESXi cannot be scanned
 // for holes in advance. So the disk is split into 16 MiB pieces ("windows") that fit in memory. Each is stored as a

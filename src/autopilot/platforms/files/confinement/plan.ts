@@ -4,7 +4,7 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {shellScript} from '../../../../domain/shell/script.js'
-import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
+import {type Prose} from '../../../../domain/text/advice.js'
 import {automountPoints} from '../../../core/backup-folder.js'
 import type {Remedies} from '../../../core/drivers/destination.js'
 import {FORBID_LINKS, NEW_NAMESPACE} from '../../../core/programs/no-follow.js'
@@ -22,6 +22,9 @@ import {writableFolders} from '../redirection.js'
 import {backupFilter} from '../selection.js'
 import confine from './confine.sh'
 import inspectHost from './inspect-host.sh'
+
+const MOUNT_REMEDY =
+  'Private mounts need Linux 5.10, util-linux 2.36 and the right to mount. Acknowledge this notice to do without them, or provide these'
 
 /** The exit code of `CONFINE` if a folder cannot be protected. It cannot be 1, which tar uses for success. */
 export const UNPROTECTED = 125
@@ -80,7 +83,7 @@ export function planView(
     const mounts = await writableFolders({host, programs}, 'also stopped').unwrapOr([])
     const writable = mounts.map(({realPath}) => realPath).filter((source) => isRelevant(source))
     if (ability !== 'able') {
-      const remedies = warningsAbout(writable, 'the host cannot make a private mount', mountRemedy(host))
+      const remedies = warningsAbout(writable, 'the host cannot make a private mount', MOUNT_REMEDY)
       return ok({...NO_VIEW, remedies})
     }
 
@@ -130,14 +133,6 @@ function neededAutomounts(tree: ServiceTree, mountTable: string): string[] {
   return automountPoints(mountTable).filter(
     (point) => isBackedUp(toBytes(point)) || tree.paths.some((root) => isWithin(root, point)),
   )
-}
-
-function mountRemedy(host: ServiceSettings['host']): Prose {
-  const needs =
-    'Private mounts need Linux 5.10, util-linux 2.36 and the right to mount. Acknowledge this notice to do without them, or provide these'
-  if (host !== undefined) return needs
-
-  return prose`A daemon that version 0.11.0 or older has installed may not mount. Renew its unit, and restart it: ${homelab`autopilot install --start`}. ${needs}`
 }
 
 function warningsAbout([folder]: readonly string[], reason: string, remedy: Prose): Remedies {

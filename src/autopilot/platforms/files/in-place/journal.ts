@@ -1,8 +1,9 @@
-import {createHash} from 'node:crypto'
+import {createHash, randomUUID} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {deflateRawSync, inflateRawSync} from 'node:zlib'
 import type {ResultAsync} from 'neverthrow'
+import {replaceFile} from '../../../../config/replace-file.js'
 import type {Failure} from '../../../../domain/failure.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import type {BackupPart} from '../../../core/drivers/restorer.js'
@@ -120,9 +121,8 @@ export class Journal {
 
       fs.mkdirSync(this.#folder, {recursive: true, mode: 0o700})
       const number = Number.parseInt(path.basename(this.#files().at(-1) ?? '0'), 10) + 1
-      const temporary = path.join(this.#folder, 'next.tmp')
-      fs.writeFileSync(temporary, JSON.stringify(attempt), {mode: 0o600, flush: true})
-      fs.renameSync(temporary, path.join(this.#folder, `${String(number).padStart(6, '0')}.open.json`))
+      const file = path.join(this.#folder, `${String(number).padStart(6, '0')}.open.json`)
+      replaceFile(file, JSON.stringify(attempt), randomUUID())
     })
   }
 

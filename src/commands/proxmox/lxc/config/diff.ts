@@ -2,7 +2,6 @@ import {GuestConfigDiffCommand} from '../../../../cli/guest-config/diff-command.
 
 export default class LxcConfigDiff extends GuestConfigDiffCommand {
   static override summary = 'Compare container configurations.'
-  static override hiddenAliases = ['proxmox:ct:config:diff']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns proxy',
     '<%= config.bin %> <%= command.id %> dns --at before-upgrade',

@@ -2,7 +2,6 @@ import {GuestConfigEditCommand} from '../../../../cli/guest-config/edit-command.
 
 export default class LxcConfigEdit extends GuestConfigEditCommand {
   static override summary = "Edit a container's configuration in your editor."
-  static override hiddenAliases = ['proxmox:ct:config:edit']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',
     "EDITOR='code --wait' <%= config.bin %> <%= command.id %> dns",

@@ -2,7 +2,6 @@ import {GuestConfigSetCommand} from '../../../../cli/guest-config/set-command.js
 
 export default class LxcConfigSet extends GuestConfigSetCommand {
   static override summary = 'Set configuration options on containers.'
-  static override hiddenAliases = ['proxmox:ct:config:set']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns cores=2 memory=1024',
     '<%= config.bin %> <%= command.id %> dns nameserver=192.0.2.53 --unset searchdomain',

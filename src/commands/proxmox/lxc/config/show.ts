@@ -2,7 +2,6 @@ import {GuestConfigShowCommand} from '../../../../cli/guest-config/show-command.
 
 export default class LxcConfigShow extends GuestConfigShowCommand {
   static override summary = "Show a container's configuration."
-  static override hiddenAliases = ['proxmox:ct:config:show']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',
     '<%= config.bin %> <%= command.id %> dns --pending',

@@ -8,7 +8,6 @@ export default class LxcDiskAdd extends GuestDiskPlaceCommand {
 To mount a folder of the node (a bind mount), pass its absolute path as DISK. This needs root@pam or SSH access to the node. Backups do not include the folder, and the container cannot have snapshots.
 
 The DISK argument accepts every mount point option of Proxmox VE, such as backup=no, ro, quota, acl and mountoptions=noatime. Since Proxmox VE 9.2, idmap maps the container's users and groups to the owners of a shared folder.`
-  static override hiddenAliases = ['proxmox:ct:disk:add']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns local-lvm:8GiB --mount /data',
     '<%= config.bin %> <%= command.id %> dns local-lvm:8GiB,backup=no,ro --mount /srv/www --slot mp3',

@@ -4,7 +4,6 @@ export default class LxcDiskAttach extends GuestDiskPlaceCommand {
   static override summary = 'Mount an existing volume in a container.'
   static override description =
     'The volume to attach must already belong to the container, such as a mount point that you detached earlier.'
-  static override hiddenAliases = ['proxmox:ct:disk:attach']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns unused0 --mount /data',
     '<%= config.bin %> <%= command.id %> dns local-lvm:vm-200-disk-1,ro --mount /data --slot mp1',

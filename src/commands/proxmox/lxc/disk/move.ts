@@ -4,7 +4,6 @@ export default class LxcDiskMove extends GuestDiskMoveCommand {
   static override summary = 'Move a container disk to another storage.'
   static override description =
     'The container must be stopped before you move its volume. After a disk is moved, the original volume is kept as an unused disk unless you pass --delete-source.'
-  static override hiddenAliases = ['proxmox:ct:disk:move']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns rootfs nas',
     '<%= config.bin %> <%= command.id %> dns mp0 nas --delete-source',

@@ -2,7 +2,6 @@ import {GuestDiskSetCommand, containerDiskFlags} from '../../../../cli/device/di
 
 export default class LxcDiskSet extends GuestDiskSetCommand {
   static override summary = 'Change the options of a container disk.'
-  static override hiddenAliases = ['proxmox:ct:disk:set']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns mp0 --backup',
     '<%= config.bin %> <%= command.id %> dns mp0 --mount /srv/data --read-only',

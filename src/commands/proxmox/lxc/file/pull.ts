@@ -8,7 +8,6 @@ import type {Guest} from '../../../../domain/guest.js'
 export default class LxcFilePull extends GuestFilePullCommand {
   static override summary = 'Copy a file from a container (requires SSH to the node).'
   static override description = `The file is copied over SSH through the container's node. See "lxc exec --help" for the SSH settings. An interrupted copy leaves no partial local file.`
-  static override hiddenAliases = ['proxmox:ct:file:pull']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns /var/log/syslog .',
     '<%= config.bin %> <%= command.id %> dns /etc/hosts -',

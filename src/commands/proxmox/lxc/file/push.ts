@@ -8,7 +8,6 @@ import type {Guest} from '../../../../domain/guest.js'
 export default class LxcFilePush extends GuestFilePushCommand {
   static override summary = 'Copy a file to a container (requires SSH to the node).'
   static override description = `The file is copied over SSH through the container's node. See "lxc exec --help" for the SSH settings. If the destination file exists, it keeps its owner and permissions. If the local file is executable, the copy is made executable too.`
-  static override hiddenAliases = ['proxmox:ct:file:push']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns unbound.conf /etc/unbound/unbound.conf',
     'tar c site | <%= config.bin %> <%= command.id %> proxy - /srv/site.tar',

@@ -3,7 +3,6 @@ import {GuestNicListCommand} from '../../../../cli/device/nic-commands.js'
 export default class LxcNicList extends GuestNicListCommand {
   static override summary = 'List the network interfaces of containers.'
   static override description = 'The PENDING column shows changes that take effect at the next restart.'
-  static override hiddenAliases = ['proxmox:ct:nic:list']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns',
     '<%= config.bin %> <%= command.id %> dns --columns key,ip,gateway',

@@ -2,6 +2,5 @@ import {GuestNicRemoveCommand} from '../../../../cli/device/nic-commands.js'
 
 export default class LxcNicRemove extends GuestNicRemoveCommand {
   static override summary = 'Remove a network interface from a container.'
-  static override hiddenAliases = ['proxmox:ct:nic:remove']
   static override examples = ['<%= config.bin %> <%= command.id %> dns net1']
 }

@@ -4,7 +4,6 @@ export default class LxcTagAdd extends GuestTagCommand {
   static override summary = 'Add tags to containers.'
   static override description =
     'Adding tags keeps the existing tags of a guest. To tag several guests, select them with -l or --all and pass only the tags as arguments.'
-  static override hiddenAliases = ['proxmox:ct:tag:add']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns prod backup',
     '<%= config.bin %> <%= command.id %> -l pool=lab backup',

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {DaemonRecords} from '../../../../../src/autopilot/core/state/daemons.js'
+import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
 import {processIdentity} from '../../../../../src/config/process/identity.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 import {expectErr} from '../../../../helpers/result.js'
@@ -18,18 +18,18 @@ describe('the daemon record', () => {
     it(`lets a daemon start after one that ${reason}`, async () => {
       const database = await memoryDatabase()
       database.put('daemons', {holder: stale.join(' ')})
-      const daemons = new DaemonRecords(database, process.pid)
+      const daemons = new AutopilotState(database, Date.now, process.pid).daemons
       expect(daemons.find()).to.equal(undefined)
-      expect(daemons.register().isOk()).to.equal(true)
+      expect(daemons.register({version: '0.1.0'}).isOk()).to.equal(true)
       expect(daemons.find()?.processId).to.equal(process.pid)
     })
   }
 
   it('refuses a second daemon', async () => {
     const database = await memoryDatabase()
-    new DaemonRecords(database, process.ppid).register()
-    const daemons = new DaemonRecords(database, process.pid)
-    const {message} = expectErr(daemons.register())
+    new AutopilotState(database, Date.now, process.ppid).daemons.register({version: '0.1.0'})
+    const daemons = new AutopilotState(database, Date.now, process.pid).daemons
+    const {message} = expectErr(daemons.register({version: '0.1.0'}))
     expect(message).to.contain(`process ${process.ppid}`)
   })
 })

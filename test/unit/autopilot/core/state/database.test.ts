@@ -160,7 +160,7 @@ describe('the fallback of the state database', () => {
     expectOk(other.lock('second', 'dns'))
     database.get('pragma query_only = on')
     recordRun(state)
-    expectOk(state.daemons.register())
+    expectOk(state.daemons.register({version: '0.1.0'}))
 
     other.transaction(() => state.reconnect())
     expect(state.isTemporary, 'while the file is locked').to.equal(true)

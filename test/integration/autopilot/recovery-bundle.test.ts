@@ -44,6 +44,8 @@ describe('the recovery bundle and the kit', () => {
       .filter((name) => name.endsWith('.tar'))
       .map((name) => at(`${root}/_cluster/${name}`))
 
+  afterEach(() => sinon.restore())
+
   it('stores a bundle without secrets at plain destinations, and again only after a change', async () => {
     await homelab.run('autopilot backup run photos')
     await homelab.run('autopilot backup run')

@@ -227,7 +227,8 @@ const UNGUARDED: Record<string, readonly string[]> = {
   ),
   'it protects the upload, which then counts towards no rule': ['proxmox backup upload'],
   'it restores jobs with pruning off': ['autopilot recover-settings'],
-  'it prunes snapshots': ['proxmox snapshot create', 'proxmox snapshot prune'],
+  'it prunes snapshots': ['autopilot add snapshots', 'proxmox snapshot create', 'proxmox snapshot prune'],
+  'its guard needs backups of several days, and is tested with the schedules': ['autopilot schedule'],
   'it needs an editor, and is tested with the other edits': ['autopilot edit'],
 }
 

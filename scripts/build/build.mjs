@@ -3,7 +3,7 @@
  *
  * The work happens in a folder beside dist that replaces it at the end: a command that runs meanwhile finds the old tree or the new one, never half of each.
  *
- *     node scripts/build/build.mjs            does nothing if the build is current (also `prepare`)
+ *     node scripts/build/build.mjs            does nothing if the build is current
  *     node scripts/build/build.mjs --force    always builds, as releases do
  *     node scripts/build/build.mjs --types    always builds, with the declarations of homelab/simulator (also `npm pack`)
  *     node scripts/build/build.mjs --to=DIR   always builds, into a folder inside the package, and leaves dist as it is

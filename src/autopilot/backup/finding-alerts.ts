@@ -108,7 +108,7 @@ function omissionReport(autopilot: Autopilot, findings: readonly StoredFinding[]
   return {
     ...findingReport(autopilot, keyed),
     text: [...lines.slice(0, MAX_LISTED), ...more].join('\n'),
-    nextStep: nextStep('To see how to include or waive each part', homelab`autopilot status`),
+    nextStep: nextStep('To see how to include or waive each component', homelab`autopilot status`),
   }
 }
 
@@ -131,7 +131,7 @@ export function findingReport(
   // Leave the problem's start time and the next step out of the alert's body. The notification queue appends both.
   const held = code === 'backup-bypassed' ? 'That backup' : 'The last backup from before this change'
   if (holds.length > 0) {
-    lines.push(`${held} is protected from deletion (${ids}).`)
+    lines.push(`${held} is held, so pruning keeps it (${ids}).`)
   } else if (hasCommand && canAcknowledge(finding)) {
     lines.push(`This notice stays open until it is acknowledged (${ids}).`)
   }

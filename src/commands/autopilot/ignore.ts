@@ -68,7 +68,7 @@ interface Ignoring {
 export default class AutopilotIgnore extends AutopilotCommand {
   static override summary = 'Stop reporting findings permanently, by adding exceptions to the config file.'
   static override description = [
-    'Adds the folder of a finding to the `volatile` list of its service, or a missing disk or mount to `not_backed_up`. Comments in the config file are kept. All findings that the entry covers are listed. Notices are then acknowledged, which releases their held backups. A part that was never backed up is waived at once, and other problems end with the next backup. With several arguments, nothing is saved unless all of them can be ignored.',
+    'Adds the folder of a finding to the `volatile` list of its service, or a missing disk or mount to `not_backed_up`. Comments in the config file are kept. All findings that the entry covers are listed. Notices are then acknowledged, which releases their held backups. A component that was never backed up is waived at once, and other problems end with the next backup. With several arguments, nothing is saved unless all of them can be ignored.',
     'A finding of the backup audit, or about a full disk in a guest, goes to `audit.ignore` of the context, with its guests and its reason. Another guest or another reason is still reported.',
     'With `SERVICE/CONTAINER`, the container goes to the `ignore` list of its Docker service. The built-in health check then leaves it out.',
     'In a terminal, the command lets you choose the folder and asks for confirmation. To undo it, remove the entry with `homelab autopilot edit`.',
@@ -81,7 +81,7 @@ export default class AutopilotIgnore extends AutopilotCommand {
       command: '<%= config.bin %> <%= command.id %> 3fa91c --path /srv/downloads',
     },
     {
-      description: 'Waive several parts that need no backup',
+      description: 'Waive several components that need no backup',
       command: '<%= config.bin %> <%= command.id %> 3fa91c 8be204',
     },
     {description: 'Stop watching one container', command: '<%= config.bin %> <%= command.id %> shop/importer'},

@@ -31,8 +31,8 @@ for (const pveVersion of RELEASES) {
       const [db, git] = guests
       expect(git).to.deep.nested.include({jobs: ['nightly'], 'newest.storage': 'nas'})
       expect(db).to.deep.include({state: 'problem', jobs: [], codes: ['job-disabled']})
-      const alias = await homelab.run('backup coverage', {exitCode: 10})
-      expect(alias.stdout).to.match(/101 +git .* nas +nightly/)
+      const table = await homelab.run('backup audit', {exitCode: 10})
+      expect(table.stdout).to.match(/101 +git .* nas +nightly/)
     })
 
     it('the audit exits with 10 for an old or missing backup, and uses the newest one on any storage', async () => {

@@ -88,7 +88,7 @@ export function statusNotes(
 function waiveAllLines(services: readonly ServiceStatus[]): Prose[] {
   const omissions = services.flatMap(({findings = []}) => findings.filter(({isOmission}) => isOmission))
   const ids = [...new Set(omissions.map(({id}) => id))]
-  return ids.length < 2 ? [] : [prose`If none of these parts needs a backup: ${homelab`autopilot ignore ${ids}`}`]
+  return ids.length < 2 ? [] : [prose`If none of these components needs a backup: ${homelab`autopilot ignore ${ids}`}`]
 }
 
 /** Suggests one command for all services whose only problem is a missing or old backup. */

@@ -57,8 +57,8 @@ export async function offerUnsavedParts(init: InitContext, autopilot: Autopilot,
 
   if (open.length > 0) {
     const lines = open.map(({text}) => `  ${text}`)
-    const next = prose`Their services are not ok until each part is included or waived. To see how: ${homelab`autopilot status`}`
-    await command.warning(joinProse(['no backup will hold these parts:', ...lines, next], '\n'))
+    const next = prose`Their services are not ok until each component is included or waived. To see how: ${homelab`autopilot status`}`
+    await command.warning(joinProse(['no backup will hold these components:', ...lines, next], '\n'))
   }
 
   return open.length < parts.length

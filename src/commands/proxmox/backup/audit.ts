@@ -19,7 +19,6 @@ A problem means that data would not come back, such as a disk or bind mount that
 
 To silence a finding for good, list it under audit.ignore in the cluster's context in the config file. With the autopilot, "homelab autopilot ignore ID" does that for you. A disk or mount is not reported if the autopilot's config file lists it under not_backed_up, or has a service that backs it up.`
 
-  static override hiddenAliases = ['proxmox:backup:coverage']
   static override strict = false
   static override args = {
     guest: Args.string({description: 'Names or VMIDs of the guests. Default: all guests.', required: false}),

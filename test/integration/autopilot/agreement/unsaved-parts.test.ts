@@ -106,7 +106,7 @@ describe('all commands agree about a part of a guest that no backup holds', () =
     expect(exitCode).to.equal(EXIT_CODES['check-failed'])
     expect(alertsOf(site).filter(({title}) => title?.includes('in no backup'))).to.have.length(1)
 
-    const ids = /none of these parts needs a backup:\s+homelab autopilot ignore (.*)/.exec(stderr)![1]!.split(' ')
+    const ids = /none of these components needs a backup:\s+homelab autopilot ignore (.*)/.exec(stderr)![1]!.split(' ')
     expect(ids).to.have.length(3)
     const before = site.home.read(FILE)
     expect((await site.homelab('autopilot', 'ignore', ...ids, 'ffffff')).exitCode).to.equal(EXIT_CODES['not-found'])

@@ -68,7 +68,7 @@ describe('findings and alerts', () => {
       expect(alerts[0])
         .to.match(/^backup_notice db: The backup shrank/)
         .and.contain(
-          `The last backup from before this change is protected from deletion (finding ${finding!.id}).\nSince `,
+          `The last backup from before this change is held, so pruning keeps it (finding ${finding!.id}).\nSince `,
         )
 
       const runs = await lab.nights(4)

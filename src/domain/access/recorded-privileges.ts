@@ -417,8 +417,7 @@ proxmox vm set net0=: /sdn SDN.Use, /vms VM.Audit, /vms VM.Config.Network
 proxmox vm set protection=: /vms VM.Audit, /vms VM.Config.Options
 proxmox vm set scsi0=: /storage Datastore.AllocateSpace, /vms VM.Audit, /vms VM.Config.Disk
 proxmox vm set startup=: / Sys.Modify, /vms VM.Audit, /vms VM.Config.Options
-proxmox vm show --ips: /vms VM.Audit, /vms VM.Monitor
-proxmox vm show: /vms VM.Audit
+proxmox vm show: /vms VM.Audit, /vms VM.Monitor
 proxmox vm shutdown --all --yes: /vms VM.Audit, /vms VM.PowerMgmt
 proxmox vm ssh --user: /vms VM.Audit, /vms VM.Monitor
 proxmox vm start --wait-for: /vms VM.Audit, /vms VM.Monitor, /vms VM.PowerMgmt
@@ -482,8 +481,7 @@ proxmox vm file push: /vms VM.Audit, /vms VM.GuestAgent.FileWrite
 proxmox vm ip: /vms VM.Audit, /vms VM.GuestAgent.Audit
 proxmox vm list --ips vmid=: /vms VM.Audit, /vms VM.GuestAgent.Audit
 proxmox vm list: /vms VM.Audit
-proxmox vm show --ips: /vms VM.Audit, /vms VM.GuestAgent.Audit
-proxmox vm show: /vms VM.Audit
+proxmox vm show: /vms VM.Audit, /vms VM.GuestAgent.Audit
 proxmox vm ssh: ?
 proxmox vm start --wait-for: /vms VM.Audit, /vms VM.GuestAgent.Audit, /vms VM.PowerMgmt
 proxmox vm start: /vms VM.Audit, /vms VM.PowerMgmt

@@ -17,6 +17,7 @@ import {ConfigFolder} from '../cli/config-folder.js'
 import {runCommand, type RunOutcome} from '../cli/run-command.js'
 import {ALLOW_SSH} from '../network/fake-ssh.js'
 import {startCluster, type TestCluster} from '../proxmox/cluster.js'
+import {writeScript} from './fire/node-archives.js'
 import {policyGate, PUBLIC_KEY, splitLine, type Gate} from './gate.js'
 import {StorageLab} from './storage-lab.js'
 
@@ -91,6 +92,9 @@ export class DeployedLab {
   /** Runs a command that transfers archives. The simulator has no files, so a stand-in for ssh serves them. */
   async withArchives(...argv: string[]): Promise<RunOutcome> {
     const {folder, ssh} = this.archives
+    // The stand-in runs commands on this machine, which must pass for the node. A node's address ends with its number.
+    writeScript(path.join(folder, 'whoami'), 'echo root')
+    writeScript(path.join(folder, 'hostname'), 'echo "pve$(printf %s "$SSH_DESTINATION" | tail -c 1)"')
     const outcome = await this.#run(this.container, argv, {...ssh.env, PATH: `${folder}:${ssh.env.PATH}`})
     const refused = ssh.calls().find((words) => {
       const [destination, line] = words.slice(words.indexOf('--') + 1)

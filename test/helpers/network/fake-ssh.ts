@@ -36,7 +36,7 @@ export function fakeSsh(): FakeSsh {
 [ "$1" != -G ] || exit 0
 more=1
 options() { while [ $# -gt 0 ]; do case "$1" in --) more=; shift; break;; -[oLRlpi]) shift 2;; -*) shift;; *) break;; esac; done; left=$#; }
-options "$@"; shift $(($# - left)); shift
+options "$@"; shift $(($# - left)); export SSH_DESTINATION="$1"; shift
 [ -z "$more" ] || { options "$@"; shift $(($# - left)); }
 [ $# -gt 0 ] || exit 0
 exec /bin/sh -c "$*"

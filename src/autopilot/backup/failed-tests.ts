@@ -14,8 +14,10 @@ const MAX_TESTS = 400
 /** Returns the failed test of a backup, if any. `isUnreadable` means that a real restore failed on the backup's data. */
 export type FailedTests = (backup: Backup) => {readonly reason: string; readonly isUnreadable?: boolean} | undefined
 
-/** @param history the backups of the service at all destinations */
-export function failedTests(autopilot: Autopilot, service: ServiceSettings, history: readonly Backup[]): FailedTests {
+/** Returns the backups of a service at all destinations. They can be thousands, and most services need none. */
+type History = () => readonly Backup[]
+
+export function failedTests(autopilot: Autopilot, service: ServiceSettings, history: History): FailedTests {
   return isInCluster(service) ? guestTests(autopilot, history) : serviceTests(autopilot, service, history)
 }
 
@@ -23,9 +25,9 @@ export function failedTests(autopilot: Autopilot, service: ServiceSettings, hist
  * A test of the same archive at another destination counts if the backup has no conclusive test of its own. A second
  * Proxmox storage gets a new archive from the guest, so the run cannot identify it.
  */
-function guestTests({testRecord}: Autopilot, history: readonly Backup[]): FailedTests {
+function guestTests({testRecord}: Autopilot, history: History): FailedTests {
   const tests = testRecord?.list() ?? []
-  const originals = new Map(history.map(({id, volume}) => [id, volume]))
+  const originals = new Map(history().map(({id, volume}) => [id, volume]))
   const archiveOf = (id: string): string => originals.get(id) ?? volumeFileName(id)
   // Data that cannot be read at one destination may be intact at the others.
   const shared = tests.filter((test) => !test.unreadable && !isFailedRestore(test))
@@ -38,13 +40,16 @@ function guestTests({testRecord}: Autopilot, history: readonly Backup[]): Failed
 }
 
 /** The latest test of the same run at another destination counts if the backup has no conclusive test of its own. */
-function serviceTests({state}: Autopilot, {name}: ServiceSettings, history: readonly Backup[]): FailedTests {
+function serviceTests({state}: Autopilot, {name}: ServiceSettings, history: History): FailedTests {
   const tests = state.stepsOf(name, MAX_TESTS, ['drill', 'restore-test']).map(testOfStep)
   const conclusive = tests.filter((test) => test.result === 'failed' || hasPassed(test))
+  if (conclusive.every(hasPassed)) return () => undefined
+
+  const backups = history()
   const isTestOf = ({step}: ServiceTest, {id, place}: Backup): boolean =>
     step?.result?.backup === id && step.result.place === place
   const sharedRun = (test: ServiceTest): string | undefined =>
-    hasPassed(test) ? history.find((backup) => isTestOf(test, backup))?.run : test.step?.result?.testedRun
+    hasPassed(test) ? backups.find((backup) => isTestOf(test, backup))?.run : test.step?.result?.testedRun
   const shared = conclusive.map((test) => ({test, run: sharedRun(test)})).filter(({run}) => run !== undefined)
   return (backup) => {
     const test = conclusive.find((own) => isTestOf(own, backup)) ?? shared.find(({run}) => run === backup.run)?.test

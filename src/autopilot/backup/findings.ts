@@ -309,23 +309,23 @@ function replicaFindings(autopilot: Autopilot, target: BackupTarget): FindingDra
   const {destination, service} = target
   const backupOrCopy = destination.isPrimary ? 'backup' : 'copy'
   const where = destination.isPrimary ? '' : ` in ${destination.name}`
-  const replicas = autopilot.catalog.replicas(target).map((replica) => ({...replica, ...assess(replica)}))
-  const [newest] = replicas.filter(({condition}) => condition !== 'missing')
+  const replicas = autopilot.catalog.replicas(target)
+  const newest = replicas.find((replica) => assess(replica).condition !== 'missing')
   const damaged = replicas.filter(
-    (replica) => replica.condition === 'damaged' && (!replica.isAcknowledged || replica === newest),
+    (replica) => assess(replica).condition === 'damaged' && (!replica.isAcknowledged || replica === newest),
   )
-  const missing = replicas.filter(({condition}) => condition === 'missing')
+  const missing = replicas.filter((replica) => assess(replica).condition === 'missing')
   const drafts: FindingDraft[] = []
 
   if (damaged[0] !== undefined) {
     const count = damaged.length === 1 ? `damaged ${backupOrCopy}` : `${damaged.length} damaged ${plural(backupOrCopy)}`
     // The usual advice for a damaged backup is to back up again. That is pointless if the newest backup is intact.
-    const isSuperseded = newest?.condition === 'ok'
+    const isSuperseded = newest !== undefined && assess(newest).condition === 'ok'
     drafts.push({
       code: 'replica-damaged',
       subject: '',
       severity: damaged[0] === newest ? 'problem' : 'notice',
-      message: `${count}${where}: ${damaged[0].reason}`,
+      message: `${count}${where}: ${assess(damaged[0]).reason}`,
       advice: isSuperseded
         ? `The newest ${backupOrCopy} is intact, but check the disk for errors`
         : (repairHint(target) ?? prose`Check the disk, then store the data again: ${storeCommand(target)}`),

@@ -25,9 +25,10 @@ export function flawFinder(
   service: ServiceSettings,
   found: readonly Backup[] = [],
 ): (backup: Backup) => string | undefined {
-  const known = targetsOf(autopilot.settings, service).flatMap((target) => knownBackups(autopilot, target))
-  const failedTest = failedTests(autopilot, service, [...found, ...known])
+  const listKnown = () => targetsOf(autopilot.settings, service).flatMap((target) => knownBackups(autopilot, target))
+  const failedTest = failedTests(autopilot, service, () => [...found, ...listKnown()])
   const unloadable = autopilot.catalog.openFindings(service.name).filter(({code}) => code === 'dump-not-loadable')
+  const known = unloadable.length === 0 ? [] : listKnown()
   // The backup that was the newest when a dump first failed to load, and all later ones.
   const wasTested = (backup: Backup, {openedAt}: StoredFinding): boolean =>
     backup.from === undefined && !known.some((other) => isNewer(other, backup) && other.time <= openedAt)

@@ -117,7 +117,7 @@ export function scrubTarget(
   const {catalog, timing} = autopilot
   const replicas = catalog
     .replicas(target)
-    .map((replica) => ({...replica, ...assess(replica)}))
+    .map((replica) => ({receipt: replica.receipt, ...assess(replica)}))
     .filter(({condition}) => condition !== 'missing')
   const urgent = replicas.filter(
     ({condition, hasChanged, needsRead}, index) => needsRead && (condition === 'damaged' || hasChanged || index === 0),

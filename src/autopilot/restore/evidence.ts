@@ -27,6 +27,6 @@ export function evidenceFor(
     history,
     now: autopilot.timing.now(),
     findings,
-    failedTest: failedTests(autopilot, service, history),
+    failedTest: failedTests(autopilot, service, () => history),
   }
 }

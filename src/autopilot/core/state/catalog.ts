@@ -107,10 +107,10 @@ export class Catalog {
    * Runs `work`, which lists backups. To reduce database writes, listings that found no change are saved together at
    * the end. Other listings are saved immediately.
    */
-  async batchScans(work: () => Promise<unknown>): Promise<void> {
+  async batchScans<T>(work: () => Promise<T>): Promise<T> {
     this.scanBatches++
     try {
-      await work()
+      return await work()
     } finally {
       this.scanBatches--
       const sql = 'update scans set scan = ? where service = ? and destination = ? and scan = ?'

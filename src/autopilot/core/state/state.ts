@@ -248,8 +248,10 @@ export class AutopilotState implements ValueStore {
    * had locked the service.
    */
   stepsOf<Kind extends RunKind>(service: string, limit: number, kinds?: readonly Kind[]): ServiceStep<Kind>[] {
-    const sql = `select steps.*, kind from steps join runs on id = run
-      where service = ? and (state <> 'done' or steps.started_at is not null) and kind in (select value from json_each(?))
+    // Choosing the runs first spares a search for a rare kind, such as updates, from reading years of backup steps.
+    const sql = `select steps.*, kind from steps cross join runs on id = run
+      where service = ? and (state <> 'done' or steps.started_at is not null)
+      and run in (select id from runs where kind in (select value from json_each(?)))
       order by run desc limit ?`
     return this.database.all(sql, service, JSON.stringify(kinds ?? RUN_KINDS), limit).map((row) => serviceStepOf(row))
   }

@@ -48,7 +48,8 @@ export default class AutopilotBackupList extends AutopilotCommand {
     for (const targets of [primaries, copies]) {
       const list = (target: BackupTarget) =>
         listBackups(autopilot, target, {batch, withExternal: true, withOthers: targets === primaries})
-      for (const [index, listed] of (await fanOut(targets, ({name}) => name, list, {parallel: 4})).entries()) {
+      const lists = await autopilot.catalog.batchScans(() => fanOut(targets, ({name}) => name, list, {parallel: 4}))
+      for (const [index, listed] of lists.entries()) {
         if (!listed.ok) {
           await this.warning(
             `${listed.target}: ${listed.error.message}; showing the backups from the last successful scan`,

@@ -1,4 +1,4 @@
-/** Measures what backups cost, and prints the table of docs/concepts/backup-cost.md. */
+/** Measures what backups cost, and prints the table of docs/reference/measurements.md. */
 
 import {execFileSync} from 'node:child_process'
 import {apiRequests, daemonWrites} from './cluster.mjs'

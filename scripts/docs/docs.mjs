@@ -1,4 +1,4 @@
-/** Generates docs/reference/ and the JSON Schemas in docs/. Run it with `npm run docs`, which builds first. */
+/** Generates most of docs/reference/, and the JSON Schemas in docs/. Run it with `npm run docs`, which builds first. */
 
 import fs from 'node:fs'
 import path from 'node:path'
@@ -45,10 +45,19 @@ export async function generatedDocs() {
   return files
 }
 
+/** Returns the generated pages on disk, by their path below docs/. The other pages of the reference are written by hand. */
+export function generatedPages() {
+  return fs
+    .readdirSync(path.join(root, 'docs/reference'), {recursive: true, encoding: 'utf8'})
+    .filter((file) => file.endsWith('.md'))
+    .map((file) => `reference/${file}`)
+    .filter((page) => fs.readFileSync(path.join(root, 'docs', page), 'utf8').startsWith(NOTICE))
+}
+
 async function writeDocs() {
   const files = await generatedDocs()
   // Removes the pages of topics that no longer exist.
-  fs.rmSync(path.join(root, 'docs/reference'), {force: true, recursive: true})
+  for (const page of generatedPages()) fs.rmSync(path.join(root, 'docs', page))
   for (const [name, text] of Object.entries(files)) {
     const file = path.join(root, 'docs', name)
     fs.mkdirSync(path.dirname(file), {recursive: true})

@@ -67,7 +67,7 @@ function withoutSmallMaps(schema) {
 export function resourcePages() {
   const index = [
     '# Resource file keys',
-    'Resource files describe a cluster for `homelab proxmox diff` and `homelab proxmox apply`. See [Keep your cluster in Git](../../guides/cluster/cluster-in-git.md) for an introduction, and [Write resource files](../../guides/cluster/resource-kinds.md) for the rules of each kind. Editors can validate the files with [resources.schema.json](../../resources.schema.json).',
+    'Resource files describe a cluster for `homelab proxmox diff` and `homelab proxmox apply`. See [Keep your cluster in Git](../../guides/cluster/cluster-in-git.md) for an introduction, and [Write resource files](../../reference/resource-kinds.md) for the rules of each kind. Editors can validate the files with [resources.schema.json](../../resources.schema.json).',
     '`apply` creates the kinds in this order, and deletes them in reverse.',
     table(
       ['Kind', 'Describes', 'Exported to'],

@@ -51,7 +51,7 @@ describe('documents', () => {
   })
 
   it('the table of features names only code and tests that exist', () => {
-    const page = readFileSync(path.join(ROOT, 'docs/concepts/what-was-tested.md'), 'utf8')
+    const page = readFileSync(path.join(ROOT, 'docs/getting-started/what-was-tested.md'), 'utf8')
     const table = page.slice(page.indexOf('## Features'))
     const rows = table.split('\n').filter((line) => line.startsWith('| '))
     const pathsIn = (base: string, cell = '') => [...cell.matchAll(/`([^`]+)`/g)].map(([, name]) => `${base}/${name}`)

@@ -5,7 +5,7 @@ import {expect} from 'chai'
 import {parse} from 'yaml'
 import * as z from 'zod/mini'
 import type {$ZodType} from 'zod/v4/core'
-import {generatedDocs} from '../../scripts/docs/docs.mjs'
+import {generatedDocs, generatedPages} from '../../scripts/docs/docs.mjs'
 import {autopilotSchema} from '../../src/autopilot/config/schema.js'
 import {autopilotSettings} from '../../src/autopilot/config/settings.js'
 import {checkFile} from '../../src/autopilot/config/validation.js'
@@ -99,10 +99,7 @@ const defaultsIn = (schema: $ZodType) =>
 describe('the generated reference', () => {
   it('the generated reference is up to date (if not, run: npm run docs)', async () => {
     const generated = await generatedDocs()
-    const committed = filesIn('docs/reference')
-      .filter((file) => file.endsWith('.md'))
-      .map((file) => `reference/${file}`)
-    const stale = [...new Set([...Object.keys(generated), ...committed])].filter(
+    const stale = [...new Set([...Object.keys(generated), ...generatedPages()])].filter(
       (file) => !fs.existsSync(path.join(ROOT, 'docs', file)) || read(`docs/${file}`) !== generated[file],
     )
     expect(stale, 'these files in docs/ are stale; run: npm run docs').to.deep.equal([])

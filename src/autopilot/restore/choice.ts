@@ -1,6 +1,6 @@
 /**
  * The gate of `restore`, `recover` and the dashboard: selects a backup, and returns a question in its place if it is in
- * doubt. Restore tests and rollbacks do not use this. The rules are in docs/concepts/backups.md.
+ * doubt. Restore tests and rollbacks do not use this. The rules are in docs/reference/findings.md.
  */
 
 import {ok, safeTry, type ResultAsync} from 'neverthrow'

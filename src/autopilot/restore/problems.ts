@@ -51,7 +51,7 @@ export interface ProblemScope {
   readonly isMissingOnly?: boolean | undefined
 }
 
-/** Lists the reasons why only the user may choose a backup. The rules are in docs/concepts/backups.md. */
+/** Lists the reasons why only the user may choose a backup. The rules are in docs/reference/findings.md. */
 export function doubtsAbout(backup: Backup, evidence: Evidence, scope: ProblemScope): Problem[] {
   const {failedTest, findings, history} = evidence
   const older = history.filter((other) => isNewer(backup, other))

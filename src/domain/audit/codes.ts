@@ -1,4 +1,4 @@
-/** The stable codes of findings, in the order of the audit's six questions. docs/concepts/audit-codes.md explains each. */
+/** The stable codes of findings, in the order of the audit's six questions. docs/reference/audit-codes.md explains each. */
 export const AUDIT_CODES = [
   // Will the guest be backed up?
   'no-job',

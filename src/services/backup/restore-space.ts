@@ -72,7 +72,7 @@ export function restoreWrites(prepared: PreparedRestore): TaskWrites {
 
 /**
  * Decides before a restore whether it fits, and whether it may be stopped
- * (docs/concepts/restore-space.md).
+ * (docs/reference/recovery.md).
  */
 export class RestoreSpaceCheck extends Service {
   private size: Promise<DataSize | undefined> | undefined

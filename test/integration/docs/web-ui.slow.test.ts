@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {playScene, setStage} from '../../helpers/cli/transcript.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
-const page = fs.readFileSync(new URL('../../../docs/guides/cluster/from-the-web-ui.md', import.meta.url), 'utf8')
+const page = fs.readFileSync(new URL('../../../docs/reference/web-ui.md', import.meta.url), 'utf8')
 /** Menu, task and command of each row. */
 const tasks = [...page.matchAll(/^\| (.+?) +\| (.+?) +\| `(homelab .+?)` +\|$/gm)].map(([, menu, task, command]) => ({
   title: `${menu}: ${task}`,

@@ -215,7 +215,7 @@ function statusOf(view: TestView, service: ServiceSettings, records: Records): S
   }
 }
 
-/** The rule of docs/concepts/what-ok-means.md. */
+/** The rule of docs/getting-started/what-ok-means.md. */
 function decideState(
   facts: BackupFacts,
   problems: readonly Prose[],

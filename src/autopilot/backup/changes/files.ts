@@ -56,7 +56,7 @@ export function uncomparedBaselines({baselines, compared = []}: FileHistory): Ho
 }
 
 /**
- * Reports the files that were lost or corrupted since the previous backup. The rules are in docs/concepts/backups.md.
+ * Reports the files that were lost or corrupted since the previous backup. The rules are in docs/reference/findings.md.
  * Earlier notices have no influence on them.
  * @param componentFindings the current findings about whole disks and paths, whose files need no separate notice
  * @returns the new notices, and the open ones whose files are not back

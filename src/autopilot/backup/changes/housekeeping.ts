@@ -1,6 +1,6 @@
 /**
  * Recognizes what applications do to their own recent files, without a list of applications. The rules and their price
- * are in docs/concepts/backups.md and docs/concepts/what-ok-means.md.
+ * are in docs/reference/findings.md and docs/getting-started/what-ok-means.md.
  */
 
 import {DAY_MS} from '../../../domain/time/duration.js'

@@ -36,7 +36,7 @@ export function backupsToCompare(history: History | undefined, findings: readonl
 
 /**
  * Compares a new backup with the service's earlier backups to detect lost data. The rules are in
- * docs/concepts/backups.md. Has no side effects.
+ * docs/reference/findings.md. Has no side effects.
  */
 export function inspect(input: InspectionInput): Inspection {
   const inspection = applyRules(withCurrentVolumes(input))

@@ -347,7 +347,7 @@ export interface StoredHistory {
 }
 
 /**
- * The condition of a backup or copy, in the words that users see. docs/concepts/what-ok-means.md defines them. Any
+ * The condition of a backup or copy, in the words that users see. docs/getting-started/what-ok-means.md defines them. Any
  * further detail belongs in a reason text. Only the newest backup at a destination can be `stale`: see `targetStatus`.
  */
 export type Condition = 'damaged' | 'missing' | 'ok' | 'stale' | 'unverified'

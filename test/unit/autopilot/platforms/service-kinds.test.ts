@@ -123,7 +123,7 @@ it('every service type has a test that omits a component from its backup', () =>
 })
 
 it('the documentation says what the backup of every service type includes', () => {
-  const page = fs.readFileSync('docs/concepts/what-ok-means.md', 'utf8')
+  const page = fs.readFileSync('docs/getting-started/what-ok-means.md', 'utf8')
   const [, table = ''] = page.split('\n| Service type')
   const firstCells = table.match(/^\| `[^|]+/gm) ?? []
   expect(firstCells.join(' ').match(/[\w-]+/g)).to.have.members(SERVICES.map(({type}) => type))

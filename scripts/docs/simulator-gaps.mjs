@@ -1,4 +1,4 @@
-/** Updates the list of unsimulated API methods in docs/guides/automation/simulator.md: node --import ./scripts/sources.mjs scripts/docs/simulator-gaps.mjs */
+/** Updates the list of unsimulated API methods in docs/reference/simulator.md: node --import ./scripts/sources.mjs scripts/docs/simulator-gaps.mjs */
 
 import fs from 'node:fs'
 import path from 'node:path'
@@ -10,7 +10,7 @@ const {loadSchema} = await import('../../src/schema/schema.ts')
 const {routes} = await import('../../src/simulator/api/routes.ts')
 const {methodGaps} = await import('../../src/simulator/kernel/method-gaps.ts')
 
-const file = path.join(root, 'docs/guides/automation/simulator.md')
+const file = path.join(root, 'docs/reference/simulator.md')
 const table = methodGaps(routes, PVE_VERSIONS.filter((version) => isAtLeast(version, '8.4')).map(loadSchema))
 const text = fs.readFileSync(file, 'utf8')
 fs.writeFileSync(file, text.replace(/(<!-- gaps -->\n)[\s\S]*?(<!-- \/gaps -->)/, `$1\n${table}\n$2`))

@@ -72,7 +72,7 @@ export function restoreWrites(prepared: PreparedRestore): TaskWrites {
 
 /**
  * Decides before a restore whether it fits, and whether it may be stopped
- * (docs/reference/recovery.md).
+ * (docs/reference/restores.md, "Free space on thin storages").
  */
 export class RestoreSpaceCheck extends Service {
   private size: Promise<DataSize | undefined> | undefined

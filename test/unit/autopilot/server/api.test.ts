@@ -17,6 +17,8 @@ import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 const GUIDE = fs.readFileSync('docs/guides/monitoring/dashboard.md', 'utf8')
+const HOME_ASSISTANT = fs.readFileSync('docs/examples/dashboard/home-assistant.yaml', 'utf8')
+const HOMEPAGE = fs.readFileSync('docs/examples/dashboard/homepage.yaml', 'utf8')
 const TOKEN = 'token-of-the-display'
 
 interface Recipe {
@@ -33,20 +35,18 @@ function extract(pattern: RegExp, text = GUIDE): string {
   return found
 }
 
-const yamlBelow = (heading: string) => extract(new RegExp(`### ${heading}\n.*?\`\`\`yaml\n(.*?)\`\`\``, 's'))
-
 function homeAssistant(): Recipe {
-  const secrets = parse(extract(/`([^`]+)` to `secrets.yaml`/).replace('YOUR_TOKEN', TOKEN))
+  const secrets = parse(extract(/`([^`]+)` to `secrets.yaml`/, HOME_ASSISTANT).replace('YOUR_TOKEN', TOKEN))
   const customTags = [{tag: '!secret', resolve: (name: string) => secrets[name]}]
-  const [{binary_sensor: sensors, headers, resource}] = parse(yamlBelow('Home Assistant'), {customTags}).rest
+  const [{binary_sensor: sensors, headers, resource}] = parse(HOME_ASSISTANT, {customTags}).rest
   // The sensor must report every answer except a list of `ok` as a problem.
   const stateField = extract(/map\(attribute='(\w+)'.*!= \['ok'\]/s, sensors[0].value_template)
   return {url: resource, headers, stateField}
 }
 
 function homepageWidget() {
-  const variable = extract(/environment variable `(HOMEPAGE_VAR_\w+)`/)
-  return parse(yamlBelow('Homepage').replace(`{{${variable}}}`, TOKEN))[0].Homelab[0].Backups.widget
+  const variable = extract(/environment variable `(HOMEPAGE_VAR_\w+)`/, HOMEPAGE)
+  return parse(HOMEPAGE.replace(`{{${variable}}}`, TOKEN))[0].Homelab[0].Backups.widget
 }
 
 function homepage(): Recipe {

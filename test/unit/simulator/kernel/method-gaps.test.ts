@@ -9,7 +9,7 @@ describe('the methods of the API', () => {
   const schemas = PVE_VERSIONS.filter((version) => isAtLeast(version, '8.4')).map(loadSchema)
 
   it('every API method is simulated or documented as a gap (node --import ./scripts/sources.mjs scripts/docs/simulator-gaps.mjs)', () => {
-    const text = readFileSync(new URL('../../../../docs/guides/automation/simulator.md', import.meta.url), 'utf8')
+    const text = readFileSync(new URL('../../../../docs/reference/simulator.md', import.meta.url), 'utf8')
     const [, documented] = /<!-- gaps -->\n([\s\S]*?)<!-- \/gaps -->/.exec(text) ?? []
     expect(documented?.trim()).to.equal(methodGaps(routes, schemas).trim())
   })

@@ -186,7 +186,7 @@ const SCRIPT_SYNTAX =
 /** Forbids a long script in a string, or in an array of strings. No linter or formatter would see it there. */
 const noLongScript = {
   meta: {
-    messages: {long: 'Move this script of {{lines}} lines to a file (see "Add a script" in CONTRIBUTING.md).'},
+    messages: {long: 'Move this script of {{lines}} lines to a file (see docs/development/add-a-script.md).'},
     schema: [],
     type: 'problem',
   },

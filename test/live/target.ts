@@ -21,7 +21,7 @@ export async function liveTarget(): Promise<LiveTarget> {
   if (IS_SIMULATED) return startCluster({pveVersion: '9.3'})
 
   const missing = REQUIRED.filter((name) => liveSetting(name) === undefined).map((name) => PREFIX + name)
-  if (missing.length > 0) throw new Error(`Set ${missing.join(' and ')}. See "Test a real node" in CONTRIBUTING.md.`)
+  if (missing.length > 0) throw new Error(`Set ${missing.join(' and ')}. See docs/development/test-a-real-node.md.`)
 
   const env: Record<string, string> = {}
   for (const name of LOGIN) {

@@ -1,4 +1,4 @@
-/** Turns script files into the text that a shell runs. CONTRIBUTING.md says how to add a script. */
+/** Turns script files into the text that a shell runs. docs/development/add-a-script.md says how to add one. */
 
 import {shellWord} from '../text/shell-words.js'
 

@@ -1,4 +1,4 @@
-/** The size and the seed of the soak tests. CONTRIBUTING.md explains both variables. */
+/** The size and the seed of the soak tests. docs/development/long-tests.md explains both variables. */
 
 function positive(variable: string): number {
   const text = process.env[variable] || '1'

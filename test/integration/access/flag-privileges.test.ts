@@ -22,7 +22,7 @@ const INSTRUCTIONS = `"auth role" may print a role that is too small for them. F
    src/domain/access/recorded-privileges.ts, and run
    RECORD=1 npx mocha test/integration/access/command-privileges.test.ts
 
-"Add a flag" in CONTRIBUTING.md has the details.`
+docs/development/add-a-flag.md has the details.`
 
 interface CommandFlag {
   /** The command's words, without `proxmox`. */

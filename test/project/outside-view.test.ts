@@ -7,7 +7,10 @@ const SOURCES = fileURLToPath(new URL('../../src/', import.meta.url))
 const COMPOSE = "Compose must follow the owner's links to its files. The project's writable mounts are hidden from it."
 const COMPOSE_FILES = 'It reads the files that Compose reads, and none that a container of the project can change.'
 
-/** Why each call of `Programs.outsideView` is safe, by its file in `src/autopilot/platforms`. SECURITY.md sums them up. */
+/**
+ * Why each call of `Programs.outsideView` is safe, by its file in `src/autopilot/platforms`.
+ * docs/development/confinement.md sums them up.
+ */
 const REASONS: Readonly<Record<string, readonly string[]>> = {
   'docker/application.ts': [COMPOSE],
   'docker/backup/distrust.ts': [COMPOSE_FILES],

@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import {expect} from 'chai'
 
 /** A link to a test file, with the title of the test as its tooltip. */
-const TEST_LINK = /\]\((test\/\S+\.test\.ts) (['"])(.+?)\2\)/g
+const TEST_LINK = /\]\((?:\.\.\/)*(test\/\S+\.test\.ts) (['"])(.+?)\2\)/g
 
 describe('the security policy', () => {
   const page = fs.readFileSync('SECURITY.md', 'utf8')
@@ -14,8 +14,9 @@ describe('the security policy', () => {
     expect(claims.filter((claim) => claim.match(TEST_LINK) === null)).to.deep.equal([])
   })
 
-  it('every test that SECURITY.md names exists and is not skipped', () => {
-    const missing = [...page.matchAll(TEST_LINK)].filter(([, file = '', , title]) => {
+  it('every test that SECURITY.md or the page on confinement names exists and is not skipped', () => {
+    const pages = page + fs.readFileSync('docs/development/confinement.md', 'utf8')
+    const missing = [...pages.matchAll(TEST_LINK)].filter(([, file = '', , title]) => {
       const source = fs.readFileSync(file, 'utf8')
       return !["'", '"', '`'].some((quote) => source.includes(` it(${quote}${title}${quote}`))
     })

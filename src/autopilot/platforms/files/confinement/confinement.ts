@@ -1,4 +1,7 @@
-/** Runs the programs of a Docker service where they follow no link of a container. SECURITY.md has the exceptions. */
+/**
+ * Runs the programs of a Docker service where they follow no link of a container.
+ * docs/development/confinement.md has the exceptions.
+ */
 
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'

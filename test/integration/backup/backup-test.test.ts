@@ -196,7 +196,7 @@ describe('backup test', function () {
     })
 
     it('the privileges in the guide are enough for a test in a pool', async () => {
-      const guide = fs.readFileSync('docs/reference/restore-tests.md', 'utf8')
+      const guide = fs.readFileSync('docs/reference/privileges.md', 'utf8')
       const privileges = (where: string) =>
         new RegExp(`^- On ${where}.*`, 'm')
           .exec(guide)![0]

@@ -13,7 +13,7 @@ import type {Ended, Programs, Running} from './program.js'
 
 /**
  * A user-supplied program that handles an action for a service or a notification channel. The protocol is in
- * docs/guides/automation/plugins.md.
+ * docs/reference/plugin-protocol.md.
  */
 export interface Plugin {
   readonly name: string

@@ -12,7 +12,7 @@ const component = z.strictObject({name: text, leftOut: z.optional(text), remedy:
 
 /**
  * The fields that a plugin's response has for each action. The protocol is described in
- * docs/guides/automation/plugins.md.
+ * docs/reference/plugin-protocol.md.
  */
 const RESPONSES = {
   capabilities: {actions: z.array(z.string())},

@@ -8,6 +8,7 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** The path of a page, and the heading in quotation marks if one is cited. */
 const CITATION = /\b(docs\/[\w./-]+\.md)(?:, "([^"]+)")?/g
 const LINK = /\]\((?!\w+:)([^)#\s]*)(?:#([^)\s]+))?\)/g
+const MANUAL_PAGE = /^(?:README\.md$|docs\/(?!(?:reference|proxmox|development)\/))/
 const SOURCE_WITHOUT_PAGE = /\b(?:reference \d[\d.]*|(?:cluster|backup) facts)\b/g
 
 describe('documents', () => {
@@ -51,8 +52,8 @@ describe('documents', () => {
   })
 
   it('the table of features names only code and tests that exist', () => {
-    const page = readFileSync(path.join(ROOT, 'docs/getting-started/what-was-tested.md'), 'utf8')
-    const table = page.slice(page.indexOf('## Features'))
+    const page = readFileSync(path.join(ROOT, 'ARCHITECTURE.md'), 'utf8')
+    const table = page.split(/^## /m).find((section) => section.startsWith('Features\n')) ?? ''
     const rows = table.split('\n').filter((line) => line.startsWith('| '))
     const pathsIn = (base: string, cell = '') => [...cell.matchAll(/`([^`]+)`/g)].map(([, name]) => `${base}/${name}`)
     const named = rows.flatMap((row) => [...pathsIn('src', row.split('|')[2]), ...pathsIn('test', row.split('|')[3])])
@@ -79,10 +80,17 @@ describe('documents', () => {
     expect(linked).to.include.members(filesIn('docs/examples/scripts'))
   })
 
-  it('the index links to every guide and concept page', () => {
+  it('the index links to every page of the manual, and every top-level page of the reference', () => {
     const linked = findAll(['docs/README.md'], LINK).map(({match}) => `docs/${match[1]}`)
-    const pages = documents.filter((file) => /^docs\/(?:getting-started|guides|concepts)\//.test(file))
+    const pages = documents.filter((file) => /^docs\/(?:getting-started\/|guides\/|reference\/[^/]+$)/.test(file))
     expect(pages.filter((page) => !linked.includes(page))).to.deep.equal([])
+  })
+
+  it('the manual has at most 48,000 words', () => {
+    const pages = documents.filter((file) => MANUAL_PAGE.test(file))
+    const words = pages.flatMap((page) => readFileSync(path.join(ROOT, page), 'utf8').match(/\S+/g) ?? [])
+    expect(pages).to.include.members(['README.md', 'docs/getting-started/install.md'])
+    expect(words.length, 'words in the manual; move look-up rules to docs/reference').to.be.at.most(48_000)
   })
 
   it('documents link only to files and headings that exist', () => {

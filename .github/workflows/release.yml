@@ -39,7 +39,7 @@ jobs:
           mapfile -t files < <(cut -c 67- SHA256SUMS)
           gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file NOTES.md SHA256SUMS "${files[@]}"
 
-  # CONTRIBUTING.md describes the set-up. This job can publish, so it runs no code of the project or its dependencies.
+  # docs/development/release.md has the set-up. This job can publish, so it runs no code of the project or its dependencies.
   npm:
     if: vars.PUBLISH_TO_NPM == 'true'
     needs: release

@@ -1,4 +1,4 @@
-/** Records the pictures of the README, `docs/images/*.png`, from the built program and a simulated cluster. Needs Linux, OpenSSH and Chromium. */
+/** Records the pictures of the docs, `docs/images/*.png`, from the built program and a simulated cluster. Needs Linux, OpenSSH and Chromium. */
 
 import {execFileSync, spawn, spawnSync} from 'node:child_process'
 import {once} from 'node:events'

@@ -169,7 +169,7 @@ const backend = z.enum(['files', 'restic'])
 const compressionAlgorithm = z.enum(COMPRESSIONS)
 const compressionLevel = z.int().check(z.minimum(1), z.maximum(19))
 const BACKEND =
-  'Storage format for file backups: `files` writes one tar archive per backup, and `restic` deduplicates and encrypts.'
+  'Storage format for file backups: `files` writes one tar archive per backup, and `restic` deduplicates. A restic repository is private only with a password of your own, because a generated one is stored beside it.'
 
 /** Config keys that the primary backup destination and the copy destinations have in common. */
 const destinationKeys = {
@@ -195,7 +195,7 @@ const destinationKeys = {
   ),
   max_age: optional(
     duration,
-    'Maximum age of the newest backup at this destination, such as `10d`. A copy destination may stay offline until its newest copy reaches this age, provided that it has its own `max_age` or `schedule`. Default: twice the time between scheduled runs.',
+    'Maximum age of the newest backup at this destination, such as `10d`. A copy destination may stay offline until its newest copy reaches this age, provided that it has its own `max_age` or `schedule`. Default: until two scheduled runs are missed, plus up to six hours.',
   ),
   read_back: optional(
     titled(

@@ -1,6 +1,6 @@
-import {Flags} from '@oclif/core'
+import {Args, Flags} from '@oclif/core'
 import {heldBackUpdates} from '../../autopilot/backup/catalog/update-status.js'
-import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/command.js'
+import {AutopilotCommand, runFlags} from '../../autopilot/cli/command.js'
 import {updatePreviewText, UPDATES} from '../../autopilot/cli/output/runs.js'
 import {checkRows, detailView, overviewView} from '../../autopilot/cli/output/update-check.js'
 import {offerUpdates} from '../../autopilot/cli/update-offer.js'
@@ -33,7 +33,9 @@ export default class AutopilotUpdate extends AutopilotCommand {
     '<%= config.bin %> <%= command.id %> nextcloud',
     '<%= config.bin %> <%= command.id %> vaultwarden --newer minor',
   ]
-  static override args = serviceArgs
+  static override args = {
+    service: Args.string({description: 'Service names. Default: all services that get updates.', ignoreStdin: true}),
+  }
   static override strict = false
   static override flags = {
     check: Flags.boolean({
@@ -65,7 +67,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
       })
     }
 
-    const {services: all} = await this.settingsWithGuests()
+    const {services: all, updates} = await this.settingsWithGuests()
     const services =
       argv.length === 0 ? all.filter(({update}) => update !== undefined) : await this.named(all, argv as string[])
     const isNamed = argv.length > 0
@@ -74,7 +76,11 @@ export default class AutopilotUpdate extends AutopilotCommand {
 
     // Without this note, the services would appear to be up to date.
     if (services.length === 0) {
-      this.note(prose`no service is set up for updates; to change that: ${homelab`autopilot add updates --all`}`)
+      this.note(
+        updates.rule === undefined
+          ? prose`no service is set up for updates; to change that: ${homelab`autopilot add updates --all`}`
+          : 'no service gets updates, because the rule updates.services covers none of them',
+      )
       if (!flags.check) return this.present(summarizeResults<never>([], 0), {text: ''})
     }
 

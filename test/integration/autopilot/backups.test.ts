@@ -597,6 +597,15 @@ describe('autopilot', () => {
     expect(result.results[0], JSON.stringify(result)).to.include({ok: true}).and.to.have.property('writtenBytes')
   })
 
+  it('update does not suggest the rule that the config file already has', async () => {
+    fs.writeFileSync(
+      file(),
+      JSON.stringify({updates: {services: 'all', except: ['db']}, services: [{name: 'db', type: 'vm'}]}),
+    )
+    const {stderr} = await homelab.run('autopilot update')
+    expect(stderr).to.contain('covers none').and.not.contain('add updates --all')
+  })
+
   it('update distinguishes services without update settings from services that are up to date', async () => {
     fs.writeFileSync(file(), JSON.stringify({services: [{name: 'db', type: 'vm'}]}))
     for (const command of ['update', 'update --check']) {

@@ -33,7 +33,7 @@ import type {Secret} from '../../../domain/text/secret.js'
 type CopyFlags = Interfaces.InferredFlags<typeof AutopilotAddCopy.flags>
 
 const DOWNLOAD_COST =
-  'downloads a remote repository about once a month, which costs $96 for 1 TB on Amazon S3. To download less, set read_back for the destination in the config file'
+  'downloads all of a remote repository about once a month, and some providers charge for that. To download less, set read_back for the destination in the config file'
 
 export default class AutopilotAddCopy extends AddCommand {
   static override summary = 'Add a second destination for backups, such as a USB disk.'

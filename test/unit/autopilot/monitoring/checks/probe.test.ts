@@ -149,12 +149,12 @@ describe('probe', () => {
 
   it('an HTTP check reads up to 16 MiB, names that limit, and stops at the expected text', async () => {
     const port = await listen(
-      http.createServer(({url = ''}, response) => response.write(`${' '.repeat(Number(url.slice(1)) * 2 ** 20)}ready`)),
+      http.createServer(({url = ''}, response) => response.write('ready'.padStart(Number(url.slice(1))))),
     )
-    const check = (mebibytes: number) =>
-      run({...LIMIT, type: 'http', url: `http://127.0.0.1:${port}/${mebibytes}`, contains: 'ready'})
-    expect(await check(2)).to.equal(undefined)
-    expect(await check(16)).to.contain('returned more than 16 MiB')
+    const check = (bytes: number) =>
+      run({...LIMIT, type: 'http', url: `http://127.0.0.1:${port}/${bytes}`, contains: 'ready'})
+    expect(await check(16 * 2 ** 20)).to.equal(undefined)
+    expect(await check(16 * 2 ** 20 + 1)).to.contain('returned more than 16 MiB')
   })
 
   it('a DNS check accepts any spelling of an IPv6 address', async () => {

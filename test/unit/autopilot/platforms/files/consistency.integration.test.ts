@@ -6,6 +6,7 @@ import path from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
 import {expect} from 'chai'
 import {okAsync, type ResultAsync} from 'neverthrow'
+import sinon from 'sinon'
 import type {Payload} from '../../../../../src/autopilot/core/drivers/payload.js'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import type {Chunks} from '../../../../../src/autopilot/core/programs/streams.js'
@@ -17,6 +18,7 @@ import {readConsistently} from '../../../../../src/autopilot/platforms/files/con
 import {payloadOf} from '../../../../../src/autopilot/platforms/files/packing.js'
 import {listedFiles} from '../../../../../src/autopilot/platforms/files/settings.js'
 import type {Failure} from '../../../../../src/domain/failure.js'
+import {LIMITS} from '../../../../../src/domain/limits.js'
 import {fileService} from '../../../../helpers/autopilot/file-capture.js'
 import {IMPORT_SOURCES} from '../../../../helpers/cli/sources.js'
 import {expectErr, expectOk} from '../../../../helpers/result.js'
@@ -127,6 +129,21 @@ esac`
     expect(fs.existsSync(folder)).to.equal(false)
     return {...read, uploads}
   }
+
+  it('compares files up to the limit of its list, and warns beyond it', async () => {
+    write('a', '1')
+    // The folder and the file each count as their path and 400 bytes.
+    const bytes = `${data}${data}/a`.length + 800
+    const limit = sinon.stub(LIMITS, 'consistencyListingBytes')
+    try {
+      limit.value(bytes)
+      expect((await backUp('stream', [], false)).warnings).to.deep.equal([])
+      limit.value(bytes - 1)
+      expect((await backUp('stream', [], false)).warnings.join()).to.match(/not checked for changes.*too many files/)
+    } finally {
+      sinon.restore()
+    }
+  })
 
   for (const form of ['stream', 'fileSet']) {
     it(`stores the state during the pause, without later changes, as a ${form}`, async () => {

@@ -61,7 +61,7 @@ describe('the recovery kit with real OpenSSH', () => {
     for (const repository of ['sftp:friend:/lab', 'sftp:eve:/lab']) {
       const files = [{name: 'kit.yaml', text: kitYaml({destination: 'attic', repository})}]
       const {missing} = (await sshInKit(settings.copies[0]!, new Programs({PATH: process.env.PATH!})))!
-      const deployed = {computer: '', at: '', places: [], files, steps: [], keys: {}, risks: [], missing}
+      const deployed = {computer: '', at: '', places: [], files, steps: [], manual: [], keys: {}, risks: [], missing}
       const kit = expectOk(await withOwnersKey(deployed, settings, programs))
       const isOwn = repository === backup.repository
       expect([kit.files[0]!.text.includes('PRIVATE KEY'), kit.missing.length]).to.deep.equal([isOwn, isOwn ? 0 : 1])
@@ -70,7 +70,17 @@ describe('the recovery kit with real OpenSSH', () => {
     for (const repository of ['sftp:friend:/lab', 'sftp:eve:/lab']) {
       const text = kitYaml({destination: 'usb', folder: '/usb', others: [{destination: 'attic', repository}]})
       const files = [{name: 'kit.yaml', text}]
-      const deployed = {computer: '', at: '', places: [], files, steps: [], keys: {}, risks: [], missing: []}
+      const deployed = {
+        computer: '',
+        at: '',
+        places: [],
+        files,
+        steps: [],
+        manual: [],
+        keys: {},
+        risks: [],
+        missing: [],
+      }
       const kit = expectOk(await withOwnersKey(deployed, settings, programs))
       expect(kit.files[0]!.text.includes('PRIVATE KEY')).to.equal(repository === backup.repository)
     }

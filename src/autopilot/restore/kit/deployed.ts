@@ -21,6 +21,7 @@ export const kitOutputSchema = z.object({
   places: z.array(z.object({name: text, address: text, services: texts})),
   files: z.tuple([z.object({name: text, text})]),
   steps: z.array(z.object({why: text, command: text})),
+  manual: z._default(z.array(z.object({destination: text, why: text, command: text})), []),
   container: z.exactOptional(z.object({disk: text, fallback: text})),
   keys: z.record(text, text),
   risks: texts,

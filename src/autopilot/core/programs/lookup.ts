@@ -1,7 +1,7 @@
 import type {LookupAddress} from 'node:dns'
 import type {Resolver} from 'node:dns/promises'
 import fs from 'node:fs'
-import type {LookupFunction} from 'node:net'
+import {isIP, type LookupFunction} from 'node:net'
 import {withTimeLimit} from '../../../domain/time/time-limit.js'
 
 /**
@@ -34,8 +34,10 @@ export async function publicLookup(signal: AbortSignal): Promise<LookupFunction>
 /** A slow name server must not hold up a forecast. */
 const PATIENCE_MS = 2000
 
-/** Returns the addresses of a name in `/etc/hosts` or DNS. Returns none if there is no prompt answer. */
-export function addressesOf(name: string): Promise<string[]> {
+/** Returns the addresses of a name in `/etc/hosts` or DNS, or the address itself. Returns none without a prompt answer. */
+export async function addressesOf(name: string): Promise<string[]> {
+  if (isIP(name) !== 0) return [name]
+
   return withTimeLimit(PATIENCE_MS, async (signal) => {
     const lookup = await publicLookup(signal)
     const found = await new Promise<LookupAddress[] | string>((resolve) => {

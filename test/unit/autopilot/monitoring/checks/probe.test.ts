@@ -11,7 +11,7 @@ import {runInNewContext} from 'node:vm'
 import {brotliCompressSync, gzipSync} from 'node:zlib'
 import {expect} from 'chai'
 import sinon from 'sinon'
-import {lookupWith} from '../../../../../src/autopilot/core/programs/lookup.js'
+import {addressesOf, lookupWith} from '../../../../../src/autopilot/core/programs/lookup.js'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import type {HealthCheck} from '../../../../../src/autopilot/core/settings/health-check.js'
 import type {CommandCheck} from '../../../../../src/autopilot/monitoring/checks/command.js'
@@ -191,6 +191,11 @@ describe('probe', () => {
     expect(await Promise.all(['hosts.example.org', 'dns.example.org', 'cloud'].map(connect))).to.deep.equal([
       ...['connected', 'connected', 'cloud'],
     ])
+  })
+
+  it('an address is never sent to DNS as a name', async () => {
+    expect(await addressesOf('192.0.2.10')).to.deep.equal(['192.0.2.10'])
+    expect(await addressesOf('2001:db8::1')).to.deep.equal(['2001:db8::1'])
   })
 
   it('a DNS check queries a server for an address', async () => {

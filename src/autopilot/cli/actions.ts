@@ -18,13 +18,14 @@ import {
 import {applyIgnore, checkNotDeployed, planIgnore, previewClosing, previewIgnore} from '../config/ignore.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
+import {hasOnlyImages} from '../core/settings/update.js'
 import type {StoredFinding} from '../core/state/catalog-records.js'
 import {kindOf} from '../platforms/service-kinds.js'
 import {RestoreTests} from '../restore/restore-tests/runs.js'
 import type {Action, ActionPlan} from '../server/dashboard/site.js'
 import {previewUpdate} from '../updates/preview.js'
 import {plannedEffects, RollbackRuns} from '../updates/rollback.js'
-import {backupPreviewText, hasOnlyImages, rollbackText, testPreviewText, updatePreviewText} from './output/runs.js'
+import {backupPreviewText, rollbackText, testPreviewText, updatePreviewText} from './output/runs.js'
 import {planRestoreAction, type RestoreEngine} from './restore-action.js'
 
 /** The daemon functions that dashboard actions call to start runs. */

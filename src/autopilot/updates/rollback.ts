@@ -12,13 +12,18 @@ import {ServiceRuns, type Notice, type RunOptions, type RunResult} from '../core
 import type {ProgressOf} from '../core/runs/step-data.js'
 import {skippedCheckText} from '../core/settings/check-outcome.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import type {Baseline, Updater, RollbackPoint} from '../core/settings/update.js'
+import {hasOnlyImages, type Baseline, type Updater, type RollbackPoint} from '../core/settings/update.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import type {Step} from '../core/state/state.js'
 import {ServiceReadings} from './readings.js'
 import {keptText, pathsToKeep} from './shared-paths.js'
 import {tagsChangedBy} from './tags/install.js'
 import {needsBackup, preUpdateRestoreCommand, UpdateBackups} from './update-backups.js'
+
+/** Says what a rollback has taken back. That of a Compose project keeps the data. */
+export function rolledBackText(rollbackPointId: string, date: string): string {
+  return `rolled back to its ${hasOnlyImages(rollbackPointId) ? 'images' : 'state'} from ${date}`
+}
 
 export interface RollbackProgress {
   /**
@@ -235,12 +240,12 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
 
   protected notice(result: Result<Rollback, Failure>): Notice {
     return result.match(
-      ({notes, restored, time}): Notice => {
+      ({notes, restored, time, wayBack: rollbackPointId}): Notice => {
         const hint = restored?.summary ?? (notes && sentences(...notes))
         const date = zonedTimeFormatter(this.autopilot.settings.timeZone)(Date.parse(time))
         return {
           event: 'rollback_executed',
-          failure: {message: `rolled back to the state of ${date}`, ...defined({hint})},
+          failure: {message: rolledBackText(rollbackPointId, date), ...defined({hint})},
         }
       },
       (failed) => ({event: 'update_failed', failure: failed}),

@@ -9,8 +9,10 @@ import {freshSummary} from '../../autopilot/server/daemon/summary.js'
 import {listFlags} from '../../cli/flags.js'
 import {asTime} from '../../cli/output/human.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {oneLine} from '../../domain/text/lines.js'
 
 const MAX_SENT = 100
+const TEXT_COLUMN = {key: 'text', format: (text: unknown) => oneLine(String(text), ' | ')} as const
 
 export default class AutopilotNotify extends AutopilotCommand {
   static override summary = 'Send queued notifications or test a notification channel.'
@@ -65,7 +67,7 @@ export default class AutopilotNotify extends AutopilotCommand {
         {key: 'createdAt', header: 'SINCE', format: asTime},
         {key: 'notBefore', header: 'NEXT TRY', format: asTime},
         {key: 'id', default: false},
-        {key: 'text'},
+        TEXT_COLUMN,
       ],
       nameKey: 'id',
       empty:
@@ -109,7 +111,7 @@ export default class AutopilotNotify extends AutopilotCommand {
         {key: 'service'},
         {key: 'event'},
         {key: 'id', default: false},
-        {key: 'text'},
+        TEXT_COLUMN,
       ],
       nameKey: 'id',
       empty: 'no notification has been sent yet',

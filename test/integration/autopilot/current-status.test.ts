@@ -95,4 +95,12 @@ describe('the status of undelivered alerts', () => {
     expect(working.services[0]).not.to.have.property('alertWarnings')
     expect(working.headline).to.match(/^good/)
   })
+
+  it('the history shows the lines of a notification side by side', async () => {
+    await lab.run('autopilot', 'notify', '--summary')
+    const {stdout} = await lab.runAsText('autopilot', 'notify', '--history')
+    expect(stdout)
+      .to.contain(' | ')
+      .and.not.contain(String.raw`\n`)
+  })
 })

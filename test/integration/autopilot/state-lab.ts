@@ -90,6 +90,10 @@ export class StateLab {
   }
 
   run(...argv: string[]) {
+    return this.runAsText(...argv, '--json')
+  }
+
+  runAsText(...argv: string[]) {
     const sleep = async (ms: number, signal?: AbortSignal) => {
       // Long sleeps are timeouts, which must not fire. Short ones wait for the simulator.
       if (ms >= 10_000) return systemClock.sleep(ms, signal)
@@ -98,7 +102,7 @@ export class StateLab {
       await this.simulator.advance(ms / 1000)
     }
 
-    return this.cluster.run([...argv, '--json'], {
+    return this.cluster.run(argv, {
       configDir: this.folder.path,
       runtime: {now: () => this.now(), sleep},
     })

@@ -122,7 +122,7 @@ describe('autopilot update', () => {
   it('updates containers through their node, and rolls back on request', async () => {
     const vmid = lab.configure(GOOD, {}, {name: 'dns', type: 'lxc'})
     expect(await lab.text('update', 'dns')).to.equal(
-      'dns: 1 update: shop 2.0\n  to undo the update: homelab autopilot rollback dns\n',
+      'dns: installed 1 update: shop 2.0\n  to undo the update: homelab autopilot rollback dns\n',
     )
     expect(await lab.text('update', 'dns')).to.equal('dns: up to date\n')
     expect(stateOf(vmid)).to.deep.equal(['2.0', true])

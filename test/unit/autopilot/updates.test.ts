@@ -245,13 +245,13 @@ describe('updates', () => {
       find({...away, name: 'https://enterprise.proxmox.com/debian/pve', reason: '401 Unauthorized'})
       expect(await start()).to.match(/^refused: /)
       find({name: 'shop', available: '2'}, away)
-      expect(await start()).to.match(/^shop: 1 update: shop 2\n/)
+      expect(await start()).to.match(/^shop: installed 1 update: shop 2\n/)
     })
 
     it('an update repairs broken packages, and reports only the installed ones', async () => {
       find({name: 'db', state: 'half-installed'}, {name: 'web', available: '2'}, kept)
       shop.apply = async () => ok({warnings: [], updates: [{name: 'db'}]}) as never
-      expect(await start()).to.match(/^shop: 1 update: db\n/)
+      expect(await start()).to.match(/^shop: installed 1 update: db\n/)
     })
   })
 
@@ -338,7 +338,7 @@ describe('updates', () => {
     expect(updatesText(many.slice(1))).to.equal('10 updates: p1, p2, p3, p4, p5, p6, p7, p8, p9, p10')
     const [back] = (await new RollbackRuns(autopilot).start([service], OPTIONS)).results
     expect(back).to.have.nested.property('value.time', '2026-01-02T03:04:05.000Z')
-    expect(texts[1]).to.equal('rolled back to the state of 2 Jan, 04:04 CET')
+    expect(texts[1]).to.equal('rolled back to its state from 2 Jan, 04:04 CET')
     shop.kept = []
     clock.advance(1000)
     expect((await new RollbackRuns(autopilot).start([service], OPTIONS)).results[0]).to.have.nested.property(

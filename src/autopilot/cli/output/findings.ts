@@ -111,7 +111,12 @@ function downServiceLines(services: readonly ServiceStatus[]): Prose[] {
   const down = services.filter(
     ({health, type}) => health === 'down' && (isInCluster({type}) || isStoppableApplication({type})),
   )
-  return down.map(({name}) => prose`${name} is down. ${declareStopStep(name)}`)
+  return down.map(({name}) =>
+    joinProse(
+      [prose`${name} is down. If it has stopped: ${homelab`autopilot start ${name}`}`, declareStopStep(name)],
+      '\n  ',
+    ),
+  )
 }
 
 function notLoadTestedLines(services: readonly ServiceStatus[]): string[] {

@@ -17,15 +17,14 @@ import type {LeftoverGuest, RestoreResult} from '../../core/drivers/restorer.js'
 import {restoreOutput, type RestoreOutput} from '../../core/runs/output.js'
 import {leftOutText} from '../../core/settings/component.js'
 import {changedLineText} from '../../core/settings/tag-change.js'
-import {type AvailableUpdate, type RollbackPoint, updatesText} from '../../core/settings/update.js'
-import {KEPT_IMAGES} from '../../platforms/docker/compose/types.js'
+import {hasOnlyImages, type AvailableUpdate, type RollbackPoint, updatesText} from '../../core/settings/update.js'
 import type {RestoredFiles} from '../../platforms/files/restore-files.js'
 import type {PowerResult} from '../../platforms/power.js'
 import {testOutcome, type RestoreTestResult, type TestPreview} from '../../restore/restore-tests/runs.js'
 import {isInstallable} from '../../updates/found.js'
 import {upgradedText, type UpgradedNode} from '../../updates/nodes/runs.js'
 import type {UpdatePreview} from '../../updates/preview.js'
-import type {Rollback} from '../../updates/rollback.js'
+import {rolledBackText, type Rollback} from '../../updates/rollback.js'
 import type {UpdateResult} from '../../updates/update.js'
 import type {RunTexts} from '../command.js'
 import {findingLines} from './findings.js'
@@ -70,7 +69,7 @@ export const UPDATES: RunTexts<UpdateResult> = {
     const undo =
       rollbackPointId === undefined ? '' : prose`\n  to undo the update: ${homelab`autopilot rollback ${service}`}`
     const nothing = warnings.length === 0 && waiting.length === 0 ? 'up to date' : 'nothing installed'
-    const text = prose`${service}: ${updates.length === 0 ? nothing : prose`${updatesText(updates)}${edited}${saved}${undo}`}`
+    const text = prose`${service}: ${updates.length === 0 ? nothing : prose`installed ${updatesText(updates)}${edited}${saved}${undo}`}`
     return withWarnings(joinProse([text, ...waitingLines(waiting)], '\n  '), warnings)
   },
   nothing: 'nothing to update',
@@ -79,12 +78,8 @@ export const UPDATES: RunTexts<UpdateResult> = {
 export const ROLLBACKS: RunTexts<Rollback, WithCreatedAt<Rollback>> = {
   title: 'roll back services',
   output: withCreatedAt,
-  done: ({notes = [], restored, service, time, wayBack: rollbackPointId}) => {
-    const headline = hasOnlyImages(rollbackPointId)
-      ? `${service}: rolled back to its images from ${asTime(time)}`
-      : `${service}: rolled back to its state from ${asTime(time)}`
-    return joinProse([headline, restored?.summary, ...notes], '\n')
-  },
+  done: ({notes = [], restored, service, time, wayBack: rollbackPointId}) =>
+    joinProse([`${service}: ${rolledBackText(rollbackPointId, asTime(time))}`, restored?.summary, ...notes], '\n'),
   nothing: 'nothing to roll back',
 }
 
@@ -193,11 +188,6 @@ export function rollbackText(service: string, {id, time}: RollbackPoint): string
   return hasOnlyImages(id)
     ? `roll back ${service} to its Docker images from ${date}, and keep its data`
     : `roll back ${service} to its state from ${date}`
-}
-
-/** True if a rollback point consists only of Docker images, so that a rollback does not change the service's data. */
-export function hasOnlyImages(rollbackPoint: string): boolean {
-  return rollbackPoint.startsWith(KEPT_IMAGES)
 }
 
 function withWarnings(text: Prose, warnings: readonly Prose[]): Prose {

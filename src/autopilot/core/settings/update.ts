@@ -345,3 +345,11 @@ export function updatesText(updates: readonly AvailableUpdate[]): string {
     .map(({available, name}) => (available === undefined ? name : `${name} ${available}`))
   return `${counted(updates.length, 'update')}: ${names.join(', ')}${updates.length > MAX_NAMED ? ', …' : ''}`
 }
+
+/** The start of the name under which Docker keeps the images from before an update. */
+export const KEPT_IMAGES = 'homelab-kept/'
+
+/** True if a rollback point consists only of Docker images, so that a rollback does not change the service's data. */
+export function hasOnlyImages(rollbackPoint: string): boolean {
+  return rollbackPoint.startsWith(KEPT_IMAGES)
+}

@@ -32,7 +32,9 @@ const RULE: Addition = {
   insertions: ({updates}) =>
     updates.rule === undefined ? ok([{keys: ['updates', 'services'], value: 'all'}]) : err(RULE_EXISTS),
   test: async ({settings}) =>
-    ok(`the daemon will ${settings.updates.mode === 'apply' ? 'install' : 'report'} their updates on schedule`),
+    ok(
+      `the daemon will ${settings.updates.mode === 'apply' ? 'install' : 'report'} the updates of all services on schedule`,
+    ),
   next: ['list the available updates', homelab`autopilot update --check`],
 }
 

@@ -2,6 +2,7 @@ import {posix} from 'node:path'
 import {compact} from '../../../../domain/compact.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
+import {KEPT_IMAGES} from '../../../core/settings/update.js'
 import type {ImageSource} from '../image-identity.js'
 
 /** A service of a Compose project. */
@@ -213,8 +214,6 @@ export function newImageMark(image: string): string {
   // Replace the colon before a registry port, because Docker would read it as the start of the tag.
   return `homelab-new/${image.slice(0, at).toLowerCase().replaceAll(':', '__')}${image.slice(at)}`
 }
-
-export const KEPT_IMAGES = 'homelab-kept/'
 
 /**
  * Returns the local Docker image name under which a service's images from before an update are kept. Each image's tag

@@ -93,7 +93,7 @@ const io = (why) => ({names: [...files, 'node:readline'], why})
 /** For each layer: the lower layers that it may import, and the packages that it must not import. */
 const LAYERS = {
   autopilot: {
-    imports: ['services', 'repositories', 'config/network', 'config/process', 'domain'],
+    imports: ['services', 'repositories', 'config/network', 'config/process', 'config/replace-file.ts', 'domain'],
     not: [slow, screen, oclif, client],
   },
   cli: {imports: ['services', 'repositories', 'proxmox', 'config', 'schema', 'domain'], not: [slow]},

@@ -58,6 +58,7 @@ async function writeDocs() {
   const files = await generatedDocs()
   // Removes the pages of topics that no longer exist.
   for (const page of generatedPages()) fs.rmSync(path.join(root, 'docs', page))
+
   for (const [name, text] of Object.entries(files)) {
     const file = path.join(root, 'docs', name)
     fs.mkdirSync(path.dirname(file), {recursive: true})

@@ -1,6 +1,6 @@
 import net from 'node:net'
 import {Errors, flush, handle, run, settings, type Interfaces} from '@oclif/core'
-import {withLxcTopic} from '../domain/guest/topic-alias.js'
+import {withLxcTopic} from '../domain/text/topic-alias.js'
 import {splitLeadingContexts} from './leading-context.js'
 import {hasRemoteArguments} from './remote-command.js'
 

@@ -58,6 +58,7 @@ export function renameWhenClosed(from: string, to: string): void {
 function setAccess(descriptor: number, {gid, mode, uid}: Access): void {
   try {
     if (uid !== undefined && gid !== undefined) fs.fchownSync(descriptor, uid, gid)
+
     fs.fchmodSync(descriptor, mode)
   } catch {
     // The file stays private, because the mode was meant for another owner or group.

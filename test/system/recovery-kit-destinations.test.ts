@@ -55,6 +55,7 @@ describe('a recovery kit for several destinations, with real restic', function (
 
       // A repository holds the copy of an archive as one file.
       if (name !== 'usb') execSync('tar -xf photos.tar', {cwd: path.join(cwd, 'restored')})
+
       expect(fs.readFileSync(path.join(cwd, 'restored', at('photos/cat.jpg')), 'utf8'), name).to.equal('cat')
     }
   })

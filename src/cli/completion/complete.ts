@@ -6,7 +6,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {replaceFile} from '../../config/replace-file.js'
-import {withLxcTopic} from '../../domain/guest/topic-alias.js'
+import {withLxcTopic} from '../../domain/text/topic-alias.js'
 import {splitLeadingContexts} from '../leading-context.js'
 import {completionValues, type Answer, type CompletionCandidate, type Names} from './values.js'
 

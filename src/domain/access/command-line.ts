@@ -1,5 +1,5 @@
 import {compact} from '../compact.js'
-import {withLxcTopic} from '../guest/topic-alias.js'
+import {withLxcTopic} from '../text/topic-alias.js'
 
 /** A command line without the leading `homelab`. */
 export interface ParsedCommandLine {

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {withLxcTopic} from '../../../../src/domain/guest/topic-alias.js'
+import {withLxcTopic} from '../../../../src/domain/text/topic-alias.js'
 
 describe('the topic ct', () => {
   for (const [typed, meant] of Object.entries({

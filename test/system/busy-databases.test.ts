@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import {setTimeout as sleep} from 'node:timers/promises'
 import {expect} from 'chai'
+import {parseDocument} from 'yaml'
 import {runCommand} from '../helpers/cli/run-command.js'
 import {
   buildImage,
@@ -160,6 +161,13 @@ describeAsRoot('Backups of busy databases', function () {
     for (const [container, {setup}] of banks) sql(container, setup + tables)
 
     await autopilot('init', '--yes', '--host', 'localhost', '--root', docker.at('backups'))
+    // The images were made here, and are in no registry.
+    const file = docker.at('homelab/homelab-autopilot.yaml')
+    const config = parseDocument(fs.readFileSync(file, 'utf8'))
+    const bank = config.toJS().services.findIndex(({name}: {name: string}) => name === 'bank')
+    const images = banks.map(([name]) => `image test-${name}`)
+    config.setIn(['services', bank, 'not_backed_up'], images)
+    fs.writeFileSync(file, String(config))
   })
 
   after(() => docker.stop())

@@ -40,8 +40,8 @@ describe('copies', () => {
     await lab.run('backup', 'run')
     const places: unknown[] = []
     for (let round = 1; round <= 4; round++) {
-      const planned = JSON.stringify((await lab.run('restore-test', 'photos', '--dry-run')).result)
-      places.push((await lab.run('restore-test', 'photos')).result.results[0].place)
+      const planned = JSON.stringify((await lab.run('backup', 'test', 'photos', '--dry-run')).result)
+      places.push((await lab.run('backup', 'test', 'photos')).result.results[0].place)
       expect(planned.includes('"place":"usb"'), `plan of test ${round}`).to.equal(places.at(-1) === 'usb')
     }
 

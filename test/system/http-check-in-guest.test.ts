@@ -47,14 +47,14 @@ describe('a restore test with an HTTP check', () => {
   afterEach(() => lab.stop())
 
   it('a restore test passes if the website of the restored guest works', async () => {
-    const {exitCode, result} = await lab.run('restore-test')
+    const {exitCode, result} = await lab.run('backup', 'test')
     expect(exitCode, JSON.stringify(result)).to.equal(0)
     expect(result.results[0].checks[0]).to.contain('1 check passed')
   })
 
   it('a restore test fails if the website of the restored guest returns an error', async () => {
     lab.guests.write(TEST_VMID, {works: '0'})
-    const {result} = await lab.run('restore-test')
+    const {result} = await lab.run('backup', 'test')
     expect(result.results[0].error.message).to.match(/answers 5\d\d/)
   })
 })

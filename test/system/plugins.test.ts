@@ -104,7 +104,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     expect(sql('')).to.equal('[(2,)]')
     expect((await run('backup', 'restore', 'app', '--in-place', '--yes')).exitCode).to.equal(0)
     expect(sql('')).to.equal('[(1,)]')
-    expect((await run('restore-test', 'app')).result.results[0].checks).to.deep.equal(['1 file', '1 SQLite database'])
+    expect((await run('backup', 'test', 'app')).result.results[0].checks).to.deep.equal(['1 file', '1 SQLite database'])
     expect(fs.readdirSync('/var/tmp').filter((name) => name.includes(result.run))).to.deep.equal([])
   })
 

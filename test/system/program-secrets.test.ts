@@ -129,7 +129,7 @@ describe('programs that the autopilot starts', () => {
     }
 
     await run('backup', 'restore', 'files', '--in-place', '--yes')
-    await run('restore-test', 'files')
+    await run('backup', 'test', 'files')
     await run('check')
     await run('update')
     await run('estimate')

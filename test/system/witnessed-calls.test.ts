@@ -41,7 +41,7 @@ const UNWITNESSED = [
   'recover-settings, recovery-kit, remove, rename, runs, schedule, schema, token create, token list, token revoke',
   'uninstall, unmute, upgrade-nodes',
   // These run the same operations as the steps.
-  'backup restore, dashboard, restore-test, resume, serve, worker',
+  'backup restore, dashboard, resume, serve, worker',
 ].flatMap((names) => names.split(', '))
 
 interface Step {

@@ -363,7 +363,7 @@ describe('autopilot', () => {
     })
   })
 
-  it('dry runs of restore and restore-test print their plans, and change nothing', async () => {
+  it('dry runs of restore and backup test print their plans, and change nothing', async () => {
     const [source, backup, copy] = ['source', 'backup', 'copy'].map((name) => path.join(home, name)) as [
       string,
       string,

@@ -48,7 +48,7 @@ describe('the access of a deployed autopilot', () => {
     await succeeds(lab.withArchives('backup', 'verify', 'db', 'dns'))
     await run('check', 'db', 'dns')
     for (const [name, vmid] of Object.entries({db: 100, dns: 200})) {
-      await run('restore-test', name)
+      await run('backup', 'test', name)
       await run('backup', 'restore', name, '--as', `${name}-new`)
       await succeeds(lab.withArchives('backup', 'restore', name, '--as', `${name}-copy`, '--from', copies))
       await succeeds(lab.withArchives('backup', 'restore', name, '--in-place', '--yes'))

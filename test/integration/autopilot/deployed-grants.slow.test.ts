@@ -76,7 +76,7 @@ const CONFIGURATIONS: Readonly<Record<string, Configuration>> = {
   'restore tests': {
     settings: TESTS,
     version: '8.4',
-    commands: ['backup run', 'restore-test', 'backup restore dns --as dns-new'],
+    commands: ['backup run', 'backup test', 'backup restore dns --as dns-new'],
     refused: [RUN_IN_DB, ...STOP, CREATE, 'DELETE /nodes/pve1/lxc/200'],
   },
   updates: {
@@ -274,7 +274,7 @@ describe('the API privileges of a deployed autopilot', () => {
     await ends(lab.inContainer('backup', 'run'))
     await lab.cluster.simulator.faults.add({kind: 'fail', method: 'PUT', path: '/nodes/*/lxc/*/config'})
     const before = [...store().of('guests').values()].length
-    expect((await lab.inContainer('restore-test', 'dns')).stdout).to.contain('skipped')
+    expect((await lab.inContainer('backup', 'test', 'dns')).stdout).to.contain('skipped')
     expect([...store().of('guests').values()]).to.have.length(before)
   })
 

@@ -292,7 +292,7 @@ describe('a hypervisor plugin', () => {
     const {limitations} = await succeed('validate', '--online')
     expect(limitations.map(({feature}: {feature: string}) => feature)).to.deep.equal(['restore-test', 'rollback'])
     await succeed('backup', 'run')
-    expect((await run('restore-test', 'web')).stdout)
+    expect((await run('backup', 'test', 'web')).stdout)
       .to.contain('skipped')
       .and.contain('does not implement test_boot')
     configure({update: {strategy: 'plugin', watch: '0s'}})

@@ -50,7 +50,7 @@ describe('autopilot init on a cluster with backup jobs', () => {
     await runCommand(['auth', 'login', url, ...flags], {configDir: lab.laptop.path, stdin: secret})
     await init('--first-backup')
     expect(backupRequests()).to.equal(0)
-    await lab.onLaptop('restore-test', 'git')
+    await lab.onLaptop('backup', 'test', 'git')
     expect(await statusOf('git'))
       .to.include({state: 'ok', backup: 'ok', restoreTest: 'not-testable'})
       .and.not.have.property('sizeBytes')
@@ -63,7 +63,7 @@ describe('autopilot init on a cluster with backup jobs', () => {
     const deployed = await lab.deploy()
     expect(deployed.exitCode, deployed.stderr).to.equal(0)
     expect(lab.privilegesOn('/storage/nas')).to.include('Datastore.AllocateSpace').but.not.include('Datastore.Allocate')
-    const {exitCode, stderr} = await lab.inContainer('restore-test', 'dns')
+    const {exitCode, stderr} = await lab.inContainer('backup', 'test', 'dns')
     expect(exitCode, stderr).to.equal(0)
   })
 

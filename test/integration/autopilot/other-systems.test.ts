@@ -55,7 +55,7 @@ describe('the autopilot without Linux or GNU tar', () => {
     'backup run',
     'dashboard',
     'install',
-    'restore-test',
+    'backup test',
     'rollback photos',
     'serve',
   ]) {

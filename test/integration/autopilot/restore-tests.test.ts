@@ -87,7 +87,7 @@ describe('autopilot backup test', () => {
         configDir: lab.folder.path,
         runtime: {now: () => lab.now},
       })
-    expect((await lab.run('restore-test', 'db')).exitCode).to.equal(10)
+    expect((await lab.run('backup', 'test', 'db')).exitCode).to.equal(10)
 
     await lab.run('backup', 'run')
     expect((await client('audit', '100')).stdout).to.contain('test-failed')

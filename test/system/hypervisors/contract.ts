@@ -158,7 +158,7 @@ export function hypervisorContract(title: string, start: StartFixture): void {
     })
 
     it('a restore test passes, and leaves no guest behind', async () => {
-      const [result] = (await run(['restore-test', guest])).json().results
+      const [result] = (await run(['backup', 'test', guest])).json().results
       expect(result.result).to.equal('booted')
       expect(result.phases).to.include.keys('restore', 'boot')
       await expectGuests()

@@ -32,7 +32,7 @@ export async function interruptedRestoreTest(lab: UpdateLab, seed: number): Prom
 
   await once(child, 'exit')
   cluster.intercept = guests.follow
-  const {exitCode, stdout} = await lab.start('restore-test', 'db')
+  const {exitCode, stdout} = await lab.start('backup', 'test', 'db')
   expect(exitCode, `seed ${seed}: ${stdout}`).to.equal(0)
   expect(
     all().filter(({vmid}) => vmid >= 99_000),

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
 
-const BLOCK = /^ *```(\w*)\n(.*?)^ *```$/gms
+const BLOCK = /^ *```(\w*)[^\n]*\n(.*?)^ *```$/gms
 /** In the reference, a command's heading and summary are followed by its usage, where brackets mark optional parts. */
 const USAGE = /^## homelab .*?```\w*\n.*?```/gms
 

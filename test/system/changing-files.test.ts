@@ -44,7 +44,8 @@ describeAsRoot('Backups of Docker mounts with changing files', function () {
   }
 
   async function start(script: string, backend: string, settings: object = {}): Promise<void> {
-    const services = [{name, type: 'docker', container: name, ...settings}]
+    // The image was made here, and is in no registry.
+    const services = [{name, type: 'docker', container: name, not_backed_up: [`image ${image}`], ...settings}]
     const config = JSON.stringify({backup: {root: at('backups'), backend}, services})
     fs.writeFileSync(at('homelab/homelab-autopilot.yaml'), config, {mode: 0o600})
     run(name, at('data'), script)

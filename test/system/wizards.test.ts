@@ -161,6 +161,8 @@ describe('interactive prompts', () => {
         ['second copy'],
         ['Encrypt'],
         ['Save this setup'],
+        ['image gallery', DOWN],
+        ['image player', DOWN],
       ]) {
         await session.sees(new RegExp(`${question}[^]*?\\u001B\\[\\d+G`))
         // Later screens show a temporary folder, whose length decides where lines break.
@@ -177,6 +179,7 @@ describe('interactive prompts', () => {
         .to.contain('\n  root: /mnt/backups')
         .and.to.contain('nas:61GiB,mp=/mnt/backups')
         .and.to.contain(`exclude_mounts: [${home.path}/films]`)
+        .and.to.contain('not_backed_up: [image gallery]')
     } finally {
       ssh.remove()
       home.remove()

@@ -171,7 +171,7 @@ describe('the recovery bundle and the kit', () => {
       (await homelab.run('autopilot recover --from mounted --yes', {...on('new'), exitCode: 8})).stderr,
     ).to.contain('cannot verify the signature')
 
-    const typed = fs.readFileSync(at('kit.yaml'), 'utf8').replace(at('usb'), at('mounted'))
+    const typed = fs.readFileSync(at('kit.yaml'), 'utf8').replaceAll(at('usb'), at('mounted'))
     fs.writeFileSync(at('kit.yaml'), typed)
     await homelab.run('autopilot recover --kit kit.yaml --yes', on('new'))
     expect(fs.readFileSync(at('photos/cat.jpg'), 'utf8')).to.equal('cat')

@@ -95,7 +95,9 @@ describe('several targets', () => {
       }
 
       const words = WORDS[id] ?? WORDS[id.split(':').slice(2).join(':')] ?? []
-      const chosen = 'selector' in flags && !id.endsWith(':rename') ? ['-l', 'name=git', '-l', 'name=dns'] : []
+      // The selector of `autopilot update` filters the rows of --check.
+      const selectsGuests = 'selector' in flags && !/:rename$|^autopilot:update$/.test(id)
+      const chosen = selectsGuests ? ['-l', 'name=git', '-l', 'name=dns'] : []
       for (const more of [['--dry-run'], 'yes' in flags ? ['--yes'] : []]) {
         const argv = [...id.split(':'), ...chosen, ...words, ...more]
         const document: Document = await homelab.json(shellLine(argv), {exitCode: 'any'})

@@ -36,6 +36,8 @@ describeAsRoot('the way back to ok: Docker volumes and databases', () => {
       type: 'docker',
       compose: site.at('photos'),
       restore_testing: {enabled: hasLoadTests},
+      // This image was made here, and is in no registry.
+      not_backed_up: [`image ${postgres}`],
     }
     const lines = [
       `backup: {root: ${site.at('main')}}`,

@@ -33,33 +33,8 @@ export interface CommandCheck extends HealthCheck {
   readonly host?: RemoteHost
 }
 
-export const command: CheckKind = {
-  type: 'command',
-  description: 'The health check passes if a command exits with code 0.',
-  otherTypes: ['database', 'custom'],
-  settings,
-  violations(entry) {
-    if ('command' in entry !== 'script' in entry) return []
-    return 'command' in entry
-      ? [
-          {
-            path: ['script'],
-            message: 'this setting cannot be combined with "command"',
-            remedy: 'keep either "command" or "script"',
-          },
-        ]
-      : [
-          {
-            path: ['command'],
-            message: 'is missing',
-            remedy: 'add a command that exits with 0 when the service is healthy',
-          },
-        ]
-  },
-  read: ({command: line, host, script = []}: CheckWith<typeof settings>, service) => ({
-    command: commandArguments(line ?? script),
-    ...service.hostOf(host),
-  }),
+/** Runs a `CommandCheck`. Each type that builds one adds its own settings and their rules. */
+export const commandRunner: Omit<CheckKind, 'description' | 'type'> = {
   usesPrograms: true,
   targetOf: ({command: [file]}: CommandCheck) => file,
 
@@ -91,6 +66,36 @@ export const command: CheckKind = {
     // Only unit checks get a name, because the simulator cannot know the result of any other command.
     return {name: line.join(' '), script: line[0] === 'systemctl' ? namedScript('check-unit', script) : script}
   },
+}
+
+export const command: CheckKind = {
+  ...commandRunner,
+  type: 'command',
+  description: 'The health check passes if a command exits with code 0.',
+  otherTypes: ['database', 'custom'],
+  settings,
+  violations(entry) {
+    if ('command' in entry !== 'script' in entry) return []
+    return 'command' in entry
+      ? [
+          {
+            path: ['script'],
+            message: 'this setting cannot be combined with "command"',
+            remedy: 'keep either "command" or "script"',
+          },
+        ]
+      : [
+          {
+            path: ['command'],
+            message: 'is missing',
+            remedy: 'add a command that exits with 0 when the service is healthy',
+          },
+        ]
+  },
+  read: ({command: line, host, script = []}: CheckWith<typeof settings>, service) => ({
+    command: commandArguments(line ?? script),
+    ...service.hostOf(host),
+  }),
 }
 
 /**

@@ -3,15 +3,14 @@ import {FAILED_UNITS} from '../../../domain/shell/node-commands.js'
 import {namedScript} from '../../../domain/shell/script-name.js'
 import type {CheckKind, CheckWith, InsideCheck} from '../../core/drivers/check.js'
 import {sshHost, text} from '../../core/settings/fields.js'
-import {command} from './command.js'
+import {command, commandRunner} from './command.js'
 
 const settings = {unit: described(text, 'Name of the systemd unit.'), host: sshHost}
 
 export const systemd: CheckKind = {
-  ...command,
+  ...commandRunner,
   type: 'systemd',
   description: 'The health check passes if a systemd unit is active.',
-  otherTypes: [],
   settings,
   read: ({host, unit}: CheckWith<typeof settings>, service) => ({
     ...unitCheck(unit),

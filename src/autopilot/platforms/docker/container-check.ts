@@ -3,7 +3,7 @@ import {described} from '../../../domain/described.js'
 import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 import {checkFailed} from '../../core/settings/check-outcome.js'
 import {sshHost, text} from '../../core/settings/fields.js'
-import {command, type CommandCheck} from '../../monitoring/checks/command.js'
+import {command, commandRunner, type CommandCheck} from '../../monitoring/checks/command.js'
 import {inspectContainers} from './containers.js'
 import {reportCrashes} from './crashes.js'
 
@@ -12,10 +12,9 @@ const PASSING = ['running', 'running starting', 'running healthy']
 const settings = {container: described(text, 'Name or ID of the Docker container.'), host: sshHost}
 
 export const docker: CheckKind = {
-  ...command,
+  ...commandRunner,
   type: 'docker',
   description: 'The health check passes if a Docker container is running and is not unhealthy.',
-  otherTypes: [],
   settings,
   read: ({container, host}: CheckWith<typeof settings>, service) => ({
     ...containerCheck(container),

@@ -245,6 +245,21 @@ services:
     ])
   })
 
+  it('each type of health check needs only its own settings', async () => {
+    const checks = [
+      {type: 'http', url: 'https://cloud.lan'},
+      {type: 'tcp', host: 'cloud.lan', port: 22},
+      {type: 'dns', name: 'cloud.lan', server: '192.0.2.1'},
+      {type: 'ping', host: 'cloud.lan'},
+      {type: 'command', command: 'true'},
+      {type: 'database', script: 'true'},
+      {type: 'systemd', unit: 'postgresql'},
+      {type: 'docker', container: 'web'},
+    ]
+    const loaded = await load(JSON.stringify({services: [{name: 'a', type: 'vm', health_checks: checks}]}))
+    expectOk(loaded)
+  })
+
   it('reports mistakes in health checks and dependencies', async () => {
     const text = `monitoring: {uplink: [example.org], maintenance: [{schedule: daily, duration: long}]}
 services:

@@ -18,25 +18,35 @@ interface Locked {
   readonly integrity: string
 }
 
-/**
- * A registry with the versions of the lock file. It serves no tarballs: npm finds them by their checksums in its cache,
- * which `npm ci` has filled.
- */
+/** Returns the file in which the cache of npm keeps the tarball with this checksum. `npm ci` has filled that cache. */
+function cachedTarball(integrity: string): string {
+  const cache = process.env.npm_config_cache ?? path.join(os.homedir(), '.npm')
+  const [algorithm = '', digest = ''] = integrity.split('-')
+  const hex = Buffer.from(digest, 'base64').toString('hex')
+  return path.join(cache, '_cacache/content-v2', algorithm, hex.slice(0, 2), hex.slice(2, 4), hex.slice(4))
+}
+
+/** A registry with the versions of the lock file. */
 function lockedRegistry(): http.Server {
   const {packages} = JSON.parse(read('package-lock.json')) as {packages: Record<string, Locked>}
   return http.createServer(({headers, url = ''}, response) => {
-    const name = decodeURIComponent(url.slice(1))
+    const [name = '', checksum] = url.slice(1).split('/-/').map(decodeURIComponent)
+    if (checksum !== undefined) {
+      const file = cachedTarball(checksum)
+      return fs.existsSync(file) ? response.end(fs.readFileSync(file)) : response.writeHead(404).end()
+    }
+
     const versions = Object.entries(packages)
       .filter(([folder, locked]) => (locked.name ?? folder.split('node_modules/').at(-1)) === name)
       .map(([, {integrity, ...manifest}]) => {
-        const tarball = `http://${headers.host}/${name}/-/${manifest.version}.tgz`
+        const tarball = `http://${headers.host}/${name}/-/${encodeURIComponent(integrity)}`
         return [manifest.version, {...manifest, name, dist: {integrity, tarball}}] as const
       })
     response.writeHead(versions.length > 0 ? 200 : 404, {
       'cache-control': 'no-store',
       'content-type': 'application/json',
     })
-    response.end(JSON.stringify({name, 'dist-tags': {}, versions: Object.fromEntries(versions)}))
+    return response.end(JSON.stringify({name, 'dist-tags': {}, versions: Object.fromEntries(versions)}))
   })
 }
 
@@ -56,7 +66,6 @@ describe('the installation from a Git address', function () {
       PATH: `${home}/.local/bin:${process.env.PATH}`,
       SOURCE: root,
       npm_config_audit: 'false',
-      npm_config_cache: process.env.npm_config_cache ?? path.join(os.homedir(), '.npm'),
       npm_config_registry: `http://127.0.0.1:${(registry.address() as AddressInfo).port}`,
       npm_config_update_notifier: 'false',
     }

@@ -93,8 +93,15 @@ export function runSteps(state: AutopilotState, run: string): Result<StepRow[], 
 }
 
 /** Summarizes what an update or a rollback changed. */
-function changeSummary({updates, wayBack: rollbackPoint}: NonNullable<Step['result']> = {}): string | undefined {
-  if (updates !== undefined) return updates.length === 0 ? 'nothing to install' : updatesText(updates)
+function changeSummary({updates, warnings, wayBack: rollbackPoint}: NonNullable<Step['result']> = {}):
+  | string
+  | undefined {
+  if (updates?.length === 0) {
+    // A service that was skipped may well have updates.
+    return warnings?.length ? `nothing installed: ${warnings.join('; ')}` : 'nothing to install'
+  }
+
+  if (updates !== undefined) return updatesText(updates)
   return typeof rollbackPoint === 'string' ? `rolled back to ${rollbackPoint}` : undefined
 }
 

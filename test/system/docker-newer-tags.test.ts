@@ -152,7 +152,9 @@ describeAsRoot('Updates of a Compose project to newer tags', () => {
     async function night(): Promise<string> {
       site.write('log', '')
       const daemon = site.homelab('autopilot', 'serve', '--listen', '127.0.0.1:0')
-      while (!/update \S+: \d+ ok|error: /.test(read('log'))) await sleep(100)
+      // The next minute may begin while the update runs. Its own run then finds the service locked.
+      while (!/update \S+: 1 ok|failed: (?!a run of)|error: /.test(read('log'))) await sleep(100)
+
       daemon.signal('SIGTERM')
       await daemon
       site.days += 2

@@ -172,7 +172,7 @@ print(database.executescript(sys.argv[2]).execute("select text from notes").fetc
     configure({health_checks, update: {strategy: 'plugin', watch: '0s'}})
     expect((await run('update')).result.results[0].updates).to.deep.equal([])
     commit('broken')
-    expect((await run('update', '--check')).result).to.deep.equal([{service: 'app', name: 'add broken'}])
+    expect((await run('update', 'app', '--check')).result).to.deep.equal([{service: 'app', name: 'add broken'}])
     const failed = await run('update')
     expect([failed.exitCode, fs.readdirSync(at('app'))]).to.deep.equal([11, ['.git', 'works']])
     commit('works', 'more')

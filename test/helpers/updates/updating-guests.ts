@@ -36,11 +36,11 @@ export class UpdatingGuests {
       dpkg: '#!/bin/sh\n',
       'dpkg-query': '#!/bin/sh\n',
       systemctl: '#!/bin/sh\ntest "$1" != list-units || cat "$DISK/units" 2>/dev/null || true\n',
-      // What a node does with `pct exec`; the guest has a /run of its own.
+      // What a node does with `pct exec`; the container has a /run of its own, and not the boot ID of this machine.
       pct: `#!/bin/sh
 vmid=$2; shift 3
 test ! -e '${this.folder}'/$vmid/dead || exit 1
-script=$(printf '%s\\n' "$3" | sed "s,ls /boot,true,; s,/run/,${this.folder}/$vmid/run/,g")
+script=$(printf '%s\\n' "$3" | sed "s,ls /boot,true,; s,/proc/sys/kernel/random/boot_id,/dev/null,; s,/run/,${this.folder}/$vmid/run/,g")
 zero=$(printf '%s\\n' "$4" | sed "s,/run/,${this.folder}/$vmid/run/,g")
 job=$(printf '%s\\n' "$5" | sed "s,/run/,${this.folder}/$vmid/run/,g")
 test $# -lt 3 && exec "$@"

@@ -47,6 +47,8 @@ describeAsRoot("Restore tests on a service's host", () => {
       compose: lab.source,
       host: host.address,
       restoreTest: {priority: 'normal'},
+      // This image was made here, and is in no registry.
+      notBackedUp: [`image ${image}`],
     }
     lab.write('library/settings', 'settings')
   })

@@ -78,12 +78,14 @@ describeAsRoot('the disasters of the reference home', function () {
     home.docker.run('chown', '-R', '33:33', at('data/library'))
     originalPermissions = permissions()
 
+    // This image was made here, and is in no registry.
+    const waiver = {not_backed_up: [`image ${shared.image}`]}
     const settings = {
       timezone: NOON,
       hypervisor: {type: 'proxmox'},
       backup: {root: '/mnt/backups', backend: 'restic', restore_testing: {enabled: false}},
       deploy: {mount: 'nas:8GiB,mp=/mnt/backups', ssh_from: ['127.0.0.1']},
-      services: [{name: 'photos', type: 'docker', host: `sudo://${HOST}`, compose: at('system/photos')}],
+      services: [{name: 'photos', type: 'docker', host: `sudo://${HOST}`, compose: at('system/photos'), ...waiver}],
     }
     home.write('laptop/config/homelab-autopilot.yaml', JSON.stringify(settings))
     await home.homelab(`homelab autopilot deploy --storage local-lvm --vmid ${VMID} --yes`)

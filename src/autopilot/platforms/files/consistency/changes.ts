@@ -74,14 +74,10 @@ export function hasOnlyGrown(before: ListedFile | undefined, after: ListedFile |
  * change to a file that was not copied means that the backup has to start again.
  */
 export function recentPaths(files: readonly ListedFile[]): ByteString[] {
-  const newestFirst = files
-    // A copy would lose the connection between hard links.
-    .filter(({inode}) => inode === undefined)
-    .map((file) => ({file, changedAt: stateOf(file).changedAt}))
-    .sort((a, b) => b.changedAt - a.changedAt)
   const paths: ByteString[] = []
   let bytes = 0
-  for (const {file} of newestFirst.slice(0, RECENT_FILES)) {
+  // A copy would lose the connection between hard links.
+  for (const file of newestFiles(files.filter(({inode}) => inode === undefined))) {
     if (bytes + file.sizeBytes > RECENT_BYTES) continue
 
     bytes += file.sizeBytes
@@ -89,4 +85,13 @@ export function recentPaths(files: readonly ListedFile[]): ByteString[] {
   }
 
   return paths
+}
+
+/** Returns the most recently changed files, newest first, up to a fixed number. */
+export function newestFiles(files: readonly ListedFile[]): ListedFile[] {
+  return files
+    .map((file) => ({file, changedAt: stateOf(file).changedAt}))
+    .sort((a, b) => b.changedAt - a.changedAt)
+    .slice(0, RECENT_FILES)
+    .map(({file}) => file)
 }

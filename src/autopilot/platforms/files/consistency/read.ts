@@ -20,6 +20,7 @@ import {fileSet, stateOf, type FileSetSelection} from '../file-set/file-set.js'
 import type {PathProblem} from '../kind.js'
 import {changedPaths, movedFolders, RECENT_BYTES, recentPaths, type LiveFiles} from './changes.js'
 import {copyFiles, payloadAt, type Instant} from './copy.js'
+import {flushRecentFiles} from './mapped-files.js'
 import {tornStores} from './torn-stores.js'
 
 const PAUSE_SECONDS = 30
@@ -132,7 +133,9 @@ class ConsistentReader {
     const unchecked = (value: T, {message}: Failure) => done(value, [`files were not checked for changes: ${message}`])
 
     // Containers are often busy, so watch them first instead of reading their files in vain.
-    const first = await this.listWatched().andThen((listing) => (containers ? this.observe(listing) : ok(listing)))
+    const first = await this.listWatched().andThen((listing) =>
+      containers ? this.observe(listing) : this.flush(listing).map(() => listing),
+    )
     if (first.isErr() && first.error.kind === 'unreachable') return err(first.error)
     if (first.isErr()) return unchecked(yield* use(payload), first.error)
 
@@ -188,10 +191,17 @@ class ConsistentReader {
 
   /** Watches the files for a second, and returns their latest listing. */
   private observe(before: LiveFiles): ResultAsync<LiveFiles, Failure> {
-    return this.host
-      .run('sleep 1')
+    return this.flush(before)
+      .andThen(() => this.host.run('sleep 1'))
       .andThen(() => this.listWatched())
       .andTee((after) => this.recordChanges(before, after))
+  }
+
+  /** After this, a later listing also shows the writes through `mmap`. */
+  private flush(listing: LiveFiles): ResultAsync<void, never> {
+    const {programs, selection} = this.files
+    const watched = [...listing.values()].filter(({path}) => this.isWatched(path))
+    return ResultAsync.fromSafePromise(flushRecentFiles(watched, selection, programs))
   }
 
   /** Lists the files without media, which is fast even for a large library. */
@@ -242,9 +252,9 @@ class ConsistentReader {
 
     const interruption = yield* this.interruption()
     if (interruption === undefined) {
-      let instant = yield* this.copy(before, programs)
+      let instant = yield* this.copy(before, programs, {isPaused: false})
       for (let attempt = 1; attempt < MAX_ATTEMPTS && instant.torn.length > 0; attempt++) {
-        instant = yield* this.copy(instant.listing, programs)
+        instant = yield* this.copy(instant.listing, programs, {isPaused: false})
       }
 
       return ok(instant)
@@ -257,16 +267,22 @@ class ConsistentReader {
     beforePause()
     const pause = {...interruption, limitSeconds: PAUSE_SECONDS}
     const onNotResumed = (failed: Failure): void => void (this.cleanupFailure = failed)
-    const copy = () => programs.within(PAUSE_SECONDS * 1000, (limited) => this.copy(before, limited))
+    const copy = () => programs.within(PAUSE_SECONDS * 1000, (limited) => this.copy(before, limited, {isPaused: true}))
     return await whileInterrupted(pause, host, {onNotResumed, onPaused, stops}, () => new ResultAsync(copy()))
   }
 
-  private copy(before: LiveFiles, programs: Programs): ResultAsync<CopiedInstant, Failure> {
+  private copy(
+    before: LiveFiles,
+    programs: Programs,
+    {isPaused}: {readonly isPaused: boolean},
+  ): ResultAsync<CopiedInstant, Failure> {
     const {folder, selection} = this.files
     return safeTry(
       async function* (this: ConsistentReader) {
         const listing = yield* this.list(programs)
         this.recordChanges(before, listing)
+        // A paused program writes nothing, and a flush would only prolong the pause.
+        if (!isPaused) await this.flush(listing)
 
         const others = [...listing.values()].filter(
           ({fingerprint, path}) => fingerprint !== undefined && !this.changing.has(path) && !isMedia(path),

@@ -11,7 +11,10 @@ describeAsRoot('A container that can write above the mount of a Docker service',
 
   before(async () => {
     await docker.start()
-    docker.publish('box', {version: '1', runs: 'exec /busybox sleep 10000'})
+    docker.publish('box', {
+      version: '1',
+      runs: 'until /busybox rm /data/crash 2>/dev/null; do /busybox sleep 1; done; exit 1',
+    })
   })
   after(() => docker.stop())
   beforeEach(() => {
@@ -147,7 +150,9 @@ describeAsRoot('A container that can write above the mount of a Docker service',
     moveMedia(site.at('disk'))
     startPlayer('data:/data', 'data/media:/media')
     expect((await autopilot('backup run')).exitCode).to.equal(10)
-    docker.run('docker', 'kill', 'player')
+    // It must crash, because a container that its owner has stopped would stay stopped anyway.
+    site.write('data/crash', '')
+    docker.run('docker', 'wait', 'player')
 
     expect((await autopilot('restore app --in-place --yes')).stderr).to.contain('the container player can change')
     expect(running()).not.to.include('player')

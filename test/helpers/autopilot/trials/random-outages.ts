@@ -204,7 +204,11 @@ export async function randomOutages(seed: number): Promise<readonly string[]> {
   }
 
   isRandom = false
-  for (const name of CHANNELS) moods.set(name, 'works')
+  for (const channel of channels) {
+    moods.set(channel.name, 'works')
+    // The owner tests the repaired channel, which ends its pause.
+    daemon.part(Outbox).recordTest(channel)
+  }
 
   const judge = (isStable: boolean): void => {
     for (const channel of CHANNELS) {

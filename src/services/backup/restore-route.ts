@@ -63,6 +63,8 @@ interface RouteOptions {
   readonly needsInitOptions?: boolean
 }
 
+const NO_SSH: ShellObstacle = {reason: 'SSH is not used for this restore'}
+
 /** The options of `qmrestore`. `qm create --archive` also accepts settings. */
 const QMRESTORE_OPTIONS = new Set([
   'allow-identity-mismatch',
@@ -107,7 +109,10 @@ export function restoreRoute(
     const root = {needs, nodeAccess: nodeAccess(type, kept), command}
     const initLines = needsInitOptions ? lines.filter((line) => line.startsWith('lxc.init.')) : []
     const required = [...needs, ...(yield* settingsNeedingRoot(pve, initLines))]
-    const obstacle = required.length === 0 ? undefined : await rootObstacle(pve, node, ssh)
+    let obstacle: ShellObstacle | undefined
+    if (needs.length > 0) obstacle = await rootObstacle(pve, node, ssh)
+    else if (required.length > 0)
+      obstacle = ssh === undefined ? NO_SSH : await shellObstacle(node, ssh.forInitOptions ?? ssh)
     if (obstacle !== undefined) {
       return ok<RestoreRoute>({via: 'refused', failure: rootOnly({...root, needs: required}, node, obstacle), ...root})
     }
@@ -150,7 +155,7 @@ export async function rootObstacle(
   node: string,
   ssh: NodeShell | undefined,
 ): Promise<ShellObstacle | undefined> {
-  if (ssh === undefined) return {reason: 'SSH is not used for this restore'}
+  if (ssh === undefined) return NO_SSH
 
   const obstacle = await shellObstacle(node, ssh)
   if (obstacle !== undefined) return obstacle

@@ -12,6 +12,8 @@ export interface NodeShell {
   (node: string, command: NodeCommand, input?: Uint8Array): PromiseLike<Result<string, Failure>>
   /** The history watches only the API, so a change of settings must be announced as the equivalent API request. */
   readonly beforeWrite?: BeforeWrite
+  /** Set if this shell may refuse a restore as root, but adds a container's init options. It tests that connection. */
+  readonly forInitOptions?: NodeShell | undefined
 }
 
 export interface NodeStreams {

@@ -126,7 +126,7 @@ function plan(
         testRecord: autopilot.testRecord,
         // A half-restored guest gets no safety copy.
         isCheckedLater: request.isResumed,
-        ssh: restoreShell(autopilot, service),
+        ssh: restoreShell(autopilot, service, request),
       })
       return ok({
         preview,
@@ -222,11 +222,14 @@ function poolFor(
  * Returns a function that runs restore commands as root on a node. That function fails without contacting the node
  * unless the `deploy.restore_as_root` setting allows root access, or the command only adds harmless options.
  */
-function restoreShell(autopilot: Autopilot, service: ServiceSettings): NodeShell {
-  return async (node, command) => {
+function restoreShell(autopilot: Autopilot, service: ServiceSettings, {inPlace}: RestoreRequest): NodeShell {
+  const shell: NodeShell = async (node, command) => {
     const enabled = isOperation('addInitOptions', command) ? ok() : await checkRootEnabled(autopilot, service)
     return enabled.isOk() ? nodeShell(autopilot)(node, command) : err(enabled.error)
   }
+  // Without root, the deployed key may add those options only to the guests that it may overwrite.
+  const mayAddOptions = inPlace && deployAllows(autopilot.settings, 'restore_in_place', service)
+  return Object.assign(shell, {forInitOptions: mayAddOptions ? nodeShell(autopilot) : undefined})
 }
 
 function checkRootEnabled(autopilot: Autopilot, service: ServiceSettings): ReturnType<typeof checkEnabled> {
@@ -279,7 +282,7 @@ function restore(
       pool,
       // An uploaded archive is temporary, and says nothing about the backups on the cluster's storages.
       testRecord: isStaged ? undefined : autopilot.testRecord,
-      ssh: restoreShell(autopilot, service),
+      ssh: restoreShell(autopilot, service, request),
     }
     const restoring = recovery === undefined ? restoreGuest(attempt) : recoverGuest(attempt, recovery)
     const restored = await restoring

@@ -109,10 +109,8 @@ export function restoreRoute(
     const root = {needs, nodeAccess: nodeAccess(type, kept), command}
     const initLines = needsInitOptions ? lines.filter((line) => line.startsWith('lxc.init.')) : []
     const required = [...needs, ...(yield* settingsNeedingRoot(pve, initLines))]
-    let obstacle: ShellObstacle | undefined
-    if (needs.length > 0) obstacle = await rootObstacle(pve, node, ssh)
-    else if (required.length > 0)
-      obstacle = ssh === undefined ? NO_SSH : await shellObstacle(node, ssh.forInitOptions ?? ssh)
+    const findObstacle = () => (needs.length > 0 ? rootObstacle(pve, node, ssh) : initObstacle(node, ssh))
+    const obstacle = required.length === 0 ? undefined : await findObstacle()
     if (obstacle !== undefined) {
       return ok<RestoreRoute>({via: 'refused', failure: rootOnly({...root, needs: required}, node, obstacle), ...root})
     }
@@ -163,6 +161,11 @@ export async function rootObstacle(
   const permissions = await pve.repository(AccessRepository).permissions(`/nodes/${node}`)
   const seesTasks = permissions.isErr() || hasOnNode(permissions.value, node, 'Sys.Audit')
   return seesTasks ? undefined : {reason: `the login needs Sys.Audit on /nodes/${node} to follow a restore over SSH`}
+}
+
+/** Returns why a container's init options cannot be added on a node. Opens one SSH connection. */
+async function initObstacle(node: string, ssh: NodeShell | undefined): Promise<ShellObstacle | undefined> {
+  return ssh === undefined ? NO_SSH : shellObstacle(node, ssh.forInitOptions ?? ssh)
 }
 
 /** Returns the values without some keys. `lxc` stands for all risky raw LXC options. */

@@ -227,6 +227,7 @@ function restoreShell(autopilot: Autopilot, service: ServiceSettings, {inPlace}:
     const enabled = isOperation('addInitOptions', command) ? ok() : await checkRootEnabled(autopilot, service)
     return enabled.isOk() ? nodeShell(autopilot)(node, command) : err(enabled.error)
   }
+
   // Without root, the deployed key may add those options only to the guests that it may overwrite.
   const mayAddOptions = inPlace && deployAllows(autopilot.settings, 'restore_in_place', service)
   return Object.assign(shell, {forInitOptions: mayAddOptions ? nodeShell(autopilot) : undefined})

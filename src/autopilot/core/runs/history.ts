@@ -98,7 +98,7 @@ function changeSummary({updates, warnings, wayBack: rollbackPoint}: NonNullable<
   | undefined {
   if (updates?.length === 0) {
     // A service that was skipped may well have updates.
-    return warnings?.length ? `nothing installed: ${warnings.join('; ')}` : 'nothing to install'
+    return warnings?.length ? `nothing installed: ${warnings.map(String).join('; ')}` : 'nothing to install'
   }
 
   if (updates !== undefined) return updatesText(updates)

@@ -282,7 +282,7 @@ class ConsistentReader {
         const listing = yield* this.list(programs)
         this.recordChanges(before, listing)
         // A paused program writes nothing, and a flush would only prolong the pause.
-        if (!isPaused) await this.flush(listing)
+        if (!isPaused) yield* this.flush(listing)
 
         const others = [...listing.values()].filter(
           ({fingerprint, path}) => fingerprint !== undefined && !this.changing.has(path) && !isMedia(path),
